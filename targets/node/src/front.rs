@@ -1,5 +1,6 @@
 //! The side of a node that clients see, whoever answers behind it.
 
+use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,21 +13,25 @@ use tokio::time::timeout;
 
 use crate::http::{self, Desk};
 use crate::listen::listen;
-use crate::{NodeError, NodeOptions, Service};
+use crate::service::AnyService;
+use crate::{NodeError, NodeOptions};
 
 /// How long requests that are under way at the end may still take.
 const DRAIN: Duration = Duration::from_secs(1);
 
 /// Listens for clients.
-pub(crate) struct Front<S> {
+pub(crate) struct Front {
     listener: TcpListener,
     address: SocketAddr,
-    desk: Desk<S>,
+    desk: Desk,
 }
 
-impl<S: Service> Front<S> {
+impl Front {
     /// Listens where the options say.
-    pub(crate) fn open(options: &NodeOptions, service: S) -> Result<Self, NodeError> {
+    pub(crate) fn open(
+        options: &NodeOptions,
+        service: Box<dyn AnyService>,
+    ) -> Result<Self, NodeError> {
         let listener = listen(options.http_listen, "clients")?;
         let no_address = "cannot learn the address of a socket";
         let address = listener.local_addr();
@@ -43,7 +48,14 @@ impl<S: Service> Front<S> {
 
     /// Serves until `over` resolves; then finishes what is under way, if that is soon.
     pub(crate) async fn run(self, over: impl Future<Output = ()>) {
-        let (drain, drained) = oneshot::channel::<()>();
+        let (drain, drained) = oneshot::channel();
+        let mut task = self.start(drained);
+        over.await;
+        drop(drain);
+        drop(timeout(DRAIN, task.join_next()).await);
+    }
+
+    fn start(self, drained: oneshot::Receiver<()>) -> JoinSet<io::Result<()>> {
         let listener = self
             .listener
             .tap_io(|stream| drop(stream.set_nodelay(true)));
@@ -51,8 +63,6 @@ impl<S: Service> Front<S> {
             .with_graceful_shutdown(async { drop(drained.await) });
         let mut task = JoinSet::new();
         task.spawn(server.into_future());
-        over.await;
-        drop(drain);
-        drop(timeout(DRAIN, task.join_next()).await);
+        task
     }
 }

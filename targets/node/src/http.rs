@@ -42,7 +42,8 @@ use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::{Reply, Request};
 use tokio::time::timeout;
 
-use crate::{NodeOptions, Service, Silence};
+use crate::service::AnyService;
+use crate::{NodeOptions, Silence};
 
 mod answer;
 mod operation;
@@ -53,30 +54,30 @@ use answer::{Outcome, Standing};
 use operation::Malformed;
 
 /// What the handlers share: who answers, and what they may tell.
-pub(crate) struct Desk<S> {
+pub(crate) struct Desk {
     id: NodeId,
     bug: Option<Bug>,
     /// Where clients reach the other nodes.
     book: BTreeMap<NodeId, SocketAddr>,
     patience: Duration,
-    service: S,
+    service: Box<dyn AnyService>,
 }
 
 /// Small enough for a full batch of entries to fit into one frame between nodes.
 const BODY_BYTES_MAX: usize = 128 * 1024;
 
-type Shared<S> = State<Arc<Desk<S>>>;
+type Shared = State<Arc<Desk>>;
 type Body = Result<Bytes, BytesRejection>;
 
 /// All routes.
-pub(crate) fn router<S: Service>(desk: Arc<Desk<S>>) -> Router {
+pub(crate) fn router(desk: Arc<Desk>) -> Router {
     Router::new()
-        .route("/v1/session", post(session::<S>))
-        .route("/v1/operation", post(operate::<S>))
-        .route("/status", get(status::<S>))
-        .route("/admin/members", post(members::<S>))
-        .route("/admin/transfer", post(transfer::<S>))
-        .route("/admin/snapshot", post(snapshot::<S>))
+        .route("/v1/session", post(session))
+        .route("/v1/operation", post(operate))
+        .route("/status", get(status))
+        .route("/admin/members", post(members))
+        .route("/admin/transfer", post(transfer))
+        .route("/admin/snapshot", post(snapshot))
         .method_not_allowed_fallback(async || {
             refused(StatusCode::METHOD_NOT_ALLOWED, "no such method")
         })
@@ -85,36 +86,37 @@ pub(crate) fn router<S: Service>(desk: Arc<Desk<S>>) -> Router {
         .with_state(desk)
 }
 
-async fn session<S: Service>(State(desk): Shared<S>, uri: Uri) -> Answer {
+async fn session(State(desk): Shared, uri: Uri) -> Answer {
     desk.settle(Request::OpenSession, uri.path()).await
 }
 
-async fn operate<S: Service>(State(desk): Shared<S>, uri: Uri, body: Body) -> Answer {
-    match understood(body, |body| operation::operation(body, S::SESSIONS)) {
+async fn operate(State(desk): Shared, uri: Uri, body: Body) -> Answer {
+    let has_sessions = desk.service.has_sessions();
+    match understood(body, |body| operation::operation(body, has_sessions)) {
         Ok(request) => desk.settle(request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
-async fn members<S: Service>(State(desk): Shared<S>, uri: Uri, body: Body) -> Answer {
+async fn members(State(desk): Shared, uri: Uri, body: Body) -> Answer {
     match understood(body, operation::members) {
         Ok((request, node)) => desk.settle_about(node, request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
-async fn transfer<S: Service>(State(desk): Shared<S>, uri: Uri, body: Body) -> Answer {
+async fn transfer(State(desk): Shared, uri: Uri, body: Body) -> Answer {
     match understood(body, operation::transfer) {
         Ok((request, node)) => desk.settle_about(node, request, uri.path()).await,
         Err(answer) => answer,
     }
 }
 
-async fn snapshot<S: Service>(State(desk): Shared<S>, uri: Uri) -> Answer {
+async fn snapshot(State(desk): Shared, uri: Uri) -> Answer {
     desk.settle(Request::Snapshot, uri.path()).await
 }
 
-async fn status<S: Service>(State(desk): Shared<S>) -> Answer {
+async fn status(State(desk): Shared) -> Answer {
     let mut body = json!(desk.service.view());
     let traffic = desk.service.traffic();
     body["id"] = json!(desk.id);
@@ -134,8 +136,8 @@ fn refused(status: StatusCode, why: &str) -> Answer {
     Answer::error(status, why, Outcome::Failed)
 }
 
-impl<S: Service> Desk<S> {
-    pub(crate) fn new(options: &NodeOptions, service: S) -> Self {
+impl Desk {
+    pub(crate) fn new(options: &NodeOptions, service: Box<dyn AnyService>) -> Self {
         let peers = options.peers.iter();
         Desk {
             id: options.id,

@@ -22,6 +22,7 @@ mod openraft;
 mod options;
 mod peers;
 mod process;
+mod protocol;
 mod runner;
 mod service;
 mod storage;

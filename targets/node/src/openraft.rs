@@ -18,8 +18,8 @@ use testimony_consensus::NodeId;
 use tokio::sync::mpsc::channel;
 
 use crate::listen::listen;
-use crate::node::open_log;
-use crate::peers::{Deliver, Transport};
+use crate::peers::{Deliver, Transport, decode};
+use crate::protocol::{on_the_disk, open_log};
 use crate::storage::Opened;
 use crate::{NodeError, NodeOptions, serve_service};
 use log_store::LogStore;
@@ -45,7 +45,7 @@ pub async fn serve_openraft(
 ) -> Result<(), NodeError> {
     options.check()?;
     let config = config(&options)?;
-    let Opened { log, identity } = open_log(&options).await?;
+    let Opened { log, identity } = on_the_disk(&options, open_log).await?;
     let listener = listen(options.peer_listen, "peers")?;
     let address = listener
         .local_addr()
@@ -53,7 +53,7 @@ pub async fn serve_openraft(
     let (inbox, messages) = channel(INBOX_MAX);
     let deliver: Deliver<Message> =
         Arc::new(move |from, message| drop(inbox.try_send((from, message))));
-    let transport = Transport::start(options.id, listener, &options.routes(), deliver);
+    let transport = Transport::start(options.id, listener, &options.routes(), decode, deliver);
     let calls = Arc::new(Calls::new(transport.sender.clone(), log.life()));
     let (raft, machine) = start(&options, config, Storage::new(log), &calls, identity.nodes)
         .await

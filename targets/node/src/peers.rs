@@ -9,7 +9,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use testimony_consensus::NodeId;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
@@ -26,6 +25,7 @@ mod tests;
 
 pub(crate) use counters::Counters;
 pub(crate) use receiver::Deliver;
+pub(crate) use wire::{Decode, decode};
 
 use connection::Route;
 use link::Link;
@@ -66,15 +66,16 @@ pub(crate) struct Transport {
 
 impl Transport {
     /// Starts to accept connections, and to connect to every peer.
-    pub(crate) fn start<M: DeserializeOwned + Send + 'static>(
+    pub(crate) fn start<M: Send + 'static>(
         me: NodeId,
         listener: TcpListener,
         peers: &BTreeMap<NodeId, SocketAddr>,
+        decode: Decode<M>,
         deliver: Deliver<M>,
     ) -> Self {
         let counters = Counters::new(peers.keys().copied());
         let mut tasks = JoinSet::new();
-        let receiver = Receiver::new(me, counters.received.clone(), deliver);
+        let receiver = Receiver::new(me, counters.received.clone(), decode, deliver);
         tasks.spawn(Arc::new(receiver).run(listener));
         let mut outboxes = BTreeMap::new();
         for (&to, &address) in peers {

@@ -9,7 +9,9 @@ use testimony_consensus::replica::Servable;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::front::Front;
-use crate::{Addresses, Node, NodeError, NodeOptions, Service};
+use crate::node::Running;
+use crate::protocol::Protocol;
+use crate::{Addresses, NodeError, NodeOptions, Service};
 
 /// Runs a node of a protocol until `shutdown` resolves, or until SIGTERM or SIGINT. Its first line
 /// on stdout says in JSON that it serves, and where. When it returns, everything is on the disk.
@@ -21,10 +23,18 @@ pub async fn serve<R: Servable>(
     options: NodeOptions,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
+    serve_protocol(Protocol::of::<R>(), options, shutdown).await
+}
+
+async fn serve_protocol(
+    protocol: Protocol,
+    options: NodeOptions,
+    shutdown: impl Future<Output = ()>,
+) -> Result<(), NodeError> {
     let told = told(shutdown)?;
     warn_of(options.bug)?;
     let id = options.id;
-    let node = Node::<R>::start(options).await?;
+    let node = Running::start(protocol, options).await?;
     announce(id, node.addresses())?;
     node.run(told).await
 }
@@ -44,7 +54,7 @@ pub async fn serve_service<S: Service>(
 ) -> Result<(), NodeError> {
     let told = told(shutdown)?;
     warn_of(options.bug)?;
-    let front = Front::open(options, service)?;
+    let front = Front::open(options, Box::new(service))?;
     let http = front.address();
     announce(options.id, Addresses { peer, http })?;
     front.run(told).await;

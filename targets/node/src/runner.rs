@@ -4,6 +4,7 @@
 //! Inputs that wait together are stepped together and share one write to the disk (group commit). A
 //! thread of its own, since a write blocks until the disk has it, and nothing else should.
 
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,10 +32,13 @@ pub(crate) use waiting::Waiting;
 /// So many inputs share a commit at most.
 const BATCH_MAX: usize = 512;
 
+/// A message of the protocol that the core runs.
+pub(crate) type AnyMessage = Box<dyn Any + Send>;
+
 /// What other threads want from the core.
-pub(crate) enum Work<R: Servable> {
+pub(crate) enum Work {
     /// A message of a peer.
-    Message { from: NodeId, message: R::Message },
+    Message { from: NodeId, message: AnyMessage },
     /// A request of a client, and who waits for the reply.
     Request(Request<Store>, oneshot::Sender<Reply<Store>>),
 }
@@ -52,7 +56,7 @@ pub(crate) struct Seen {
 pub(crate) struct Runner<R: Servable> {
     pub(crate) core: R,
     pub(crate) log: DurableLog<R::Disk>,
-    pub(crate) work: Receiver<Work<R>>,
+    pub(crate) work: Receiver<Work>,
     pub(crate) sender: Sender,
     pub(crate) seen: watch::Sender<Seen>,
     pub(crate) ticker: Ticker,
@@ -83,7 +87,7 @@ impl<R: Servable> Runner<R> {
     }
 
     /// Waits for inputs, at most until the next tick. False when nobody can send any.
-    fn gather(&mut self, batch: &mut Vec<Work<R>>) -> bool {
+    fn gather(&mut self, batch: &mut Vec<Work>) -> bool {
         let wait = self.ticker.next().saturating_duration_since(now());
         match self.work.recv_timeout(wait) {
             Ok(work) => batch.push(work),
@@ -96,14 +100,17 @@ impl<R: Servable> Runner<R> {
 
     /// Steps the core with a tick first, if one is due: an input that has waited while the process
     /// was stopped must not be handled at the time before the stop.
-    fn step(&mut self, batch: &mut Vec<Work<R>>) -> Vec<Output<R>> {
+    fn step(&mut self, batch: &mut Vec<Work>) -> Vec<Output<R>> {
         let (clock, mut outputs) = (clock(), Vec::new());
         if self.ticker.is_due(now()) {
             self.core.step(clock, Input::Tick, &mut outputs);
         }
         for work in batch.drain(..) {
             let input = match work {
-                Work::Message { from, message } => Input::Message { from, message },
+                Work::Message { from, message } => Input::Message {
+                    from,
+                    message: *message.downcast().expect("the core's protocol has read it"),
+                },
                 Work::Request(request, reply) => Input::Request {
                     ticket: self.waiting.add(reply),
                     request,
@@ -191,7 +198,7 @@ mod tests {
     type Node = Raft<Store>;
 
     /// The runner of a cluster of one, and the way to it.
-    fn alone(folder: &TempDir) -> (Runner<Node>, SyncSender<Work<Node>>, watch::Receiver<Seen>) {
+    fn alone(folder: &TempDir) -> (Runner<Node>, SyncSender<Work>, watch::Receiver<Seen>) {
         let id = NodeId(1);
         let identity = Identity {
             id,

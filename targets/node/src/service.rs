@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::future::BoxFuture;
 use testimony_consensus::NodeId;
 use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::{Reply, Request, View};
@@ -64,4 +65,43 @@ pub struct Traffic {
     pub sent: BTreeMap<NodeId, u64>,
     /// So many came from each.
     pub received: BTreeMap<NodeId, u64>,
+}
+
+/// What comes of a request.
+pub(crate) type Asked<'a> = BoxFuture<'a, Result<Reply<Store>, Silence>>;
+
+/// A [`Service`] behind a pointer, so that the HTTP interface is compiled once for all of them.
+pub(crate) trait AnyService: Send + Sync {
+    fn has_sessions(&self) -> bool;
+    fn ask(&self, request: Request<Store>) -> Asked<'_>;
+    fn view(&self) -> View;
+    fn members(&self) -> BTreeSet<NodeId>;
+    fn applied(&self) -> Option<u64>;
+    fn traffic(&self) -> Traffic;
+}
+
+impl<S: Service> AnyService for S {
+    fn has_sessions(&self) -> bool {
+        S::SESSIONS
+    }
+
+    fn ask(&self, request: Request<Store>) -> Asked<'_> {
+        Box::pin(Service::ask(self, request))
+    }
+
+    fn view(&self) -> View {
+        Service::view(self)
+    }
+
+    fn members(&self) -> BTreeSet<NodeId> {
+        Service::members(self)
+    }
+
+    fn applied(&self) -> Option<u64> {
+        Service::applied(self)
+    }
+
+    fn traffic(&self) -> Traffic {
+        Service::traffic(self)
+    }
 }

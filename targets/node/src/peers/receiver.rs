@@ -5,7 +5,6 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use serde::de::DeserializeOwned;
 use testimony_consensus::NodeId;
 use tokio::io::AsyncWriteExt;
 use tokio::net::tcp::OwnedReadHalf;
@@ -15,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::counters::Counter;
-use super::wire::{Frame, FrameReader, VERSION, encode_small};
+use super::wire::{Decode, Frame, FrameReader, VERSION, encode_small};
 
 /// A connection that does not say who it is for so long is closed.
 const HELLO_DEADLINE: Duration = Duration::from_secs(5);
@@ -33,6 +32,7 @@ pub(crate) type Deliver<M> = Arc<dyn Fn(NodeId, M) + Send + Sync>;
 pub(crate) struct Receiver<M> {
     me: NodeId,
     received: BTreeMap<NodeId, Counter>,
+    decode: Decode<M>,
     deliver: Deliver<M>,
     /// The connection that speaks for each peer, by the order of acceptance.
     speakers: Mutex<BTreeMap<NodeId, Speaker>>,
@@ -45,15 +45,17 @@ struct Speaker {
     _close: oneshot::Sender<()>,
 }
 
-impl<M: DeserializeOwned + Send + 'static> Receiver<M> {
+impl<M: Send + 'static> Receiver<M> {
     pub(crate) fn new(
         me: NodeId,
         received: BTreeMap<NodeId, Counter>,
+        decode: Decode<M>,
         deliver: Deliver<M>,
     ) -> Self {
         Receiver {
             me,
             received,
+            decode,
             deliver,
             speakers: Mutex::default(),
         }
@@ -95,7 +97,7 @@ impl<M: DeserializeOwned + Send + 'static> Receiver<M> {
         let mut close = Some(close);
         loop {
             let frame = tokio::select! {
-                frame = timeout(IDLE_MAX, next_frame(&mut reader)) => frame??,
+                frame = timeout(IDLE_MAX, next_frame(&mut reader, self.decode)) => frame??,
                 _ = &mut closed, if close.is_none() => return Ok(()),
             };
             match frame {
@@ -122,7 +124,8 @@ impl<M: DeserializeOwned + Send + 'static> Receiver<M> {
     }
 
     async fn hello(&self, reader: &mut FrameReader<OwnedReadHalf>) -> io::Result<NodeId> {
-        let Some(Frame::Hello { from, to, version }) = next_frame::<M>(reader).await? else {
+        let Some(Frame::Hello { from, to, version }) = next_frame(reader, self.decode).await?
+        else {
             return Err(invalid("no hello"));
         };
         let known = self.received.contains_key(&from);
@@ -152,13 +155,14 @@ impl<M: DeserializeOwned + Send + 'static> Receiver<M> {
     }
 }
 
-async fn next_frame<M: DeserializeOwned>(
+async fn next_frame<M>(
     reader: &mut FrameReader<OwnedReadHalf>,
+    decode: Decode<M>,
 ) -> io::Result<Option<Frame<M>>> {
     let Some(payload) = reader.next().await? else {
         return Ok(None);
     };
-    serde_json::from_slice(payload)
+    decode(payload)
         .map(Some)
         .map_err(|error| invalid(&error.to_string()))
 }

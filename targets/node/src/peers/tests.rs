@@ -31,7 +31,13 @@ async fn listen() -> (TcpListener, SocketAddr) {
 fn start(me: NodeId, listener: TcpListener, peer: NodeId, address: SocketAddr) -> End {
     let (sender, inbox) = unbounded_channel();
     let deliver = Arc::new(move |from, message: String| drop(sender.send((from, message))));
-    let transport = Transport::start(me, listener, &BTreeMap::from([(peer, address)]), deliver);
+    let transport = Transport::start(
+        me,
+        listener,
+        &BTreeMap::from([(peer, address)]),
+        decode,
+        deliver,
+    );
     End { transport, inbox }
 }
 

@@ -6,6 +6,7 @@
 
 use std::io;
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testimony_consensus::NodeId;
 use tokio::io::{AsyncRead, AsyncReadExt};
@@ -34,6 +35,26 @@ pub(crate) enum Frame<M> {
     Ping,
     /// Answers a ping.
     Pong,
+}
+
+impl<M> Frame<M> {
+    /// The same frame, with its message in another form.
+    pub(crate) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Frame<N> {
+        match self {
+            Frame::Hello { from, to, version } => Frame::Hello { from, to, version },
+            Frame::Message(message) => Frame::Message(convert(message)),
+            Frame::Ping => Frame::Ping,
+            Frame::Pong => Frame::Pong,
+        }
+    }
+}
+
+/// Reads the payload of a frame.
+pub(crate) type Decode<M> = fn(&[u8]) -> serde_json::Result<Frame<M>>;
+
+/// The frame that a payload is.
+pub(crate) fn decode<M: DeserializeOwned>(payload: &[u8]) -> serde_json::Result<Frame<M>> {
+    serde_json::from_slice(payload)
 }
 
 /// A message that no connection would take.

@@ -5,30 +5,36 @@ use std::sync::mpsc::{SyncSender, TrySendError};
 
 use testimony_consensus::NodeId;
 use testimony_consensus::machine::store::Store;
-use testimony_consensus::replica::{Reply, Request, Servable, View};
+use testimony_consensus::replica::{Request, View};
 use tokio::sync::{oneshot, watch};
 
 use super::{Seen, Work};
 use crate::peers::Counters;
-use crate::{Service, Silence, Traffic};
+use crate::service::{AnyService, Asked};
+use crate::{Silence, Traffic};
 
 /// Hands requests to a core that runs, and says what it takes itself for.
-pub(crate) struct Handle<R: Servable> {
-    pub(crate) work: SyncSender<Work<R>>,
+pub(crate) struct Handle {
+    pub(crate) work: SyncSender<Work>,
     pub(crate) seen: watch::Receiver<Seen>,
     pub(crate) counters: Counters,
+    pub(crate) has_sessions: bool,
 }
 
-impl<R: Servable> Service for Handle<R> {
-    const SESSIONS: bool = R::SESSIONS;
+impl AnyService for Handle {
+    fn has_sessions(&self) -> bool {
+        self.has_sessions
+    }
 
-    async fn ask(&self, request: Request<Store>) -> Result<Reply<Store>, Silence> {
-        let (sender, reply) = oneshot::channel();
-        match self.work.try_send(Work::Request(request, sender)) {
-            Ok(()) => reply.await.map_err(|_| Silence::Stopped),
-            Err(TrySendError::Full(_)) => Err(Silence::Overloaded),
-            Err(TrySendError::Disconnected(_)) => Err(Silence::Stopping),
-        }
+    fn ask(&self, request: Request<Store>) -> Asked<'_> {
+        Box::pin(async move {
+            let (sender, reply) = oneshot::channel();
+            match self.work.try_send(Work::Request(request, sender)) {
+                Ok(()) => reply.await.map_err(|_| Silence::Stopped),
+                Err(TrySendError::Full(_)) => Err(Silence::Overloaded),
+                Err(TrySendError::Disconnected(_)) => Err(Silence::Stopping),
+            }
+        })
     }
 
     fn view(&self) -> View {

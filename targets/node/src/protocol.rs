@@ -1,0 +1,108 @@
+//! What a server needs of the protocol that it runs, as plain functions. Sockets, tasks and
+//! channels know no protocol's types, and so are compiled once and not for each of ten.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::mpsc::Receiver;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use testimony_consensus::bug::Bug;
+use testimony_consensus::replica::{Disk, Servable, StartError, TICK};
+use tokio::sync::watch;
+
+use crate::peers::{Decode, Sender, decode};
+use crate::runner::{AnyMessage, Forgetfulness, Runner, Seen, Ticker, Waiting, Work, now};
+use crate::storage::{DurableLog, Identity, Opened, StorageError};
+use crate::{NodeError, NodeOptions};
+
+/// A protocol that can be served.
+#[derive(Clone, Copy)]
+pub(crate) struct Protocol {
+    pub(crate) has_sessions: bool,
+    pub(crate) decode: Decode<AnyMessage>,
+    /// Starts a core with what its disk kept. Blocks.
+    pub(crate) recover: fn(&NodeOptions) -> Result<Recovered, NodeError>,
+}
+
+/// A core that has started, and has not been stepped yet.
+pub(crate) struct Recovered {
+    pub(crate) seen: Seen,
+    /// Runs it to its end. Blocks.
+    pub(crate) run: Box<dyn FnOnce(Wiring) -> Result<(), StorageError> + Send>,
+}
+
+/// What connects a core with the rest of its node.
+pub(crate) struct Wiring {
+    pub(crate) work: Receiver<Work>,
+    pub(crate) sender: Sender,
+    pub(crate) seen: watch::Sender<Seen>,
+    pub(crate) stop: Arc<AtomicBool>,
+}
+
+impl Protocol {
+    pub(crate) fn of<R: Servable>() -> Self {
+        Protocol {
+            has_sessions: R::SESSIONS,
+            decode: |payload| {
+                let frame = decode::<R::Message>(payload)?;
+                Ok(frame.map(|message| Box::new(message) as AnyMessage))
+            },
+            recover: recover::<R>,
+        }
+    }
+}
+
+fn recover<R: Servable>(options: &NodeOptions) -> Result<Recovered, NodeError> {
+    // What cannot even start with nothing is refused before it leaves anything behind.
+    let setup = options.setup(options.nodes.clone());
+    R::start(&setup, &R::Disk::default()).map_err(refused)?;
+    let Opened { log, identity } = open_log(options)?;
+    let core = R::start(&options.setup(identity.nodes), log.disk()).map_err(refused)?;
+    let forgets = options.bug == Some(Bug::AckBeforeFsync);
+    let seen = Seen::of(&core);
+    let run = Box::new(move |wiring: Wiring| {
+        let runner = Runner {
+            core,
+            waiting: Waiting::in_life(log.life()),
+            log,
+            work: wiring.work,
+            sender: wiring.sender,
+            seen: wiring.seen,
+            ticker: Ticker::new(TICK, now()),
+            stop: wiring.stop,
+            forgetfulness: forgets.then(Forgetfulness::default),
+        };
+        runner.run()
+    });
+    Ok(Recovered { seen, run })
+}
+
+fn refused(StartError { id, reason }: StartError) -> NodeError {
+    NodeError::Core { id, reason }
+}
+
+/// Opens what the node has saved, or begins with nothing. Blocks.
+pub(crate) fn open_log<D>(options: &NodeOptions) -> Result<Opened<D>, NodeError>
+where
+    D: Disk<Record: Serialize + DeserializeOwned> + Serialize + DeserializeOwned,
+{
+    let id = options.id;
+    let identity = Identity {
+        id,
+        protocol: options.protocol.clone(),
+        nodes: options.nodes.clone(),
+    };
+    let opened = DurableLog::open(&options.data, identity, options.log_spare);
+    opened.map_err(|source| NodeError::Storage { id, source })
+}
+
+/// Does what waits for the disk on a thread that may block.
+pub(crate) async fn on_the_disk<T: Send + 'static>(
+    options: &NodeOptions,
+    work: fn(&NodeOptions) -> Result<T, NodeError>,
+) -> Result<T, NodeError> {
+    let (id, options) = (options.id, options.clone());
+    let working = tokio::task::spawn_blocking(move || work(&options));
+    working.await.map_err(|_| NodeError::Lost { id })?
+}
