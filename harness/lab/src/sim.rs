@@ -9,6 +9,7 @@ mod agenda;
 mod ambush;
 mod client;
 mod clients;
+mod cores;
 mod delay;
 mod errands;
 mod faults;
@@ -28,6 +29,7 @@ use testimony_consensus::protocols::{self, Task};
 use testimony_consensus::replica::Servable;
 use testimony_engine::Plan;
 
+use cores::{Cluster, Cores};
 pub(crate) use faults::{flaws, links};
 pub use finding::{Costs, Finding, Latency, SimError, Simulated, Traffic};
 pub(crate) use network::{Network, Passage, worse};
@@ -77,8 +79,12 @@ pub fn simulate_replica<R: Replica<Machine = Store>>(
     plan: &Plan,
     options: SimOptions,
 ) -> Result<Simulated, SimError> {
+    perform(plan, &Cluster::<R>::new(plan.nodes), options)
+}
+
+fn perform(plan: &Plan, cores: &dyn Cores, options: SimOptions) -> Result<Simulated, SimError> {
     let bug = plan.bug.as_deref().map(bug).transpose()?;
-    World::<R>::new(plan, bug, options)?.perform()
+    World::new(plan, cores, bug, options)?.perform()
 }
 
 /// A bug that nobody knows would be planted nowhere, and the run would pass.

@@ -6,8 +6,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testimony_consensus::machine::store::Store;
-use testimony_consensus::replica::Replica;
 use testimony_engine::Turn;
 
 use super::world::{Event, World};
@@ -17,7 +15,7 @@ const OFFICE_TIME: Duration = Duration::from_millis(200);
 /// How long an ambush waits.
 const PATIENCE: Duration = Duration::from_secs(2);
 
-impl<R: Replica<Machine = Store>> World<R> {
+impl World<'_> {
     /// Waits for a turn at one of these nodes.
     pub(super) fn lie_in_ambush(&mut self, injection: u64, places: BTreeSet<usize>, turn: Turn) {
         self.faults.ambushes.insert(injection, (places, turn));

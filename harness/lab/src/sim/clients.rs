@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use testimony_consensus::machine::store::Store;
-use testimony_consensus::replica::Replica;
 use testimony_engine::{Happening, Nanos, NodeName, ProcessId, Signal, Site};
 use testimony_history::{Call, Ending, Reply as Told};
 
@@ -13,7 +11,7 @@ use super::world::{Asker, Event, World};
 /// How far the clocks of clients are apart at most: what is left where machines ask a time server.
 const CLIENT_AHEAD_MAX: u64 = 50_000_000;
 
-impl<R: Replica<Machine = Store>> World<R> {
+impl World<'_> {
     /// A process calls.
     pub(super) fn invoke(&mut self, process: ProcessId, node: &NodeName, call: Call) {
         let place = self.place(node);

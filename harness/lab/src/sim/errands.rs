@@ -4,11 +4,11 @@
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
-use testimony_consensus::machine::store::Store;
-use testimony_consensus::replica::{Input, Replica, Role};
+use testimony_consensus::replica::Role;
 use testimony_engine::{Action, Nanos};
 
 use super::client::Heard;
+use super::cores::Input;
 use super::translation::{Reply, Request};
 use super::world::{Asker, Event, World};
 use crate::faults::Seen;
@@ -43,7 +43,7 @@ pub(super) enum What {
     },
 }
 
-impl<R: Replica<Machine = Store>> World<R> {
+impl World<'_> {
     /// Begins to ask the cluster for something.
     pub(super) fn send_for(&mut self, injection: u64, action: &Action, what: What, heals: bool) {
         let at = match what {
@@ -130,10 +130,7 @@ impl<R: Replica<Machine = Store>> World<R> {
 
     /// A node that takes itself for the leader; the first if none does.
     fn leader_place(&self) -> usize {
-        let views = self
-            .nodes
-            .iter()
-            .map(|node| node.core.as_ref().map(R::view));
+        let views = self.views();
         let leaders = views.enumerate().filter_map(|(place, view)| {
             let view = view.filter(|view| view.role == Role::Leader)?;
             Some((view.term, place))

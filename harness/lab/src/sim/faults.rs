@@ -9,8 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
-use testimony_consensus::machine::store::Store;
-use testimony_consensus::replica::Replica;
 use testimony_engine::{Action, Flaws, Happening, Link, Moments, NodeName, Plan, Signal, Turn};
 
 use super::errands::{Errand, What};
@@ -89,7 +87,7 @@ pub(crate) fn links(action: &Action) -> Option<&BTreeSet<Link>> {
     }
 }
 
-impl<R: Replica<Machine = Store>> World<R> {
+impl World<'_> {
     /// Breaks something.
     pub(super) fn inject(&mut self, injection: u64, action: &Action) {
         if !action.is_instant() {
@@ -299,7 +297,7 @@ impl<R: Replica<Machine = Store>> World<R> {
         self.faults.dying.insert(injection, places.clone());
         for place in places {
             self.crash(place);
-            self.nodes[place].disk = R::Disk::default();
+            self.cores.wipe(place);
         }
         self.all_dead();
     }
@@ -311,8 +309,8 @@ impl<R: Replica<Machine = Store>> World<R> {
         self.crash(place);
         let ids = self.nodes.iter().map(|node| node.setup.id.0);
         let id = NodeId(ids.max().unwrap_or(0) + 1);
-        let node = &mut self.nodes[place];
-        (node.setup.id, node.disk) = (id, R::Disk::default());
+        self.nodes[place].setup.id = id;
+        self.cores.wipe(place);
         for other in 0..self.nodes.len() {
             self.network.reset(place, other);
             self.network.reset(other, place);

@@ -1,34 +1,30 @@
-//! One simulated node: a core, its disk, and what waits for either.
+//! One simulated node: what waits for its core and for its disk.
 
 use std::any::Any;
 use std::collections::{BTreeSet, VecDeque};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
-use testimony_consensus::replica::{
-    Audit, Breach, Disk, Input, Output, Replica, Setup, StartError,
-};
+use testimony_consensus::replica::{Breach, Setup};
 use testimony_engine::{Nanos, NodeName};
 
+use super::cores::{Input, Letter, Output};
 use super::interrupted::Interrupted;
 
 /// A node, running or not.
-pub(super) struct Node<R: Replica> {
+pub(super) struct Node<'a> {
     pub(super) name: NodeName,
     pub(super) setup: Setup,
-    /// The core; `None` while the node is down.
-    pub(super) core: Option<R>,
+    is_up: bool,
     /// Counts the starts, so that what belongs to an earlier life is not taken for this one's.
     pub(super) life: u32,
     pub(super) paused: bool,
-    pub(super) inbox: VecDeque<Input<R>>,
-    pub(super) disk: R::Disk,
+    pub(super) inbox: VecDeque<Input<'a>>,
     /// What the core wants done once the disk has what comes before it.
-    pub(super) held: Vec<Output<R>>,
-    /// Whether the disk is writing.
-    pub(super) writing: bool,
+    pub(super) held: Vec<Output<'a>>,
+    /// How many records the disk is writing.
+    pub(super) writing: usize,
     /// Records that were acknowledged and are not on the disk: only a planted bug does that.
-    pub(super) unsynced: Vec<R::Record>,
+    pub(super) unsynced: usize,
     /// Dies after so many more outputs.
     pub(super) fuse: Option<usize>,
     /// The requests that it owes an answer.
@@ -41,7 +37,7 @@ pub(super) struct Node<R: Replica> {
     /// Whether it tells others what is not true.
     pub(super) lies: bool,
     /// What it sent last while it lied.
-    pub(super) said: Option<R::Message>,
+    pub(super) said: Option<Letter<'a>>,
 }
 
 /// A node's own clock: runs fast or slow, and jumps.
@@ -53,19 +49,18 @@ pub(super) struct Clock {
     drift: i64,
 }
 
-impl<R: Replica> Node<R> {
+impl Node<'_> {
     pub(super) fn new(name: NodeName, setup: Setup) -> Self {
         Node {
             name,
             setup,
-            core: None,
+            is_up: false,
             life: 0,
             paused: false,
             inbox: VecDeque::new(),
-            disk: R::Disk::default(),
             held: Vec::new(),
-            writing: false,
-            unsynced: Vec::new(),
+            writing: 0,
+            unsynced: 0,
             fuse: None,
             owed: BTreeSet::new(),
             clock: Clock::default(),
@@ -77,92 +72,36 @@ impl<R: Replica> Node<R> {
     }
 
     pub(super) fn is_up(&self) -> bool {
-        self.core.is_some()
+        self.is_up
     }
 
-    /// Starts with what the disk kept.
-    pub(super) fn start(&mut self) -> Result<(), StartError> {
+    /// Its core has started.
+    pub(super) fn start(&mut self) {
         self.life += 1;
-        self.core = Some(R::start(&self.setup, &self.disk)?);
-        Ok(())
+        self.is_up = true;
     }
 
-    /// Dies. Of what the disk was writing, the first `kept` records can be read back. How many were
-    /// to be saved and cannot.
-    pub(super) fn die(&mut self, kept: usize) -> usize {
-        let wanted = self.unsynced.len() + self.under_way();
-        let writing = self.held.iter().filter_map(|output| match output {
-            Output::Save(record) => Some(record),
-            _ => None,
-        });
-        let mut saved = 0;
-        for record in writing.take(if self.writing { kept } else { 0 }) {
-            self.disk.save(record);
-            saved += 1;
-        }
-        self.core = None;
+    /// Dies. How many records were still to be saved.
+    pub(super) fn die(&mut self) -> usize {
         self.inbox.clear();
         self.held.clear();
-        self.unsynced.clear();
-        (self.writing, self.fuse) = (false, None);
-        wanted - saved
+        (self.is_up, self.fuse) = (false, None);
+        self.take_unsaved()
     }
 
-    /// How many records the disk is writing.
-    pub(super) fn under_way(&self) -> usize {
-        let saves = |output: &&Output<R>| matches!(output, Output::Save(_));
-        self.held.iter().filter(saves).count()
+    /// How many records wait for the disk; from now on none does.
+    pub(super) fn take_unsaved(&mut self) -> usize {
+        std::mem::take(&mut self.writing) + std::mem::take(&mut self.unsynced)
     }
 
-    /// What lies in the inbox, done one after the other; what the core wants done about it. The
-    /// audit looks at each step, until something does not hold. A core that panics is a process
-    /// that dies before it has saved or said anything of this.
-    pub(super) fn work(&mut self, now: Nanos, audit: &mut R::Audit) -> Done<R> {
-        let shown = self.clock.shows(now);
-        let mut done = Done {
-            outputs: Vec::new(),
-            breach: None,
-            panicked: false,
-        };
-        let Some(core) = &mut self.core else {
-            return done;
-        };
-        for input in self.inbox.drain(..) {
-            let before = done.outputs.len();
-            let step = || core.step(shown, input, &mut done.outputs);
-            if let Err(cause) = catch_unwind(AssertUnwindSafe(step)) {
-                return Done::panicked(&self.name, cause.as_ref());
-            }
-            if done.breach.is_none() {
-                let fresh = &done.outputs[before..];
-                done.breach = audit.stepped(self.setup.id, core, fresh).err();
-            }
-        }
-        done
-    }
-}
-
-/// What came of the inputs of a node.
-pub(super) struct Done<R: Replica> {
-    pub(super) outputs: Vec<Output<R>>,
-    pub(super) breach: Option<Breach>,
-    /// Whether the core is not to be used any more.
-    pub(super) panicked: bool,
-}
-
-impl<R: Replica> Done<R> {
-    fn panicked(node: &NodeName, cause: &(dyn Any + Send)) -> Self {
+    /// That its core has panicked.
+    pub(super) fn panicked(&self, cause: &(dyn Any + Send)) -> Breach {
         let text = cause.downcast_ref::<&str>().copied();
         let text = text.or_else(|| cause.downcast_ref::<String>().map(String::as_str));
         let why = text.unwrap_or("without a reason");
-        let breach = Breach {
+        Breach {
             invariant: "No Panic",
-            what: format!("{node} panics: {why}"),
-        };
-        Done {
-            outputs: Vec::new(),
-            breach: Some(breach),
-            panicked: true,
+            what: format!("{} panics: {why}", self.name),
         }
     }
 }

@@ -7,16 +7,17 @@
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
-use testimony_consensus::machine::store::{Response, Store};
-use testimony_consensus::replica::{Audit, Disk, Input, Note, Output, Replica, StartError, TICK};
+use testimony_consensus::machine::store::Response;
+use testimony_consensus::replica::{Note, StartError, TICK};
 use testimony_engine::{Happening, Nanos, Turn};
 
 use super::client::Heard;
+use super::cores::{Input, Letter, Output, Steps};
 use super::delay::{Delay, nanos};
 use super::interrupted::Interrupted;
 use super::network::Passage;
 use super::translation::{Reply, Request};
-use super::world::{Asker, Event, World, saves};
+use super::world::{Asker, Event, World};
 
 /// How long a disk takes to save.
 const SYNC: Delay = Delay {
@@ -31,17 +32,14 @@ const NEAR: Duration = Duration::from_micros(500);
 /// How long the planted bug keeps data from the disk.
 const UNSYNCED: Duration = Duration::from_millis(800);
 
-impl<R: Replica<Machine = Store>> World<R> {
+impl<'a> World<'a> {
     /// Starts a node with what its disk kept.
     pub(super) fn start(&mut self, place: usize) -> Result<(), StartError> {
         let node = &mut self.nodes[place];
-        node.start()?;
-        let (id, life) = (node.setup.id, node.life);
-        let began = node
-            .core
-            .as_ref()
-            .map_or(Ok(()), |core| self.audit.started(id, core));
-        if let Err(breach) = began {
+        let breach = self.cores.start(place, &node.setup)?;
+        node.start();
+        let life = node.life;
+        if let Some(breach) = breach {
             self.breached(breach);
         }
         let mut chance = self.chance.at(place as u64, self.now);
@@ -64,8 +62,10 @@ impl<R: Replica<Machine = Store>> World<R> {
         }
         let mut chance = self.chance.at(place as u64, self.now);
         let interrupted = node.disk_trouble.unwrap_or(Interrupted::ByLoss);
-        let kept = interrupted.readable(node.under_way(), &mut chance);
-        let lost = node.die(kept);
+        let kept = interrupted.readable(node.writing, &mut chance);
+        let lost = node.die() - kept;
+        self.cores.save(place, kept);
+        self.cores.kill(place);
         let name = &node.name;
         self.recording.tell(self.now, || Happening::Crashed {
             node: name.to_string(),
@@ -97,7 +97,7 @@ impl<R: Replica<Machine = Store>> World<R> {
         to: usize,
         sent: Nanos,
         passage: Passage,
-        message: R::Message,
+        message: Letter<'a>,
     ) {
         let arrived = self.network.arrives(passage) && self.nodes[to].is_up();
         if self.recording.is_told() {
@@ -121,61 +121,66 @@ impl<R: Replica<Machine = Store>> World<R> {
     }
 
     /// Something for a node to do, now or when it can.
-    pub(super) fn give(&mut self, place: usize, input: Input<R>) {
+    pub(super) fn give(&mut self, place: usize, input: Input<'a>) {
         self.nodes[place].inbox.push_back(input);
         self.work(place);
     }
 
-    /// Lets a node do what waits for it, unless it waits itself.
+    /// Lets a node do what waits for it, unless it waits itself. A core that panics is a process
+    /// that dies before it has saved or said anything of this.
     pub(super) fn work(&mut self, place: usize) {
         let node = &mut self.nodes[place];
-        if node.paused || node.writing || node.inbox.is_empty() {
+        if node.paused || node.writing > 0 || node.inbox.is_empty() {
             return;
         }
-        let done = node.work(self.now, &mut self.audit);
-        if let Some(breach) = done.breach {
+        let mut steps = Steps {
+            place,
+            id: node.setup.id,
+            clock: node.clock.shows(self.now),
+            outputs: std::mem::take(&mut node.held),
+            records: 0,
+            breach: None,
+            panic: None,
+        };
+        while let Some(input) = node.inbox.pop_front() {
+            self.cores.step(input, &mut steps);
+            if let Some(cause) = &steps.panic {
+                let breach = node.panicked(cause.as_ref());
+                self.breached(breach);
+                return self.crash(place);
+            }
+        }
+        node.held = steps.outputs;
+        if let Some(breach) = steps.breach {
             self.breached(breach);
         }
-        if done.panicked {
-            return self.crash(place);
-        }
-        let mut outputs = done.outputs;
-        if self.hasty {
-            self.put_off(place, &mut outputs);
-        }
-        if outputs.iter().any(saves) {
-            self.save(place, outputs);
-        } else {
-            self.release(place, outputs);
+        match steps.records {
+            0 => self.release(place),
+            records if self.hasty => self.put_off(place, records),
+            records => self.save(place, records),
         }
     }
 
-    /// Holds everything back until the disk has it.
-    fn save(&mut self, place: usize, outputs: Vec<Output<R>>) {
+    /// Holds everything back until the disk has the records.
+    fn save(&mut self, place: usize, records: usize) {
         let takes = SYNC.draw(&mut self.chance.at(place as u64, self.now));
         let node = &mut self.nodes[place];
         let (life, at) = (node.life, self.now + takes + node.disk_delay);
-        (node.held, node.writing) = (outputs, true);
+        node.writing = records;
         self.costs.syncs += 1;
         self.agenda.put(at, Event::Synced { node: place, life });
     }
 
     /// With the planted bug: what is to be saved is kept in memory, and nothing waits for it.
-    fn put_off(&mut self, place: usize, outputs: &mut Vec<Output<R>>) {
+    fn put_off(&mut self, place: usize, records: usize) {
         let node = &mut self.nodes[place];
-        let before = node.unsynced.len();
-        let (put_off, rest) = std::mem::take(outputs).into_iter().partition(saves);
-        *outputs = rest;
-        let records = put_off.into_iter().filter_map(|output| match output {
-            Output::Save(record) => Some(record),
-            _ => None,
-        });
-        node.unsynced.extend(records);
-        if before == 0 && !node.unsynced.is_empty() {
+        if node.unsynced == 0 {
             let life = node.life;
             self.agenda
                 .put(self.now + UNSYNCED, Event::Synced { node: place, life });
         }
+        node.unsynced += records;
+        self.release(place);
     }
 
     /// The disk has what it was given, or has failed, which kills the node.
@@ -187,30 +192,19 @@ impl<R: Replica<Machine = Store>> World<R> {
         if node.disk_trouble.is_some() {
             return self.crash(place);
         }
-        for record in std::mem::take(&mut node.unsynced) {
-            node.disk.save(&record);
-        }
-        let outputs = std::mem::take(&mut node.held);
-        node.writing = false;
-        for output in &outputs {
-            if let Output::Save(record) = output {
-                node.disk.save(record);
-            }
-        }
-        self.release(place, outputs);
+        self.cores.save(place, node.take_unsaved());
+        self.release(place);
         self.work(place);
     }
 
     /// Lets messages and answers leave. A node whose fuse burns dies between two of them.
-    fn release(&mut self, place: usize, outputs: Vec<Output<R>>) {
-        self.cut_fuse(
-            place,
-            outputs.iter().filter(|output| !saves(output)).count(),
-        );
-        for output in outputs {
-            if saves(&output) {
-                continue;
-            }
+    fn release(&mut self, place: usize) {
+        if self.nodes[place].held.is_empty() {
+            return;
+        }
+        let mut outputs = std::mem::take(&mut self.nodes[place].held);
+        self.cut_fuse(place, outputs.len());
+        for output in outputs.drain(..) {
             let node = &mut self.nodes[place];
             if let Some(left) = &mut node.fuse {
                 let Some(fewer) = left.checked_sub(1) else {
@@ -225,14 +219,15 @@ impl<R: Replica<Machine = Store>> World<R> {
                 return;
             }
         }
+        // Empty, and kept for its memory.
+        self.nodes[place].held = outputs;
     }
 
-    fn release_one(&mut self, place: usize, output: Output<R>) {
+    fn release_one(&mut self, place: usize, output: Output<'a>) {
         match output {
             Output::Send { to, message } => self.send(place, to, message),
             Output::Reply { ticket, reply } => self.reply(place, ticket, reply),
             Output::Note(note) => self.note(place, &note),
-            Output::Save(_) => {}
         }
     }
 
@@ -244,12 +239,12 @@ impl<R: Replica<Machine = Store>> World<R> {
         }
     }
 
-    fn send(&mut self, from: usize, to: NodeId, message: R::Message) {
+    fn send(&mut self, from: usize, to: NodeId, message: Letter<'a>) {
         let Some(place) = self.place_of(to).filter(|place| *place != from) else {
             return;
         };
         let message = self.perhaps_false(from, message);
-        let description = R::describe(&message);
+        let description = message.describe();
         self.traffic.count(description.kind, description.bytes);
         let (copies, passage) = self.network.send(self.now, from, place, description.bytes);
         if copies[0].is_none() && self.recording.is_told() {
@@ -257,7 +252,7 @@ impl<R: Replica<Machine = Store>> World<R> {
         }
         let [first, second] = copies;
         if let Some(at) = second {
-            let message = message.clone();
+            let message = message.copy();
             self.put_message(at, from, place, passage, message);
         }
         if let Some(at) = first {
@@ -266,13 +261,13 @@ impl<R: Replica<Machine = Store>> World<R> {
     }
 
     /// A node that lies says now and then what it said to somebody else before.
-    fn perhaps_false(&mut self, place: usize, message: R::Message) -> R::Message {
+    fn perhaps_false(&mut self, place: usize, message: Letter<'a>) -> Letter<'a> {
         let node = &mut self.nodes[place];
         if !node.lies {
             node.said = None;
             return message;
         }
-        let before = node.said.replace(message.clone());
+        let before = node.said.replace(message.copy());
         let lies = self.lies.percent(LIES);
         before.filter(|_| lies).unwrap_or(message)
     }
@@ -283,7 +278,7 @@ impl<R: Replica<Machine = Store>> World<R> {
         from: usize,
         to: usize,
         passage: Passage,
-        message: R::Message,
+        message: Letter<'a>,
     ) {
         let event = Event::Arrives {
             from,
@@ -354,14 +349,14 @@ impl<R: Replica<Machine = Store>> World<R> {
         from: usize,
         to: usize,
         sent: Nanos,
-        message: &R::Message,
+        message: &Letter<'a>,
         arrived: bool,
     ) {
         let (from, to) = (&self.names[from], &self.names[to]);
         self.recording.tell(self.now, || Happening::Message {
             from: from.to_string(),
             to: to.to_string(),
-            kind: R::describe(message).kind.to_owned(),
+            kind: message.describe().kind.to_owned(),
             sent,
             arrived,
         });

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use testimony_consensus::NodeId;
 use testimony_consensus::bug::Bug;
-use testimony_consensus::machine::store::Store;
-use testimony_consensus::replica::{Breach, Output, Replica, Role, Setup};
+use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
     Plan, ProcessId, Recovery, Signal, Site, StatusSample,
@@ -14,6 +13,7 @@ use testimony_engine::{
 
 use super::agenda::Agenda;
 use super::client::{Client, Heard, Rules};
+use super::cores::{Cores, Letter};
 use super::faults::Faults;
 use super::finding::{Costs, Finding, SimError, Simulated, Traffic as KindOfTraffic};
 use super::network::{Network, Passage, Traffic};
@@ -32,12 +32,12 @@ const EVENTS_MAX: u64 = 200_000_000;
 const COMPARE_EVERY: u64 = 10;
 
 /// A run.
-pub(super) struct World<R: Replica<Machine = Store>> {
+pub(super) struct World<'a> {
     pub(super) now: Nanos,
-    pub(super) agenda: Agenda<Event<R>>,
+    pub(super) agenda: Agenda<Event<'a>>,
     pub(super) conductor: Conductor,
     pub(super) signals: VecDeque<Signal>,
-    pub(super) nodes: Vec<Node<R>>,
+    pub(super) nodes: Vec<Node<'a>>,
     pub(super) names: Vec<NodeName>,
     pub(super) network: Network,
     pub(super) traffic: Traffic,
@@ -47,7 +47,7 @@ pub(super) struct World<R: Replica<Machine = Store>> {
     /// Who asked with each ticket, and whether an answer still counts.
     pub(super) askers: Vec<Asker>,
     pub(super) recording: Recording,
-    pub(super) audit: R::Audit,
+    pub(super) cores: &'a dyn Cores,
     pub(super) breach: Option<Finding>,
     pub(super) deaths: Vec<String>,
     pub(super) costs: Costs,
@@ -68,14 +68,14 @@ pub(super) struct World<R: Replica<Machine = Store>> {
 }
 
 /// Something that happens at its time.
-pub(super) enum Event<R: Replica> {
+pub(super) enum Event<'a> {
     /// A message reaches the end of its way.
     Arrives {
         from: usize,
         to: usize,
         sent: Nanos,
         passage: Passage,
-        message: R::Message,
+        message: Letter<'a>,
     },
     /// A tick of a node's clock.
     Tick { node: usize, life: u32 },
@@ -117,9 +117,10 @@ pub(super) enum Asker {
     Nobody,
 }
 
-impl<R: Replica<Machine = Store>> World<R> {
+impl<'a> World<'a> {
     pub(super) fn new(
         plan: &Plan,
+        cores: &'a dyn Cores,
         bug: Option<Bug>,
         options: SimOptions,
     ) -> Result<Self, SimError> {
@@ -136,11 +137,11 @@ impl<R: Replica<Machine = Store>> World<R> {
             traffic: Traffic::default(),
             faults: Faults::new(plan),
             clients: BTreeMap::new(),
-            rules: rules::<R>(plan),
+            rules: rules(plan, cores.has_sessions()),
             names,
             askers: Vec::new(),
             recording,
-            audit: R::Audit::default(),
+            cores,
             breach: None,
             deaths: Vec::new(),
             costs: Costs::default(),
@@ -188,7 +189,7 @@ impl<R: Replica<Machine = Store>> World<R> {
         self.finished || (self.until_breach && self.breach.is_some())
     }
 
-    fn happen(&mut self, event: Event<R>) {
+    fn happen(&mut self, event: Event<'a>) {
         match event {
             Event::Arrives {
                 from,
@@ -251,11 +252,8 @@ impl<R: Replica<Machine = Store>> World<R> {
 
     fn look(&mut self) {
         self.looks += 1;
-        let nodes = self
-            .names
-            .iter()
-            .cloned()
-            .zip(self.nodes.iter().map(|node| self.status(node)));
+        let statuses = (0..self.nodes.len()).map(|place| self.status(place));
+        let nodes = self.names.iter().cloned().zip(statuses);
         let sample = StatusSample {
             time: self.now,
             nodes: nodes.collect(),
@@ -280,16 +278,19 @@ impl<R: Replica<Machine = Store>> World<R> {
 
     /// A node leads, or none ever will.
     fn serves(&self, status: &ClusterStatus) -> bool {
-        let cores = || self.nodes.iter().filter_map(|node| node.core.as_ref());
-        status.leader().is_some() || cores().all(|core| core.view().role == Role::Peer)
+        status.leader().is_some() || self.views().flatten().all(|view| view.role == Role::Peer)
+    }
+
+    /// What each node takes itself for, unless it is down.
+    pub(super) fn views(&self) -> impl Iterator<Item = Option<View>> {
+        (0..self.nodes.len()).map(|place| self.cores.view(place))
     }
 
     /// What a node says of itself: nothing while it is down or stands still.
-    fn status(&self, node: &Node<R>) -> NodeStatus {
-        let Some(core) = node.core.as_ref().filter(|_| !node.paused) else {
+    fn status(&self, place: usize) -> NodeStatus {
+        let Some(view) = self.cores.view(place).filter(|_| !self.nodes[place].paused) else {
             return NodeStatus::default();
         };
-        let view = core.view();
         let leader = view.leader.and_then(|id| self.place_of(id));
         let role = match view.role {
             Role::Peer => None,
@@ -318,25 +319,31 @@ impl<R: Replica<Machine = Store>> World<R> {
             None if self.started => self.costs.leaderless = self.costs.leaderless + LOOK_EVERY,
             None => {}
         }
-        let kept = self.nodes.iter().filter_map(|node| node.core.as_ref());
-        let kept = kept.map(|core| core.view().kept).max().unwrap_or(0);
+        let kept = self
+            .views()
+            .flatten()
+            .map(|view| view.kept)
+            .max()
+            .unwrap_or(0);
         self.costs.log_max = self.costs.log_max.max(kept);
     }
 
     /// Nodes that executed equally many commands have the same state.
     fn compare_states(&mut self) {
-        let mut states: BTreeMap<u64, (usize, &Store)> = BTreeMap::new();
-        let mut differ = None;
-        for (place, node) in self.nodes.iter().enumerate() {
-            let Some((applied, store)) = node.core.as_ref().and_then(Replica::state) else {
-                continue;
-            };
-            match states.get(&applied) {
-                Some((_, known)) if *known == store => {}
-                Some((other, _)) => differ = Some((*other, place, applied)),
-                None => drop(states.insert(applied, (place, store))),
-            }
-        }
+        let cores = self.cores;
+        let states: Vec<_> = (0..self.nodes.len())
+            .map(|place| cores.state(place))
+            .collect();
+        let known = || {
+            states
+                .iter()
+                .enumerate()
+                .filter_map(|(place, state)| Some((place, state.as_ref()?)))
+        };
+        let differ = known().rev().find_map(|(place, (applied, store))| {
+            let (first, (_, other)) = known().find(|(_, state)| state.0 == *applied)?;
+            (first != place && **other != **store).then_some((first, place, *applied))
+        });
         if let Some((one, other, applied)) = differ {
             let (one, other) = (&self.names[one], &self.names[other]);
             self.breached(Breach {
@@ -415,7 +422,7 @@ impl<R: Replica<Machine = Store>> World<R> {
     }
 }
 
-fn nodes<R: Replica>(plan: &Plan, bug: Option<Bug>) -> Vec<Node<R>> {
+fn nodes<'a>(plan: &Plan, bug: Option<Bug>) -> Vec<Node<'a>> {
     let ids: Vec<NodeId> = (1..=u64::from(plan.nodes)).map(NodeId).collect();
     let setup = |id: NodeId| Setup {
         id,
@@ -450,19 +457,14 @@ fn homes(plan: &Plan) -> Vec<usize> {
     (0..u64::from(plan.clients)).map(home).collect()
 }
 
-fn rules<R: Replica>(plan: &Plan) -> Rules {
+fn rules(plan: &Plan, sessions: bool) -> Rules {
     let attempt = plan.settings.get("attempt-timeout");
     let attempt = attempt.and_then(|text| testimony_engine::span::parse(text).ok());
     Rules {
-        sessions: R::SESSIONS,
+        sessions,
         attempt: attempt.unwrap_or(Duration::from_millis(400)),
         timeout: plan.call_timeout,
         model: plan.model(),
         nodes: plan.node_names(),
     }
-}
-
-/// Whether an output saves something.
-pub(super) fn saves<R: Replica>(output: &Output<R>) -> bool {
-    matches!(output, Output::Save(_))
 }
