@@ -17,6 +17,7 @@ use crate::budget::Budget;
 use crate::check::{Decision, conclude_recorded};
 use crate::court::Ruled;
 use crate::models::canonical;
+use crate::sorting::Sorting;
 use crate::verdict::{Algorithm, Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness};
 use crate::zones::{Conflict, Zoned};
 use keys::Keys;
@@ -133,7 +134,7 @@ impl<'a> Docket<'a> {
         judgement.steps += ruling.work.steps;
         judgement.stored += ruling.work.stored;
         judgement.algorithms.extend(ruling.algorithms);
-        judgement.algorithms.sort_unstable();
+        judgement.algorithms.order_by_key(|&algorithm| algorithm);
         judgement.algorithms.dedup();
         match ruling.decision {
             Ruled::Orders(slow) => {

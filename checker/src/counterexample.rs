@@ -12,6 +12,7 @@ use crate::court::Court;
 use crate::explain::Explanation;
 use crate::partition::narrow;
 use crate::search::{Answer, Limits};
+use crate::sorting::Sorting;
 use crate::verdict::{ConfirmedBy, Counterexample, Exhausted, Reason, Verdict};
 pub(crate) use prefix::{open, precedes};
 use shrinker::{Shrinker, Shrunk};
@@ -68,7 +69,7 @@ where
         .map(|op| op.call.index)
         .collect();
     notes.retain(|note| shown.contains(&note.operation));
-    notes.sort_by(|a, b| (a.operation, &a.text).cmp(&(b.operation, &b.text)));
+    notes.order_by_key(|note| (note.operation, note.text.clone()));
     notes.dedup();
     Verdict::Illegal(Box::new(Counterexample {
         key: key.clone(),

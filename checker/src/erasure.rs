@@ -19,6 +19,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Answer, Call, Function, Model as Kind, Operation, Outcome, Value};
 
 use crate::models::canonical;
+use crate::sorting::Sorting;
 pub(crate) use suspects::suspects;
 
 /// What the notes of a counterexample say of an operation that is told without some elements: its
@@ -53,7 +54,7 @@ pub(crate) fn elements(
     if kind == Kind::Log {
         // Together, those that can be left out while offsets are kept.
         let placed: FxHashSet<Value> = operations.iter().flat_map(told).map(|it| it.0).collect();
-        elements.sort_by_key(|element| !placed.contains(element));
+        elements.order_by_key(|element| !placed.contains(element));
     }
     elements
 }

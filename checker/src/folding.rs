@@ -27,6 +27,7 @@ use testimony_history::{
 use crate::erasure::ELIDED;
 use crate::models::canonical;
 use crate::models::counter::number;
+use crate::sorting::Sorting;
 
 /// Operations that say less, and that no order explains only if none explains those they are from.
 #[derive(Debug)]
@@ -241,7 +242,7 @@ impl<'a> Log<'a> {
         }
         let end = |&place: &usize| self.operations[place].returned.unwrap_or(Position::MAX);
         for places in spare.values_mut() {
-            places.sort_by_key(|place| std::cmp::Reverse((end(place), *place)));
+            places.order_by_key(|place| std::cmp::Reverse((end(place), *place)));
         }
         spare
     }

@@ -5,6 +5,7 @@
 use testimony_history::{Answer, Call, Operation, Outcome, Position};
 
 use crate::divisor::{added, told};
+use crate::sorting::Sorting;
 
 type Recorded = Operation<Call, Answer>;
 
@@ -63,7 +64,7 @@ impl Bounds {
 pub(crate) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
     let counter = Counter::of(operations);
     let mut by_return = counter.told.clone();
-    by_return.sort_unstable_by_key(|told| told.returned);
+    by_return.order_by(|told| told.returned);
     let leaps = counter.told.iter().flat_map(|then| {
         let before = by_return.partition_point(|told| told.returned < then.called);
         let earlier = &by_return[before.saturating_sub(EARLIER)..before];

@@ -109,6 +109,7 @@ mod seeds;
     reason = "the tests of the search need a part of the simulation"
 )]
 mod simulated;
+mod sorting;
 pub mod stream;
 mod table;
 mod trial;

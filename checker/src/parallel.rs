@@ -19,28 +19,30 @@ pub(crate) fn map<T: Sync, R: Send>(
     if threads <= 1 {
         return items.iter().map(work).collect();
     }
+    let results: Vec<Mutex<Option<R>>> = items.iter().map(|_| Mutex::new(None)).collect();
+    share(threads, items.len(), &|at| {
+        let result = work(&items[at]);
+        *results[at].lock().expect("no thread panics with the lock") = Some(result);
+    });
+    let done = |result: Mutex<Option<R>>| {
+        result
+            .into_inner()
+            .ok()
+            .flatten()
+            .expect("every item was worked on")
+    };
+    results.into_iter().map(done).collect()
+}
+
+/// Lets so many threads take the numbers below `count`, each the next one that is free.
+fn share(threads: usize, count: usize, work: &(dyn Fn(usize) + Sync)) {
     let next = AtomicUsize::new(0);
-    let results = Mutex::new(Vec::with_capacity(items.len()));
+    let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|at| *at < count);
     thread::scope(|scope| {
         for _ in 0..threads {
-            scope.spawn(|| {
-                loop {
-                    let at = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(item) = items.get(at) else { break };
-                    let result = work(item);
-                    results
-                        .lock()
-                        .expect("no thread panics with the lock")
-                        .push((at, result));
-                }
-            });
+            scope.spawn(|| std::iter::from_fn(take).for_each(work));
         }
     });
-    let mut results = results
-        .into_inner()
-        .expect("no thread panics with the lock");
-    results.sort_by_key(|(at, _)| *at);
-    results.into_iter().map(|(_, result)| result).collect()
 }
 
 /// Does the work on each part on a thread of its own, the first on the calling one. Results are in

@@ -6,6 +6,8 @@
 use rustc_hash::FxHashMap;
 use testimony_history::{History, Operation, Outcome, Position, Value};
 
+use crate::sorting::Sorting;
+
 /// One operation that may have happened, as a judge sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Op<I, O> {
@@ -95,7 +97,7 @@ fn parts<I, O, J, P>(
         place_of.push(place);
     }
     let mut order: Vec<usize> = (0..keys.len()).collect();
-    order.sort_by(|&a, &b| keys[a].0.cmp(&keys[b].0));
+    order.order_by_key(|&key| &keys[key].0);
     let mut rank = vec![0; keys.len()];
     for (place, &key) in order.iter().enumerate() {
         rank[key] = place;

@@ -10,6 +10,8 @@ use testimony_history::{
     Answer, Call, Function, Model, Operation, Outcome, Position, RecordedHistory, Value,
 };
 
+use crate::sorting::Sorting;
+
 type Op = Operation<Call, Answer>;
 
 /// More first values than these are not tried.
@@ -37,7 +39,7 @@ impl Guesses {
     pub(super) fn of(model: Model, history: &RecordedHistory) -> Self {
         let happened = |op: &&Op| !matches!(op.outcome, Outcome::Failed);
         let mut operations: Vec<&Op> = history.operations().iter().filter(happened).collect();
-        operations.sort_by_key(|op| op.returned.unwrap_or(Position::MAX));
+        operations.order_by(|op| op.returned.unwrap_or(Position::MAX));
         match model {
             Model::Register | Model::CasRegister | Model::Kv => cell(&operations),
             Model::Counter => counter(&operations),
@@ -301,7 +303,7 @@ fn queue(operations: &[&Op]) -> Guesses {
             first.push(op);
         }
     }
-    first.sort_by_key(|op| op.called);
+    first.order_by(|op| op.called);
     let in_turn = |pair: &[&Op]| pair[0].returned.is_some_and(|end| end < pair[1].called);
     if first.is_empty() {
         return Guesses::all([]);

@@ -5,6 +5,7 @@ use testimony_history::compact::CompactHistory;
 use testimony_history::{Answer, Call, Operation, RecordedHistory};
 
 use crate::relaxation;
+use crate::sorting::Sorting;
 use crate::verdict::{Note, Verdict};
 use crate::zones::Conflict;
 
@@ -42,7 +43,7 @@ impl Conflict {
                     found.notes.push(Note { operation, text });
                 }
             }
-            found.notes.sort_by_key(|note| note.operation);
+            found.notes.order_by(|note| note.operation);
             found.notes.dedup();
         }
         verdict

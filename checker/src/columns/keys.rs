@@ -5,6 +5,7 @@ use testimony_history::{CompactHistory, Value};
 
 use crate::parallel;
 use crate::partition::narrow;
+use crate::sorting::Sorting;
 
 /// The keys that some operation that may have happened was called on, in the order of their values,
 /// no key first.
@@ -59,7 +60,7 @@ impl Keys {
                 *count += 1;
             }
         }
-        ids.sort_by_key(|&key| (key != ValueId::ABSENT).then(|| history.values().get(key)));
+        ids.order_by_key(|&key| (key != ValueId::ABSENT).then(|| history.values().get(key)));
         let operations = ids.iter().map(|&key| counts[place(key)] as usize);
         let operations = operations.collect();
         let mut numbers = counts;

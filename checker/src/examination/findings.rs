@@ -11,6 +11,7 @@ use super::versions::{Moment, Versions};
 use super::{Answers, Counted, Doubt, Examination, Missing, StaleRead, Staleness, Unit};
 use super::{delta, staleness};
 use crate::models::{Cell, Decoded};
+use crate::sorting::Sorting;
 
 /// What has been found on the keys so far.
 pub(super) struct Findings<'a> {
@@ -141,7 +142,7 @@ impl<'a> Findings<'a> {
         }
         let operations = self.history.operations();
         let mut reads = self.stale;
-        reads.sort_by_key(|read| {
+        reads.order_by_key(|read| {
             let worst_first = std::cmp::Reverse((read.lag, read.versions));
             (worst_first, read.operation)
         });

@@ -14,6 +14,7 @@ use super::tally::{
 use super::versions::{Deed, INITIAL, Moment, NEVER, Sight, Versions};
 use super::{Answers, Doubt};
 use crate::partition::narrow;
+use crate::sorting::Sorting;
 
 /// What one operation of a process did to a key.
 #[derive(Clone, Copy, Debug)]
@@ -153,7 +154,7 @@ pub(super) fn acts_of_sessions(acts: impl Iterator<Item = (u64, bool)>) -> Vec<V
 /// The steps of each process on a key, in order.
 fn sessions(key: &Versions) -> Vec<Vec<Step>> {
     let mut order: Vec<u32> = (0..narrow(key.deeds.len())).collect();
-    order.sort_by_key(|&deed| key.deeds[deed as usize].process);
+    order.order_by(|&deed| key.deeds[deed as usize].process);
     let same = |a: &u32, b: &u32| key.deeds[*a as usize].process == key.deeds[*b as usize].process;
     order
         .chunk_by(same)

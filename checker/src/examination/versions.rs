@@ -9,6 +9,7 @@ use super::{Answers, Span};
 use crate::models::cell::{CellInput, CellOutput};
 use crate::models::{Cell, Decoded, KeyedInput};
 use crate::partition::narrow;
+use crate::sorting::Sorting;
 
 /// A point on the axis that everything is measured on.
 pub(super) type Moment = i64;
@@ -196,7 +197,7 @@ impl Versions {
         let happened = (0..narrow(self.versions.len()))
             .filter(|&version| self.versions[version as usize].happened);
         let mut order: Vec<u32> = happened.collect();
-        order.sort_by_key(|&version| self.versions[version as usize].effect);
+        order.order_by_key(|&version| self.versions[version as usize].effect);
         for version in order {
             self.hand_back(version);
         }

@@ -16,6 +16,7 @@ use super::{Decided, Expert};
 use crate::model::Model;
 use crate::partition::{Op, narrow};
 use crate::search::{Answer, Found, Limits, Work};
+use crate::sorting::Sorting;
 use crate::verdict::{Algorithm, Reason};
 
 /// Decides a partition by the expert's own algorithm, if that covers it.
@@ -168,7 +169,7 @@ fn tighter<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> Option<Neighbour<I, O>> {
             return None;
         }
     }
-    tighter.sort_by_key(|op| op.called);
+    tighter.order_by(|op| op.called);
     Some(Neighbour {
         ops: tighter,
         is_tighter: true,

@@ -19,6 +19,7 @@ use super::{Decided, Expert, Judged, MOST_STATES, Simplified, Stretch};
 use crate::budget::Budget;
 use crate::models::mutex::{Mutex, MutexInput, MutexOutput, MutexState};
 use crate::partition::{Op, select};
+use crate::sorting::Sorting;
 use crate::verdict::Algorithm;
 
 type MutexOp = Op<MutexInput, MutexOutput>;
@@ -92,7 +93,7 @@ fn tokens_rise(ops: &[MutexOp]) -> bool {
             Some(MutexOutput::Refused | MutexOutput::Released) | None => None,
         })
         .collect();
-    grants.sort_by_key(|(token, _)| *token);
+    grants.order_by_key(|(token, _)| *token);
     let mut last_call = 0;
     grants.windows(2).all(|pair| pair[0].0 < pair[1].0)
         && grants.iter().all(|(_, op)| {

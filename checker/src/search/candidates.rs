@@ -113,7 +113,7 @@ impl<'w> Lister<'w> {
                 }
             }
         }
-        candidates[start..].sort_unstable_by_key(|&op| self.window.rank[op as usize]);
+        sort_by_rank(&mut candidates[start..], &self.window.rank);
         if self.prunings.alike {
             self.keep_first_of_each_label(forced, start, candidates);
         }
@@ -225,4 +225,9 @@ impl<'w> Lister<'w> {
             Some(without) => without != after,
         }
     }
+}
+
+/// A function of its own, or the sort would be compiled for each model.
+fn sort_by_rank(candidates: &mut [u32], rank: &[u32]) {
+    candidates.sort_unstable_by_key(|&op| rank[op as usize]);
 }

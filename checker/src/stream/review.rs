@@ -16,6 +16,7 @@ use super::{EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violatio
 use crate::budget::Budget;
 use crate::models::{Bundled, canonical, owned_bytes};
 use crate::partition::{Op, Partition, narrow, retain};
+use crate::sorting::Sorting;
 use crate::trial::{Finding, Trial};
 use crate::verdict::Reason;
 
@@ -301,7 +302,7 @@ impl<B: Bundled> Story<B> {
     fn first_illegal(&self, model: &B, budget: &Budget) -> Standing {
         let is_new = |op: &&Told<_, _>| op.ended > self.legal && op.ended < Position::MAX;
         let mut ends: Vec<&Told<_, _>> = self.told.iter().filter(is_new).collect();
-        ends.sort_unstable_by_key(|op| op.ended);
+        ends.order_by(|op| op.ended);
         let (mut legal, mut illegal) = (0, ends.len().saturating_sub(1));
         while legal < illegal {
             let middle = legal + (illegal - legal) / 2;

@@ -58,6 +58,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Value};
 
 use crate::models::register::Access;
+use crate::sorting::Sorting;
 use line::{Line, Moment, Zone};
 
 /// A register whose values are told apart by when they were written.
@@ -357,7 +358,7 @@ impl Zoned {
             }
         }
         // No two are called at one moment, so the order is not that of the tables.
-        past.sort_by_key(|past| past.called);
+        past.order_by(|past| past.called);
         done.sort_unstable();
         (past, done)
     }

@@ -9,6 +9,7 @@ use testimony_history::{Function, Position, Value};
 use super::Recorded;
 use crate::excerpt::moved;
 use crate::models::canonical;
+use crate::sorting::Sorting;
 
 /// The call and the return of an operation; the last position if it never returned.
 type Span = (Position, Position);
@@ -78,8 +79,8 @@ fn taken_too_often(stays: &[Stay<'_>]) -> Option<Value> {
 fn out_of_order(stays: &[Stay<'_>]) -> Vec<Value> {
     let mut calls: Vec<Passage<'_>> = stays.iter().filter_map(Stay::passage).collect();
     let mut returns = calls.clone();
-    calls.sort_by_key(|passage| passage.came.0);
-    returns.sort_by_key(|passage| passage.came.1);
+    calls.order_by(|passage| passage.came.0);
+    returns.order_by(|passage| passage.came.1);
     let mut returns = returns.into_iter().peekable();
     // Of those that had come by then, the one that left last.
     let mut latest: Option<Passage<'_>> = None;

@@ -31,6 +31,7 @@ mod state;
 use super::{CounterOp, Height};
 use crate::expert::timeline::{Point, Timeline};
 use crate::search::{Answer, Found, Limits, Work};
+use crate::sorting::Sorting;
 use crate::table::Settled;
 use choices::{Choice, Choices};
 use stages::{Deed, Stages};
@@ -166,7 +167,7 @@ impl Search<'_> {
                 .iter()
                 .map(|&at| self.stages.spares[at as usize]);
             let mut adds: Vec<Deed> = chosen.chain(spares).collect();
-            adds.sort_unstable_by_key(|add| add.call);
+            adds.order_by(|add| add.call);
             let mut from = frame.state.from;
             let standing = stage.told.iter().chain(&stage.seers).copied();
             let standing = standing.map(|op| (timeline.calls[op as usize], op));

@@ -6,6 +6,7 @@ use super::MutexOp;
 use crate::expert::Judged;
 use crate::expert::timeline::{NEVER, Point, Timeline};
 use crate::models::mutex::{MutexInput, MutexOutput};
+use crate::sorting::Sorting;
 
 /// A grant and the release that ended it.
 #[derive(Clone, Debug)]
@@ -68,7 +69,7 @@ fn judge_lives(ops: &[MutexOp], timeline: &Timeline) -> Judged {
         Err(Trouble::Contradiction) => return Judged::Contradiction,
         Err(Trouble::NotCovered) => return Judged::NotCovered,
     };
-    deeds.holds.sort_unstable_by_key(|hold| hold.certain_from);
+    deeds.holds.order_by(|hold| hold.certain_from);
     if !in_turn(&deeds.holds) {
         return Judged::Contradiction;
     }

@@ -14,6 +14,7 @@
 
 use super::sweep::{Passage, Places, next_not_above_zero};
 use crate::expert::timeline::NEVER;
+use crate::sorting::Sorting;
 
 /// Gives an unknown dequeue to every value that needs one. Whether there are enough.
 pub(super) fn give_out(
@@ -31,7 +32,7 @@ pub(super) fn give_out(
     };
     let mut needy = needy(values, &emptied);
     needy.sort_unstable();
-    unknown.sort_unstable_by_key(|&op| places.calls[op as usize]);
+    unknown.order_by(|&op| places.calls[op as usize]);
     if needy.len() > unknown.len() {
         return false;
     }

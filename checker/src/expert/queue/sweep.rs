@@ -10,6 +10,7 @@ use super::spare::give_out;
 use super::{QueueInput, QueueOp, QueueOutput};
 use crate::expert::timeline::{NEVER, Timeline};
 use crate::partition::narrow;
+use crate::sorting::Sorting;
 
 /// The places of calls and returns, after those of the values that are there from the start.
 pub(super) struct Places {
@@ -161,9 +162,9 @@ impl Passage {
 /// Whether some value is enqueued for certain before another, and dequeued for certain after it.
 fn overtaken(values: &[Passage]) -> bool {
     let mut by_end: Vec<&Passage> = values.iter().collect();
-    by_end.sort_unstable_by_key(|value| value.in_until);
+    by_end.order_by(|value| value.in_until);
     let mut by_start: Vec<&Passage> = values.iter().collect();
-    by_start.sort_unstable_by_key(|value| value.in_from);
+    by_start.order_by(|value| value.in_from);
     let mut earlier = by_end.into_iter().peekable();
     let mut last_out = 0;
     by_start.into_iter().any(|value| {

@@ -14,6 +14,7 @@ use testimony_history::Value;
 
 use super::{QueueInput, QueueOp, QueueOutput, distinct, judge};
 use crate::expert::Judged;
+use crate::sorting::Sorting;
 
 /// Judges a queue in which every value is enqueued once, and all links are between dequeues.
 /// O(n log n).
@@ -34,7 +35,7 @@ pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> Judged {
     if rest.iter().any(is_over) {
         return Judged::Contradiction;
     }
-    rest.sort_by_key(|op| op.called);
+    rest.order_by(|op| op.called);
     let mut judged = judge(initial, &rest);
     if let Judged::Order(order) = &mut judged {
         order

@@ -18,6 +18,7 @@ use super::elements::{Deed, Elements, deed};
 use crate::expert::timeline::{NEVER, Point, Timeline};
 use crate::models::set::{Set, SetOutput};
 use crate::partition::narrow;
+use crate::sorting::Sorting;
 
 /// No operation.
 const NONE: u32 = u32::MAX;
@@ -88,7 +89,7 @@ fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<Group<'a>>> {
             reads.push((read, narrow(number)));
         }
     }
-    reads.sort_by_key(|(read, _)| read.len());
+    reads.order_by(|(read, _)| read.len());
     let mut groups: Vec<Group<'_>> = Vec::new();
     let mut last = model.initial();
     for (read, op) in reads {

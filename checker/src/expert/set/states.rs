@@ -14,6 +14,7 @@ use super::{SetInput, SetOp, SetOutput};
 use crate::expert::{MOST_STATES, Stretch};
 use crate::model::Model;
 use crate::models::set::{Set, SetState};
+use crate::sorting::Sorting;
 
 /// The states; `None` if there are too many, or if nothing reads all elements.
 pub(super) fn possible(
@@ -104,7 +105,7 @@ fn pasts<'s>(
         note(&mut pasts, op, certain);
     }
     let mut pasts: Vec<(&Value, Past)> = pasts.into_iter().collect();
-    pasts.sort_by_key(|(element, _)| *element);
+    pasts.order_by_key(|(element, _)| *element);
     pasts
 }
 

@@ -4,6 +4,7 @@ use testimony_history::Origin;
 
 use super::{Event, EventId, Fate, HELD, Tracked, Watch};
 use crate::models::Bundled;
+use crate::sorting::Sorting;
 
 /// An operation that was called before an object was watched.
 pub(in crate::stream) struct Earlier<M: Bundled> {
@@ -42,7 +43,7 @@ impl<M: Bundled> Watch<M> {
             });
         }
         // A write and its return may have one time.
-        events.sort_by_key(|(time, event)| (*time, matches!(event, Event::End { .. })));
+        events.order_by_key(|(time, event)| (*time, matches!(event, Event::End { .. })));
         watch
             .events
             .extend(events.into_iter().map(|(_, event)| event));

@@ -6,6 +6,7 @@ use super::{CounterOp, Height};
 use crate::expert::timeline::{NEVER, Point, Timeline};
 use crate::models::counter::{CounterInput, CounterOutput};
 use crate::partition::narrow;
+use crate::sorting::Sorting;
 
 /// An add that told nothing.
 #[derive(Clone, Copy, Debug)]
@@ -93,7 +94,7 @@ impl Stages {
                 _ => {}
             }
         }
-        stages.spares.sort_by_key(|spare| spare.amount);
+        stages.spares.order_by_key(|spare| spare.amount);
         stages
             .stack(seen, sign * initial, ops, timeline)
             .then_some(stages)

@@ -1,0 +1,101 @@
+//! Sorting by a key, compiled once.
+//!
+//! `sort_by_key` of the standard library is compiled anew for each closure, and in generic code for
+//! each model: a fifth of this crate's machine code. Here places are sorted, and the things follow.
+//! That takes memory, so the inner loop of a search keeps to the standard library.
+
+use std::cmp::Ordering;
+
+/// Stable sorts of a slice. O(n log n).
+pub(crate) trait Sorting<T> {
+    /// By a number.
+    fn order_by<N: Unsigned>(&mut self, number: impl Fn(&T) -> N);
+    /// By any key; slower, since every comparison is a call through a pointer.
+    fn order_by_key<K: Ord>(&mut self, key: impl Fn(&T) -> K);
+}
+
+impl<T> Sorting<T> for [T] {
+    fn order_by<N: Unsigned>(&mut self, number: impl Fn(&T) -> N) {
+        let places = places_by_number(self.len(), &|at| number(&self[at]).widened());
+        arrange(self, places);
+    }
+
+    fn order_by_key<K: Ord>(&mut self, key: impl Fn(&T) -> K) {
+        let places = places_by(self.len(), &|a, b| key(&self[a]).cmp(&key(&self[b])));
+        arrange(self, places);
+    }
+}
+
+/// A number that keeps its order in 64 bits.
+pub(crate) trait Unsigned {
+    fn widened(self) -> u64;
+}
+
+impl Unsigned for u32 {
+    fn widened(self) -> u64 {
+        self.into()
+    }
+}
+
+impl Unsigned for u64 {
+    fn widened(self) -> u64 {
+        self
+    }
+}
+
+impl Unsigned for usize {
+    fn widened(self) -> u64 {
+        self as u64
+    }
+}
+
+/// Where each thing is to come from; nothing if all are in their places.
+fn places_by_number(len: usize, number: &dyn Fn(usize) -> u64) -> Vec<usize> {
+    if (0..len).map(number).is_sorted() {
+        return Vec::new();
+    }
+    let mut numbered: Vec<(u64, usize)> = (0..len).map(|at| (number(at), at)).collect();
+    numbered.sort_by_key(|&(number, _)| number);
+    numbered.into_iter().map(|(_, at)| at).collect()
+}
+
+fn places_by(len: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<usize> {
+    let mut places: Vec<usize> = (0..len).collect();
+    places.sort_by(|&a, &b| compare(a, b));
+    places
+}
+
+/// Brings to each place the thing that is at `from[place]`, circle by circle. O(n).
+fn arrange<T>(things: &mut [T], mut from: Vec<usize>) {
+    for first in 0..from.len() {
+        let mut at = first;
+        loop {
+            let next = std::mem::replace(&mut from[at], at);
+            if next == first {
+                break;
+            }
+            things.swap(at, next);
+            at = next;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn both_sort_as_the_standard_library_does(keys in prop::collection::vec(0..9_u32, 0..60)) {
+            let mut expected: Vec<(usize, u32)> = keys.into_iter().enumerate().collect();
+            let (mut by_number, mut by_key) = (expected.clone(), expected.clone());
+            expected.sort_by_key(|thing| thing.1);
+            by_number.order_by(|thing| thing.1);
+            by_key.order_by_key(|thing| thing.1);
+            prop_assert_eq!(&by_number, &expected);
+            prop_assert_eq!(&by_key, &expected);
+        }
+    }
+}
