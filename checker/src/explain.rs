@@ -82,6 +82,14 @@ impl Why {
 }
 
 impl Explanation {
+    /// Whether it names what contradicts what, and not only where every order gets stuck.
+    pub fn is_plain(&self) -> bool {
+        let is_stuck = |sentence: &String| {
+            [frontier::ALL_STUCK, frontier::TRIED_STUCK].contains(&sentence.as_str())
+        };
+        !self.headline.is_empty() && !self.sentences.iter().any(is_stuck)
+    }
+
     fn begin_after(&mut self, deed: &str) {
         let accusations = self.accusations.iter_mut();
         let headlines = accusations.map(|accusation| &mut accusation.headline);
@@ -103,7 +111,7 @@ impl Explanation {
         }
         let start = format!("{}.", alone.sentence(0));
         self.sentences.retain(|sentence| *sentence != start);
-        let start = format!("Nothing that came before this matters, or is counted: {start}");
+        let start = format!("Start here: {start}");
         self.sentences.insert(0, start);
         self
     }

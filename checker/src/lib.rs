@@ -100,10 +100,10 @@ mod refutation;
 mod relaxation;
 mod search;
 #[cfg(test)]
-#[path = "../tests/seeds/mod.rs"]
+#[path = "../tests/claims/seeds/mod.rs"]
 mod seeds;
 #[cfg(test)]
-#[path = "../tests/simulated/mod.rs"]
+#[path = "../tests/claims/simulated/mod.rs"]
 #[expect(
     dead_code,
     reason = "the tests of the search need a part of the simulation"

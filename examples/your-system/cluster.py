@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Three servers that run until this program is ended (Ctrl-C, or the end of its input).
+"""Three servers that run until this program is ended (Ctrl-C, `kill`, or the end of its input).
 
 A cluster to try `lab = "external"` on: `external.toml` beside this file says where it is. Each
 server's process number is in `cluster/NODE.pid`, which the commands in that scenario use.
@@ -8,17 +8,19 @@ server's process number is in `cluster/NODE.pid`, which the commands in that sce
 import argparse
 import os
 import signal
+import socket
 import subprocess
 import sys
+import time
 
 NODES = ["n1", "n2", "n3"]
 
 
-def start(number, ports, options):
+def start(number: int, ports: list[str], options: list[str]) -> "subprocess.Popen[bytes]":
     node = NODES[number]
     clients, peers = ports[: len(NODES)], ports[len(NODES) :]
     others = [
-        "%s=127.0.0.1:%s" % (other, peers[place])
+        f"{other}=127.0.0.1:{peers[place]}"
         for place, other in enumerate(NODES)
         if place != number
     ]
@@ -28,19 +30,39 @@ def start(number, ports, options):
         sys.executable,
         os.path.join(os.path.dirname(os.path.abspath(__file__)), "server.py"),
         "--node=" + node,
-        "--clients=127.0.0.1:%s" % clients[number],
-        "--listen=127.0.0.1:%s" % peers[number],
+        f"--clients=127.0.0.1:{clients[number]}",
+        f"--listen=127.0.0.1:{peers[number]}",
         "--peers=" + ",".join(others),
         "--data=" + data,
     ]
     server = subprocess.Popen(command + options, stdin=subprocess.DEVNULL)
     with open(os.path.join("cluster", node + ".pid"), "w") as file:
         file.write(str(server.pid))
-    print("%s answers clients at http://127.0.0.1:%s" % (node, clients[number]), flush=True)
     return server
 
 
-def main():
+def is_taken(port: str) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", int(port))) == 0
+
+
+def announce(node: str, port: str, server: "subprocess.Popen[bytes]") -> None:
+    while not is_taken(port):
+        if server.poll() is not None:
+            sys.exit(f"{node} ended with {server.returncode} before it answered")
+        time.sleep(0.02)
+    print(f"{node} answers clients at http://127.0.0.1:{port}", flush=True)
+
+
+def wait_for_the_end() -> None:
+    # A script gives `cluster.py &` /dev/null to read, whose end means nothing.
+    if os.path.samestat(os.fstat(0), os.stat(os.devnull)):
+        signal.pause()
+    else:
+        sys.stdin.read()
+
+
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     usual = "8001,8002,8003,9001,9002,9003"
     parser.add_argument("--ports", default=usual, help="for clients, then for the nodes")
@@ -48,14 +70,20 @@ def main():
     options = parser.parse_args()
     ports = options.ports.split(",")
     extra = ["--stale"] if options.stale else []
+    for port in filter(is_taken, ports):
+        sys.exit(f"port {port} is taken: end what listens there, or give --ports")
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     servers = [start(number, ports, extra) for number in range(len(NODES))]
     try:
-        sys.stdin.read()
+        for node, port, server in zip(NODES, ports, servers):
+            announce(node, port, server)
+        wait_for_the_end()
     except KeyboardInterrupt:
         pass
-    for server in servers:
-        server.send_signal(signal.SIGKILL)
-        server.wait()
+    finally:
+        for server in servers:
+            server.kill()
+            server.wait()
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ pub(crate) mod origins;
 mod row;
 mod values;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::place::index32;
 use crate::{
@@ -160,6 +160,47 @@ impl CompactHistory {
     /// The `index` of an operation's invocation.
     pub fn index(&self, operation: usize) -> u64 {
         self.origins.index(operation)
+    }
+
+    /// The operations whose invocations have these indices, by their numbers. O(n).
+    pub fn called_at(&self, indices: &[u64]) -> Vec<usize> {
+        let indices: FxHashSet<u64> = indices.iter().copied().collect();
+        (0..self.len())
+            .filter(|&number| indices.contains(&self.index(number)))
+            .collect()
+    }
+
+    /// The operations on a key, or those without any, by their numbers. O(n).
+    pub fn on_key(&self, key: Option<&Value>) -> Vec<u32> {
+        let id = key.map_or(Some(ValueId::ABSENT), |key| self.values.find(key));
+        let rows = (0..).zip(&self.rows).filter(|(_, row)| Some(row.key) == id);
+        rows.map(|(number, _)| number).collect()
+    }
+
+    /// The same of every key, in the order of the keys' first calls. O(n).
+    pub fn by_key(&self) -> Vec<(Value, Vec<u32>)> {
+        let (mut places, mut keys) = (FxHashMap::default(), Vec::new());
+        for (number, row) in (0..)
+            .zip(&self.rows)
+            .filter(|(_, row)| row.key != ValueId::ABSENT)
+        {
+            let place = *places.entry(row.key).or_insert_with(|| {
+                keys.push((self.values.get(row.key), Vec::new()));
+                keys.len() - 1
+            });
+            keys[place].1.push(number);
+        }
+        keys
+    }
+
+    /// The least time of all events; 0 if one has none. O(n).
+    pub fn earliest(&self) -> u64 {
+        self.origins.earliest()
+    }
+
+    /// Takes `zero` off every time. The order of events stays as it is. O(n).
+    pub fn count_time_from(&mut self, zero: u64) {
+        self.origins.count_time_from(zero);
     }
 
     /// The process that called an operation.

@@ -419,9 +419,18 @@ fn read_foreign(
 /// # Errors
 /// Those of `out`, and [`io::ErrorKind::Unsupported`] for Porcupine's formats, which are only read.
 pub fn write(recording: &Recording, format: Format, out: &mut impl io::Write) -> io::Result<()> {
+    write_to_any(recording, format, out)
+}
+
+/// Not generic, so that writing is compiled here, for speed, and not with each caller.
+fn write_to_any(
+    recording: &Recording,
+    format: Format,
+    mut out: &mut dyn io::Write,
+) -> io::Result<()> {
     match format {
-        Format::JsonLines => jsonl::write(recording, out),
-        Format::Edn => edn::write(recording, out),
+        Format::JsonLines => jsonl::write(recording, &mut out),
+        Format::Edn => edn::write(recording, &mut out),
         _ => {
             let message = format!("{} is a format that is only read", format.name());
             Err(io::Error::new(io::ErrorKind::Unsupported, message))

@@ -154,13 +154,15 @@ pub fn read_compact_by<R: Read + Send>(
     options: &CompactOptions,
     conventions: &Conventions,
 ) -> Result<Intake, CompactError> {
-    match read_once(open()?, options, conventions, None)? {
+    match read_once(&mut open()?, options, conventions, None)? {
         Attempt::Read(intake) => Ok(*intake),
-        Attempt::Suggests(model) => match read_once(open()?, options, conventions, Some(model))? {
-            Attempt::Read(intake) => Ok(*intake),
-            // The source has changed between the two.
-            Attempt::Suggests(_) => Err(CompactError::NoModel),
-        },
+        Attempt::Suggests(model) => {
+            match read_once(&mut open()?, options, conventions, Some(model))? {
+                Attempt::Read(intake) => Ok(*intake),
+                // The source has changed between the two.
+                Attempt::Suggests(_) => Err(CompactError::NoModel),
+            }
+        }
     }
 }
 
@@ -170,13 +172,14 @@ enum Attempt {
     Suggests(Model),
 }
 
-fn read_once<R: Read + Send>(
-    mut source: R,
+/// Not generic, so that reading is compiled here, for speed, and not with each caller.
+fn read_once(
+    source: &mut (dyn Read + Send),
     options: &CompactOptions,
     conventions: &Conventions,
     suggested: Option<Model>,
 ) -> Result<Attempt, CompactError> {
-    let start = beginning(&mut source)?;
+    let start = beginning(source)?;
     let is_plain = Saved::of(&start) == Saved::Plainly;
     let told = options.read.format;
     let format = told.or_else(|| detection::detect(&start, conventions));
@@ -208,12 +211,12 @@ fn read_once<R: Read + Send>(
 }
 
 /// As much of the beginning as tells the format.
-fn beginning(source: &mut impl Read) -> io::Result<Vec<u8>> {
+fn beginning(source: &mut dyn Read) -> io::Result<Vec<u8>> {
     let mut start = Vec::new();
     loop {
         let wanted = u64::try_from(detection::LOOKED_AT).unwrap_or(u64::MAX);
         let enough = detection::content(&start).len() >= detection::LOOKED_AT;
-        if enough || source.by_ref().take(wanted).read_to_end(&mut start)? == 0 {
+        if enough || (&mut *source).take(wanted).read_to_end(&mut start)? == 0 {
             return Ok(start);
         }
     }

@@ -54,6 +54,7 @@ pub mod history;
 pub mod intake;
 mod jepsen;
 mod jsonl;
+mod naming;
 pub mod online;
 mod order;
 pub mod pairing;
@@ -84,6 +85,7 @@ pub use intake::{
     CompactError, CompactOptions, CompactRecording, ModelFrom, read_compact, read_compact_by,
 };
 pub use jsonl::{EventReader, PlacedEvent};
+pub use naming::Naming;
 pub use online::{OnlinePairing, Paired};
 pub use pairing::{HistoryError, HistoryProblem};
 pub use place::Place;

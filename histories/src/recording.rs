@@ -171,6 +171,11 @@ pub enum Warning {
     },
     /// No completed operation was told anything, so that any order explains the history.
     NothingTold,
+    /// Times were made smaller after reading, so that people see them from the first event.
+    TimesCountedFrom {
+        /// What was taken off each, in nanoseconds.
+        zero: u64,
+    },
     /// Nothing tells what the times count. No verdict depends on it.
     TimesWithoutUnit {
         /// The line of the first.
@@ -245,12 +250,10 @@ impl fmt::Display for Warning {
                     "line {line}: no newline at the end; the line is complete and was read"
                 )
             }
-            Warning::IndicesRepeat { line } => {
-                write!(
-                    f,
-                    "line {line}: an index repeats; all events were numbered anew"
-                )
-            }
+            Warning::IndicesRepeat { line } => write!(
+                f,
+                "line {line}: an index repeats; all events were numbered anew"
+            ),
             Warning::FreshProcess {
                 process,
                 line,
@@ -299,6 +302,7 @@ impl fmt::Display for Warning {
             | Warning::SuccessUntold { .. }
             | Warning::NamesUnread { .. }
             | Warning::NothingTold
+            | Warning::TimesCountedFrom { .. }
             | Warning::TimesWithoutUnit { .. }
             | Warning::CallsOverlap { .. }
             | Warning::MostlyConcurrent { .. } => self.tell_of_records(f),
@@ -332,6 +336,9 @@ impl Warning {
                  error count as completed"
             ),
             Warning::NamesUnread { names } => write!(f, "not read: {}", names.join(", ")),
+            Warning::TimesCountedFrom { zero } => {
+                write!(f, "times are shown from the first event, at {zero} ns")
+            }
             Warning::NothingTold => f.write_str("no answer was recorded that tells anything"),
             Warning::TimesWithoutUnit { line, unit } => write!(
                 f,

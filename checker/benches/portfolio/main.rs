@@ -9,7 +9,7 @@
 //! | any word | only the rows whose name contains it, such as `register/1000000` |
 
 mod case;
-#[path = "../../tests/load/mod.rs"]
+#[path = "../../tests/claims/load/mod.rs"]
 mod load;
 mod measured;
 mod memory;

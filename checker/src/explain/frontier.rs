@@ -24,6 +24,10 @@ struct Attempt<S> {
     state: S,
 }
 
+/// How such an explanation ends.
+pub(super) const ALL_STUCK: &str = "Every other order gets stuck as early or earlier.";
+pub(super) const TRIED_STUCK: &str = "No order that was tried gets further.";
+
 /// Explains by the longest order that works. `sentence` says what the operation with a number did,
 /// in the past tense, and `step` what it did in that order; `state` is a clause that describes a
 /// state.
@@ -71,9 +75,9 @@ pub(crate) fn explain<M: Model>(
         sentences.push(format!("Nor by any of {others} others."));
     }
     sentences.push(if everything {
-        "Every other order gets stuck as early or earlier.".to_owned()
+        ALL_STUCK.to_owned()
     } else {
-        "No order that was tried gets further.".to_owned()
+        TRIED_STUCK.to_owned()
     });
     let marked = stuck.iter().map(|&op| operations[op].call.index).collect();
     Explanation {

@@ -422,7 +422,7 @@ mod tests {
         let sentences = [
             "p0 wrote 1 and ended at 0.200 s, before p0's write of 2 began at 0.300 s: so 1 was there before 2.",
             "p1 read 2 and ended at 0.500 s, before p2's read of 1 began at 0.600 s: so 2 was there before 1.",
-            "By then each of these values was there once, without a gap, so none can have come back.",
+            "By then each of these values had appeared only once, so none can have come back.",
         ];
         assert_eq!(told.sentences, sentences);
         let edges: Vec<_> = told
@@ -458,7 +458,7 @@ mod tests {
             panic!("2 came back");
         };
         let last = found.explanation.sentences.last().unwrap();
-        insta::assert_snapshot!(last, @"By then 2 was there once, without a gap, so it cannot have come back.");
+        insta::assert_snapshot!(last, @"By then 2 had appeared only once, so it cannot have come back.");
     }
 
     #[test]

@@ -6,8 +6,8 @@ mod values;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{
-    Answer, Call, Function, Model as Kind, Operation, Origin, Outcome, Position, RecordedHistory,
-    Value,
+    Answer, Call, Function, Model as Kind, Naming, Operation, Origin, Outcome, Position,
+    RecordedHistory, Value,
 };
 
 use super::NAMED;
@@ -30,6 +30,8 @@ pub(crate) struct Words<'a> {
     anchor: Option<u64>,
     /// Decimals of a second; `None` where times cannot be trusted and events are named instead.
     decimals: Option<usize>,
+    /// How events are named then.
+    naming: Naming,
 }
 
 impl<'a> Words<'a> {
@@ -55,6 +57,11 @@ impl<'a> Words<'a> {
             |op: &'a Operation<Call, Answer>| recorded.get(&op.call.index).copied().unwrap_or(op);
         let operations: Vec<_> = history.operations().iter().map(recorded).collect();
         let decimals = decimals(&operations);
+        let naming = Naming::of(
+            operations
+                .iter()
+                .flat_map(|op| op.end.into_iter().chain([op.call])),
+        );
         Words {
             kind,
             operations,
@@ -62,6 +69,7 @@ impl<'a> Words<'a> {
             original: original.operations(),
             anchor: None,
             decimals,
+            naming,
         }
     }
 
@@ -306,7 +314,7 @@ impl<'a> Words<'a> {
     pub(crate) fn time(&self, origin: &Origin) -> String {
         match (self.decimals, origin.time) {
             (Some(decimals), Some(time)) => seconds(time, decimals),
-            _ => format!("event {}", origin.index),
+            _ => self.naming.name(origin),
         }
     }
 

@@ -1,7 +1,8 @@
 //! Chores of the repository: `cargo xtask verify` reads and judges, `cargo xtask fix` writes,
 //! `cargo xtask layers` and `tidy` are parts of verify, `cargo xtask soak` looks for rare failures,
-//! `cargo xtask bench-table` measures, `cargo xtask campaigns` and `costs` simulate.
+//! `cargo xtask bench-table` and `build-cost` measure, `campaigns` and `costs` simulate.
 
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -9,6 +10,7 @@ use clap::{Parser, Subcommand};
 
 mod bench_table;
 mod bugs;
+mod build_cost;
 mod campaigns;
 mod costs;
 mod layers;
@@ -80,6 +82,15 @@ enum Chore {
         #[arg(long, default_value = "60s")]
         time: String,
     },
+    /// Build from an empty folder; print CPU time, crates and size, and fail beyond their limits.
+    BuildCost {
+        /// The profile to build.
+        #[arg(long, default_value = "release", value_parser = ["release", "dist"])]
+        profile: String,
+        /// Build nothing: take the size of this binary.
+        #[arg(long, value_name = "BINARY", conflicts_with = "profile")]
+        of: Option<PathBuf>,
+    },
     /// Measure the checker, and put the table into the documentation.
     BenchTable {
         /// Every combination, up to ten million operations: takes hours.
@@ -130,6 +141,10 @@ fn run(chore: &Chore) -> Result<()> {
             time: time.clone(),
         }
         .write(),
+        Chore::BuildCost {
+            of: Some(binary), ..
+        } => build_cost::compare(binary, true),
+        Chore::BuildCost { profile, of: None } => build_cost::measure(profile),
         Chore::BenchTable { full } => bench_table::write(*full),
     }
 }
@@ -161,7 +176,7 @@ fn verify() -> Result<()> {
 /// is one of all, and passes again with everything that simulates compiled without checks. All
 /// packages are named, so that those that others share are not built again with fewer features.
 fn bytes_of_a_release() -> Result<()> {
-    let mut arguments: Vec<String> = ["test", "--workspace", "--locked", "--test=bytes"]
+    let mut arguments: Vec<String> = ["test", "--workspace", "--locked", "--test=lab", "bytes::"]
         .map(str::to_owned)
         .into();
     for name in ["consensus", "engine", "lab"] {

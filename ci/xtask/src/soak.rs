@@ -6,7 +6,7 @@ use crate::toolbox::{cargo, say};
 
 /// How many histories are judged between two lines of progress.
 const BATCH: u64 = 500_000;
-/// Histories that the cross-check makes of one seed; see `checker/tests/cross_check.rs`.
+/// Histories that the cross-check makes of one seed; see `checker/tests/claims/cross_check.rs`.
 const HISTORIES_EACH: u64 = 16;
 
 /// What to run, and where to begin.
@@ -51,17 +51,16 @@ fn judge(histories: u64, seed: u64) -> Result<()> {
         ("TESTIMONY_CROSS_CHECK", histories.to_string()),
         ("TESTIMONY_FIRST_SEED", seed.to_string()),
     ];
-    let tests = [
-        "--test",
-        "cross_check",
-        "--test",
-        "metamorphic",
-        "--test",
-        "wide",
-        "--test",
-        "streaming",
+    let tests = ["cross_check::", "metamorphic::", "wide::", "streaming::"];
+    let binary = [
+        "test",
+        "--quiet",
+        "-p",
+        "testimony-checker",
+        "--test=claims",
+        "--",
+        "--nocapture",
     ];
-    let arguments = [&["test", "--quiet", "-p", "testimony-checker"], &tests[..]];
-    let arguments = [arguments.concat(), vec!["--", "--nocapture"]].concat();
+    let arguments = [&binary[..], &tests].concat();
     cargo(&arguments, &variables)
 }

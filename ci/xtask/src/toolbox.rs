@@ -1,7 +1,7 @@
 //! The world as chores see it: the workspace's folder, cargo, the terminal.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode};
+use std::process::{Command, ExitCode, Stdio};
 
 use anyhow::{Context, Result, ensure};
 
@@ -64,6 +64,21 @@ pub(crate) fn output(program: &Path, arguments: &[&str]) -> Result<Answer> {
         code: output.status.code(),
         stdout,
     })
+}
+
+/// Run a tool in the workspace's folder, with its progress shown, and fail if it fails.
+pub(crate) fn stdout_of(tool: &str, arguments: &[&str]) -> Result<String> {
+    #[expect(clippy::disallowed_methods, reason = "a chore is allowed to run tools")]
+    let mut command = Command::new(tool);
+    command
+        .current_dir(root())
+        .args(arguments)
+        .stderr(Stdio::inherit());
+    let output = command
+        .output()
+        .with_context(|| format!("{tool} could not be started"))?;
+    ensure!(output.status.success(), "{tool} failed: {}", output.status);
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
 /// One line of a chore's answer.

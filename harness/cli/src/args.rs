@@ -4,56 +4,95 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
-use testimony_engine::ClientPlace;
+use clap::{Args, ColorChoice, Parser, Subcommand, ValueEnum};
 
+mod examples;
 mod own;
+mod running;
+mod values;
 
 pub(crate) use own::{EnterArguments, ExecArguments, FirstArguments, NodeArguments};
+pub(crate) use running::{
+    Keeping, MergeArguments, ReplayArguments, RunArguments, Shard, SimulateArguments,
+};
+use values::{parse_bytes, parse_column};
 
 /// Cross-examines replicated systems: clients call a cluster while a nemesis breaks it, every call
 /// and answer is recorded, and a checker decides whether any one order explains the recording.
 #[derive(Debug, Parser)]
 #[command(name = "testimony", version, about, max_term_width = 100)]
-#[command(
-    after_help = "Exit codes: 0 pass, 1 violation, 2 usage or unreadable input, 3 undecided, \
-                        4 broken run (the harness failed, or nothing was tested)."
-)]
+#[command(after_help = examples::PROGRAM)]
 pub(crate) struct Arguments {
     /// This process is in namespaces of its own already (for the lab's own use).
     #[arg(long, hide = true)]
     pub(crate) inside: bool,
+    #[command(flatten)]
+    pub(crate) manners: Manners,
     #[command(subcommand)]
     pub(crate) command: Command,
+}
+
+/// How the program talks.
+#[derive(Clone, Copy, Debug, Default, Args)]
+#[command(next_display_order = 100)]
+pub(crate) struct Manners {
+    /// When to colour the answer; `auto` is on a terminal, unless NO_COLOR is set.
+    #[arg(long, global = true, value_name = "WHEN", default_value_t)]
+    pub(crate) color: ColorChoice,
+    /// Show no progress: only the answer, warnings and errors.
+    #[arg(long, short, global = true)]
+    pub(crate) quiet: bool,
+    /// List every planned fault before a run.
+    #[arg(long, short, global = true, conflicts_with = "quiet")]
+    pub(crate) verbose: bool,
 }
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Run a cluster under faults and judge what its clients saw.
+    #[command(after_help = examples::RUN)]
     Run(RunArguments),
     /// Run many seeds in virtual time, and keep what they find.
+    #[command(after_help = examples::SIMULATE)]
     Simulate(SimulateArguments),
     /// Add up what the parts of a campaign found.
+    #[command(after_help = examples::MERGE)]
     Merge(MergeArguments),
     /// Judge recorded histories.
+    #[command(after_help = examples::CHECK)]
     Check(CheckArguments),
     /// Run a recorded run's plan again.
+    #[command(after_help = examples::REPLAY)]
     Replay(ReplayArguments),
     /// Reduce an illegal history to the few operations that contradict each other.
+    #[command(after_help = examples::SHRINK)]
     Shrink(ShrinkArguments),
     /// Say the contradiction in words, with the faults around it; or, if there is none, the order
     /// that explains every answer.
+    #[command(after_help = examples::EXPLAIN)]
     Explain(ExplainArguments),
     /// Write a run's report.html again from its recording.
+    #[command(after_help = examples::REPORT)]
     Report(ReportArguments),
     /// Convert a history between formats.
+    #[command(after_help = examples::CONVERT)]
     Convert(ConvertArguments),
     /// What can be tested, with which planted bugs.
     Targets(TargetsArguments),
     /// What this machine offers: labs, kinds of faults, systems, and what would enable the rest.
     Doctor,
     /// Write a commented scenario file to start from.
+    #[command(after_help = examples::INIT)]
     Init(InitArguments),
+    /// Print a page of the manual, or list them.
+    #[command(after_help = examples::MANUAL)]
+    Manual(ManualArguments),
+    /// Print the script that completes these commands in a shell.
+    #[command(after_help = examples::COMPLETIONS)]
+    Completions(CompletionsArguments),
+    /// Print the man page, or write those of all commands.
+    #[command(after_help = examples::MAN)]
+    Man(ManArguments),
     /// Be one server of a bundled cluster.
     Node(NodeArguments),
     /// Start a program that dies with its parent (for the lab's own use).
@@ -68,156 +107,6 @@ pub(crate) enum Command {
     /// Try what namespaces of its own allow (for the lab's own use).
     #[command(name = "__try", hide = true)]
     Try,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct RunArguments {
-    /// A scenario, or the plan.toml of an earlier run; what is typed here wins over the file.
-    /// [default: scenario.toml, if it is here and no target, bug or lab is typed]
-    pub(crate) scenario: Option<PathBuf>,
-    /// What to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
-    #[arg(long)]
-    pub(crate) target: Option<String>,
-    /// Where to run it: process, netns, sim, external, maelstrom. [default: the first of the
-    /// target's]
-    #[arg(long)]
-    pub(crate) lab: Option<String>,
-    /// How many nodes. [default: 5]
-    #[arg(long)]
-    pub(crate) nodes: Option<usize>,
-    /// Time under faults, such as 30s. [default: 30s]
-    #[arg(long, value_parser = humantime::parse_duration)]
-    pub(crate) time: Option<Duration>,
-    /// The seed that the whole plan is drawn from. [default: drawn, and printed]
-    #[arg(long)]
-    pub(crate) seed: Option<u64>,
-    /// Several runs, with the seeds A up to but not including B; stops at the first finding.
-    #[arg(long, value_name = "A..B", conflicts_with = "seed", value_parser = parse_seeds)]
-    pub(crate) seeds: Option<std::ops::Range<u64>>,
-    /// With --seeds: go on after a finding.
-    #[arg(long, requires = "seeds")]
-    pub(crate) keep_going: bool,
-    /// Fault kinds: `all`, `none`, or a list such as `kill-leader,halves`. [default: all]
-    #[arg(long, value_delimiter = ',')]
-    pub(crate) nemesis: Option<Vec<String>>,
-    /// Which operations the clients call: `append`, `lock`, `queue` and others; an unknown name
-    /// lists them. [default: kv]
-    #[arg(long)]
-    pub(crate) workload: Option<String>,
-    /// How many client processes. [default: 10]
-    #[arg(long)]
-    pub(crate) clients: Option<usize>,
-    /// In the netns lab: `outside`, where no cut touches them, or each `beside` a node, cut off
-    /// with it. [default: outside]
-    #[arg(long, value_name = "PLACE")]
-    pub(crate) clients_at: Option<ClientPlace>,
-    /// Operations a second, over all processes.
-    #[arg(long)]
-    pub(crate) rate: Option<u32>,
-    /// Turn one planted bug on; it selects the nemesis and workload that show it.
-    #[arg(long)]
-    pub(crate) bug: Option<String>,
-    /// Where run folders are made.
-    #[arg(long, default_value = "runs")]
-    pub(crate) out: PathBuf,
-    /// Write a JUnit file as well.
-    #[arg(long, value_name = "FILE")]
-    pub(crate) junit: Option<PathBuf>,
-    /// Go on after the first violation; without this a run ends within a second of it.
-    #[arg(long)]
-    pub(crate) to_the_end: bool,
-    /// Judge not recovering within this time after the heal as a violation.
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
-    pub(crate) require_recovery: Option<Duration>,
-    /// One JSON object on stdout instead of text.
-    #[arg(long)]
-    pub(crate) json: bool,
-    #[command(flatten)]
-    pub(crate) limits: Limits,
-    /// With --lab maelstrom: the program that is every node, and its arguments.
-    #[arg(last = true, value_name = "PROGRAM")]
-    pub(crate) program: Vec<String>,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct SimulateArguments {
-    /// A scenario; what is typed here wins over the file.
-    pub(crate) scenario: Option<PathBuf>,
-    /// What to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
-    #[arg(long)]
-    pub(crate) target: Option<String>,
-    /// The seeds A up to but not including B.
-    #[arg(long, value_name = "A..B", default_value = "0..100", value_parser = parse_seeds)]
-    pub(crate) seeds: std::ops::Range<u64>,
-    /// Of the seeds, only every N-th from the K-th on, counted from 1: to spread them over
-    /// machines.
-    #[arg(long, value_name = "K/N", value_parser = parse_shard)]
-    pub(crate) shard: Option<Shard>,
-    /// Virtual time under faults, such as 60s. [default: 60s]
-    #[arg(long, value_parser = humantime::parse_duration)]
-    pub(crate) time: Option<Duration>,
-    /// How many nodes. [default: 5]
-    #[arg(long)]
-    pub(crate) nodes: Option<u32>,
-    /// Fault kinds: `all`, `none`, or a list such as `kill-leader,halves`. [default: all]
-    #[arg(long, value_delimiter = ',')]
-    pub(crate) nemesis: Option<Vec<String>>,
-    /// Which operations the clients call: `append`, `lock`, `queue` and others; an unknown name
-    /// lists them. [default: kv]
-    #[arg(long)]
-    pub(crate) workload: Option<String>,
-    /// How many client processes. [default: 10]
-    #[arg(long)]
-    pub(crate) clients: Option<u32>,
-    /// Operations a second of virtual time, over all processes. [default: 200]
-    #[arg(long)]
-    pub(crate) rate: Option<u32>,
-    /// Turn one planted bug on; it selects the nemesis and workload that show it.
-    #[arg(long)]
-    pub(crate) bug: Option<String>,
-    /// Go on after a finding.
-    #[arg(long)]
-    pub(crate) keep_going: bool,
-    /// How many runs at a time. [default: one per core]
-    #[arg(long)]
-    pub(crate) jobs: Option<usize>,
-    /// Keep the recordings of so many findings; the others have their command.
-    #[arg(long, value_name = "N", default_value_t = 10)]
-    pub(crate) keep: usize,
-    /// Keep the recording of every run here. [default: of the first findings only, in runs]
-    #[arg(long, value_name = "DIR")]
-    pub(crate) out: Option<PathBuf>,
-    /// One JSON object on stdout instead of text.
-    #[arg(long)]
-    pub(crate) json: bool,
-    #[command(flatten)]
-    pub(crate) limits: Limits,
-}
-
-#[derive(Debug, Args)]
-pub(crate) struct MergeArguments {
-    /// What `testimony simulate --shard K/N --json` wrote, one file for each part.
-    #[arg(required = true)]
-    pub(crate) files: Vec<PathBuf>,
-    /// One JSON object on stdout instead of text.
-    #[arg(long)]
-    pub(crate) json: bool,
-}
-
-/// One part of a campaign.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Shard {
-    /// Which part, counted from 0.
-    pub(crate) part: u64,
-    /// Of how many.
-    pub(crate) parts: u64,
-}
-
-impl Shard {
-    /// Whether a seed is of this part, by its place among all.
-    pub(crate) fn holds(self, place: u64) -> bool {
-        place % self.parts == self.part
-    }
 }
 
 /// When the checker gives up, honestly.
@@ -307,6 +196,9 @@ pub(crate) struct CheckArguments {
     #[arg(long, value_name = "DURATION", requires = "follow",
           value_parser = humantime::parse_duration)]
     pub(crate) until_quiet: Option<Duration>,
+    /// Judge only the operations on this key.
+    #[arg(long, conflicts_with = "follow")]
+    pub(crate) key: Option<String>,
     #[command(flatten)]
     pub(crate) reading: Reading,
     /// One JSON object on stdout (for several files, an array).
@@ -318,6 +210,9 @@ pub(crate) struct CheckArguments {
     /// Write a self-contained HTML page here.
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
+    /// Open that page in a browser.
+    #[arg(long, requires = "html")]
+    pub(crate) open: bool,
     /// Write a JUnit file.
     #[arg(long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
@@ -326,23 +221,12 @@ pub(crate) struct CheckArguments {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct ReplayArguments {
-    /// A run's folder.
-    pub(crate) run: PathBuf,
-    /// Repeat until a violation is found, at most this many times.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) until_violation: u32,
-    /// Where run folders are made.
-    #[arg(long, default_value = "runs")]
-    pub(crate) out: PathBuf,
-    #[command(flatten)]
-    pub(crate) limits: Limits,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct ShrinkArguments {
     /// A run's folder, or a history.
     pub(crate) input: PathBuf,
+    /// Judge only the operations on this key.
+    #[arg(long)]
+    pub(crate) key: Option<String>,
     /// Where to write the smaller history. [default: stdout]
     #[arg(long, short)]
     pub(crate) output: Option<PathBuf>,
@@ -365,6 +249,9 @@ pub(crate) struct ShrinkArguments {
 pub(crate) struct ExplainArguments {
     /// A run's folder, or a history.
     pub(crate) input: PathBuf,
+    /// Judge only the operations on this key.
+    #[arg(long)]
+    pub(crate) key: Option<String>,
     #[command(flatten)]
     pub(crate) reading: Reading,
     #[command(flatten)]
@@ -375,6 +262,9 @@ pub(crate) struct ExplainArguments {
 pub(crate) struct ReportArguments {
     /// A run's folder.
     pub(crate) run: PathBuf,
+    /// Open the page in a browser.
+    #[arg(long)]
+    pub(crate) open: bool,
     #[command(flatten)]
     pub(crate) limits: Limits,
 }
@@ -423,63 +313,23 @@ pub(crate) enum InitKind {
     Raft,
 }
 
-fn parse_column(text: &str) -> Result<(String, String), String> {
-    match text.split_once('=') {
-        Some((part, name)) if !part.trim().is_empty() && !name.trim().is_empty() => {
-            Ok((part.trim().to_owned(), name.trim().to_owned()))
-        }
-        _ => Err(format!("{text:?} is not of the form PART=NAME")),
-    }
+#[derive(Debug, Args)]
+pub(crate) struct ManualArguments {
+    /// Its name, such as `your-system`.
+    pub(crate) page: Option<String>,
 }
 
-fn parse_seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let shape = || format!("{text:?} is not of the form A..B with A < B");
-    let (first, last) = text.split_once("..").ok_or_else(shape)?;
-    let range = first.parse().map_err(|_| shape())?..last.parse().map_err(|_| shape())?;
-    if range.is_empty() {
-        Err(shape())
-    } else {
-        Ok(range)
-    }
+#[derive(Debug, Args)]
+pub(crate) struct CompletionsArguments {
+    /// The shell.
+    pub(crate) shell: clap_complete::Shell,
 }
 
-fn parse_shard(text: &str) -> Result<Shard, String> {
-    let shape = || format!("{text:?} is not of the form K/N with K from 1 to N");
-    let (part, parts) = text.split_once('/').ok_or_else(shape)?;
-    let (part, parts): (u64, u64) = (
-        part.parse().map_err(|_| shape())?,
-        parts.parse().map_err(|_| shape())?,
-    );
-    match part.checked_sub(1) {
-        Some(part) if part < parts => Ok(Shard { part, parts }),
-        _ => Err(shape()),
-    }
-}
-
-/// Bytes, with an optional unit of 1000s (KB, MB, GB) or 1024s (KiB, MiB, GiB).
-fn parse_bytes(text: &str) -> Result<u64, String> {
-    let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let unit: u64 = match &text[digits.len()..] {
-        "" | "B" => 1,
-        "KB" => 1_000,
-        "MB" => 1_000_000,
-        "GB" => 1_000_000_000,
-        "KiB" => 1 << 10,
-        "MiB" => 1 << 20,
-        "GiB" => 1 << 30,
-        unit => {
-            return Err(format!(
-                "{unit:?} is no unit of memory; use B, KB, MB, GB, KiB, MiB or GiB"
-            ));
-        }
-    };
-    let number: u64 = digits
-        .trim()
-        .parse()
-        .map_err(|_| format!("{digits:?} is no number"))?;
-    number
-        .checked_mul(unit)
-        .ok_or_else(|| format!("{text:?} is more than fits"))
+#[derive(Debug, Args)]
+pub(crate) struct ManArguments {
+    /// Write testimony.1, and a page for each command, into this folder.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) out: Option<PathBuf>,
 }
 
 #[cfg(test)]
@@ -494,18 +344,19 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_read_with_its_unit() {
-        assert_eq!(parse_bytes("4GB"), Ok(4_000_000_000));
-        assert_eq!(parse_bytes("1 KiB"), Ok(1024));
-        assert_eq!(parse_bytes("7"), Ok(7));
-        assert!(parse_bytes("7 parsecs").is_err());
-        assert!(parse_bytes("99999999999GB").is_err());
-    }
-
-    #[test]
-    fn seeds_are_a_half_open_range() {
-        assert_eq!(parse_seeds("3..9"), Ok(3..9));
-        assert!(parse_seeds("9..3").is_err());
-        assert!(parse_seeds("3").is_err());
+    fn every_example_of_the_help_can_be_typed() {
+        let program = Arguments::command();
+        let commands = program.get_subcommands().chain([&program]);
+        let help: String = commands
+            .filter_map(|it| Some(format!("{}\n", it.get_after_help()?)))
+            .collect();
+        let examples: Vec<&str> = help.lines().filter(|line| line.starts_with("  ")).collect();
+        assert!(examples.len() > 20, "{help}");
+        for example in examples {
+            let words = example
+                .split_whitespace()
+                .take_while(|word| !["#", "|", ">"].contains(word));
+            Arguments::try_parse_from(words).expect(example);
+        }
     }
 }

@@ -1,28 +1,31 @@
 //! `testimony check`: judges recorded histories, each for itself.
 
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::fs;
+use std::io::Write;
 use std::path::Path;
 
 use anyhow::Context;
 use testimony_checker::Verdict;
 use testimony_report::junit::Case;
-use testimony_report::{CheckReport, RunOutcome, Tally, evidence, html, json, junit, text};
+use testimony_report::{CheckReport, RunOutcome, Tally, evidence, html, json, junit};
 
-use crate::args::{CheckArguments, Limits};
+use crate::args::{CheckArguments, Limits, Reading};
 use crate::failure::Failure;
+use crate::files::write_to;
 use crate::history_file::HistoryFile;
 use crate::judging::Judged;
 use crate::reading::Beginning;
 use crate::run_folder::RunFolder;
 use crate::verdict_of_run::JudgedRun;
-use crate::{doubts, judging, terminal};
+use crate::{browser, doubts, judging, terminal};
 
 /// One file that has been judged.
 pub(crate) struct Checked {
     pub(crate) file: HistoryFile,
     pub(crate) judged: Judged,
     tally: Tally,
+    /// What the verdict is about.
+    subject: String,
     command: String,
 }
 
@@ -32,25 +35,22 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let mut answers = Answers::default();
     let mut unread = None;
     for path in &arguments.files {
-        let file = HistoryFile::load(path, &arguments.reading);
-        match file.and_then(|file| Checked::of(file, &arguments.limits)) {
+        match Checked::load(
+            path,
+            &arguments.reading,
+            arguments.key.as_deref(),
+            &arguments.limits,
+        ) {
             Ok(checked) => {
-                answers.take(&checked, arguments)?;
+                answers.take(&checked, arguments);
                 answers.heed_the_run(path, checked, &arguments.limits);
             }
             Err(failure) if unread.is_none() => unread = Some(failure),
             Err(failure) => terminal::tell(&failure.to_string()),
         }
     }
-    let outcome = answers.close(arguments)?;
-    match unread {
-        Some(failure) if outcome == RunOutcome::Violation => {
-            terminal::tell(&failure.to_string());
-            Ok(outcome)
-        }
-        Some(failure) => Err(failure),
-        None => Ok(outcome),
-    }
+    let outcome = answers.close(arguments);
+    unread.map_or(Ok(outcome), |failure| failure.unless_violation(outcome))
 }
 
 /// What is said of the files that were judged.
@@ -63,21 +63,17 @@ pub(crate) struct Answers {
 
 impl Answers {
     /// Says what was found in a file, and leaves the evidence.
-    pub(crate) fn take(
-        &mut self,
-        checked: &Checked,
-        arguments: &CheckArguments,
-    ) -> Result<(), Failure> {
+    pub(crate) fn take(&mut self, checked: &Checked, arguments: &CheckArguments) {
         let report = checked.report();
         self.count(report.outcome());
-        leave_evidence(checked, arguments)?;
         self.cases.push(Case::of_check(&report));
         if arguments.json {
             self.objects
                 .push(json::check_understood(&report, &checked.tally));
-            return Ok(());
+        } else {
+            terminal::verdict(&checked.text());
         }
-        terminal::answer(&checked.text(terminal::colour()))
+        leave_evidence(checked, arguments);
     }
 
     fn count(&mut self, outcome: RunOutcome) {
@@ -88,7 +84,7 @@ impl Answers {
     /// something else. Then that counts.
     fn heed_the_run(&mut self, path: &Path, checked: Checked, limits: &Limits) {
         let passes = checked.report().outcome() == RunOutcome::Pass;
-        if !passes || !path.join("plan.toml").exists() {
+        if !passes || checked.file.key.is_some() || !path.join("plan.toml").exists() {
             return;
         }
         let Checked { file, judged, .. } = checked;
@@ -109,20 +105,34 @@ impl Answers {
     }
 
     /// Says what is said of all of them.
-    pub(crate) fn close(self, arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
+    pub(crate) fn close(self, arguments: &CheckArguments) -> RunOutcome {
         if arguments.json && !self.objects.is_empty() {
-            terminal::answer(&one_or_all(&self.objects))?;
+            terminal::verdict(&one_or_all(&self.objects));
         }
         if let Some(path) = &arguments.junit {
-            write_to(path, |out| {
+            terminal::survive(write_to(path, |out| {
                 junit::write("testimony check", &self.cases, out)
-            })?;
+            }));
         }
-        Ok(self.outcome.unwrap_or(RunOutcome::Pass))
+        self.outcome.unwrap_or(RunOutcome::Pass)
     }
 }
 
 impl Checked {
+    /// Reads a file and judges it, or one key of it.
+    pub(crate) fn load(
+        path: &Path,
+        reading: &Reading,
+        key: Option<&str>,
+        limits: &Limits,
+    ) -> Result<Self, Failure> {
+        let mut file = HistoryFile::load(path, reading)?;
+        if let Some(key) = key {
+            file.keep_key(key)?;
+        }
+        Checked::of(file, limits)
+    }
+
     /// Judges a file.
     ///
     /// # Errors
@@ -131,7 +141,12 @@ impl Checked {
         let tally = Tally::of(&file.history);
         let judged = doubts::judge(&mut file, limits)?;
         let command = command(&file, limits);
+        let subject = match &file.key {
+            Some(key) => format!("key {key} of {}", file.name),
+            None => file.name.clone(),
+        };
         Ok(Checked {
+            subject,
             file,
             judged,
             tally,
@@ -140,13 +155,13 @@ impl Checked {
     }
 
     /// The report, as a terminal shows it.
-    pub(crate) fn text(&self, colour: bool) -> String {
-        text::check_understood(&self.report(), &self.tally, colour)
+    pub(crate) fn text(&self) -> String {
+        terminal::layout().check(&self.report(), &self.tally)
     }
 
     pub(crate) fn report(&self) -> CheckReport<'_> {
         CheckReport {
-            file: &self.file.name,
+            file: &self.subject,
             model: self.file.model(),
             initial: self.file.initial.as_ref(),
             recording: &self.file.recording,
@@ -182,7 +197,7 @@ fn command(file: &HistoryFile, limits: &Limits) -> String {
     words.join(" ")
 }
 
-fn leave_evidence(checked: &Checked, arguments: &CheckArguments) -> Result<(), Failure> {
+fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {
     let many = arguments.files.len() > 1;
     if let Some(folder) = &arguments.evidence {
         let folder = if many {
@@ -190,15 +205,22 @@ fn leave_evidence(checked: &Checked, arguments: &CheckArguments) -> Result<(), F
         } else {
             folder.clone()
         };
-        write_evidence(checked, &folder)?;
+        if terminal::survive(write_evidence(checked, &folder)) {
+            terminal::progress(&format!("  evidence   {}", folder.display()));
+        }
     }
     if let Some(path) = &arguments.html {
-        let page = html::check(&checked.report());
-        write_to(&numbered(path, checked, many), |out| {
-            out.write_all(page.as_bytes())
-        })?;
+        let (path, page) = (
+            numbered(path, checked, many),
+            html::check(&checked.report()),
+        );
+        if terminal::survive(write_to(&path, |out| out.write_all(page.as_bytes()))) {
+            terminal::progress(&format!("  report     {}", path.display()));
+            if arguments.open {
+                browser::open(&path);
+            }
+        }
     }
-    Ok(())
 }
 
 /// With several files, each has a page of its own beside the one named.
@@ -245,21 +267,6 @@ fn write_evidence(checked: &Checked, folder: &Path) -> Result<(), Failure> {
     write_to(&folder.join("verdict.json"), |out| {
         writeln!(out, "{}", json::check_understood(&report, &checked.tally))
     })
-}
-
-/// Writes a whole file; an error names it.
-pub(crate) fn write_to(
-    path: &Path,
-    write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
-) -> Result<(), Failure> {
-    let written = File::create(path).and_then(|file| {
-        let mut out = BufWriter::new(file);
-        write(&mut out)?;
-        out.flush()
-    });
-    written
-        .with_context(|| format!("{} cannot be written", path.display()))
-        .map_err(Failure::Broken)
 }
 
 fn one_or_all(objects: &[String]) -> String {

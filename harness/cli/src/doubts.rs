@@ -17,12 +17,13 @@ use std::iter;
 use testimony_checker::beginning::{AnyBeginning, check_from_any};
 use testimony_checker::{Exhausted, Judgement, Reason, Verdict, decide_recorded};
 use testimony_history::compact::Fate;
-use testimony_history::{CompactHistory, RecordedHistory, Value, spelled_alike};
+use testimony_history::{RecordedHistory, Value, spelled_alike};
 
 use crate::args::Limits;
 use crate::failure::Failure;
 use crate::history_file::HistoryFile;
 use crate::judging::{self, Judged};
+use crate::keys;
 use crate::reading::Beginning;
 use crate::stopwatch::Stopwatch;
 
@@ -31,7 +32,10 @@ use crate::stopwatch::Stopwatch;
 /// # Errors
 /// Where the violation would rest on what was recorded in a way that cannot be judged.
 pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
-    let judged = judging::judge(file, limits);
+    // Only the contradiction that is told is doubted, so no other key is accused beside it.
+    let judged = judging::judge(file, limits, |file| {
+        !is_open(file) && !callers::are_named(file)
+    });
     let Verdict::Illegal(found) = &judged.judgement.verdict else {
         return Ok(judged);
     };
@@ -191,12 +195,9 @@ fn judge_key(
     if beginning.is_none() && is_same {
         return judged;
     }
-    let rows = (0_u32..).zip(file.history.rows());
-    let of_key = rows.filter(|(number, _)| file.history.call(*number as usize).key == found.key);
-    let numbers: Vec<u32> = of_key.map(|(number, _)| number).collect();
-    file.history = CompactHistory::of(file.model(), &file.history.select(&numbers));
+    file.history = keys::only(&file.history, found.key.as_ref());
     file.initial = beginning.map(|(_, value)| value.clone());
-    let mut again = judging::judge(file, limits);
+    let mut again = judging::judge(file, limits, |_| false);
     let whole = &judged.judgement;
     (again.judgement.operations, again.judgement.partitions) = (whole.operations, whole.partitions);
     Judged {

@@ -146,7 +146,7 @@ impl Followed {
                     // What came before decides; nobody knows what is behind.
                     live.catch_up(true)?;
                 }
-                lines += bytes.iter().filter(|byte| **byte == b'\n').count() as u64;
+                lines += memchr::memchr_iter(b'\n', bytes).count() as u64;
                 match (fed, live.violation()) {
                     (Err(_), Some(violation)) => lines = violation.event.line.into(),
                     (fed, _) => fed?,
@@ -205,8 +205,8 @@ impl Followed {
                 crate::judging::disagrees(violation.key.clone(), &described(violation));
         }
         let mut answers = Answers::default();
-        answers.take(&checked, arguments)?;
-        answers.close(arguments)
+        answers.take(&checked, arguments);
+        Ok(answers.close(arguments))
     }
 
     /// Says what was found, without evidence: a stream keeps none.
@@ -217,7 +217,7 @@ impl Followed {
         } else {
             format!("{}: {}\n", self.name, self.text())
         };
-        terminal::answer(&text)?;
+        terminal::verdict(&text);
         Ok(outcome)
     }
 

@@ -1,13 +1,14 @@
 //! A history as it is loaded from a path: a file in any format, or a run's folder.
 
+use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use testimony_history::compact::{Action, Fate, ValueId};
 use testimony_history::{
     Answer, Call, CompactError, CompactHistory, CompactOptions, CompactRecording, Conventions,
-    Format, Model, Operation, ReadError, RecordedHistory, Recording, Value, Warning, read_by,
-    read_compact_by, spelled_alike,
+    Event, Format, Model, Operation, Origin, ReadError, RecordedHistory, Recording, Value, Warning,
+    read_by, read_compact_by, spelled_alike,
 };
 use testimony_report::check_report::MANY;
 
@@ -16,7 +17,10 @@ use crate::failure::Failure;
 use crate::reading::{Beginning, Understood, initial, model_named};
 use crate::source::Source;
 use crate::stopwatch::Stopwatch;
-use crate::{limits, terminal};
+use crate::{keys, limits, terminal};
+
+/// A first event later than this, in nanoseconds, is by a clock that did not start with the test.
+const LATE: u64 = 60_000_000_000;
 
 /// A history that can be judged.
 pub(crate) struct HistoryFile {
@@ -41,6 +45,10 @@ pub(crate) struct HistoryFile {
     pub(crate) completed: u64,
     /// Seconds spent on reading and pairing.
     pub(crate) seconds: f64,
+    /// The only key that is judged, if one was typed.
+    pub(crate) key: Option<Value>,
+    /// What is taken off every time.
+    zero: u64,
     source: Source,
     understood: Understood,
 }
@@ -97,10 +105,11 @@ impl HistoryFile {
             None => read.history,
         };
         let mut warnings = read.warnings;
-        if history.len() as u64 >= MANY && !tells_anything(&history) {
-            warnings.push(Warning::NothingTold);
-        }
-        Ok(HistoryFile {
+        warnings.extend(nothing_told(&history));
+        let (lines, events) = read.nemesis.into_iter().unzip();
+        let mut file = HistoryFile {
+            key: None,
+            zero: 0,
             initial: initial(&read.header, reading)?,
             beginning: Beginning::of(reading, tells_initial),
             typed: reading.as_typed(),
@@ -110,7 +119,8 @@ impl HistoryFile {
             completed: read.completed,
             recording: Recording {
                 header: read.header,
-                events: read.nemesis.into_iter().map(|(_, event)| event).collect(),
+                events,
+                lines,
                 warnings,
                 ..Recording::default()
             },
@@ -119,7 +129,44 @@ impl HistoryFile {
             name,
             source,
             understood,
-        })
+        };
+        file.count_time_from_the_first_event();
+        Ok(file)
+    }
+
+    /// `1952.356834 s` of a monotonic clock tells a person less than `0.002 s`. Our own runs count
+    /// from their start, and their other files do so too.
+    fn count_time_from_the_first_event(&mut self) {
+        if self.recording.header.run.is_some() {
+            return;
+        }
+        let of_nemesis = self.recording.events.iter().filter_map(|event| event.time);
+        let zero = of_nemesis.fold(self.history.earliest(), u64::min);
+        if zero >= LATE {
+            self.zero = zero;
+            self.history.count_time_from(zero);
+            count_time_from(zero, &mut self.recording.events);
+            self.recording
+                .warnings
+                .push(Warning::TimesCountedFrom { zero });
+        }
+    }
+
+    /// Forgets the operations on all keys but the one that was typed.
+    pub(crate) fn keep_key(&mut self, typed: &str) -> Result<(), Failure> {
+        let key = keys::named(&self.history, typed).context(self.name.clone());
+        self.key = Some(key.map_err(Failure::usage)?);
+        self.history = keys::only(&self.history, self.key.as_ref());
+        self.completed = self
+            .history
+            .rows()
+            .iter()
+            .filter(|row| row.fate.happened())
+            .count() as u64;
+        self.recording.warnings.extend(nothing_told(&self.history));
+        self.typed
+            .push(format!("--key={}", testimony_lab::quoted(typed)));
+        Ok(())
     }
 
     /// The model that it is judged against.
@@ -140,7 +187,13 @@ impl HistoryFile {
             .compares_text
             .then(|| spelled_alike(&history))
             .flatten();
-        Some(alike.unwrap_or(history))
+        let history = alike.unwrap_or(history);
+        Some(match &self.key {
+            Some(key) => {
+                keys::only(&CompactHistory::of(self.model(), &history), Some(key)).expand()
+            }
+            None => history,
+        })
     }
 
     /// Reads the whole recording again, for who needs every event.
@@ -149,6 +202,8 @@ impl HistoryFile {
         let recording = self.understood.read(&bytes.map_err(Failure::Broken)?);
         let recording = recording.map_err(|error| refused(&self.name, error))?;
         self.recording.events = recording.events;
+        self.recording.lines = recording.lines;
+        count_time_from(self.zero, &mut self.recording.events);
         Ok(())
     }
 
@@ -161,10 +216,26 @@ impl HistoryFile {
     ) {
         let operations = operations.into_iter();
         let origins = operations.flat_map(|op| [Some(op.call), op.end]).flatten();
-        if let Ok(events) = self.source.events(origins.collect(), &self.understood) {
+        let origins: Vec<Origin> = origins.collect();
+        let lines: HashMap<u64, u32> = origins.iter().map(|it| (it.index, it.line)).collect();
+        if let Ok(mut events) = self.source.events(origins, &self.understood) {
+            count_time_from(self.zero, &mut events);
+            self.recording
+                .lines
+                .extend(events.iter().map(|event| lines[&event.index]));
             self.recording.events.extend(events);
         }
     }
+}
+
+fn count_time_from(zero: u64, events: &mut [Event]) {
+    for time in events.iter_mut().filter_map(|event| event.time.as_mut()) {
+        *time = time.saturating_sub(zero);
+    }
+}
+
+fn nothing_told(history: &CompactHistory) -> Option<Warning> {
+    (history.len() as u64 >= MANY && !tells_anything(history)).then_some(Warning::NothingTold)
 }
 
 /// Whether any order could contradict an answer. To have got a lock is one.

@@ -1,11 +1,10 @@
 //! Asks the checker within the limits that a person gave, tells how long it took, and trusts a
 //! counterexample only as it stands in a file.
 
-use std::collections::HashSet;
 use std::panic::resume_unwind;
 use std::thread;
 
-use testimony_checker::examination::{self, Examination, examine};
+use testimony_checker::examination::{self, Delta, Examination, examine};
 use testimony_checker::{
     Budget, Counterexample, Exhausted, Judgement, Reason, Verdict, decide_compact, decide_recorded,
 };
@@ -14,11 +13,12 @@ use testimony_history::{
     read,
 };
 use testimony_report::denied::Denied;
-use testimony_report::{Timings, behind, evidence};
+use testimony_report::{Timings, behind, evidence, neighbours};
 
 use crate::args::Limits;
 use crate::deadline::Deadline;
 use crate::history_file::HistoryFile;
+use crate::keys;
 use crate::stopwatch::Stopwatch;
 
 /// A judgement, and what it took.
@@ -51,19 +51,32 @@ impl Judged {
     }
 }
 
-/// Judges a history.
-pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Judged {
+/// Judges a history. If it is illegal and `is_certain` of how it was read, other keys are asked for
+/// an easier contradiction.
+pub(crate) fn judge(
+    file: &mut HistoryFile,
+    limits: &Limits,
+    is_certain: fn(&HistoryFile) -> bool,
+) -> Judged {
     let watch = Stopwatch::start();
     let Decided {
         mut judgement,
         examination,
         check_seconds,
     } = decide(file, limits);
-    let mut denied = None;
-    if let Verdict::Illegal(found) = &judgement.verdict {
+    let (mut denied, mut also) = (None, None);
+    if let Verdict::Illegal(found) = &mut judgement.verdict {
+        if judgement.partitions > 1 && is_certain(file) {
+            let (budget, _deadline) = limits.with_what_is_left(watch.seconds());
+            also = keys::prefer_easiest(found, &file.history, file.initial.as_ref(), &budget);
+        }
         denied = Denied::of(found, &file.history, file.initial.as_ref());
         let updates = denied.iter().flat_map(|denied| &denied.updates);
-        file.recall(recorded(found, &file.history).iter().chain(updates));
+        let shown = [
+            recorded(found, &file.history),
+            neighbours(found, &file.history),
+        ];
+        file.recall(shown.iter().flatten().chain(updates));
     }
     if let Verdict::Illegal(found) = &judgement.verdict
         && let Err(reason) = stands_in_a_file(found, file, || {
@@ -82,6 +95,7 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Judged {
         if let Some(denied) = denied {
             denied.blame(found, &file.recording.events);
         }
+        found.explanation.sentences.extend(also);
     }
     Judged {
         judgement,
@@ -94,8 +108,8 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Judged {
 /// The operations of a counterexample as the file has them, with ends that it may have forgotten.
 fn recorded(found: &Counterexample, history: &CompactHistory) -> Vec<Operation<Call, Answer>> {
     let operations = found.operations.operations().iter();
-    let calls: HashSet<u64> = operations.map(|operation| operation.call.index).collect();
-    let numbers = (0..history.len()).filter(|&it| calls.contains(&history.index(it)));
+    let calls: Vec<u64> = operations.map(|operation| operation.call.index).collect();
+    let numbers = history.called_at(&calls).into_iter();
     numbers.map(|number| history.operation(number)).collect()
 }
 
@@ -103,7 +117,14 @@ fn recorded(found: &Counterexample, history: &CompactHistory) -> Vec<Operation<C
 /// out again.
 fn examined(file: &HistoryFile) -> Result<Examination, String> {
     examination::covers(file.model(), file.history.len())?;
-    examine(file.model(), file.initial.as_ref(), &file.history.expand())
+    let examination = examine(file.model(), file.initial.as_ref(), &file.history.expand())?;
+    // "Staleness explains nothing" would be said of a read that its run has just called stale.
+    if examination.delta == Delta::Least(0) && evidence::is_counterexample(&file.recording.header) {
+        let why = "a counterexample leaves out ends and answers that tell how stale a read was; \
+                   the whole recording has them";
+        return Err(why.to_owned());
+    }
+    Ok(examination)
 }
 
 /// What reports are told of an examination.

@@ -38,6 +38,11 @@ impl Limits {
         self.start_with(left.max(to_judge_again(seconds(found_after))))
     }
 
+    /// The same for what can be done without, after so many seconds.
+    pub(crate) fn with_what_is_left(&self, after: f64) -> (Budget, Deadline) {
+        self.start_with(self.time_limit.saturating_sub(seconds(after)))
+    }
+
     fn start_with(&self, time: Duration) -> (Budget, Deadline) {
         let deadline = Deadline::after(time);
         let budget = Budget {

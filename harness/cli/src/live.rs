@@ -1,10 +1,9 @@
 //! A history that is judged while it is still being written: bytes in, and whether what they say so
 //! far is legal.
 
-use std::collections::HashMap;
-
 use anyhow::anyhow;
 use testimony_checker::{Stream, StreamLimits, StreamVerdict, Ticket, Violation};
+use testimony_consensus::SmallMap;
 use testimony_history::{
     EventReader, Format, Header, Model, OnlinePairing, Outcome, Paired, PlacedEvent, Value,
 };
@@ -31,7 +30,7 @@ struct Judge {
     pairing: OnlinePairing,
     stream: Stream,
     /// The operations that are open or have just ended.
-    tickets: HashMap<u64, Ticket>,
+    tickets: SmallMap<u64, Ticket>,
     paired: Vec<Paired>,
 }
 
@@ -169,7 +168,7 @@ impl Judge {
             model,
             pairing: OnlinePairing::new(model),
             stream: stream.map_err(|problem| Failure::usage(anyhow!(problem)))?,
-            tickets: HashMap::new(),
+            tickets: SmallMap::new(),
             paired: Vec::new(),
         })
     }
@@ -209,7 +208,8 @@ impl Judge {
             }
         }
         // Calls rank before ends of the same time, so nothing that follows refers to these.
-        for operation in ended {
+        // The last first, which moves the fewest.
+        for operation in ended.into_iter().rev() {
             self.tickets.remove(&operation);
         }
         completed

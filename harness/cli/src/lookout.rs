@@ -87,7 +87,7 @@ impl Lookout {
 fn stop(interrupter: &Interrupter) -> bool {
     let stopped = interrupter.interrupt_once();
     if stopped {
-        terminal::tell("stopping early: healing and reading every key (--to-the-end goes on)");
+        terminal::progress("stopping early: healing and reading every key (--to-the-end goes on)");
     }
     stopped
 }
@@ -111,7 +111,7 @@ fn watch(
         })?;
         live.catch_up(false)?;
         if let Some(violation) = live.violation() {
-            terminal::tell(&format!("violation: {}", described(violation)));
+            terminal::progress(&format!("violation: {}", described(violation)));
             let event = violation.event;
             return Ok(Some(StoppedEarly {
                 event: event.index,

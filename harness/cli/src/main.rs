@@ -1,6 +1,7 @@
 //! The `testimony` program: one arm for each command, one exit code for each outcome.
 
 mod args;
+mod browser;
 mod campaign;
 mod chance;
 mod check;
@@ -10,23 +11,28 @@ mod deadline;
 mod doctor;
 mod doubts;
 mod failure;
+mod files;
 mod follow;
 mod history_file;
 mod init;
 mod judging;
+mod keys;
 mod limits;
 mod live;
 mod lookout;
+mod manual;
 mod memory;
 mod merge;
 mod node;
 mod outlet;
+mod performer;
 mod progress;
 mod reading;
 mod replay;
 mod report;
 mod run;
 mod run_folder;
+mod runs;
 mod scenario;
 mod session;
 mod shrink;
@@ -40,21 +46,31 @@ mod terminal;
 mod verdict_of_run;
 mod whereabouts;
 
-use std::io::IsTerminal;
 use std::process::ExitCode;
 
 use clap::Parser;
 use testimony_lab::Entrance;
 use testimony_report::RunOutcome;
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::prelude::*;
 
-use crate::args::{Arguments, Command, ExecArguments};
+use crate::args::{Arguments, Command, ExecArguments, ReplayArguments, RunArguments};
 use crate::failure::Failure;
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
+    terminal::adopt(arguments.manners);
     subscribe();
-    match dispatch(&arguments) {
+    let ended = match &arguments.command {
+        Command::Run(RunArguments { keeping, .. })
+        | Command::Replay(ReplayArguments { keeping, .. })
+            if keeping.open && !arguments.inside =>
+        {
+            browser::after(&keeping.out, || dispatch(&arguments))
+        }
+        _ => dispatch(&arguments),
+    };
+    match ended {
         Ok(code) => ExitCode::from(code),
         Err(failure) => {
             terminal::tell(&failure.to_string());
@@ -90,6 +106,9 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         Command::Targets(arguments) => targets::run(arguments),
         Command::Doctor => doctor::run(),
         Command::Init(arguments) => init::run(arguments),
+        Command::Manual(arguments) => manual::page(arguments),
+        Command::Completions(arguments) => manual::completions(arguments),
+        Command::Man(arguments) => manual::man(arguments),
         Command::Node(arguments) => node::run(arguments),
         Command::Exec(_) | Command::Enter(_) | Command::First(_) | Command::Try => {
             Ok(RunOutcome::Pass)
@@ -114,10 +133,16 @@ fn exec(arguments: &ExecArguments) -> Result<u8, Failure> {
 
 /// Diagnostics go to stderr; `RUST_LOG` chooses them.
 fn subscribe() {
-    let filter = EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("warn"));
-    tracing_subscriber::fmt()
-        .with_env_filter(filter)
+    let chosen = std::env::var("RUST_LOG")
+        .ok()
+        .filter(|text| !text.is_empty());
+    let filter = chosen.and_then(|text| text.parse().ok());
+    let filter = filter.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
+    let lines = tracing_subscriber::fmt::layer()
         .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal())
+        .with_ansi(terminal::is_coloured(&std::io::stderr()));
+    tracing_subscriber::registry()
+        .with(lines)
+        .with(filter)
         .init();
 }

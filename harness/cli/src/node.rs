@@ -22,7 +22,8 @@ pub(crate) fn run(arguments: &NodeArguments) -> Result<RunOutcome, Failure> {
     let unknown = anyhow!("no protocol is called {:?}", options.protocol);
     let served = server(options).ok_or(unknown).map_err(Failure::usage)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
+        // The core has a thread of its own; a second one for sockets mostly wakes the first.
+        .worker_threads(1)
         .enable_all()
         .build()
         .context("the runtime cannot be started")

@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use testimony_report::github::{self, Annotations, Page};
 use testimony_report::junit::{self, Case};
-use testimony_report::{RunOutcome, json, text};
+use testimony_report::{RunOutcome, json};
 
-use crate::check::write_to;
+use crate::args::RunArguments;
 use crate::failure::Failure;
+use crate::files::write_to;
 use crate::terminal;
 use crate::verdict_of_run::JudgedRun;
 
@@ -25,38 +26,45 @@ pub(crate) struct Outlet {
 }
 
 impl Outlet {
-    pub(crate) fn new(json: bool, junit: Option<PathBuf>) -> Self {
+    pub(crate) fn new(arguments: &RunArguments) -> Self {
         let outlet = Outlet {
-            json,
-            junit,
+            json: arguments.json,
+            junit: arguments.junit.clone(),
             objects: Vec::new(),
             cases: Vec::new(),
             step: Step::here(),
         };
+        let tried = outlet.write_junit_so_far();
         // Its folder may be that of the runs, which the first of them makes.
-        let _ = outlet.write_junit_so_far();
+        let folder = outlet.junit.as_deref().and_then(Path::parent);
+        if !folder
+            .is_some_and(|folder| !folder.exists() && arguments.keeping.out.starts_with(folder))
+        {
+            terminal::survive(tried);
+        }
         outlet
     }
 
     /// Shows one run as soon as it is judged.
-    pub(crate) fn show(&mut self, run: &JudgedRun) -> Result<(), Failure> {
+    pub(crate) fn show(&mut self, run: &JudgedRun) {
         let report = run.report_here();
         if self.json {
             self.objects.push(json::run(&run.report()));
         } else {
-            terminal::answer(&text::run(&report, terminal::colour()))?;
+            terminal::verdict(&run.text());
         }
         self.cases.push(Case::of_run(&report, run.seconds()));
         if let Some(step) = &mut self.step {
             command(&step.annotations.add(&report));
             step.append(&github::summary(&report));
         }
-        self.write_junit_so_far()
+        // If it cannot be written, that was said at the start and is said at the end.
+        let _ = self.write_junit_so_far();
     }
 
     /// A run broke off before there was anything to judge: whoever reads files or JSON learns it
     /// there, too, and not from what an earlier run left.
-    pub(crate) fn lose(&mut self, seed: u64, failure: &Failure) -> Result<(), Failure> {
+    pub(crate) fn lose(&mut self, seed: u64, failure: &Failure) {
         let (outcome, error) = (RunOutcome::Broken, failure.to_string());
         if self.json {
             let object = json!({ "outcome": outcome, "seed": seed, "error": error });
@@ -71,7 +79,7 @@ impl Outlet {
             command(&step.annotations.lose(seed, &failure.to_string()));
             step.append(&github::summary_of_lost(seed, &failure.to_string()));
         }
-        self.close()
+        self.close();
     }
 
     /// The user ended the runs before the last: whoever reads files learns that not all passed.
@@ -81,15 +89,15 @@ impl Outlet {
     }
 
     /// Writes what had to wait for the last run.
-    pub(crate) fn close(&mut self) -> Result<(), Failure> {
-        self.write_junit(&self.cases)?;
+    pub(crate) fn close(&mut self) {
+        terminal::survive(self.write_junit(&self.cases));
         if let Some(step) = &mut self.step {
             command(&step.annotations.rest());
         }
         match self.objects.as_slice() {
-            [] => Ok(()),
-            [one] => terminal::answer(&format!("{one}\n")),
-            many => terminal::answer(&format!("[{}]\n", many.join(","))),
+            [] => {}
+            [one] => terminal::verdict(&format!("{one}\n")),
+            many => terminal::verdict(&format!("[{}]\n", many.join(","))),
         }
     }
 

@@ -1,9 +1,6 @@
 //! What a person sees while a run goes on: a bar on a terminal, a few quiet lines otherwise.
 
-use std::io::IsTerminal;
-use std::time::Duration;
-
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use testimony_engine::{Phase, Plan};
 use testimony_lab::Progress;
 
@@ -17,9 +14,8 @@ pub(crate) struct Display {
 
 impl Display {
     pub(crate) fn new(plan: &Plan) -> Self {
-        let bar = std::io::stderr()
-            .is_terminal()
-            .then(|| bar(plan.warm_up + plan.time));
+        let length = (plan.warm_up + plan.time).as_millis();
+        let bar = terminal::bar(u64::try_from(length).unwrap_or(u64::MAX), TEMPLATE);
         Display { bar, phase: None }
     }
 
@@ -41,7 +37,7 @@ impl Display {
     fn tell_phase(&mut self, progress: &Progress) {
         if self.phase.replace(progress.phase) != Some(progress.phase) {
             let at = progress.elapsed.as_secs_f64();
-            terminal::tell(&format!("{at:6.1}s  {}", line(progress)));
+            terminal::progress(&format!("{at:6.1}s  {}", line(progress)));
         }
     }
 }
@@ -55,16 +51,7 @@ impl Drop for Display {
     }
 }
 
-fn bar(length: Duration) -> ProgressBar {
-    let bar = ProgressBar::new(u64::try_from(length.as_millis()).unwrap_or(u64::MAX));
-    // The template is a constant, and the test below reads it.
-    let style =
-        ProgressStyle::with_template(TEMPLATE).unwrap_or_else(|_| ProgressStyle::default_bar());
-    bar.set_style(style.progress_chars("━╸─"));
-    bar
-}
-
-const TEMPLATE: &str = "{bar:24.cyan/dim} {msg}";
+const TEMPLATE: &str = "{wide_msg}";
 
 fn line(progress: &Progress) -> String {
     let leader = match (&progress.leader, progress.term) {
@@ -93,6 +80,10 @@ fn line(progress: &Progress) -> String {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use indicatif::ProgressStyle;
+
     use super::*;
 
     #[test]

@@ -1,23 +1,30 @@
 //! `testimony replay`: the same plan again. On real processes that fixes the plan, not the
 //! interleaving, so a violation may take several tries.
 
-use testimony_report::{RunOutcome, counted, text};
+use testimony_report::{RunOutcome, counted};
 
 use crate::args::ReplayArguments;
 use crate::failure::Failure;
+use crate::performer::Performer;
 use crate::run_folder::RunFolder;
-use crate::{run, terminal};
+use crate::runs::Runs;
+use crate::terminal;
 
 /// Repeats a run until a violation, or as often as asked, and says how many were red.
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
-    let plan = RunFolder::open(&arguments.run)?.leftovers()?.plan;
+    let earlier = RunFolder::open(&arguments.run)?;
+    let plan = earlier.leftovers()?.plan;
+    let mut performer = Performer {
+        require_recovery: arguments.require_recovery,
+        ..Performer::new(Runs::new(&arguments.keeping), &arguments.limits)
+    };
     let mut outcome = RunOutcome::Pass;
     let (mut runs, mut red) = (0, 0);
     while runs < arguments.until_violation {
-        let judged = run::again(&plan, &arguments.out, &arguments.limits)?;
+        let judged = performer.repeat(&plan, &earlier)?;
         runs += 1;
         outcome = outcome.worse(judged.outcome);
-        terminal::answer(&text::run(&judged.report_here(), terminal::colour()))?;
+        terminal::verdict(&judged.text());
         if judged.outcome == RunOutcome::Violation {
             red += 1;
             break;
@@ -26,9 +33,9 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
             break;
         }
     }
-    terminal::answer(&format!(
+    terminal::verdict(&format!(
         "{red} of {} found a violation\n",
         counted(runs.into(), "run")
-    ))?;
+    ));
     Ok(outcome)
 }

@@ -2,28 +2,29 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
-use testimony_engine::{
-    Draft, NemesisDraft, Plan, Target, TargetInfo, WorkloadDraft, WorkloadKind,
-};
-use testimony_lab::{Death, external, maelstrom};
+use testimony_engine::{Draft, NemesisDraft, Plan, TargetInfo, WorkloadDraft, WorkloadKind};
+use testimony_lab::maelstrom;
 use testimony_report::{RunOutcome, counted};
-use testimony_systems::own::{self, OwnTarget};
-use testimony_systems::targets;
+use testimony_systems::{own, targets};
 
-use crate::args::{Limits, RunArguments};
+use crate::args::RunArguments;
 use crate::failure::{Failure, placed};
 use crate::outlet::Outlet;
-use crate::run_folder::{Closing, RunFolder};
-use crate::session::Setting;
+use crate::performer::Performer;
+use crate::run_folder::RunFolder;
+use crate::runs::Runs;
 use crate::verdict_of_run::JudgedRun;
-use crate::{chance, scenario, session, simulation, terminal};
+use crate::{chance, scenario, terminal};
+
+/// Said after a single pass.
+const ONE_SEED: &str =
+    "one pass says little, rare bugs need more seeds: --seeds 20 (`testimony manual ci` says why)";
 
 /// One run, or one for each seed.
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
-    let mut outlet = Outlet::new(arguments.json, arguments.junit.clone());
+    let mut outlet = Outlet::new(arguments);
     let scenario = scenario::of(arguments);
     let draft = scenario::over(scenario.as_deref(), typed(arguments)?);
     let is_named = draft.as_ref().map_or(true, scenario::names_a_system);
@@ -35,26 +36,33 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     }
     let draft = draft?;
     let seeds = match &arguments.seeds {
-        Some(seeds) => seeds.clone().collect(),
-        None => vec![draft.seed.unwrap_or_else(chance::seed)],
+        Some(seeds) => seeds.start..=seeds.end - 1,
+        None => {
+            let seed = draft.seed.unwrap_or_else(chance::seed);
+            seed..=seed
+        }
+    };
+    let mut performer = Performer {
+        to_the_end: arguments.to_the_end,
+        require_recovery: arguments.require_recovery,
+        ..Performer::new(Runs::new(&arguments.keeping), &arguments.limits)
     };
     let mut outcome = RunOutcome::Pass;
-    let mut left = seeds.len() as u64;
-    for seed in seeds {
+    for seed in seeds.clone() {
         let draft = Draft {
             seed: Some(seed),
             ..draft.clone()
         };
-        let judged = match run_once(draft, scenario.as_deref(), arguments) {
+        let judged = match run_once(draft, scenario.as_deref(), &mut performer) {
             Err(failure @ Failure::Broken(_)) => {
-                outlet.lose(seed, &failure)?;
-                return Err(failure);
+                outlet.lose(seed, &failure);
+                return failure.unless_violation(outcome);
             }
             judged => judged?,
         };
-        outlet.show(&judged)?;
+        outlet.show(&judged);
         outcome = outcome.worse(judged.outcome);
-        left -= 1;
+        let left = seeds.end() - seed;
         if judged.is_interrupted() && left > 0 {
             outlet.leave_out(&format!("{} left out", counted(left, "seed")));
             outcome = outcome.worse(RunOutcome::Broken);
@@ -64,7 +72,10 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
             break;
         }
     }
-    outlet.close()?;
+    outlet.close();
+    if outcome == RunOutcome::Pass && arguments.seeds.is_none() {
+        terminal::progress(ONE_SEED);
+    }
     if !is_named {
         outlet.warn(scenario::BUNDLED);
     }
@@ -97,18 +108,14 @@ pub(crate) fn resolved(
 fn run_once(
     draft: Draft,
     scenario: Option<&Path>,
-    arguments: &RunArguments,
+    performer: &mut Performer<'_>,
 ) -> Result<JudgedRun, Failure> {
     let info = info(&draft)?;
     let plan = resolved(draft, &info, scenario)?;
-    // What this program cannot start is refused before there is anything of it.
-    let setting = setting(&plan)?;
-    let folder = RunFolder::make(&arguments.out, &plan)?;
-    announce(&plan, &folder);
-    let folder = carry_out(&plan, setting, folder, arguments.to_the_end)?;
-    let judged = JudgedRun::of(folder, &arguments.limits, arguments.require_recovery)?;
-    judged.write()?;
-    Ok(judged)
+    match scenario.and_then(|path| RunFolder::open(path.parent()?).ok()) {
+        Some(earlier) => performer.repeat(&plan, &earlier),
+        None => performer.perform(&plan),
+    }
 }
 
 /// The lab that a call asks for, as far as it is understood: what is not is told when it is
@@ -119,111 +126,6 @@ pub(crate) fn lab(arguments: &RunArguments) -> Option<String> {
     let name = target_name(&draft);
     let info = targets().into_iter().find(|info| info.name == name)?;
     draft.lab.or_else(|| info.labs.first().cloned())
-}
-
-/// Carries a plan out in a folder of its own, and judges it.
-pub(crate) fn again(plan: &Plan, out: &Path, limits: &Limits) -> Result<JudgedRun, Failure> {
-    let folder = RunFolder::make(out, plan)?;
-    announce(plan, &folder);
-    perform(plan, folder, limits)
-}
-
-/// As [`again`], where there are too many plans to tell.
-pub(crate) fn quietly(plan: &Plan, out: &Path, limits: &Limits) -> Result<JudgedRun, Failure> {
-    perform(plan, RunFolder::make(out, plan)?, limits)
-}
-
-fn perform(plan: &Plan, folder: RunFolder, limits: &Limits) -> Result<JudgedRun, Failure> {
-    let folder = carry_out(plan, setting(plan)?, folder, false)?;
-    let judged = JudgedRun::of(folder, limits, None)?;
-    judged.write()?;
-    Ok(judged)
-}
-
-/// Without a setting the run is simulated.
-fn carry_out(
-    plan: &Plan,
-    setting: Option<Setting>,
-    folder: RunFolder,
-    to_the_end: bool,
-) -> Result<RunFolder, Failure> {
-    let closing = match setting {
-        None => simulation::perform(plan, &folder)?,
-        Some(setting) => in_real_time(plan, setting, &folder, to_the_end)?,
-    };
-    let closing = serde_json::to_vec_pretty(&closing).context("the summary cannot be written");
-    folder.write("summary.json", &closing.map_err(Failure::Broken)?)?;
-    Ok(folder)
-}
-
-/// Carries a plan out in real time.
-fn in_real_time(
-    plan: &Plan,
-    setting: Setting,
-    folder: &RunFolder,
-    to_the_end: bool,
-) -> Result<Closing, Failure> {
-    let (ended, stopped_early) = session::run(plan, setting, folder.path(), to_the_end)?;
-    Ok(Closing {
-        summary: ended.summary,
-        deaths: Death::in_sentences(&ended.deaths),
-        stopped_early,
-        ..Closing::default()
-    })
-}
-
-/// What is started for a plan; nothing if it is simulated.
-fn setting(plan: &Plan) -> Result<Option<Setting>, Failure> {
-    Ok(match plan.lab.as_str() {
-        simulation::LAB => None,
-        maelstrom::LAB => Some(Setting::Maelstrom),
-        external::LAB => Some(Setting::External(target_of(plan)?)),
-        _ => Some(Setting::Processes(target_of(plan)?)),
-    })
-}
-
-/// The seed and the plan, before anything happens.
-fn announce(plan: &Plan, folder: &RunFolder) {
-    let bug = plan
-        .bug
-        .as_ref()
-        .map(|bug| format!(", planted bug {bug}"))
-        .unwrap_or_default();
-    let place = plan.clients_at.map(|place| format!(" {place}"));
-    terminal::tell(&format!(
-        "seed {}: {}{bug}, {}, {}{}, {}/s, {} in {}",
-        plan.seed,
-        plan.target,
-        counted(plan.nodes.into(), "node"),
-        counted(plan.clients.into(), "client"),
-        place.unwrap_or_default(),
-        counted(plan.rate.into(), "operation"),
-        counted(plan.injections.len() as u64, "fault"),
-        testimony_engine::span::format(plan.time),
-    ));
-    for injection in &plan.injections {
-        let (at, lasts) = (injection.at, injection.duration);
-        let span = testimony_engine::span::format;
-        let lasts = if lasts.is_zero() {
-            String::new()
-        } else {
-            format!(" for {}", span(lasts))
-        };
-        terminal::tell(&format!("  {:>8}  {}{lasts}", span(at), injection.name()));
-    }
-    terminal::tell(&format!("plan: {}", folder.file("plan.toml").display()));
-}
-
-fn target_of(plan: &Plan) -> Result<Arc<dyn Target>, Failure> {
-    let program = std::env::current_exe().context("this program cannot be found on the disk");
-    if let Some(system) = &plan.system {
-        // What an earlier run left in the system is not to be read in this one.
-        let prefix = format!("t{:08x}-", chance::seed() & 0xffff_ffff);
-        let external = plan.external.clone();
-        return Ok(Arc::new(OwnTarget::new(system.clone(), external, &prefix)));
-    }
-    let program = program.map_err(Failure::Broken)?;
-    testimony_systems::target_of(plan, program).map_err(Failure::usage)
 }
 
 /// What can be tested of the target that a draft is about.

@@ -1,18 +1,21 @@
 //! The folder that a run leaves: where it is made, and how it is read back.
 
 use std::fs;
-use std::io::{self, BufRead, BufReader};
+use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testimony_engine::{InjectionRecord, Moment, Plan, RunSummary, StatusSample};
 use testimony_lab::sim::{Costs, Finding};
 use testimony_report::StoppedEarly;
 
 use crate::failure::{Failure, placed};
+use crate::files::write_to;
 use crate::terminal;
+
+/// How the name of a run's folder begins.
+const TIME: &str = "%Y%m%dT%H%M%SZ";
 
 /// A run's folder.
 #[derive(Clone, Debug)]
@@ -37,6 +40,9 @@ pub(crate) struct Closing {
     /// What it took, where a simulation counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) costs: Option<Costs>,
+    /// The folder that relative commands of the plan were meant for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) called_in: Option<String>,
 }
 
 /// What a run left, but for its history.
@@ -63,13 +69,20 @@ impl RunFolder {
         Ok(folder)
     }
 
+    /// Whether a folder's name begins as those do that are made here.
+    pub(crate) fn is_name(name: &str) -> bool {
+        chrono::NaiveDateTime::parse_and_remainder(name, TIME).is_ok()
+    }
+
     /// The folder of a run that is over.
     pub(crate) fn open(path: &Path) -> Result<Self, Failure> {
         let is_run = path.join("plan.toml").is_file();
         let described = || format!("{} is no run's folder: it has no plan.toml", path.display());
+        // `latest` moves on with the next run, and a command that names it would mean that one.
+        let linked = fs::read_link(path.components().as_path());
         if is_run {
             Ok(RunFolder {
-                path: path.to_path_buf(),
+                path: linked.map_or_else(|_| path.to_owned(), |to| path.with_file_name(to)),
             })
         } else {
             Err(no_run(described()))
@@ -87,28 +100,45 @@ impl RunFolder {
 
     /// Writes a small file whole.
     pub(crate) fn write(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
-        let path = self.file(name);
-        fs::write(&path, content)
-            .with_context(|| format!("{} cannot be written", path.display()))
-            .map_err(Failure::Broken)
+        write_to(&self.file(name), |out| out.write_all(content))
     }
 
     /// Reads back what the run left. A harness that was killed left no summary.
     pub(crate) fn leftovers(&self) -> Result<Leftovers, Failure> {
+        self.leftovers_with(None)
+    }
+
+    /// The same of a run whose summary is at hand, and need not have reached the disk.
+    pub(crate) fn leftovers_with(&self, closing: Option<Closing>) -> Result<Leftovers, Failure> {
         let read = || -> anyhow::Result<Leftovers> {
             let name = "plan.toml";
             let text = fs::read_to_string(self.file(name)).context(name)?;
             Ok(Leftovers {
                 plan: Plan::from_toml(&text).map_err(|error| placed(error, name, &text))?,
-                closing: self.closing()?,
-                injections: self.lines("injections.jsonl")?,
-                status: self.lines("status.jsonl")?,
-                story: self.lines("story.jsonl")?,
+                closing: closing.map_or_else(|| self.closing(), Ok)?,
+                injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
+                status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
+                story: self.lines("story.jsonl", Moment::from_line)?,
             })
         };
         read()
             .with_context(|| self.path.display().to_string())
             .map_err(Failure::usage)
+    }
+
+    /// A run of this folder's plan broke off: names the folder that its commands were meant for,
+    /// if this is another.
+    pub(crate) fn excuse(&self, failure: Failure) -> Failure {
+        let called_in = self.closing().ok().and_then(|closing| closing.called_in);
+        match (failure, called_in) {
+            (Failure::Broken(error), Some(then)) if Some(&then) != here().as_ref() => {
+                Failure::Broken(anyhow::anyhow!(
+                    "{error:#}\nhint: this plan was run in {then}; relative paths in its commands are \
+                 meant from there"
+                ))
+            }
+            (failure, _) => failure,
+        }
     }
 
     fn closing(&self) -> anyhow::Result<Closing> {
@@ -120,7 +150,11 @@ impl RunFolder {
     }
 
     /// One object a line; a last line that a crash tore is left out.
-    fn lines<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<Vec<T>> {
+    fn lines<T>(
+        &self,
+        name: &str,
+        parse: fn(&[u8]) -> serde_json::Result<T>,
+    ) -> anyhow::Result<Vec<T>> {
         let file = match fs::File::open(self.file(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
             opened => opened.context(name.to_owned())?,
@@ -128,7 +162,7 @@ impl RunFolder {
         let mut parsed = Vec::new();
         let mut lines = BufReader::new(file).split(b'\n').enumerate().peekable();
         while let Some((number, line)) = lines.next() {
-            match serde_json::from_slice(&line?) {
+            match parse(&line?) {
                 Ok(value) => parsed.push(value),
                 Err(_) if lines.peek().is_none() => break,
                 Err(error) => {
@@ -157,6 +191,11 @@ impl RunFolder {
     }
 }
 
+/// The folder in which this program was called.
+pub(crate) fn here() -> Option<String> {
+    Some(std::env::current_dir().ok()?.display().to_string())
+}
+
 /// Two runs of one second, and of one seed, get folders of their own.
 fn make_fresh(out: &Path, name: &str) -> anyhow::Result<RunFolder> {
     fs::create_dir_all(out)?;
@@ -179,7 +218,7 @@ fn make_fresh(out: &Path, name: &str) -> anyhow::Result<RunFolder> {
     reason = "a run folder is named after the time it is made"
 )]
 fn utc_now() -> String {
-    chrono::Utc::now().format("%Y%m%dT%H%M%SZ").to_string()
+    chrono::Utc::now().format(TIME).to_string()
 }
 
 fn no_run(why: String) -> Failure {

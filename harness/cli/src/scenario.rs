@@ -74,9 +74,8 @@ pub(crate) fn as_written(path: Option<&Path>, typed: Draft) -> Result<(Draft, bo
     };
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
-    let scenario = Draft::from_toml(&text.map_err(Failure::usage)?);
-    let scenario =
-        scenario.map_err(|error| Failure::usage(anyhow!(error).context(name.clone())))?;
+    let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
+    let scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
     if scenario == Draft::default() {
         return Err(Failure::usage(anyhow!(
             "{name} says nothing, not even what to test; remove it, and `testimony init {name}` \
@@ -85,6 +84,19 @@ pub(crate) fn as_written(path: Option<&Path>, typed: Draft) -> Result<(Draft, bo
     }
     let simulated = scenario.lab.as_deref() == Some(simulation::LAB);
     Ok((scenario.overlay(typed), simulated))
+}
+
+/// What to type for something that is no scenario, if another command takes it.
+fn mistaken(path: &Path) -> Option<anyhow::Error> {
+    const HISTORIES: [&str; 8] = ["jsonl", "json", "edn", "csv", "txt", "log", "zst", "gz"];
+    let name = testimony_lab::quoted(&path.display().to_string());
+    if path.join("plan.toml").is_file() {
+        return Some(anyhow!(
+            "{name} is a run's folder: `testimony replay {name}` runs it again"
+        ));
+    }
+    let is_history = path.is_file() && HISTORIES.contains(&path.extension()?.to_str()?);
+    is_history.then(|| anyhow!("{name} is no scenario: `testimony check {name}` judges a history"))
 }
 
 /// A plan that was found in simulation, for another lab: without what only a simulation can do.

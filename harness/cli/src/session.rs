@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use testimony_engine::{Plan, Target};
-use testimony_lab::{Ended, LabOptions, Launcher, external, maelstrom};
-use testimony_report::StoppedEarly;
+use testimony_engine::{Plan, RunSummary, Target};
+use testimony_lab::{Death, LabError, LabOptions, Launcher, external, maelstrom};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::failure::Failure;
 use crate::lookout::{Interrupter, Lookout};
 use crate::progress::Display;
+use crate::run_folder::{self, Closing};
 use crate::terminal;
 
 /// How long the servers may take until one of them leads.
@@ -36,7 +36,7 @@ pub(crate) fn run(
     setting: Setting,
     folder: &Path,
     to_the_end: bool,
-) -> Result<(Ended, Option<StoppedEarly>), Failure> {
+) -> Result<Closing, Failure> {
     let program = std::env::current_exe().context("this program cannot be found on the disk");
     let launcher = Launcher {
         program: program.map_err(Failure::Broken)?,
@@ -50,7 +50,8 @@ pub(crate) fn run(
         progress: Box::new(move |progress| display.show(progress)),
         interrupts,
         start_deadline: START_DEADLINE,
-        keep_data: false,
+        // Whether they stay depends on the verdict.
+        keep_data: true,
     };
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -69,8 +70,24 @@ pub(crate) fn run(
     });
     let stopped_early = lookout.and_then(Lookout::end);
     let where_to_look = || format!("the run in {} broke off", folder.display());
-    let ended = ended.with_context(where_to_look).map_err(Failure::Broken)?;
-    Ok((ended, stopped_early))
+    let (summary, deaths) = match ended {
+        // The disk became full after the violation was recorded, which stands.
+        Err(error @ LabError::Write { .. }) if stopped_early.is_some() => {
+            (RunSummary::default(), vec![error.to_string()])
+        }
+        ended => {
+            let ended = ended.with_context(where_to_look).map_err(Failure::Broken)?;
+            (ended.summary, Death::in_sentences(&ended.deaths))
+        }
+    };
+    let has_commands = plan.system.is_some() || plan.program.is_some();
+    Ok(Closing {
+        summary,
+        deaths,
+        stopped_early,
+        called_in: run_folder::here().filter(|_| has_commands),
+        ..Closing::default()
+    })
 }
 
 /// The first Ctrl-C ends the run early, with heal and final reads; the second at once. So do the

@@ -2,17 +2,16 @@
 //! history of their own and in words.
 
 use std::io::Write;
-use std::path::Path;
 
 use testimony_checker::Verdict;
 use testimony_history::CompactHistory;
 use testimony_report::order::Order;
 use testimony_report::{RunOutcome, RunReport, counted, evidence, text};
 
-use crate::args::{ExplainArguments, Limits, Reading, ShrinkArguments};
-use crate::check::{Checked, write_to};
+use crate::args::{ExplainArguments, ShrinkArguments};
+use crate::check::Checked;
 use crate::failure::Failure;
-use crate::history_file::HistoryFile;
+use crate::files::write_to;
 use crate::run_folder::RunFolder;
 use crate::verdict_of_run::JudgedRun;
 use crate::{shrink_run, terminal};
@@ -23,7 +22,12 @@ pub(crate) fn shrink(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure>
     if shrink_run::is_for(arguments) {
         return shrink_run::run(arguments);
     }
-    let checked = judged(&arguments.input, &arguments.reading, &arguments.limits)?;
+    let checked = Checked::load(
+        &arguments.input,
+        &arguments.reading,
+        arguments.key.as_deref(),
+        &arguments.limits,
+    )?;
     let report = checked.report();
     let Verdict::Illegal(found) = &report.judgement.verdict else {
         terminal::tell(&text::check(&report, false));
@@ -39,48 +43,53 @@ pub(crate) fn shrink(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure>
             &mut out,
         )
     };
-    match &arguments.output {
-        None => terminal::answer_with(write)?,
-        Some(path) => write_to(path, |out| write(out))?,
-    }
+    let written = match &arguments.output {
+        None => terminal::answer_with(write),
+        Some(path) => write_to(path, |out| write(out)),
+    };
     let operations = found.operations.operations().len();
     let from = counted(found.original_operations as u64, "operation");
     terminal::tell(&format!(
         "{operations} of {from}: {}",
         found.explanation.headline
     ));
+    terminal::survive(written);
     Ok(report.outcome())
 }
 
 /// Says what is wrong with a history, with the faults around it; or, if nothing is, in which order
 /// it can have happened.
 pub(crate) fn explain(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
-    let colour = terminal::colour();
-    if arguments.input.join("plan.toml").exists() {
-        let judged = JudgedRun::of(RunFolder::open(&arguments.input)?, &arguments.limits, None)?;
+    if arguments.key.is_none() && arguments.input.join("plan.toml").exists() {
+        let judged = JudgedRun::of(RunFolder::open(&arguments.input)?, &arguments.limits)?;
         let report = judged.report_here();
-        let order = order_of_run(&report, colour).unwrap_or_default();
-        terminal::answer(&(text::run(&report, colour) + &order))?;
+        let order = order_of_run(&report).unwrap_or_default();
+        terminal::verdict(&(judged.text() + &order));
         return Ok(judged.outcome);
     }
-    let mut checked = judged(&arguments.input, &arguments.reading, &arguments.limits)?;
-    let order = order(&mut checked, colour).unwrap_or_default();
-    terminal::answer(&(checked.text(colour) + &order))?;
+    let mut checked = Checked::load(
+        &arguments.input,
+        &arguments.reading,
+        arguments.key.as_deref(),
+        &arguments.limits,
+    )?;
+    let order = order(&mut checked).unwrap_or_default();
+    terminal::verdict(&(checked.text() + &order));
     Ok(checked.report().outcome())
 }
 
 /// The order that explains a history, if there is one.
-fn order(checked: &mut Checked, colour: bool) -> Option<String> {
+fn order(checked: &mut Checked) -> Option<String> {
     let Verdict::Linearizable(witness) = &checked.judged.judgement.verdict else {
         return None;
     };
     let file = &mut checked.file;
     let order = Order::of(witness, &file.history, file.initial.as_ref());
     file.recall(order.operations());
-    Some(text::order(&order, &file.recording.events, colour))
+    Some(terminal::layout().order(&order, &file.recording.events))
 }
 
-fn order_of_run(report: &RunReport<'_>, colour: bool) -> Option<String> {
+fn order_of_run(report: &RunReport<'_>) -> Option<String> {
     let Verdict::Linearizable(witness) = &report.judgement?.verdict else {
         return None;
     };
@@ -88,9 +97,5 @@ fn order_of_run(report: &RunReport<'_>, colour: bool) -> Option<String> {
     let (history, _) = recording.history(model).ok()?;
     let history = CompactHistory::of(model, &history);
     let order = Order::of(witness, &history, recording.header.initial.as_ref());
-    Some(text::order(&order, &recording.events, colour))
-}
-
-fn judged(input: &Path, reading: &Reading, limits: &Limits) -> Result<Checked, Failure> {
-    Checked::of(HistoryFile::load(input, reading)?, limits)
+    Some(terminal::layout().order(&order, &recording.events))
 }

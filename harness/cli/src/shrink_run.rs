@@ -16,11 +16,13 @@ use testimony_report::{RunOutcome, counted, story};
 
 use crate::args::{Limits, ShrinkArguments};
 use crate::failure::Failure;
+use crate::performer::Performer;
 use crate::run_folder::RunFolder;
+use crate::runs::Runs;
 use crate::simulate::verdict;
 use crate::stopwatch::Stopwatch;
 use crate::verdict_of_run::JudgedRun;
-use crate::{run, simulation, terminal};
+use crate::{simulation, terminal};
 
 /// Seeds tried with a plan that has few operations, and with any other.
 const SEEDS_OF_SMALL: u64 = 8;
@@ -45,13 +47,15 @@ pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
         )
     };
     arguments.output.is_none()
+        && arguments.key.is_none()
         && arguments.input.is_dir()
         && lab().as_deref() == Some(simulation::LAB)
 }
 
 /// Makes the plan smaller, carries the result out, and says what is left and what happens in it.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
-    let judged = JudgedRun::of(RunFolder::open(&arguments.input)?, &arguments.limits, None)?;
+    let earlier = RunFolder::open(&arguments.input)?;
+    let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let report = judged.report();
     let (plan, events) = (report.plan, report.events.events.as_slice());
     let mut trials = Trials::new(arguments, plan)?;
@@ -59,7 +63,8 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let guesses = guesses(report.judgement.map(|judgement| &judgement.verdict), events);
     let before = Size::of(&start);
     let shrunk = Shrinker::new(start, &mut |plan, what| trials.shows(plan, what)).shrink(&guesses);
-    let again = run::again(&shrunk, &arguments.out, &arguments.limits)?;
+    let again =
+        Performer::new(Runs::usual(&arguments.out), &arguments.limits).repeat(&shrunk, &earlier)?;
     if again.outcome != RunOutcome::Violation {
         let why = anyhow!("the shrunk plan did not show again what was found: this is our bug");
         return Err(Failure::Broken(why));
@@ -69,7 +74,10 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     for sentence in story::sentences(&again.report()) {
         let _ = writeln!(text, "{sentence}");
     }
-    terminal::answer(&text)?;
+    if let Some(page) = again.page() {
+        let _ = writeln!(text, "\nreport: {page}");
+    }
+    terminal::verdict(&text);
     Ok(again.outcome)
 }
 
@@ -149,7 +157,7 @@ impl<'a> Trials<'a> {
         let shows = self.finding(plan).as_ref() == Some(&self.finding);
         if self.made.is_multiple_of(TOLD_EVERY) {
             let (made, size) = (self.made, &self.size);
-            terminal::tell(&format!("{made} tries: {size}; trying less: {what}"));
+            terminal::progress(&format!("{made} tries: {size}; trying less: {what}"));
         }
         shows
     }

@@ -5,14 +5,13 @@
 //! threads it has.
 
 use std::collections::BTreeMap;
-use std::io::IsTerminal;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use indicatif::{ProgressBar, ProgressStyle};
+use indicatif::ProgressBar;
 use testimony_checker::{Budget, Verdict, decide_compact};
 use testimony_engine::{Draft, Plan, Recovery, TargetInfo};
 use testimony_history::{CompactOptions, read_compact};
@@ -23,6 +22,8 @@ use testimony_systems::targets;
 use crate::args::{Limits, Shard, SimulateArguments};
 use crate::campaign::{Campaign, Found, Part};
 use crate::failure::Failure;
+use crate::performer::Performer;
+use crate::runs::Runs;
 use crate::stopwatch::Stopwatch;
 use crate::{limits, run, scenario, simulation, terminal};
 
@@ -49,12 +50,9 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     let trials = Crew::new(arguments, &draft, &info).work();
     let mut campaign = sum(arguments, &draft, &trials);
     let plan = |seed| plan(&draft, &info, seed, scenario);
-    keep_findings(arguments, plan, &mut campaign)?;
-    if let Some(out) = &arguments.out {
-        keep_the_rest(out, plan, &trials, &arguments.limits)?;
-    }
+    terminal::survive(keep(arguments, plan, &trials, &mut campaign));
     campaign.seconds = watch.seconds();
-    campaign.tell(arguments.json)?;
+    terminal::survive(campaign.tell(arguments.json));
     if !is_named {
         terminal::tell(scenario::BUNDLED);
     }
@@ -128,7 +126,7 @@ impl<'a> Crew<'a> {
         };
         let seeds: Vec<u64> = arguments.seeds.clone().filter(is_mine).collect();
         Crew {
-            bar: bar(seeds.len() as u64),
+            bar: terminal::bar(seeds.len() as u64, "{pos} of {len} seeds, {eta} left"),
             arguments,
             draft,
             info,
@@ -336,34 +334,31 @@ fn found(arguments: &SimulateArguments, trial: &Trial) -> Option<Found> {
     })
 }
 
-/// Leaves the folders of the first findings; of all, if one was named.
-fn keep_findings(
+/// Leaves the folders of the first findings; of all runs, if a folder was named.
+fn keep(
     arguments: &SimulateArguments,
     plan: impl Fn(u64) -> Result<Plan, Failure>,
+    trials: &[Trial],
     campaign: &mut Campaign,
 ) -> Result<(), Failure> {
-    let (out, kept) = match &arguments.out {
-        Some(out) => (out.as_path(), usize::MAX),
-        None => (Path::new("runs"), arguments.keep),
+    let (runs, kept, others) = match &arguments.out {
+        Some(out) => (Runs::unlimited(out), usize::MAX, trials),
+        None => (Runs::usual(Path::new("runs")), arguments.keep, &[][..]),
+    };
+    let mut performer = Performer {
+        announces: false,
+        ..Performer::new(runs, &arguments.limits)
     };
     for found in campaign.findings.iter_mut().take(kept) {
-        let judged = run::quietly(&plan(found.seed)?, out, &arguments.limits)?;
+        let judged = performer.perform(&plan(found.seed)?)?;
         found.folder = judged.folder().display().to_string();
         found.what = judged.report().in_a_sentence();
     }
-    Ok(())
-}
-
-/// Leaves the folders of the runs that found nothing.
-fn keep_the_rest(
-    out: &Path,
-    plan: impl Fn(u64) -> Result<Plan, Failure>,
-    trials: &[Trial],
-    limits: &Limits,
-) -> Result<(), Failure> {
-    let found_nothing = |trial: &&Trial| trial.outcome != RunOutcome::Violation;
-    for trial in trials.iter().filter(found_nothing) {
-        run::quietly(&plan(trial.seed)?, out, limits)?;
+    for trial in others
+        .iter()
+        .filter(|trial| trial.outcome != RunOutcome::Violation)
+    {
+        performer.perform(&plan(trial.seed)?)?;
     }
     Ok(())
 }
@@ -425,14 +420,5 @@ fn typed(arguments: &SimulateArguments) -> Result<Draft, Failure> {
             .transpose()?,
         nemesis: run::nemesis(arguments.nemesis.as_ref())?,
         ..Draft::default()
-    })
-}
-
-fn bar(length: u64) -> Option<ProgressBar> {
-    let style = ProgressStyle::with_template("{bar:24.cyan/dim} {pos} of {len} seeds, {eta} left");
-    std::io::stderr().is_terminal().then(|| {
-        let bar = ProgressBar::new(length);
-        bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
-        bar
     })
 }

@@ -5,6 +5,7 @@ use testimony_lab::sim::{SimOptions, Simulated, simulate};
 
 use crate::failure::Failure;
 use crate::run_folder::{Closing, RunFolder};
+use crate::terminal;
 
 /// The lab's name in plans and on the command line.
 pub(crate) const LAB: &str = "sim";
@@ -21,9 +22,9 @@ pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<Closing, Failur
     );
     let ended = ended.map_err(|error| Failure::Broken(error.into()))?;
     folder.write("history.jsonl", &ended.history)?;
-    folder.write("injections.jsonl", &ended.injections)?;
-    folder.write("status.jsonl", &ended.status)?;
-    folder.write("story.jsonl", &ended.story)?;
+    terminal::survive(folder.write("injections.jsonl", &ended.injections));
+    terminal::survive(folder.write("status.jsonl", &ended.status));
+    terminal::survive(folder.write("story.jsonl", &ended.story));
     Ok(closing(ended))
 }
 
@@ -33,6 +34,7 @@ pub(crate) fn closing(ended: Simulated) -> Closing {
         summary: ended.summary,
         deaths: ended.deaths,
         stopped_early: None,
+        called_in: None,
         breach: ended.breach,
         costs: Some(ended.costs),
     }

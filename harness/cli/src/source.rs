@@ -1,6 +1,7 @@
 //! Where a history is read from: a file, which can be opened again, or standard input, which is
 //! kept.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -61,11 +62,7 @@ impl<R: Read> Read for FirstLines<R> {
             return Ok(0);
         }
         let read = self.whole.read(buffer)?;
-        for (place, _) in buffer[..read]
-            .iter()
-            .enumerate()
-            .filter(|(_, byte)| **byte == b'\n')
-        {
+        for place in memchr::memchr_iter(b'\n', &buffer[..read]) {
             self.left -= 1;
             if self.left == 0 {
                 return Ok(place + 1);
@@ -136,7 +133,8 @@ impl Source {
             return Ok(events);
         }
         let recording = understood.read(&self.bytes()?).map_err(io::Error::other)?;
-        let wanted = |event: &Event| origins.iter().any(|origin| origin.index == event.index);
+        let indices: BTreeSet<u64> = origins.iter().map(|origin| origin.index).collect();
+        let wanted = |event: &Event| indices.contains(&event.index);
         Ok(recording.events.into_iter().filter(wanted).collect())
     }
 

@@ -11,12 +11,15 @@ use testimony_lab::sim::{Costs, Finding};
 use testimony_report::{RunOutcome, RunReport, Timings, counted, evidence, html, json};
 
 use crate::args::{Limits, Reading};
-use crate::check::write_to;
 use crate::failure::Failure;
+use crate::files::write_to;
 use crate::history_file::HistoryFile;
 use crate::judging::{self, Judged};
 use crate::run_folder::{Closing, Leftovers, RunFolder};
-use crate::simulation;
+use crate::{simulation, terminal};
+
+/// The report in a run's folder.
+pub(crate) const PAGE: &str = "report.html";
 
 /// A run that has been judged.
 pub(crate) struct JudgedRun {
@@ -29,19 +32,26 @@ pub(crate) struct JudgedRun {
     unavailable: Option<String>,
     /// The limits within which it was judged, as they are typed.
     limits: Vec<String>,
+    has_page: bool,
     pub(crate) outcome: RunOutcome,
 }
 
 impl JudgedRun {
     /// Reads the recording back from the disk and judges it: what counts is what was written down.
-    pub(crate) fn of(
+    pub(crate) fn of(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
+        let leftovers = folder.leftovers()?;
+        JudgedRun::of_leftovers(folder, leftovers, limits, None)
+    }
+
+    /// The same, where all but the history has been read.
+    pub(crate) fn of_leftovers(
         folder: RunFolder,
+        leftovers: Leftovers,
         limits: &Limits,
         require_recovery: Option<Duration>,
     ) -> Result<Self, Failure> {
-        let leftovers = folder.leftovers()?;
         let mut file = HistoryFile::load(folder.path(), &as_recorded(&leftovers.plan))?;
-        let judged = judging::judge(&mut file, limits);
+        let judged = judging::judge(&mut file, limits, |_| true);
         JudgedRun::with((folder, leftovers), file, judged, limits, require_recovery)
     }
 
@@ -83,7 +93,14 @@ impl JudgedRun {
         let unavailable = unavailable(&leftovers.closing.summary.recovery, required);
         let outcome = outcome(&judged.judgement, &leftovers.closing, unavailable.is_some());
         let judgement = judged.judgement;
+        let required = require_recovery.map(|limit| {
+            format!(
+                "--require-recovery {}",
+                testimony_lab::quoted(&humantime::format_duration(limit).to_string())
+            )
+        });
         Ok(JudgedRun {
+            has_page: folder.file(PAGE).is_file(),
             folder,
             leftovers,
             file,
@@ -91,7 +108,7 @@ impl JudgedRun {
             examination: judged.examination,
             timings,
             unavailable,
-            limits: limits.as_typed(),
+            limits: limits.as_typed().into_iter().chain(required).collect(),
             outcome,
         })
     }
@@ -127,8 +144,20 @@ impl JudgedRun {
     pub(crate) fn report_here(&self) -> RunReport<'_> {
         RunReport {
             folder: self.folder.path().display().to_string(),
+            command: self.command_here(),
             ..self.report()
         }
+    }
+
+    /// The report, as a terminal shows it.
+    pub(crate) fn text(&self) -> String {
+        terminal::layout().run(&self.report_here(), self.page().as_deref())
+    }
+
+    /// The path of the report for a browser, if there is one.
+    pub(crate) fn page(&self) -> Option<String> {
+        self.has_page
+            .then(|| self.folder.file(PAGE).display().to_string())
     }
 
     /// Whether a person ended it, and not its first violation.
@@ -156,8 +185,23 @@ impl JudgedRun {
     fn command(&self) -> String {
         match is_simulated(&self.leftovers.plan) {
             true => "testimony run plan.toml   (in this folder: the same bytes again)".to_owned(),
-            false => command(self.folder.path(), &self.limits),
+            false => self.command_here(),
         }
+    }
+
+    /// What a person types to see it again. On real processes one more run need not be red.
+    fn command_here(&self) -> String {
+        let quoted = |path: &Path| testimony_lab::quoted(&path.display().to_string());
+        let needs_luck =
+            self.outcome == RunOutcome::Violation && !is_simulated(&self.leftovers.plan);
+        let command = match needs_luck {
+            true => format!(
+                "testimony replay {} --until-violation 5",
+                quoted(self.folder())
+            ),
+            false => format!("testimony run {}", quoted(&self.folder.file("plan.toml"))),
+        };
+        [&[command], &self.limits[..]].concat().join(" ")
     }
 
     fn costs(&self, costs: &Costs) -> String {
@@ -191,15 +235,12 @@ impl JudgedRun {
     }
 
     /// Evidence, verdict, report, in this order: a full disk or a crash costs the least of them.
-    pub(crate) fn write(&self) -> Result<(), Failure> {
+    pub(crate) fn write(&mut self) {
         let report = self.report();
-        self.write_evidence()?;
-        self.folder.write(
-            "verdict.json",
-            format!("{}\n", json::run(&report)).as_bytes(),
-        )?;
-        self.folder
-            .write("report.html", html::run(&report).as_bytes())
+        terminal::survive(self.write_evidence());
+        let verdict = format!("{}\n", json::run(&report));
+        terminal::survive(self.folder.write("verdict.json", verdict.as_bytes()));
+        self.has_page = terminal::survive(self.folder.write(PAGE, html::run(&report).as_bytes()));
     }
 
     fn write_evidence(&self) -> Result<(), Failure> {
@@ -297,12 +338,4 @@ fn unavailable(recovery: &Recovery, limit: Option<Duration>) -> Option<String> {
 fn milliseconds(span: Nanos) -> String {
     let tenths = span.0 / 100_000;
     format!("{}.{} ms", tenths / 10, tenths % 10)
-}
-
-/// What a person types to see it again.
-fn command(folder: &Path, limits: &[String]) -> String {
-    let plan = folder.join("plan.toml").display().to_string();
-    let mut words = vec!["testimony run".to_owned(), testimony_lab::quoted(&plan)];
-    words.extend_from_slice(limits);
-    words.join(" ")
 }

@@ -19,6 +19,7 @@ mod pace;
 mod processes;
 mod recovery;
 mod tally;
+mod warm_up;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -54,6 +55,8 @@ pub struct Conductor {
     started_at: Nanos,
     /// When the present phase, or the present half of it, is over at the latest.
     deadline: Nanos,
+    /// The warm-up as it was planned, while it waits for the first completed operation.
+    least_warm_up: Option<Duration>,
     workload: Workload,
     processes: Processes,
     pace: Pace,
@@ -87,6 +90,7 @@ impl Conductor {
             now: Nanos::ZERO,
             started_at: Nanos::ZERO,
             deadline: Nanos::ZERO,
+            least_warm_up: None,
             workload: Workload::new(plan.seed, &plan.workload),
             processes: Processes::new(plan),
             pace: Pace::new(plan),
@@ -273,16 +277,11 @@ impl Conductor {
 
     fn next_phase(&mut self) -> Vec<Command> {
         match self.phase {
-            Phase::WarmUp if self.is_late() => {
-                self.phase = Phase::Faults;
-                self.summary.reached_faults = true;
-                self.injections.open(&self.plan, self.deadline);
-                self.deadline = self.deadline + self.plan.time;
-            }
+            Phase::WarmUp => return self.warm_up(),
             Phase::Faults if self.is_late() => return self.heal(),
             Phase::Healing => self.next_half_of_healing(),
             Phase::FinalReads => return self.next_half_of_final_reads(),
-            Phase::Starting | Phase::WarmUp | Phase::Faults | Phase::Done => {}
+            Phase::Starting | Phase::Faults | Phase::Done => {}
         }
         Vec::new()
     }
@@ -294,8 +293,10 @@ impl Conductor {
     fn heal(&mut self) -> Vec<Command> {
         self.phase = Phase::Healing;
         self.summary.worked = self.now.since(self.started_at);
-        self.summary.left_out =
-            (self.plan.warm_up + self.plan.time).saturating_sub(self.summary.worked);
+        let warm_up = self
+            .least_warm_up
+            .map_or(self.plan.warm_up, |least| least.max(self.summary.worked));
+        self.summary.left_out = (warm_up + self.plan.time).saturating_sub(self.summary.worked);
         self.summary.operations_planned = tally::planned(&self.plan, self.summary.worked);
         self.deadline = self.now + self.plan.recovery;
         self.injections

@@ -166,6 +166,8 @@ impl Draft {
     /// # Errors
     /// If the text is no TOML, has an unknown key, or a value of the wrong kind; the error shows
     /// the place.
+    // Inline for the reason that `Plan::to_toml` gives.
+    #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
         let draft: Draft = toml::from_str(text)?;
         crate::plan::check_version(draft.version)?;

@@ -43,5 +43,8 @@ impl OwnSystem {
     }
 }
 
+/// The key under which the event of an operation that was not completed has the answer as it came.
+pub const RAW_ANSWER: &str = "raw";
+
 #[cfg(test)]
 mod tests;

@@ -159,6 +159,9 @@ impl Plan {
     }
 
     /// The text of `plan.toml`. Reading it gives the same plan.
+    // TOML is half of this crate's machine code, and used once in a run. Inline, it is compiled
+    // with the caller, and not for speed as the conductor is.
+    #[inline]
     pub fn to_toml(&self) -> String {
         let body = toml::to_string(self).expect("a plan is tables, words and 64-bit numbers");
         format!("# A Testimony plan: `testimony run FILE` does the same again.\n{body}")
@@ -169,6 +172,7 @@ impl Plan {
     ///
     /// # Errors
     /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
+    #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
         let plan: Plan = toml::from_str(text)?;
         check_version(Some(plan.version))?;

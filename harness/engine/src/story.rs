@@ -126,3 +126,14 @@ pub enum Happening {
         seen: String,
     },
 }
+
+impl Moment {
+    /// Reads a line of `story.jsonl`, of which a run has hundreds of thousands: not generic, so
+    /// that it is compiled here, for speed.
+    ///
+    /// # Errors
+    /// If the line is no moment.
+    pub fn from_line(line: &[u8]) -> serde_json::Result<Self> {
+        serde_json::from_slice(line)
+    }
+}

@@ -25,6 +25,12 @@ pub trait Target: Send + Sync {
     /// The programs that are `node` of `cluster`. The same for its first start and for a restart.
     fn node(&self, cluster: &Cluster, node: &NodeName) -> NodeSpec;
 
+    /// The same, for a target that has use for one more port of the node's address, which the lab
+    /// keeps free and never calls.
+    fn node_with_extra_port(&self, cluster: &Cluster, node: &NodeName, _port: u16) -> NodeSpec {
+        self.node(cluster, node)
+    }
+
     /// Makes what clients need before their first call, such as a bucket or a table. Called once,
     /// when the cluster serves.
     ///

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::own::{External, InCommand, Template, UserFault};
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeName, NodeStatus, Plan,
@@ -60,7 +61,7 @@ pub(crate) struct Elsewhere {
     shell: Shell,
     verify_timeout: Duration,
     /// What was injected and is not seen to be undone: the fault and its node.
-    active: Mutex<BTreeMap<u64, (UserFault, NodeName)>>,
+    active: Mutex<SmallMap<u64, (UserFault, NodeName)>>,
 }
 
 impl Elsewhere {
@@ -89,7 +90,7 @@ impl Elsewhere {
             external: plan.external.clone().ok_or(LabError::NoCluster)?,
             shell: Shell::new(spawner, folder.file("commands"))?,
             verify_timeout: plan.verify_timeout,
-            active: Mutex::new(BTreeMap::new()),
+            active: Mutex::new(SmallMap::new()),
         })
     }
 
@@ -153,7 +154,7 @@ impl Elsewhere {
         timeout(limit, seeing).await.unwrap_or_else(late)
     }
 
-    fn active(&self) -> MutexGuard<'_, BTreeMap<u64, (UserFault, NodeName)>> {
+    fn active(&self) -> MutexGuard<'_, SmallMap<u64, (UserFault, NodeName)>> {
         self.active.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

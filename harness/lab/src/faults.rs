@@ -10,10 +10,11 @@ mod quality;
 mod seeing;
 mod starvation;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link, NodeName};
 use tokio::sync::{Mutex as Turn, OwnedMutexGuard};
 
@@ -36,11 +37,11 @@ pub(crate) struct Faults {
     site: Arc<Site>,
     verify_timeout: Duration,
     /// Injections that are in effect, or may be in part.
-    active: Mutex<BTreeMap<u64, Active>>,
+    active: Mutex<SmallMap<u64, Active>>,
     /// Clocks that are wrong, also those of nodes that do not run at the moment.
-    skews: Mutex<BTreeMap<NodeName, Skew>>,
+    skews: Mutex<SmallMap<NodeName, Skew>>,
     /// Whose it is to stop and continue the processes of a node: one at a time.
-    turns: BTreeMap<NodeName, Arc<Turn<()>>>,
+    turns: SmallMap<NodeName, Arc<Turn<()>>>,
 }
 
 /// Told of an action that no plan for this lab has.
@@ -56,13 +57,13 @@ struct Active {
     /// The same of a cut in the bridge.
     counts: Option<Counts>,
     /// What had been done to packets before it began.
-    treated: BTreeMap<Link, Treated>,
+    treated: SmallMap<Link, Treated>,
     /// What keeps nodes from running.
     starvers: Vec<Starver>,
     /// How often each node had complained of its disk before it began.
-    complaints: BTreeMap<NodeName, usize>,
+    complaints: SmallMap<NodeName, usize>,
     /// What became of nodes whose disk was mended.
-    fates: BTreeMap<NodeName, String>,
+    fates: SmallMap<NodeName, String>,
 }
 
 impl Faults {
@@ -72,7 +73,7 @@ impl Faults {
         Faults {
             site,
             verify_timeout,
-            active: Mutex::new(BTreeMap::new()),
+            active: Mutex::new(SmallMap::new()),
             skews: Mutex::default(),
             turns,
         }
@@ -208,10 +209,10 @@ impl Faults {
                 has_left_links: false,
                 evidence,
                 counts: None,
-                treated: BTreeMap::new(),
+                treated: SmallMap::new(),
                 starvers: Vec::new(),
                 complaints: disks::complaints(&self.site, action),
-                fates: BTreeMap::new(),
+                fates: SmallMap::new(),
             },
         );
     }
@@ -240,12 +241,12 @@ impl Faults {
         Ok(())
     }
 
-    fn active(&self) -> MutexGuard<'_, BTreeMap<u64, Active>> {
+    fn active(&self) -> MutexGuard<'_, SmallMap<u64, Active>> {
         self.active.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn composed(active: &BTreeMap<u64, Active>, link: &Link) -> Shape {
+fn composed(active: &SmallMap<u64, Active>, link: &Link) -> Shape {
     let on_links = active.values().filter(|active| !active.has_left_links);
     let shapes = on_links.map(|active| network::shape(&active.action, link));
     shapes.fold(Shape::default(), Shape::with)

@@ -37,6 +37,7 @@ pub mod sim;
 mod site;
 #[cfg(test)]
 mod testing;
+mod together;
 mod venue;
 
 pub use error::LabError;

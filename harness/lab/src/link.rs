@@ -10,6 +10,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::{Link, NodeName};
 use tokio::task::JoinSet;
 
@@ -20,8 +21,8 @@ use proxy::{Proxy, Way};
 /// All directed links of a cluster. Dropping it closes every connection.
 #[derive(Debug)]
 pub struct Links {
-    proxies: BTreeMap<Link, Arc<Proxy>>,
-    addresses: BTreeMap<Link, SocketAddr>,
+    proxies: SmallMap<Link, Arc<Proxy>>,
+    addresses: SmallMap<Link, SocketAddr>,
     _listeners: JoinSet<()>,
 }
 
@@ -46,10 +47,13 @@ impl Links {
             .filter(|(from, to)| from != to)
             .map(|(from, to)| Link::new(from, to))
             .collect();
-        let ways: BTreeMap<&Link, Arc<Way>> = names.iter().map(|link| (link, Way::new())).collect();
+        let ways: SmallMap<Link, Arc<Way>> = names
+            .iter()
+            .map(|link| (link.clone(), Way::new()))
+            .collect();
         let mut links = Links {
-            proxies: BTreeMap::new(),
-            addresses: BTreeMap::new(),
+            proxies: SmallMap::new(),
+            addresses: SmallMap::new(),
             _listeners: JoinSet::new(),
         };
         for (number, link) in names.iter().enumerate() {

@@ -3,7 +3,6 @@
 mod death;
 mod node;
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
@@ -11,11 +10,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use testimony_consensus::SmallMap;
 use testimony_engine::{NodeName, NodeSpec};
 use tokio::sync::mpsc;
 
 use crate::process::{Child, Exit, Launcher, Spawner};
+use crate::together::join_all;
 pub use death::Death;
 use node::Node;
 pub(crate) use node::Place;
@@ -31,7 +31,7 @@ const TAIL_BYTES: u64 = 2_000;
 #[derive(Debug)]
 pub(crate) struct Nodes {
     spawner: Spawner,
-    nodes: BTreeMap<NodeName, Node>,
+    nodes: SmallMap<NodeName, Node>,
     deaths: mpsc::UnboundedSender<Death>,
 }
 
@@ -39,7 +39,7 @@ impl Nodes {
     /// Prepares the nodes, of which none runs yet. Unexpected ends are told on `deaths`.
     pub(crate) fn new(
         launcher: Launcher,
-        specs: BTreeMap<NodeName, (NodeSpec, Place)>,
+        specs: SmallMap<NodeName, (NodeSpec, Place)>,
         deaths: mpsc::UnboundedSender<Death>,
     ) -> io::Result<Self> {
         let spawner = Spawner::new(launcher)?;

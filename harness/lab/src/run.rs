@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::LocalBoxFuture;
 use testimony_engine::{Plan, RunSummary, Target};
 use tokio::sync::mpsc;
 
@@ -70,14 +71,14 @@ pub async fn run(
     perform(plan, Setting::Processes(target), options).await
 }
 
-/// Carries a plan out where the setting says.
-pub(crate) async fn perform(
+/// Carries a plan out where the setting says. The future is boxed here so that it is compiled
+/// here, and not with the program that awaits it.
+pub(crate) fn perform(
     plan: &Plan,
     setting: Setting,
     options: LabOptions,
-) -> Result<Ended, LabError> {
-    let stage = Stage::set(plan, setting, options).await?;
-    stage.perform().await
+) -> LocalBoxFuture<'_, Result<Ended, LabError>> {
+    Box::pin(async { Stage::set(plan, setting, options).await?.perform().await })
 }
 
 /// Which lab a run is made in, and what that has to know.

@@ -1,11 +1,11 @@
 //! The place of a run: its folder's nodes, the network between them, and the way to observe them.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::{ClientPlace, Cluster, ClusterNode, NodeName, NodeStatus, Plan, Target};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
@@ -21,6 +21,8 @@ use crate::{LabError, Launcher, Links};
 const PEER_PORT: u16 = 7_000;
 /// Where a node with an address of its own hears clients.
 const CLIENT_PORT: u16 = 8_000;
+/// What a node with an address of its own may use as it likes.
+const EXTRA_PORT: u16 = 9_000;
 
 /// Everything that can be done something to.
 pub(crate) struct Site {
@@ -58,7 +60,7 @@ impl Site {
                 _ => proxied(&names, plan.seed, folder).await,
             }
         };
-        let (nodes, wires, _ports) = network.await.map_err(LabError::Network)?;
+        let (nodes, wires, mut ports) = network.await.map_err(LabError::Network)?;
         let cluster = Cluster { nodes };
         let equipment = Equipment::of(plan, folder).map_err(LabError::Equipment)?;
         let spec = |name: &NodeName| {
@@ -68,12 +70,12 @@ impl Site {
                 net: wires.space(name),
                 supervisor: equipment.supervisor(name),
             };
-            (target.node(&cluster, name), place)
+            let port = wires.extra_port(&mut ports)?;
+            let spec = target.node_with_extra_port(&cluster, name, port);
+            Ok((name.clone(), (spec, place)))
         };
-        let specs: BTreeMap<_, _> = names
-            .iter()
-            .map(|name| (name.clone(), spec(name)))
-            .collect();
+        let specs: io::Result<_> = names.iter().map(spec).collect();
+        let specs = specs.map_err(LabError::Network)?;
         let nodes = Nodes::new(launcher, specs, deaths).map_err(LabError::Network)?;
         Ok(Site {
             cluster,
@@ -81,15 +83,15 @@ impl Site {
             wires,
             target,
             equipment,
-            _ports,
+            _ports: ports,
         })
     }
 
     /// The places for clients: beside each node, if they are not all in one.
-    pub(crate) fn posts(&self, plan: &Plan) -> Result<BTreeMap<NodeName, Post>, LabError> {
+    pub(crate) fn posts(&self, plan: &Plan) -> Result<SmallMap<NodeName, Post>, LabError> {
         let (Wires::Bridge(network), Some(ClientPlace::Beside)) = (&self.wires, plan.clients_at)
         else {
-            return Ok(BTreeMap::new());
+            return Ok(SmallMap::new());
         };
         let names = plan.node_names().into_iter();
         let posts = names.map(|name| Ok((name.clone(), network.post(&name)?)));
@@ -116,6 +118,14 @@ impl Site {
 }
 
 impl Wires {
+    /// One more port for a node; where nodes share an address it is reserved among `ports`.
+    fn extra_port(&self, ports: &mut Vec<ReservedPort>) -> io::Result<u16> {
+        match self {
+            Wires::Bridge(_) => Ok(EXTRA_PORT),
+            Wires::Proxies(_) => Ok(ports.push_mut(ReservedPort::new()?).address().port()),
+        }
+    }
+
     /// Where a process of ours finds the network namespace of a node, if it has one of its own.
     fn space(&self, node: &NodeName) -> Option<PathBuf> {
         match self {
@@ -161,12 +171,12 @@ async fn proxied(names: &[NodeName], seed: u64, folder: &Folder) -> io::Result<W
 /// Gives every node an address of its own.
 async fn bridged(names: &[NodeName], switched: Option<u64>, folder: &Folder) -> io::Result<Wired> {
     let network = Network::build(names, switched).await?;
-    let addresses: BTreeMap<_, _> = names
+    let addresses: SmallMap<_, _> = names
         .iter()
         .filter_map(|name| Some((name.clone(), network.address(name)?)))
         .collect();
     let peers = |own: &NodeName| {
-        let others = addresses.iter().filter(|(name, _)| *name != own);
+        let others = addresses.iter().filter(|(name, _)| name != own);
         let listens = others.map(|(name, ip)| (name.clone(), (*ip, PEER_PORT).into()));
         listens.collect()
     };
@@ -181,7 +191,7 @@ async fn bridged(names: &[NodeName], switched: Option<u64>, folder: &Folder) -> 
     // In the order of the plan, which is not that of the names.
     let nodes = names
         .iter()
-        .filter_map(|name| addresses.get_key_value(name))
+        .filter_map(|name| Some((name, addresses.get(name)?)))
         .map(node)
         .collect();
     Ok((nodes, Wires::Bridge(network), Vec::new()))

@@ -1,8 +1,8 @@
 //! Where a run takes place: what differs between the labs that run in real time.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
     Target,
@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 
 use crate::faults::{Faults, Seen};
 use crate::netns::Post;
-use crate::site::Site;
+use crate::site::{Site, Wires};
 use crate::{Death, LabError};
 
 /// The nodes, whatever they are, and what can be done to them.
@@ -34,8 +34,8 @@ pub(crate) trait Venue: Send + Sync {
     ///
     /// # Errors
     /// If the kernel does not give them.
-    fn posts(&self, _plan: &Plan) -> Result<BTreeMap<NodeName, Post>, LabError> {
-        Ok(BTreeMap::new())
+    fn posts(&self, _plan: &Plan) -> Result<SmallMap<NodeName, Post>, LabError> {
+        Ok(SmallMap::new())
     }
 
     /// A client for one process.
@@ -46,6 +46,11 @@ pub(crate) trait Venue: Send + Sync {
 
     /// Undoes what the injection did, and sees that it is undone.
     fn heal(&self, injection: u64) -> BoxFuture<'_, Seen>;
+
+    /// What the lab has seen that may be why no operation is completed.
+    fn clue(&self) -> Option<&'static str> {
+        None
+    }
 
     /// Ends what was started. Returns what did not go as it should.
     fn stop(&self) -> BoxFuture<'_, Vec<String>>;
@@ -98,7 +103,7 @@ impl Venue for Processes {
         Box::pin(self.site.status(node))
     }
 
-    fn posts(&self, plan: &Plan) -> Result<BTreeMap<NodeName, Post>, LabError> {
+    fn posts(&self, plan: &Plan) -> Result<SmallMap<NodeName, Post>, LabError> {
         self.site.posts(plan)
     }
 
@@ -118,6 +123,15 @@ impl Venue for Processes {
 
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {
         Box::pin(self.site.nodes.stop())
+    }
+
+    fn clue(&self) -> Option<&'static str> {
+        let is_cluster = self.site.cluster.nodes.len() > 1;
+        let is_unused = matches!(&self.site.wires, Wires::Proxies(links) if !links.are_used());
+        (is_cluster && is_unused).then_some(
+            "no node has connected to another over the links of this lab: do the nodes understand \
+             `{peers}` as it is written?",
+        )
     }
 
     fn put_away(&self, keep_data: bool) {

@@ -7,11 +7,13 @@
 use std::collections::{BTreeMap, HashMap};
 
 use testimony_checker::{Counterexample, Explanation, Why};
-use testimony_history::{Answer, Call, Event, Operation, Reach};
+use testimony_history::{Answer, Call, Event, Function, Operation, Reach};
 
 /// An answer, and how far the system was when it gave it.
 struct Told<'a> {
     operation: &'a Operation<Call, Answer>,
+    /// What was called, which a counterexample may have weakened: a cas to a write.
+    f: &'a Function,
     node: &'a str,
     /// Whether the node may have handed the call on.
     relayed: bool,
@@ -61,6 +63,7 @@ fn told<'a>(found: &'a Counterexample, events: &'a [Event]) -> BTreeMap<u64, Tol
         let event = events.get(&operation.end?.index)?;
         let told = Told {
             operation,
+            f: &event.f,
             node: event.node.as_deref()?,
             relayed: Reach::is_relayed(event),
             reach: Reach::of(event)?,
@@ -128,7 +131,6 @@ impl Told<'_> {
 
     /// What was asked, as a noun: `p3's read`.
     fn asked(&self) -> String {
-        let Operation { process, input, .. } = self.operation;
-        format!("p{process}'s {}", input.f)
+        format!("p{}'s {}", self.operation.process, self.f)
     }
 }

@@ -92,9 +92,12 @@ fn kept(answer: &Answer) -> Kept {
     }
 }
 
+/// What is said of a promise that no process has put to the test.
+pub(crate) const UNTESTED: &str = "not tested in this history";
+
 fn doubt(why: Doubt) -> String {
     match why {
-        Doubt::NothingToTest => "no process did what it takes to test it".to_owned(),
+        Doubt::NothingToTest => UNTESTED.to_owned(),
         Doubt::AnswersNotAsked(1) => {
             "not seen broken, but 1 answer says too little to tell".to_owned()
         }

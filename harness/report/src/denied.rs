@@ -13,8 +13,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use testimony_checker::Counterexample;
 use testimony_history::{
-    Answer, Call, CompactHistory, Event, Function, Kind, Model, Operation, Process, Recording,
-    Value,
+    Answer, Call, CompactHistory, Event, Function, Kind, Model, Naming, Operation, Process,
+    Recording, Value,
 };
 
 use crate::phrase::{self, Instants};
@@ -134,7 +134,7 @@ fn sights(found: &Counterexample, history: &CompactHistory) -> Vec<(usize, Sight
         .filter(|operation| marked.contains(&operation.call.index))
         .map(|operation| (operation.call.index, operation))
         .collect();
-    let numbers = 0..history.len();
+    let numbers = history.called_at(marked).into_iter();
     let seers = numbers.filter_map(|it| Some((it, *seers.get(&history.index(it))?)));
     let sights = seers.flat_map(|(number, seer)| {
         let sights = Sight::all(history.model(), seer).into_iter();
@@ -147,7 +147,7 @@ fn sights(found: &Counterexample, history: &CompactHistory) -> Vec<(usize, Sight
 fn circumstances(update: &Operation<Call, Answer>, error: Option<&str>) -> String {
     let when = update.end.map(|end| match end.time {
         Some(time) => format!("{} s", Instants::telling_apart([]).say(time)),
-        None => format!("event {}", end.index),
+        None => Naming::of([update.call, end]).name(&end),
     });
     let circumstances: Vec<&str> = error.into_iter().chain(when.as_deref()).collect();
     circumstances.join(", ")

@@ -45,11 +45,19 @@ pub fn write_counterexample(
     let header = Header {
         model: Some(model),
         initial: initial.cloned(),
-        extra: vec![("counterexample".into(), Value::Bool(true))],
+        extra: vec![(MARK.into(), Value::Bool(true))],
         ..recording.header.clone()
     };
     let evidence = Recording::from_events(header, events(found, recording));
     testimony_history::write(&evidence, Format::JsonLines, out)
+}
+
+/// The key of a header that says that the file is a counterexample.
+const MARK: &str = "counterexample";
+
+/// Whether a file was written by [`write_counterexample`].
+pub fn is_counterexample(header: &Header) -> bool {
+    header.extra.iter().any(|(key, _)| **key == *MARK)
 }
 
 /// The counterexample as text, for a page.
@@ -94,6 +102,15 @@ fn events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
     let operations = &drains::joined(found.operations.operations());
     let (mut lines, mut unknown) = lines(found, operations, &originals);
     lines.sort_by_key(|line| (line.position, line.is_return()));
+    // Evidence has the times of the file, not those that people are shown.
+    let zero = crate::understanding::time_zero(recording).unwrap_or(0);
+    for event in lines
+        .iter_mut()
+        .map(|line| &mut line.event)
+        .chain(unknown.values_mut())
+    {
+        event.time = event.time.map(|time| time.saturating_add(zero));
+    }
     if !times_tell_the_order(&lines) {
         let of_lines = lines.iter_mut().map(|line| &mut line.event);
         of_lines

@@ -9,6 +9,7 @@ use testimony_checker::Verdict;
 use testimony_checker::examination::Examination;
 
 use crate::consistency::{Kept, Promise, not_examined, promises, staleness};
+use crate::errors::HEADS;
 use crate::markdown::{block, code, plain};
 use crate::scene::{Scene, Shown};
 use crate::text::shrunk;
@@ -167,6 +168,7 @@ fn counts(out: &mut String, report: &RunReport<'_>) {
             plain(name)
         );
     }
+    errors(out, report);
     let end = phrase::sentence(&report.end_in_words());
     let _ = writeln!(
         out,
@@ -174,4 +176,18 @@ fn counts(out: &mut String, report: &RunReport<'_>) {
         report.faults_in_words(),
         plain(&end)
     );
+}
+
+fn errors(out: &mut String, report: &RunReport<'_>) {
+    let kinds = report.errors();
+    if !kinds.is_empty() {
+        let _ = writeln!(out, "\n| {} |\n|---|--:|--:|---|---|", HEADS.join(" | "));
+    }
+    for errors in kinds {
+        let _ = writeln!(
+            out,
+            "| {} |",
+            errors.row().map(|cell| plain(&cell)).join(" | ")
+        );
+    }
 }

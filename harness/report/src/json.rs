@@ -8,6 +8,7 @@ use testimony_engine::RunSummary;
 use testimony_history::{Event, Recording, Value};
 
 use crate::consistency::Consistency;
+use crate::errors::Errors;
 use crate::understanding::Understood;
 use crate::{CheckReport, RunOutcome, RunReport, StoppedEarly, Tally, Timings, denied};
 
@@ -131,6 +132,7 @@ struct Run<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     invariant: Option<&'a str>,
     summary: &'a RunSummary,
+    errors: Vec<Errors>,
     warnings: Vec<String>,
     folder: &'a str,
     command: &'a str,
@@ -153,6 +155,7 @@ pub fn run(report: &RunReport<'_>) -> String {
         shortcomings: report.shortcomings(),
         invariant: report.invariant.as_deref(),
         summary: report.summary,
+        errors: report.errors(),
         warnings: report
             .events
             .warnings

@@ -23,6 +23,7 @@ pub mod understanding;
 
 mod advice;
 mod consistency;
+mod errors;
 mod markdown;
 mod nemesis;
 mod paint;
@@ -35,5 +36,6 @@ pub use check_report::{CheckReport, Timings};
 pub use outcome::RunOutcome;
 pub use phrase::counted;
 pub use run_report::RunReport;
+pub use scene::surroundings::neighbours;
 pub use stopped_early::StoppedEarly;
 pub use understanding::Tally;

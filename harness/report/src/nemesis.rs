@@ -180,7 +180,7 @@ fn injections(events: &[&Event]) -> Vec<Band> {
 }
 
 /// What an event has under a name that the format does not know.
-fn further<'a>(event: &'a Event, name: &str) -> Option<&'a Value> {
+pub(crate) fn further<'a>(event: &'a Event, name: &str) -> Option<&'a Value> {
     let mut extra = event.extra.iter().flatten();
     extra
         .find(|(key, _)| **key == *name)

@@ -172,19 +172,9 @@ impl Turn {
         let notes: Vec<String> = took_effect.into_iter().chain(then).collect();
         Shown {
             number: self.number,
-            process: operation.process,
-            call: operation.input.clone(),
-            outcome: operation.outcome.clone(),
-            left_out: 0,
-            called: operation.called,
-            returned: operation.returned,
-            from: operation.call.time,
-            to: operation.end.and_then(|end| end.time),
             node: crate::scene::node(operation, |index| events.get(&index).copied()),
-            marked: false,
             note: (!notes.is_empty()).then(|| notes.join(", ")),
-            index: operation.call.index,
-            end: operation.end.map(|end| end.index),
+            ..Shown::of(operation)
         }
     }
 }

@@ -10,6 +10,7 @@ use testimony_engine::{
 };
 use testimony_history::Recording;
 
+use crate::errors::Errors;
 use crate::plot::frame::Band;
 use crate::plot::samples::last_time;
 use crate::scene::Scene;
@@ -172,9 +173,28 @@ impl RunReport<'_> {
             .into_iter()
             .filter(|_| owed)
             .map(|s| s.to_string() + ".");
-        let said = self.deaths.iter().cloned().chain(shortcomings);
+        let said = self
+            .deaths
+            .iter()
+            .cloned()
+            .chain(self.what_came_back())
+            .chain(shortcomings);
         said.map(|text| phrase::printable(&phrase::sentence(&text)))
             .collect()
+    }
+
+    /// The operations that were not completed, by their errors.
+    pub(crate) fn errors(&self) -> Vec<Errors> {
+        Errors::of(&self.events.events)
+    }
+
+    /// The same in a sentence, if that is all that came back.
+    fn what_came_back(&self) -> Option<String> {
+        if self.summary.completed() > 0 {
+            return None;
+        }
+        let kinds: Vec<String> = self.errors().iter().map(Errors::in_words).collect();
+        (!kinds.is_empty()).then(|| format!("Only errors came back: {}.", kinds.join("; ")))
     }
 
     /// The injections, counted, in one line: `14 planned, 13 verified, 13 healed, 1 skipped`.

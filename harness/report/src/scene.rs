@@ -2,12 +2,13 @@
 //! around them. Text, Markdown and HTML all show the same scene.
 
 mod records;
+pub(crate) mod surroundings;
 
 use std::collections::HashSet;
 
 use testimony_checker::{Counterexample, CycleEdge, Why};
 use testimony_history::{
-    Answer, Call, Function, Model, Operation, Outcome, Position, Recording, Value,
+    Answer, Call, Function, Model, Naming, Operation, Origin, Outcome, Position, Recording, Value,
 };
 
 use crate::phrase::{self, Instants};
@@ -54,10 +55,10 @@ pub(crate) struct Shown {
     pub(crate) marked: bool,
     /// What of it the contradiction does without, and what else there is to be said.
     pub(crate) note: Option<String>,
-    /// The index of its invocation in the recording.
-    pub(crate) index: u64,
-    /// The index of its return, if there is one.
-    pub(crate) end: Option<u64>,
+    /// Its invocation in the recording.
+    pub(crate) invocation: Origin,
+    /// Its return, if there is one.
+    pub(crate) end: Option<Origin>,
 }
 
 /// Why one operation comes before another.
@@ -91,6 +92,26 @@ pub(crate) struct Scene {
 }
 
 impl Shown {
+    /// An operation as it is, without a number and with nothing said of it.
+    pub(crate) fn of(operation: &Recorded) -> Self {
+        Shown {
+            number: 0,
+            process: operation.process,
+            call: operation.input.clone(),
+            outcome: operation.outcome.clone(),
+            left_out: 0,
+            called: operation.called,
+            returned: operation.returned,
+            from: operation.call.time,
+            to: operation.end.and_then(|end| end.time),
+            node: None,
+            marked: false,
+            note: None,
+            invocation: operation.call,
+            end: operation.end,
+        }
+    }
+
     /// What was asked and answered, for a label.
     pub(crate) fn label(&self, value_max: usize) -> String {
         let label = phrase::operation(&self.call, &self.outcome, value_max);
@@ -128,7 +149,11 @@ impl Scene {
         let (chosen, unseen) = chosen(found, &records);
         let hidden = found.operations.operations().len() - unseen - chosen.len();
         let operations = shown(found, &chosen, &records);
-        let of_index = |index: u64| operations.iter().find(|shown| shown.index == index);
+        let of_index = |index: u64| {
+            operations
+                .iter()
+                .find(|shown| shown.invocation.index == index)
+        };
         let because = |edge: &CycleEdge| {
             let (from, to) = (of_index(edge.from)?, of_index(edge.to)?);
             Some(Because {
@@ -176,9 +201,14 @@ impl Scene {
     pub(crate) fn span(&self, shown: &Shown) -> (String, String) {
         let instants = self.instants();
         let (Some(from), true) = (shown.from, self.is_timed()) else {
-            let event = |index: u64| format!("event {index}");
+            let all = self.operations.iter();
+            let naming = Naming::of(all.flat_map(|it| it.end.into_iter().chain([it.invocation])));
+            let event = |event: Origin| naming.name(&event);
             let end = shown.returned.and(shown.end);
-            return (event(shown.index), end.map_or("open".to_owned(), event));
+            return (
+                event(shown.invocation),
+                end.map_or("open".to_owned(), event),
+            );
         };
         let open = || "open".to_owned();
         let to = shown
@@ -281,7 +311,6 @@ fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) ->
             let (called, returned) = records.span(recorded);
             let key = recorded.input.key.clone().or_else(|| found.key.clone());
             Shown {
-                number: 0,
                 process: operation.process,
                 call: Call {
                     key,
@@ -291,13 +320,10 @@ fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) ->
                 left_out,
                 called,
                 returned,
-                from: recorded.call.time,
-                to: recorded.end.and_then(|end| end.time),
                 node: records.node(recorded),
                 marked: marked.contains(&operation.call.index),
                 note: records.note(found, operation),
-                index: operation.call.index,
-                end: recorded.end.map(|end| end.index),
+                ..Shown::of(recorded)
             }
         })
         .collect();

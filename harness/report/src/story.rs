@@ -58,7 +58,7 @@ pub fn sentences(report: &RunReport<'_>) -> Vec<String> {
 fn turns(moments: &[Moment], cast: &Cast) -> Vec<Turn> {
     let mut turns = Vec::new();
     let mut lost: BTreeMap<(&str, &str), u64> = BTreeMap::new();
-    for moment in moments {
+    for moment in causes_first(moments) {
         if let Happening::Message {
             from,
             to,
@@ -78,6 +78,18 @@ fn turns(moments: &[Moment], cast: &Cast) -> Vec<Turn> {
         turns.push(turn);
     }
     turns
+}
+
+/// The audit sees a node's step at once, and the node tells of that step when its disk has it: "n1
+/// commits in term 2" would stand before "n1 leads". So a breach is told last in its millisecond.
+fn causes_first(moments: &[Moment]) -> impl Iterator<Item = &Moment> {
+    let is_breach = |moment: &&Moment| matches!(moment.what, Happening::Broken { .. });
+    let at_once = moments.chunk_by(|a, b| a.time.0 / 1_000_000 == b.time.0 / 1_000_000);
+    at_once.flat_map(move |all| {
+        all.iter()
+            .filter(move |it| !is_breach(it))
+            .chain(all.iter().filter(is_breach))
+    })
 }
 
 /// That messages were lost since the turn before.
@@ -278,6 +290,23 @@ mod tests {
             ended(4, "p1"),
         ];
         assert_eq!(told(&crossed).len(), 4);
+    }
+
+    #[test]
+    fn a_breach_is_told_after_what_led_to_it() {
+        let (invariant, seen) = ("Safety".to_owned(), "n1 commits".to_owned());
+        let node = "n1".to_owned();
+        let story = [
+            moment(5, Happening::Broken { invariant, seen }),
+            moment(5, Happening::Leads { node, term: 2 }),
+        ];
+        assert_eq!(
+            told(&story),
+            [
+                "n1 leads, from term 2 on",
+                "Safety does not hold: n1 commits"
+            ]
+        );
     }
 
     #[test]

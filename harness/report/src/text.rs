@@ -4,10 +4,12 @@
 mod blocks;
 mod check;
 mod consistency;
+mod layout;
 mod order;
 mod run;
 
 pub use check::{check, check_understood};
 pub(crate) use check::{judged, shrunk, took};
+pub use layout::Layout;
 pub use order::order;
 pub use run::run;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::value::Value as Json;
 use testimony_history::compact::{Action, Fate};
-use testimony_history::{CompactHistory, Model, Warning};
+use testimony_history::{CompactHistory, Model, Recording, Warning};
 
-use crate::{CheckReport, json, phrase};
+use crate::{CheckReport, RunOutcome, json, phrase};
 
 /// How many operations of a history came to what.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -54,6 +54,9 @@ pub(crate) fn line(report: &CheckReport<'_>, tally: &Tally) -> String {
     parts.extend(comparisons(report, tally));
     parts.extend(clients(report));
     parts.extend(unread(report));
+    let shows_times = report.outcome() == RunOutcome::Violation;
+    let zero = time_zero(report.recording).filter(|_| shows_times);
+    parts.extend(zero.map(|zero| Warning::TimesCountedFrom { zero }.to_string()));
     parts.push(format!(
         "{} completed, {} failed, {} unknown",
         phrase::count(tally.completed),
@@ -150,6 +153,14 @@ fn unread(report: &CheckReport<'_>) -> Option<String> {
         })
 }
 
+/// What was taken off the times of a recording, if anything.
+pub(crate) fn time_zero(recording: &Recording) -> Option<u64> {
+    recording.warnings.iter().find_map(|warning| match warning {
+        Warning::TimesCountedFrom { zero } => Some(*zero),
+        _ => None,
+    })
+}
+
 /// Whether a warning says no more than the line does.
 pub fn is_said(warning: &Warning) -> bool {
     matches!(
@@ -160,6 +171,7 @@ pub fn is_said(warning: &Warning) -> bool {
             | Warning::SilentCas { .. }
             | Warning::NamesUnread { .. }
             | Warning::NothingTold
+            | Warning::TimesCountedFrom { .. }
     )
 }
 

@@ -79,6 +79,24 @@ impl Origins {
         runs.map(|(start, end, ahead)| (start, end, u64::from(start).wrapping_add(ahead)))
     }
 
+    /// The least time of all events; 0 if one has none.
+    pub(crate) fn earliest(&self) -> u64 {
+        let ends = self.end.iter().zip(&self.end_time);
+        let ends = ends.filter_map(|(event, time)| (*event != NONE).then_some(time));
+        self.call_time
+            .iter()
+            .chain(ends)
+            .copied()
+            .min()
+            .unwrap_or(0)
+    }
+
+    pub(crate) fn count_time_from(&mut self, zero: u64) {
+        for time in self.call_time.iter_mut().chain(&mut self.end_time) {
+            *time = time.saturating_sub(zero);
+        }
+    }
+
     /// Every event's index is its number from now on.
     pub(crate) fn renumber(&mut self) {
         self.index_ahead = Runs::default();

@@ -335,7 +335,13 @@ fn natural(key: &'static str, value: &Value) -> Result<Option<u64>, ReadProblem>
     match value {
         Value::Null => Ok(None),
         other => {
-            let wrong = || wrong_type(key, "a whole number from 0 to 2^64 - 1", other);
+            let expected = match key {
+                "time" => {
+                    "a whole number from 0 to 2^64 - 1 (nanoseconds, as of `time.monotonic_ns()`)"
+                }
+                _ => "a whole number from 0 to 2^64 - 1",
+            };
+            let wrong = || wrong_type(key, expected, other);
             other.to_u64().map(Some).ok_or_else(wrong)
         }
     }

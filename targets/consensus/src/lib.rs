@@ -24,6 +24,7 @@ pub mod replica;
 mod sessions;
 mod settings;
 pub mod single;
+mod small_map;
 #[cfg(test)]
 mod stage;
 #[cfg(test)]
@@ -37,3 +38,4 @@ pub use journal::Journal;
 pub use ledger::{Ledger, Update};
 pub use node_id::{MalformedNodeId, NodeId};
 pub use replica::Replica;
+pub use small_map::SmallMap;

@@ -6,7 +6,7 @@ use crate::paxos::{MultiPaxos, Paxos, PaxosRegister};
 use crate::primary_backup::PrimaryBackup;
 use crate::quorum::Quorum;
 use crate::raft::Raft;
-use crate::replica::Servable;
+use crate::replica::{Servable, Setup, StartError};
 use crate::single::Single;
 #[cfg(feature = "tikv-raft")]
 use crate::tikv_raft::TikvRaft;
@@ -39,4 +39,20 @@ pub fn with<T: Task>(name: &str, task: T) -> Option<T::Outcome> {
         "tikv-raft" => task.carry_out::<TikvRaft<Store>>(),
         _ => return None,
     })
+}
+
+/// Starts a node of the protocol of that name with nothing on its disk, to see whether it takes its
+/// settings, and says whether it has sessions. `None` if there is no such protocol.
+pub fn try_start(name: &str, setup: &Setup) -> Option<Result<bool, StartError>> {
+    with(name, Trial(setup))
+}
+
+struct Trial<'a>(&'a Setup);
+
+impl Task for Trial<'_> {
+    type Outcome = Result<bool, StartError>;
+
+    fn carry_out<R: Servable>(self) -> Self::Outcome {
+        R::start(self.0, &R::Disk::default()).map(|_| R::SESSIONS)
+    }
 }

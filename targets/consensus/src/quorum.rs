@@ -23,13 +23,14 @@
 //! lives, which consensus cannot promise (Fischer, Lynch and Paterson, 1985). So every other
 //! command is refused.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::NodeId;
+use crate::SmallMap;
 use crate::bug::Bug;
 use crate::machine::store::{Command, Query, Response, Store};
 use crate::replica::{
@@ -61,7 +62,7 @@ pub struct Quorum {
     /// Whether the disk knows of this life.
     life_saved: bool,
     /// By their number.
-    operations: BTreeMap<u64, Operation>,
+    operations: SmallMap<u64, Operation>,
     begun: u64,
     /// Ticks since the start.
     now: u64,
@@ -128,7 +129,7 @@ impl Replica for Quorum {
             bug: setup.bug,
             cells: disk.next_life(),
             life_saved: false,
-            operations: BTreeMap::new(),
+            operations: SmallMap::new(),
             begun: 0,
             now: 0,
         })

@@ -158,8 +158,12 @@ impl Target for OwnTarget {
     }
 
     fn node(&self, cluster: &Cluster, node: &NodeName) -> NodeSpec {
+        self.node_with_extra_port(cluster, node, 0)
+    }
+
+    fn node_with_extra_port(&self, cluster: &Cluster, node: &NodeName, port: u16) -> NodeSpec {
         match (&self.system.start, cluster.node(node)) {
-            (Some(start), Some(this)) => spec(start, cluster, this),
+            (Some(start), Some(this)) => spec(start, cluster, this, port),
             _ => NodeSpec::default(),
         }
     }
@@ -197,12 +201,13 @@ impl Target for OwnTarget {
 }
 
 /// A node as the scenario starts it.
-fn spec(start: &Start, cluster: &Cluster, this: &ClusterNode) -> NodeSpec {
+fn spec(start: &Start, cluster: &Cluster, this: &ClusterNode, extra_port: u16) -> NodeSpec {
     let fill = |word: &str, _quoted: bool| match word {
         "node" => this.name.to_string(),
         "ip" => this.client_listen.ip().to_string(),
         "port" => this.client_listen.port().to_string(),
         "peer-port" => this.peer_listen.port().to_string(),
+        "extra-port" => extra_port.to_string(),
         "peers" => others(start, cluster, this, false),
         "members" => others(start, cluster, this, true),
         _ => this.data.display().to_string(),

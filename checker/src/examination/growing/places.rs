@@ -6,6 +6,7 @@
 
 use super::super::versions::{DAWN, Moment};
 use super::{Act, Growing, Sight};
+use crate::sorting::Sorting;
 
 /// At which offset each entry is.
 pub(super) struct Places {
@@ -93,7 +94,7 @@ fn placed(
             return None;
         }
     }
-    there.sort_unstable_by_key(|&entry| of[entry as usize]);
+    there.order_by(|&entry| of[entry as usize].map_or(0, |place| place.saturating_add(1)));
     let mut called: Moment = DAWN;
     for (place, &entry) in (initial..).zip(&there) {
         let here = key.entries[entry as usize];

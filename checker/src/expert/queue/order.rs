@@ -1,6 +1,7 @@
 //! An order for a queue in which the sweep found no contradiction.
 
 use super::sweep::{Empty, Passage};
+use crate::sorting::Sorting;
 
 /// The order. `None` would be a defect of the sweep; the search is asked
 /// then.
@@ -11,7 +12,7 @@ use super::sweep::{Empty, Passage};
 /// first that no other must precede.
 pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
     let mut empties: Vec<&Empty> = empties.iter().collect();
-    empties.sort_by_key(|empty| empty.place);
+    empties.order_by(|empty| empty.place);
     let mut cuts: Vec<u32> = empties.iter().map(|empty| empty.place).collect();
     cuts.dedup();
     let mut segments: Vec<Vec<&Passage>> = vec![Vec::new(); cuts.len() + 1];
@@ -37,7 +38,7 @@ pub(super) fn order(values: &[Passage], empties: &[Empty]) -> Option<Vec<u32>> {
 fn first_come<'a>(values: &[&'a Passage]) -> Option<Vec<&'a Passage>> {
     let sorted = |key: fn(&Passage) -> u32| {
         let mut numbers: Vec<usize> = (0..values.len()).collect();
-        numbers.sort_by_key(|&number| key(values[number]));
+        numbers.order_by(|&number| key(values[number]));
         numbers
     };
     let (in_from, in_until) = (sorted(|v| v.in_from), sorted(|v| v.in_until));
@@ -91,6 +92,6 @@ fn interleaved(values: &[&Passage], start: u32) -> Vec<u32> {
         }
     }
     // Stable, so that enqueues keep their order, and dequeues theirs.
-    events.sort_by_key(|&(place, is_dequeue, _)| (place, is_dequeue));
+    events.order_by(|&(place, is_dequeue, _)| 2 * u64::from(place) + u64::from(is_dequeue));
     events.into_iter().map(|(_, _, op)| op).collect()
 }

@@ -133,16 +133,14 @@ fn told_once(cycle: &[Step], groups: &[Group], words: &Words<'_>) -> Option<Stri
     Some(match &once[..] {
         [] => return None,
         [value] => {
-            format!("{when} {value} was there once, without a gap, so it cannot have come back.")
+            format!("{when} {value} had appeared only once, so it cannot have come back.")
         }
         all => {
             let which = match all.len() == cycle.len() {
                 true => "these values".to_owned(),
                 false => all.join(", "),
             };
-            format!(
-                "{when} each of {which} was there once, without a gap, so none can have come back."
-            )
+            format!("{when} each of {which} had appeared only once, so none can have come back.")
         }
     })
 }

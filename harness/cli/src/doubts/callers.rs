@@ -8,10 +8,15 @@ use super::parts;
 use crate::failure::Failure;
 use crate::history_file::HistoryFile;
 
+/// Whether the file has such processes.
+pub(super) fn are_named(file: &HistoryFile) -> bool {
+    let calls = |warning: &Warning| matches!(warning, Warning::NamedCaller { .. });
+    file.recording.warnings.iter().any(calls)
+}
+
 /// An error if a violation rests on what a process with a name has done.
 pub(super) fn heed(file: &HistoryFile, found: &Counterexample) -> Result<(), Failure> {
-    let calls = |warning: &Warning| matches!(warning, Warning::NamedCaller { .. });
-    if !file.recording.warnings.iter().any(calls) {
+    if !are_named(file) {
         return Ok(());
     }
     let seen = seen(found);

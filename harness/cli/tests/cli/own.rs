@@ -1,7 +1,7 @@
 //! A system of one's own, described in a scenario: `examples/your-system`.
 
 use crate::example::{again_from_its_plan, change, example};
-use crate::program::testimony;
+use crate::program::{testimony, text_of, typed};
 
 const SCENARIO: &str = "scenario.toml";
 
@@ -144,4 +144,61 @@ fn an_operation_that_is_not_described_is_not_made() {
     testimony(folder.path(), &words)
         .exits_with(2)
         .complains(&["scenario.toml, line 20", "makes `contains`"]);
+}
+
+#[test]
+fn a_run_in_which_nothing_is_completed_ends_early_and_says_first_what_came_back() {
+    let Some(folder) = example("adapter") else {
+        return;
+    };
+    let folder = folder.path();
+    change(folder, "store.py", "f\"OK ", "f\"no quorum ");
+    let answer = typed(folder, "run lines.toml --nodes 2 --time 10m").exits_with(4);
+    let answer = answer.says(&[
+        ") Only errors came back: status-502 (",
+        "no quorum",
+        "in 10s without faults",
+    ]);
+    assert!(!answer.stdout.contains("--time"), "{}", answer.stdout);
+    answer.complains(&["no node has connected to another"]);
+    assert!(
+        text_of(folder, "runs/latest/verdict.json").contains(r#""errors":[{"error":"status-502""#)
+    );
+    assert!(text_of(folder, "runs/latest/report.html").contains(">status-502</td>"));
+}
+
+#[test]
+fn a_cluster_that_is_slow_to_begin_is_waited_for() {
+    let Some(folder) = example("adapter") else {
+        return;
+    };
+    let folder = folder.path();
+    change(
+        folder,
+        "store.py",
+        "    while True:",
+        "    __import__('time').sleep(4)\n    while True:",
+    );
+    typed(folder, "run lines.toml --time 2s --nemesis none").exits_with(0);
+}
+
+#[test]
+fn a_node_behind_an_adapter_is_tested_and_its_replay_names_the_folder() {
+    let Some(folder) = example("adapter") else {
+        return;
+    };
+    let folder = folder.path();
+    typed(
+        folder,
+        "run lines.toml --time 4s --nemesis kill-all --seed 1",
+    )
+    .exits_with(0);
+    typed(folder, "run lines.toml --nodes 2").exits_with(1);
+    let hint = format!(
+        "this plan was run in {};",
+        folder.canonicalize().unwrap().display()
+    );
+    typed(&folder.join("runs"), "replay latest")
+        .exits_with(4)
+        .complains(&[&hint]);
 }

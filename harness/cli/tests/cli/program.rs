@@ -20,6 +20,17 @@ pub(crate) fn testimony(folder: &Path, words: &[&str]) -> Answer {
     Answer::of(output)
 }
 
+/// The same with a line of words, none of which has a space.
+pub(crate) fn typed(folder: &Path, line: &str) -> Answer {
+    testimony(folder, &Vec::from_iter(line.split_whitespace()))
+}
+
+/// The text of a file.
+#[track_caller]
+pub(crate) fn text_of(folder: &Path, name: &str) -> String {
+    std::fs::read_to_string(folder.join(name)).expect("the file is there")
+}
+
 /// The program, to be called in this folder, as nobody in particular.
 #[expect(
     clippy::disallowed_methods,
@@ -71,6 +82,16 @@ impl Answer {
             stderr,
         } = &self;
         assert_eq!(*actual, code, "stdout:\n{stdout}\nstderr:\n{stderr}");
+        self
+    }
+
+    /// Fails unless stdout has each of these parts, wherever its lines are broken.
+    #[track_caller]
+    pub(crate) fn says(self, parts: &[&str]) -> Self {
+        let said = self.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+        for part in parts {
+            assert!(said.contains(part), "{part:?} is not in:\n{}", self.stdout);
+        }
         self
     }
 

@@ -86,6 +86,11 @@ pub struct Heard {
 }
 
 impl Heard {
+    /// The beginning of the body, for a person.
+    pub fn excerpt(&self) -> String {
+        shortened(self.body.trim())
+    }
+
     /// An answer.
     pub fn new(status: u16, body: String) -> Self {
         let json = serde_json::from_str(&body).ok();

@@ -53,6 +53,7 @@ impl Vocabulary for InStart {
         "ip",
         "port",
         "peer-port",
+        "extra-port",
         "peers",
         "members",
         "data",

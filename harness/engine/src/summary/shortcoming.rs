@@ -14,6 +14,7 @@ const COMPLETED_MIN: u64 = 10;
 const EXPECTED_MIN: u64 = 20;
 
 /// One reason why a run tested too little. Its text says what is missing and what to do.
+/// Later releases may know more reasons.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Shortcoming {
     /// The run did not come to its end.
@@ -84,9 +85,23 @@ pub enum Shortcoming {
         /// Which were not read.
         missing: Vec<String>,
     },
+    /// The run ended after its warm-up, in which no operation was completed.
+    NothingCompleted {
+        /// How many were called.
+        invoked: u64,
+        /// How long the clients had worked.
+        worked: Duration,
+    },
 }
 
 pub(super) fn of(summary: &RunSummary) -> Vec<Shortcoming> {
+    let gave_up = summary.finished && !summary.interrupted && !summary.reached_faults;
+    if gave_up && summary.completed() == 0 {
+        // All else that is missing follows from this, and advice about it would lead astray.
+        let (invoked, worked) = (summary.invoked(), summary.worked);
+        let nothing = Shortcoming::NothingCompleted { invoked, worked };
+        return std::iter::once(nothing).chain(misread(summary)).collect();
+    }
     let mut found = Vec::new();
     if !summary.finished {
         found.push(Shortcoming::Unfinished);
@@ -221,15 +236,15 @@ fn end(summary: &RunSummary) -> Vec<Shortcoming> {
 impl fmt::Display for Shortcoming {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Shortcoming::Unfinished => f.write_str(
-                "the run did not come to its end, so its final reads are missing: run it again \
-                 without interrupting it twice, or look into the nodes' output for why it stopped",
-            ),
+            Shortcoming::Unfinished => f.write_str(UNFINISHED),
             Shortcoming::Interrupted {
                 worked,
                 left_out,
                 faults,
             } => f.write_str(&interrupted(*worked, *left_out, *faults)),
+            Shortcoming::NothingCompleted { invoked, worked } => {
+                f.write_str(&nothing(*invoked, *worked))
+            }
             Shortcoming::Misread { function, first } => write!(
                 f,
                 "answers to `{function}` were not understood ({first}): mend the pointer in \
@@ -289,6 +304,18 @@ impl fmt::Display for Shortcoming {
             ),
         }
     }
+}
+
+const UNFINISHED: &str = "the run did not come to its end, so its final reads are missing: run it \
+    again without interrupting it twice, or look into the nodes' output for why it stopped";
+
+fn nothing(invoked: u64, worked: Duration) -> String {
+    format!(
+        "none of {} was completed in {} without faults, so the run ended there: mend what the \
+         errors say, or give a cluster that is slow to begin a longer `warm_up`",
+        counted(invoked, "operation"),
+        span::format(Duration::from_secs(worked.as_secs()))
+    )
 }
 
 /// `1 fault was`, `2 faults were`.

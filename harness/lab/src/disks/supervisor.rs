@@ -1,6 +1,5 @@
 //! The thread that decides what becomes of the nodes' saves.
 
-use std::collections::BTreeMap;
 use std::io::{self, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -13,6 +12,7 @@ use rustix::net::{
     AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SocketFlags, SocketType,
     recvmsg, socketpair,
 };
+use testimony_consensus::SmallMap;
 use testimony_engine::NodeName;
 
 use super::{SaveCounts, Saves};
@@ -38,8 +38,8 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Orders {
     /// What is decided at present, and how often anything was.
-    saves: BTreeMap<NodeName, (Saves, u64)>,
-    counts: BTreeMap<NodeName, SaveCounts>,
+    saves: SmallMap<NodeName, (Saves, u64)>,
+    counts: SmallMap<NodeName, SaveCounts>,
     /// Processes that nobody listens to yet.
     newcomers: Vec<Process>,
     ended: bool,
@@ -111,7 +111,9 @@ impl Supervisor {
     /// Decides so on what a node saves, from now on and in every incarnation. What waits goes on.
     pub fn decide(&self, node: &NodeName, saves: Saves) {
         let mut orders = self.shared.orders();
-        let decided = orders.saves.entry(node.clone()).or_default();
+        let decided = orders
+            .saves
+            .get_or_insert_with(node.clone(), Default::default);
         *decided = (saves, decided.1 + 1);
         drop(orders);
         self.shared.ring();
@@ -237,7 +239,9 @@ impl Work {
     fn save(&mut self, node: &NodeName, listener: &Arc<OwnedFd>, id: u64) {
         let mut orders = self.shared.orders();
         let (saves, decisions) = orders.saves.get(node).copied().unwrap_or_default();
-        let counts = orders.counts.entry(node.clone()).or_default();
+        let counts = orders
+            .counts
+            .get_or_insert_with(node.clone(), Default::default);
         counts.asked += 1;
         match saves {
             Saves::AsUsual => {}

@@ -24,7 +24,7 @@ fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -
         external,
         shell: Shell::new(spawner, folder.path().join("commands")).unwrap(),
         verify_timeout: patience,
-        active: Mutex::new(BTreeMap::new()),
+        active: Mutex::default(),
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::NodeName;
 use tokio::time::{Instant, sleep};
 
@@ -20,8 +21,9 @@ impl Faults {
     /// Seen in effect when what tells the time in every process reads back as changed, and the
     /// process has it among its variables. Fails where that is impossible.
     pub(super) async fn skew(&self, nodes: &BTreeSet<NodeName>, skew: Skew) -> Seen {
-        self.skews()
-            .extend(nodes.iter().map(|node| (node.clone(), skew)));
+        for node in nodes {
+            self.skews().insert(node.clone(), skew);
+        }
         all(nodes, |node| async move {
             // The caller has a deadline.
             while !self.site.nodes.is_running(node) {
@@ -88,7 +90,7 @@ impl Faults {
         changed.map(|_| ()).map_err(|error| error.to_string())
     }
 
-    fn skews(&self) -> MutexGuard<'_, std::collections::BTreeMap<NodeName, Skew>> {
+    fn skews(&self) -> MutexGuard<'_, SmallMap<NodeName, Skew>> {
         self.skews.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,16 +1,17 @@
 //! Faults of links that are proxies: cut, slowed, throttled, reset. Each is seen from outside,
 //! through probes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::io;
 use std::time::Duration;
 
-use futures_util::future::{join_all, try_join_all};
+use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link};
 use tokio::time::Instant;
 
 use super::{Faults, Seen};
 use crate::link::{Links, Probe, Shape, Traffic};
+use crate::together::{join_all, try_join_all};
 
 /// What is said of links that nobody uses.
 const UNUSED: &str = "no node has connected to another over the links of this lab, so it does nothing: let nodes reach \
@@ -25,9 +26,9 @@ const THROTTLE_PIECES: u64 = 3;
 /// What was noted when a cut began.
 #[derive(Debug)]
 pub(super) struct Evidence {
-    traffic: BTreeMap<Link, Traffic>,
+    traffic: SmallMap<Link, Traffic>,
     /// Each has a byte waiting in the link.
-    probes: BTreeMap<Link, Probe>,
+    probes: SmallMap<Link, Probe>,
 }
 
 /// What an action by itself makes of a link.
@@ -250,7 +251,7 @@ async fn fresh(proxies: &Links, link: &Link) -> io::Result<Option<Probe>> {
 }
 
 /// What a fault of these links can be seen through, if it can do anything at all.
-async fn probes(proxies: &Links, links: &BTreeSet<Link>) -> Result<BTreeMap<Link, Probe>, String> {
+async fn probes(proxies: &Links, links: &BTreeSet<Link>) -> Result<SmallMap<Link, Probe>, String> {
     if !proxies.are_used() {
         return Err(UNUSED.to_owned());
     }
@@ -264,14 +265,14 @@ async fn probes(proxies: &Links, links: &BTreeSet<Link>) -> Result<BTreeMap<Link
         .collect())
 }
 
-fn traffic(proxies: &Links, links: &BTreeSet<Link>) -> Result<BTreeMap<Link, Traffic>, String> {
+fn traffic(proxies: &Links, links: &BTreeSet<Link>) -> Result<SmallMap<Link, Traffic>, String> {
     let one = |link: &Link| Ok((link.clone(), proxies.traffic(link)?));
     let all: Result<_, crate::link::NoSuchLink> = links.iter().map(one).collect();
     all.map_err(|e| e.to_string())
 }
 
 /// That nothing has passed since; returns how many bytes have come and wait.
-fn check_silence(proxies: &Links, since: &BTreeMap<Link, Traffic>) -> Result<u64, String> {
+fn check_silence(proxies: &Links, since: &SmallMap<Link, Traffic>) -> Result<u64, String> {
     let mut waiting = 0;
     for (link, then) in since {
         let now = proxies.traffic(link).map_err(|e| e.to_string())?;

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use testimony_engine::NodeName;
 use tokio::time::timeout;
 
 use super::Seen;
+use crate::together::join_all;
 
 /// Does the same to every node, all at once, and goes on to the end also if one of them fails.
 pub(crate) async fn all<'a, F>(
@@ -15,7 +15,7 @@ pub(crate) async fn all<'a, F>(
     act: impl Fn(&'a NodeName) -> F,
 ) -> Seen
 where
-    F: Future<Output = Result<(), String>>,
+    F: Future<Output = Result<(), String>> + Send,
 {
     let results = join_all(nodes.iter().map(act)).await;
     let failed: Vec<String> = results.into_iter().filter_map(Result::err).collect();

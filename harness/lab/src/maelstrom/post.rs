@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::{Flaws, Link, Nanos, NodeName};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep_until;
@@ -36,7 +37,7 @@ struct State {
     letters: u64,
     /// Where the lines for each node go, if it is there.
     inboxes: Vec<Option<mpsc::UnboundedSender<String>>>,
-    clients: BTreeMap<String, mpsc::UnboundedSender<Message>>,
+    clients: SmallMap<String, mpsc::UnboundedSender<Message>>,
 }
 
 /// A message on its way.
@@ -70,7 +71,7 @@ impl Post {
             under_way: BTreeMap::new(),
             letters: 0,
             inboxes: vec![None; nodes.len()],
-            clients: BTreeMap::new(),
+            clients: SmallMap::new(),
         };
         Arc::new(Post {
             clock: Clock::start(),

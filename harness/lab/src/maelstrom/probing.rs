@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use futures_util::future::join_all;
 use testimony_engine::{Action, Flaws, Link};
 use tokio::time::{sleep, timeout};
 
 use super::post::Probe;
 use super::troupe::Troupe;
 use crate::faults::{Seen, shape};
+use crate::together::join_all;
 
 /// How long links are watched. Where nothing is broken, a message takes a few milliseconds.
 const WATCH: Duration = Duration::from_millis(40);

@@ -1,10 +1,9 @@
 //! The place of a run: the nodes, the post between them, and what is broken at present.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use testimony_consensus::SmallMap;
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, Plan, ProcessId,
 };
@@ -17,6 +16,7 @@ use super::post::Post;
 use crate::faults::Seen;
 use crate::process::Spawner;
 use crate::run::Folder;
+use crate::together::join_all;
 use crate::venue::{Notes, Venue};
 use crate::{LabError, Launcher};
 
@@ -26,10 +26,10 @@ const STOP_PATIENCE: Duration = Duration::from_secs(3);
 /// All nodes of a run. Dropping it ends them.
 pub(crate) struct Troupe {
     pub(super) post: Arc<Post>,
-    pub(super) actors: BTreeMap<NodeName, Actor>,
+    pub(super) actors: SmallMap<NodeName, Actor>,
     pub(super) spawner: Spawner,
     pub(super) verify_timeout: Duration,
-    pub(super) active: Mutex<BTreeMap<u64, Active>>,
+    pub(super) active: Mutex<SmallMap<u64, Active>>,
     notes: Notes,
     delivery: JoinHandle<()>,
 }
@@ -62,7 +62,7 @@ impl Troupe {
             actors: names.iter().enumerate().map(actor).collect(),
             spawner: Spawner::new(launcher).map_err(LabError::Network)?,
             verify_timeout: plan.verify_timeout,
-            active: Mutex::new(BTreeMap::new()),
+            active: Mutex::new(SmallMap::new()),
             delivery: tokio::spawn(Arc::clone(&post).deliver()),
             post,
             notes,

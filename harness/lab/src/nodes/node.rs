@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use futures_util::future::{join_all, try_join_all};
 use testimony_engine::{NodeFile, NodeName, NodeSpec, Program};
 
 use super::tail;
 use crate::disks::Supervisor;
 use crate::process::{Child, Exit, Spawner, Start};
 use crate::quoted;
+use crate::together::{join_all, try_join_all};
 
 /// A node and the processes that it runs as, if it runs.
 #[derive(Debug)]

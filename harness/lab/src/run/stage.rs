@@ -105,7 +105,7 @@ impl Stage {
         Ok(Stage {
             _guard: guard,
             clock,
-            conductor: Conductor::new(plan),
+            conductor: Conductor::new(plan).needing_an_answer(),
             options,
             works: FuturesUnordered::new(),
             recording,
@@ -142,7 +142,11 @@ impl Stage {
         } = self;
         processes.stop().await;
         drop((works, observer));
-        let remarks = venue.stop().await;
+        let clue = venue
+            .clue()
+            .filter(|_| finished.completed() == 0 && !finished.interrupted);
+        let mut remarks = venue.stop().await;
+        remarks.extend(clue.map(str::to_owned));
         // Why a run broke off is told; its other nodes may have ended for the same reason just now.
         if performed.is_ok() {
             remarks.iter().for_each(|remark| tracing::warn!("{remark}"));

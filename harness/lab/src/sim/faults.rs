@@ -5,10 +5,11 @@
 //! between two things that belong together. What only the cluster itself can do it is asked for, in
 //! `errands.rs`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
+use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Flaws, Happening, Link, Moments, NodeName, Plan, Signal, Turn};
 
 use super::errands::{Errand, What};
@@ -33,13 +34,13 @@ pub(super) struct Faults {
     deaths: Moments,
     fuses: Moments,
     pub(super) verify_timeout: Duration,
-    pub(super) active: BTreeMap<u64, Action>,
+    pub(super) active: SmallMap<u64, Action>,
     /// Nodes that are still to die, by injection.
-    pub(super) dying: BTreeMap<u64, BTreeSet<usize>>,
+    pub(super) dying: SmallMap<u64, BTreeSet<usize>>,
     /// What an injection waits for, and at which nodes.
-    pub(super) ambushes: BTreeMap<u64, (BTreeSet<usize>, Turn)>,
+    pub(super) ambushes: SmallMap<u64, (BTreeSet<usize>, Turn)>,
     /// What the cluster was asked for and has not done yet, by injection.
-    pub(super) errands: BTreeMap<u64, Errand>,
+    pub(super) errands: SmallMap<u64, Errand>,
 }
 
 impl Faults {
@@ -48,10 +49,10 @@ impl Faults {
             deaths: Moments::new(plan.seed, "deaths"),
             fuses: Moments::new(plan.seed, "fuses"),
             verify_timeout: plan.verify_timeout,
-            active: BTreeMap::new(),
-            dying: BTreeMap::new(),
-            ambushes: BTreeMap::new(),
-            errands: BTreeMap::new(),
+            active: SmallMap::new(),
+            dying: SmallMap::new(),
+            ambushes: SmallMap::new(),
+            errands: SmallMap::new(),
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
+use testimony_consensus::SmallMap;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_engine::{
@@ -42,7 +43,7 @@ pub(super) struct World<'a> {
     pub(super) network: Network,
     pub(super) traffic: Traffic,
     pub(super) faults: Faults,
-    pub(super) clients: BTreeMap<ProcessId, Client>,
+    pub(super) clients: SmallMap<ProcessId, Client>,
     pub(super) rules: Rules,
     /// Who asked with each ticket, and whether an answer still counts.
     pub(super) askers: Vec<Asker>,
@@ -55,7 +56,7 @@ pub(super) struct World<'a> {
     pub(super) lies: Chance,
     pub(super) client_clocks: Moments,
     /// When each open call was made, and how long the completed ones took.
-    pub(super) called_at: BTreeMap<ProcessId, Nanos>,
+    pub(super) called_at: SmallMap<ProcessId, Nanos>,
     pub(super) latencies: BTreeMap<Site, Vec<Nanos>>,
     /// The node beside which each client is.
     pub(super) homes: Vec<usize>,
@@ -136,7 +137,7 @@ impl<'a> World<'a> {
             network: network(plan),
             traffic: Traffic::default(),
             faults: Faults::new(plan),
-            clients: BTreeMap::new(),
+            clients: SmallMap::new(),
             rules: rules(plan, cores.has_sessions()),
             names,
             askers: Vec::new(),
@@ -147,7 +148,7 @@ impl<'a> World<'a> {
             costs: Costs::default(),
             chance: Moments::new(plan.seed, "nodes"),
             lies: Chance::new(plan.seed, "lies"),
-            called_at: BTreeMap::new(),
+            called_at: SmallMap::new(),
             latencies: BTreeMap::new(),
             homes: homes(plan),
             client_clocks: Moments::new(plan.seed, "client clocks"),

@@ -17,8 +17,9 @@ pub fn check(report: &CheckReport<'_>) -> String {
             @let raw = evidence::counterexample_lines(
                 found, report.recording, report.model, report.initial
             );
+            @let surroundings = scene.surroundings(found, report.model, report.recording);
             (section("The contradiction", &html! {
-                (contradiction(&scene, &raw))
+                (contradiction(&scene, surroundings.as_ref(), &raw))
                 p.note { (shrunk(found)) "." }
             }))
         }

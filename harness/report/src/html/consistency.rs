@@ -6,6 +6,7 @@ use testimony_checker::examination::Examination;
 use crate::consistency::{Kept, Promise, delta, not_examined, promises, staleness};
 use crate::html::page::section;
 use crate::phrase;
+use crate::plot::sheet::Sheet;
 use crate::plot::staleness::staleness as drawn;
 
 const TITLE: &str = "How bad it is, and what still holds";
@@ -24,7 +25,8 @@ fn examined(examination: &Examination) -> Markup {
         TITLE,
         &html! {
             p { @for sentence in staleness(examination) { (sentence) " " } (delta(examination)) }
-            @if let Some(drawing) = drawn(&examination.staleness.histogram, examination.unit) {
+            @let draw = |sheet| drawn(sheet, &examination.staleness.histogram, examination.unit);
+            @if let Some(drawing) = Sheet::both(draw) {
                 figure {
                     (drawing)
                     figcaption {

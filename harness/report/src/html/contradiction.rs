@@ -4,6 +4,7 @@ use maud::{Markup, html};
 
 use crate::html::page::legend;
 use crate::phrase;
+use crate::plot::sheet::Sheet;
 use crate::plot::timeline::timeline;
 use crate::scene::{Scene, Shown};
 
@@ -15,7 +16,7 @@ const ROWS_OPEN: usize = 24;
 const VALUE_MAX: usize = 120;
 
 /// Everything about a counterexample. `raw` are the lines of `counterexample.jsonl`.
-pub(crate) fn contradiction(scene: &Scene, raw: &str) -> Markup {
+pub(crate) fn contradiction(scene: &Scene, surroundings: Option<&Scene>, raw: &str) -> Markup {
     html! {
         @for sentence in &scene.sentences { p { (sentence) } }
         (drawing(scene))
@@ -27,25 +28,34 @@ pub(crate) fn contradiction(scene: &Scene, raw: &str) -> Markup {
             p { "Faults around it:" }
             ul { @for fault in &scene.faults { li { (fault.title) } } }
         }
+        @if let Some(surroundings) = surroundings {
+            details {
+                summary { "With the other operations on this key that were called just before and after" }
+                (drawing(surroundings))
+            }
+        }
         (lines(raw))
     }
 }
 
 fn drawing(scene: &Scene) -> Markup {
-    let Some(timeline) = timeline(scene) else {
+    let Some(timeline) = Sheet::both(|sheet| timeline(sheet, scene)) else {
         return html! {};
     };
     let has = |class: &str| scene.operations.iter().any(|shown| shown.class() == class);
     let mut entries = vec![("accuse", "part of the contradiction")];
-    if scene
-        .operations
-        .iter()
-        .any(|shown| !shown.marked && shown.class() == "completed")
-    {
+    // What contradicts has that colour, whatever its outcome.
+    let is_coloured = |class: &str| {
+        scene
+            .operations
+            .iter()
+            .any(|shown| !shown.marked && shown.class() == class)
+    };
+    if is_coloured("completed") {
         entries.push(("completed", "other operations"));
     }
-    if has("unknown") {
-        entries.push(("unknown", "outcome unknown: open to the right"));
+    if is_coloured("unknown") {
+        entries.push(("unknown", "outcome unknown"));
     }
     if has("failed") {
         entries.push(("failed", "recorded as failed: dashed"));
@@ -58,8 +68,9 @@ fn drawing(scene: &Scene) -> Markup {
             (legend(&entries))
             (timeline)
             figcaption {
-                "A row for each process, a bar for each operation from call to answer. The order from \
-                 left to right is exact; lengths are not to scale."
+                "A row for each process, a bar for each operation from call to answer; one without an \
+                 answer is open to the right. The order from left to right is exact; lengths \
+                 are not to scale."
                 @for sentence in scene.omitted() { " " (sentence) }
             }
         }

@@ -4,11 +4,13 @@ use maud::{Markup, html};
 use testimony_checker::Verdict;
 use testimony_engine::InjectionRecord;
 
+use crate::errors::HEADS;
 use crate::html::consistency::consistency;
 use crate::html::contradiction::contradiction;
 use crate::html::page::{Banner, command, legend, page, section, tiles};
 use crate::plot::frame::Frame;
 use crate::plot::samples::samples;
+use crate::plot::sheet::Sheet;
 use crate::plot::{
     faults::faults, latency::latency, roles::roles, space_time::space_time, throughput::throughput,
 };
@@ -22,6 +24,7 @@ const INJECTIONS_MAX: usize = 400;
 pub fn run(report: &RunReport<'_>) -> String {
     let content = html! {
         @if report.outcome != RunOutcome::Violation { (numbers(report)) }
+        @if report.outcome == RunOutcome::Broken { (section("Errors", &errors(report))) }
         (accusation(report))
         (inside(report))
         (consistency(report.examination))
@@ -32,6 +35,7 @@ pub fn run(report: &RunReport<'_>) -> String {
         }))
         (over_time(report))
         (section("Operations", &operations(report)))
+        @if report.outcome != RunOutcome::Broken { (section("Errors", &errors(report))) }
         (section("Injections", &injections(report)))
         (section("Plan", &plan(report)))
     };
@@ -94,10 +98,11 @@ fn accusation(report: &RunReport<'_>) -> Markup {
     let raw = header.model.map_or_else(String::new, |model| {
         evidence::counterexample_lines(found, report.events, model, header.initial.as_ref())
     });
+    let surroundings = scene.surroundings(found, report.plan.model(), report.events);
     section(
         "The contradiction",
         &html! {
-            (contradiction(&scene, &raw))
+            (contradiction(&scene, surroundings.as_ref(), &raw))
             p.note { (shrunk(found)) "." }
         },
     )
@@ -138,23 +143,27 @@ fn lanes(report: &RunReport<'_>) -> (&'static str, &'static [(&'static str, &'st
 }
 
 fn over_time(report: &RunReport<'_>) -> Markup {
-    let frame = Frame::new(report.end(), report.bands());
+    let (end, bands) = (report.end(), report.bands());
     let samples = samples(&report.events.events);
     let endings = [
         ("completed", "completed"),
         ("failed", "failed"),
         ("unknown", "outcome unknown"),
     ];
-    let shaded = [&endings[..], &[("fault", "fault active")]].concat();
+    let mut shaded = endings.to_vec();
+    shaded.retain(|(class, _)| samples.iter().any(|it| it.ending.name() == *class));
+    shaded.extend(bands.first().map(|_| ("fault", "fault active")));
     let (roles_title, lanes) = lanes(report);
-    let figure = |title: &str, entries: &[(&str, &str)], drawing: Option<Markup>| {
-        html! {
-            @if let Some(drawing) = drawing {
-                h3 { (title) }
-                figure { (legend(entries)) (drawing) }
+    let figure =
+        |title: &str, entries: &[(&str, &str)], draw: &dyn Fn(&Frame) -> Option<Markup>| {
+            let drawing = Sheet::both(|sheet| draw(&Frame::new(sheet, end, bands.clone())));
+            html! {
+                @if let Some(drawing) = drawing {
+                    h3 { (title) }
+                    figure { (legend(entries)) (drawing) }
+                }
             }
-        }
-    };
+        };
     section(
         "Over time",
         &html! {
@@ -162,10 +171,10 @@ fn over_time(report: &RunReport<'_>) -> Markup {
                 p { "The first violation ended the run early: " (stopped) "." }
             }
             @if samples.is_empty() { p.note { "Nothing was recorded that could be drawn." } }
-            (figure("Faults", &[], faults(&frame)))
-            (figure(roles_title, lanes, roles(&frame, report.status)))
-            (figure("Throughput", &shaded, throughput(&frame, &samples)))
-            (figure("Latency", &shaded, latency(&frame, &samples)))
+            (figure("Faults", &[], &faults))
+            (figure(roles_title, lanes, &|frame| roles(frame, report.status)))
+            (figure("Throughput", &shaded, &|frame| throughput(frame, &samples)))
+            (figure("Latency", &shaded, &|frame| latency(frame, &samples)))
         },
     )
 }
@@ -199,6 +208,33 @@ fn operations(report: &RunReport<'_>) -> Markup {
         }
         @if let Some(timings) = report.timings { p.note { (took(timings)) "." } }
         @for warning in &report.events.warnings { p.note { (warning) } }
+    }
+}
+
+fn errors(report: &RunReport<'_>) -> Markup {
+    let kinds = report.errors();
+    let class = |column| {
+        if matches!(column, 1 | 2) {
+            "number"
+        } else {
+            "words"
+        }
+    };
+    html! {
+        @if kinds.is_empty() { p { "No operation ended with an error." } } @else {
+            div.scroll tabindex="0" role="group" aria-label="Errors by kind" {
+                table {
+                    thead { tr { @for (column, head) in HEADS.iter().enumerate() {
+                        th class=(class(column)) { (phrase::sentence(head)) }
+                    } } }
+                    tbody { @for errors in &kinds { tr {
+                        @for (column, cell) in errors.row().iter().enumerate() {
+                            td class=(class(column)) { (cell) }
+                        }
+                    } } }
+                }
+            }
+        }
     }
 }
 

@@ -68,6 +68,31 @@ pub(crate) fn places(start: f64, gaps: &[f64], rooms: &[Room]) -> Vec<f64> {
     places
 }
 
+/// The same between `start` and `end`, with gaps as wide as they can be there. Of the `wishes` for
+/// rooms the first is kept that leaves the gaps a quarter of the width; else there are no rooms.
+pub(crate) fn fitted((start, end): (f64, f64), gaps: &[f64], wishes: &[Vec<Room>]) -> Vec<f64> {
+    const STRETCH_MAX: f64 = 6.0;
+    let stretched = |factor: f64, rooms: &[Room]| {
+        let gaps: Vec<f64> = gaps.iter().map(|gap| gap * factor).collect();
+        places(start, &gaps, rooms)
+    };
+    let fits = |factor, rooms: &[Room]| stretched(factor, rooms).last() <= Some(&end);
+    let filling = (end - start) / gaps.iter().sum::<f64>().max(1.0);
+    let (mut low, mut high) = ((filling / 4.0).min(0.5), STRETCH_MAX);
+    let rooms = wishes
+        .iter()
+        .find(|rooms| fits(low, rooms))
+        .map_or(&[][..], Vec::as_slice);
+    for _ in 0..16 {
+        let middle = f64::midpoint(low, high);
+        match fits(middle, rooms) {
+            true => low = middle,
+            false => high = middle,
+        }
+    }
+    stretched(low, rooms)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -106,6 +131,18 @@ mod tests {
             places(5.0, &[10.0, 10.0, 10.0], &rooms),
             [5.0, 15.0, 105.0, 115.0]
         );
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn what_is_fitted_is_in_order_and_inside(
+            gaps in proptest::collection::vec(2.0..96.0, 0..300), width in 0.0..900.0,
+        ) {
+            let rooms = (0..gaps.len()).step_by(7).map(|from| Room { from, to: from + 1, width });
+            let places = fitted((78.0, 600.0), &gaps, &[rooms.collect()]);
+            assert!(places.is_sorted_by(|a, b| a < b));
+            assert!(places.iter().all(|x| (78.0..=600.0).contains(x)));
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::plot::frame::{Band, Frame, RIGHT, WIDTH, drawing};
+use crate::plot::frame::{Band, Frame};
 use crate::plot::label::{Px, width};
 use crate::plot::lanes;
 
@@ -39,17 +39,21 @@ pub(crate) fn faults(frame: &Frame) -> Option<Markup> {
             }
         }
     };
-    Some(drawing("Faults over time", WIDTH, bottom + 26.0, &content))
+    Some(
+        frame
+            .sheet
+            .drawing("Faults over time", bottom + 26.0, &content),
+    )
 }
 
 /// The bar of a fault; its label inside where it fits, else to the right, else to the left.
 fn place<'a>(frame: &Frame, band: &'a Band) -> Placed<'a> {
-    let from = frame.x(band.from).min(RIGHT - 3.0);
+    let from = frame.x(band.from).min(frame.sheet.right() - 3.0);
     let to = frame.x(band.to).max(from + 3.0);
     let needed = width(&band.label, 11.0) + PADDING;
     let label = if needed <= to - from {
         from + PADDING / 2.0
-    } else if to + needed <= RIGHT {
+    } else if to + needed <= frame.sheet.right() {
         to + PADDING / 2.0
     } else {
         from - needed + PADDING / 2.0

@@ -6,13 +6,10 @@ use maud::{Markup, html};
 use crate::phrase;
 use crate::plot::axis::Linear;
 use crate::plot::label::Px;
+use crate::plot::sheet::Sheet;
 
-/// Width of every drawing over time, in pixels.
-pub(crate) const WIDTH: f64 = 1072.0;
 /// Where the plot begins: room for the labels of the other axis.
 pub(crate) const LEFT: f64 = 76.0;
-/// Where the plot ends.
-pub(crate) const RIGHT: f64 = WIDTH - 14.0;
 
 /// A stretch of time shaded behind a plot.
 #[derive(Clone, Debug)]
@@ -32,6 +29,8 @@ pub(crate) struct Band {
 /// The time axis of a run, with its faults.
 #[derive(Clone, Debug)]
 pub(crate) struct Frame {
+    /// What it is drawn on.
+    pub(crate) sheet: Sheet,
     /// Nanoseconds to pixels.
     pub(crate) time: Linear,
     /// When the run ended, in nanoseconds.
@@ -42,10 +41,11 @@ pub(crate) struct Frame {
 
 impl Frame {
     /// A frame from 0 to `end` nanoseconds.
-    pub(crate) fn new(end: u64, bands: Vec<Band>) -> Self {
+    pub(crate) fn new(sheet: Sheet, end: u64, bands: Vec<Band>) -> Self {
         let end = bands.iter().map(|band| band.to).fold(end, u64::max).max(1);
         Frame {
-            time: Linear::new(0.0, end as f64, LEFT, RIGHT),
+            sheet,
+            time: Linear::new(0.0, end as f64, LEFT, sheet.right()),
             end,
             bands,
         }
@@ -70,7 +70,8 @@ impl Frame {
 
     /// Seconds along the bottom, with a thin line up to `top` for each.
     pub(crate) fn seconds(&self, top: f64, bottom: f64) -> Markup {
-        let ticks = Linear::new(0.0, self.end as f64 / 1e9, LEFT, RIGHT).ticks(12);
+        let ticks = Linear::new(0.0, self.end as f64 / 1e9, LEFT, self.sheet.right())
+            .ticks(self.sheet.share(12));
         html! {
             @for seconds in ticks {
                 @let x = Px(self.time.place(seconds * 1e9));
@@ -87,18 +88,6 @@ impl Frame {
 pub(crate) fn tick(value: f64) -> String {
     let text = format!("{:.6}", value + 0.0);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()
-}
-
-/// A drawing in a box that scrolls sideways where the window is narrow.
-pub(crate) fn drawing(label: &str, width: f64, height: f64, content: &Markup) -> Markup {
-    html! {
-        div.drawing tabindex="0" role="group" aria-label=(label) {
-            svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label=(label)
-                viewBox={ "0 0 " (Px(width)) " " (Px(height)) } width=(Px(width)) height=(Px(height)) {
-                (content)
-            }
-        }
-    }
 }
 
 /// A length of time in seconds as an axis says it: `1 ms`.
@@ -125,8 +114,8 @@ mod tests {
 
     #[test]
     fn a_run_without_a_length_has_a_frame() {
-        let frame = Frame::new(0, Vec::new());
-        assert!((LEFT..=RIGHT).contains(&frame.x(0)));
+        let frame = Frame::new(Sheet::Wide, 0, Vec::new());
+        assert!((LEFT..=frame.sheet.right()).contains(&frame.x(0)));
         assert!(frame.seconds(0.0, 10.0).into_string().contains("0 s"));
     }
 }

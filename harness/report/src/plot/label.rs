@@ -21,6 +21,24 @@ fn is_wide(c: char) -> bool {
         | 0xfe30..=0xfe6f | 0xff00..=0xff60 | 0x1f000..=0x3fffd)
 }
 
+/// The places that labels have taken in rows, so that none is written over another.
+#[derive(Default)]
+pub(crate) struct Taken(Vec<(usize, f64, f64)>);
+
+impl Taken {
+    /// Takes a place if it is free, and says where it begins.
+    pub(crate) fn take(&mut self, row: usize, (from, to): (f64, f64)) -> Option<f64> {
+        const GAP: f64 = 6.0;
+        let mut others = self.0.iter().filter(|other| other.0 == row);
+        others
+            .all(|other| other.2 + GAP <= from || to + GAP <= other.1)
+            .then(|| {
+                self.0.push((row, from, to));
+                from
+            })
+    }
+}
+
 /// A coordinate, written with one decimal at most.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Px(pub(crate) f64);

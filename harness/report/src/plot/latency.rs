@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use maud::{Markup, html};
 
 use crate::plot::axis::{Log, bin};
-use crate::plot::frame::{Frame, LEFT, RIGHT, WIDTH, drawing, duration_tick};
+use crate::plot::frame::{Frame, LEFT, duration_tick};
 use crate::plot::label::Px;
 use crate::plot::samples::{Ending, Sample};
 
@@ -19,7 +19,7 @@ const ROW: f64 = 84.0;
 /// Room between rows: the lowest number of one and the highest of the next are apart.
 const GAP: f64 = 24.0;
 /// Columns and lines of points in a row.
-const GRID: (usize, usize) = (316, 26);
+const GRID: (u32, usize) = (316, 26);
 /// From how many operations on a point is drawn in the second and the third strength.
 const STRENGTHS: [u32; 2] = [3, 12];
 
@@ -39,12 +39,11 @@ pub(crate) fn latency(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
             (function(frame, name, samples, &Log::new(low, high, top + ROW, top)))
         }
     };
-    Some(drawing(
-        "Latency of operations over time",
-        WIDTH,
-        bottom + 26.0,
-        &content,
-    ))
+    Some(
+        frame
+            .sheet
+            .drawing("Latency of operations over time", bottom + 26.0, &content),
+    )
 }
 
 fn by_function(samples: &[Sample]) -> BTreeMap<&str, Vec<&Sample>> {
@@ -74,7 +73,7 @@ fn function(frame: &Frame, name: &str, samples: &[&Sample], scale: &Log) -> Mark
     html! {
         @for tick in ticks.iter().step_by(step) {
             @let y = scale.place(*tick);
-            line class="grid" x1=(Px(LEFT)) x2=(Px(RIGHT)) y1=(Px(y)) y2=(Px(y)) {}
+            line class="grid" x1=(Px(LEFT)) x2=(Px(frame.sheet.right())) y1=(Px(y)) y2=(Px(y)) {}
             text class="tick" x=(Px(LEFT - 6.0)) y=(Px(y + 4.0)) text-anchor="end" {
                 (duration_tick(*tick))
             }
@@ -88,21 +87,22 @@ fn function(frame: &Frame, name: &str, samples: &[&Sample], scale: &Log) -> Mark
 
 /// A path for each ending and strength: its class and its points.
 fn points(frame: &Frame, samples: &[&Sample], scale: &Log) -> Vec<(String, String)> {
+    let columns = frame.sheet.share(GRID.0) as usize;
     let mut cells: BTreeMap<(Ending, usize, usize), u32> = BTreeMap::new();
     let ticks = scale.ticks();
     let edge = |tick: Option<&f64>| tick.map_or(0.0, |&tick| scale.place(tick));
     let (bottom, top) = (edge(ticks.first()), edge(ticks.last()));
     for sample in samples {
-        let column = (frame.x(sample.returned) - LEFT) / (RIGHT - LEFT);
+        let column = (frame.x(sample.returned) - LEFT) / (frame.sheet.right() - LEFT);
         let line = (scale.place(seconds(sample)) - top) / (bottom - top);
         *cells
-            .entry((sample.ending, bin(column, GRID.0), bin(line, GRID.1)))
+            .entry((sample.ending, bin(column, columns), bin(line, GRID.1)))
             .or_default() += 1;
     }
     let mut paths: BTreeMap<(Ending, usize), String> = BTreeMap::new();
     for ((ending, column, line), count) in cells {
         let strength = STRENGTHS.iter().filter(|&&from| count >= from).count();
-        let x = LEFT + (column as f64 + 0.5) / GRID.0 as f64 * (RIGHT - LEFT);
+        let x = LEFT + (column as f64 + 0.5) / columns as f64 * (frame.sheet.right() - LEFT);
         let y = top + (line as f64 + 0.5) / GRID.1 as f64 * (bottom - top);
         let path = paths.entry((ending, strength)).or_default();
         let _ = write!(path, "M{} {}h0", Px(x), Px(y));

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use testimony_engine::{NodeName, NodeStatus, Role, StatusSample};
 
 use crate::phrase::Instants;
-use crate::plot::frame::{Frame, LEFT, RIGHT, WIDTH, drawing};
+use crate::plot::frame::{Frame, LEFT};
 use crate::plot::label::{Px, width};
 
 const ROW: f64 = 24.0;
@@ -52,9 +52,8 @@ pub(crate) fn roles(frame: &Frame, samples: &[StatusSample]) -> Option<Markup> {
             @for stretch in stretches { (drawn(frame, node, stretch, middle)) }
         }
     };
-    Some(drawing(
+    Some(frame.sheet.drawing(
         "Leader and term of each node over time",
-        WIDTH,
         bottom + 26.0,
         &content,
     ))
@@ -100,7 +99,10 @@ fn extend(lane: &mut Vec<Stretch>, stretch: Stretch) {
 }
 
 fn drawn(frame: &Frame, node: &NodeName, stretch: &Stretch, middle: f64) -> Markup {
-    let (from, to) = (frame.x(stretch.from), frame.x(stretch.to).min(RIGHT));
+    let (from, to) = (
+        frame.x(stretch.from),
+        frame.x(stretch.to).min(frame.sheet.right()),
+    );
     let long = (to - from).max(1.5);
     let (class, thick) = match stretch.was {
         Was::Leader(_) => ("leader", THICK),
@@ -155,6 +157,7 @@ mod tests {
     use testimony_engine::Nanos;
 
     use super::*;
+    use crate::plot::sheet::Sheet;
 
     fn sample(seconds: u64, role: Role, alive: bool) -> StatusSample {
         let status = NodeStatus {
@@ -205,6 +208,6 @@ mod tests {
 
     #[test]
     fn no_samples_no_drawing() {
-        assert!(roles(&Frame::new(0, Vec::new()), &[]).is_none());
+        assert!(roles(&Frame::new(Sheet::Wide, 0, Vec::new()), &[]).is_none());
     }
 }

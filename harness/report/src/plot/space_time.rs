@@ -9,8 +9,8 @@ mod extract;
 
 use maud::{Markup, html};
 
-use crate::plot::frame::drawing;
-use crate::plot::label::{Px, width};
+use crate::plot::label::{Px, Taken, width};
+use crate::plot::sheet::Sheet;
 use crate::{RunReport, phrase};
 use axis::{Axis, LEFT};
 use extract::{Arrow, Bar, Extract, Sign};
@@ -25,25 +25,27 @@ const CROSS: f64 = 3.5;
 /// The drawing and what it leaves out, in a sentence; nothing if nobody looked inside.
 pub(crate) fn space_time(report: &RunReport<'_>) -> Option<(Markup, String)> {
     let extract = Extract::of(report)?;
-    let axis = Axis::of(&extract);
     let top = extract.faults.len() as f64 * STRIP + 8.0;
     let bottom = top + extract.lanes.len() as f64 * ROW;
-    let picture = Picture {
-        extract: &extract,
-        axis,
-        top,
-        bottom,
-    };
-    let words = [extract.window_in_words(), extract.omitted()].concat();
-    let right = picture.axis.end();
-    let label = "What the nodes and processes told each other over time";
+    let drawing = Sheet::both(|sheet| {
+        let picture = Picture {
+            sheet,
+            extract: &extract,
+            axis: Axis::of(sheet, &extract),
+            top,
+            bottom,
+        };
+        let label = "What the nodes and processes told each other over time";
+        Some(sheet.drawing(label, bottom + 30.0, &picture.content()))
+    });
     Some((
-        drawing(label, right, bottom + 30.0, &picture.content()),
-        words,
+        drawing?,
+        [extract.window_in_words(), extract.omitted()].concat(),
     ))
 }
 
 struct Picture<'a> {
+    sheet: Sheet,
     extract: &'a Extract,
     axis: Axis,
     top: f64,
@@ -55,8 +57,8 @@ impl Picture<'_> {
         let extract = self.extract;
         html! {
             defs {
-                marker id="arrow" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="6"
-                    markerHeight="6" orient="auto" {
+                marker id={ "arrow-" (self.sheet.name()) } viewBox="0 0 8 8" refX="7" refY="4"
+                    markerWidth="6" markerHeight="6" orient="auto" {
                     path class="arrow-head" d="M0 0L8 4L0 8z" {}
                 }
             }
@@ -66,6 +68,7 @@ impl Picture<'_> {
             @for arrow in &extract.arrows { (self.arrow(arrow)) }
             @for sign in &extract.signs { (self.sign(sign)) }
             @for bar in &extract.bars { (self.bar(bar)) }
+            (self.labels())
             (self.ticks())
         }
     }
@@ -77,7 +80,7 @@ impl Picture<'_> {
     fn lane(&self, lane: usize, name: &str) -> Markup {
         let y = self.y(lane);
         html! {
-            line class="lane" x1=(Px(LEFT)) x2=(Px(self.axis.end())) y1=(Px(y)) y2=(Px(y)) {}
+            line class="lane" x1=(Px(LEFT)) x2=(Px(self.sheet.width())) y1=(Px(y)) y2=(Px(y)) {}
             text class="row-name" x="4" y=(Px(y + 4.0)) { (phrase::printable(name)) }
         }
     }
@@ -89,7 +92,8 @@ impl Picture<'_> {
                 @let y = row as f64 * STRIP + 2.0;
                 rect class="shade" x=(Px(from)) y=(Px(y)) width=(Px((to - from).max(2.0)))
                     height=(Px(self.bottom - y)) { title { (band.title) } }
-                text class="tick" x=(Px(from + 4.0)) y=(Px(y + 12.0)) { (band.label) }
+                @let (x, _) = self.sheet.extent(from + 4.0, &band.label);
+                text class="tick" x=(Px(x)) y=(Px(y + 12.0)) { (band.label) }
             }
         }
     }
@@ -102,9 +106,6 @@ impl Picture<'_> {
             rect class={ "body " (stretch.class) } x=(Px(from)) y=(Px(y - BODY)) rx="2"
                 width=(Px((to - from).max(1.0))) height=(Px(2.0 * BODY)) {
                 title { (phrase::printable(&stretch.title)) }
-            }
-            text class="tick" x=(Px(from + 3.0)) y=(Px(y - BODY - 3.0)) {
-                (phrase::printable(&stretch.label))
             }
         }
     }
@@ -124,7 +125,8 @@ impl Picture<'_> {
             g class=(class) {
                 title { (phrase::printable(&arrow.title)) }
                 @if arrow.arrived {
-                    line x1=(Px(from)) y1=(Px(low)) x2=(Px(x)) y2=(Px(y)) marker-end="url(#arrow)" {}
+                    line x1=(Px(from)) y1=(Px(low)) x2=(Px(x)) y2=(Px(y))
+                        marker-end={ "url(#arrow-" (self.sheet.name()) ")" } {}
                 } @else {
                     line x1=(Px(from)) y1=(Px(low)) x2=(Px(x)) y2=(Px(y)) {}
                     (cross(x, y))
@@ -141,9 +143,6 @@ impl Picture<'_> {
                 @if sign.class == "crash" { (cross(x, y)) } @else {
                     circle cx=(Px(x)) cy=(Px(y)) r="3.5" {}
                 }
-                text class="tick" x=(Px(x + 5.0)) y=(Px(y + BODY + 10.0)) {
-                    (phrase::printable(&sign.label))
-                }
             }
         }
     }
@@ -156,7 +155,33 @@ impl Picture<'_> {
                 title { (phrase::printable(&bar.title)) }
                 rect class={ "bar " (bar.class) } x=(Px(from)) y=(Px(y - BAR)) rx="3"
                     width=(Px(to - from)) height=(Px(2.0 * BAR)) {}
-                text x=(Px(from + 5.0)) y=(Px(y + 4.2)) { (phrase::printable(&bar.label)) }
+            }
+        }
+    }
+
+    /// The words, over all else. Where they would cover each other the later ones win, which are
+    /// nearer to the contradiction; pointing at a thing names it in any case.
+    fn labels(&self) -> Markup {
+        let (mut above, mut below) = (Taken::default(), Taken::default());
+        let beside = |taken: &mut Taken, lane: usize, at: u64, lower: f64, label: &str| {
+            let label = phrase::printable(label);
+            let x = taken.take(lane, self.sheet.extent(self.axis.x(at) + 3.0, &label));
+            html! { @if let Some(x) = x {
+                text class="above" x=(Px(x)) y=(Px(self.y(lane) + lower)) { (label) }
+            } }
+        };
+        html! {
+            @for bar in self.extract.bars.iter().rev() {
+                @let (x, label) = (self.axis.x(bar.from) + 5.0, phrase::printable(&bar.label));
+                @if x + width(&label, 12.0) < self.axis.x(bar.to) {
+                    text x=(Px(x)) y=(Px(self.y(bar.lane) + 4.2)) { (label) }
+                } @else { (beside(&mut above, bar.lane, bar.from, -BAR - 4.0, &bar.label)) }
+            }
+            @for it in self.extract.stretches.iter().rev() {
+                (beside(&mut above, it.lane, it.from, -BODY - 3.0, &it.label))
+            }
+            @for it in self.extract.signs.iter().rev() {
+                (beside(&mut below, it.lane, it.at, BODY + 10.0, &it.label))
             }
         }
     }

@@ -5,20 +5,27 @@ use testimony_checker::examination::{Bucket, Unit};
 
 use crate::phrase;
 use crate::plot::axis::Linear;
-use crate::plot::frame::{LEFT, RIGHT, WIDTH, drawing, duration_tick, tick};
-use crate::plot::label::Px;
+use crate::plot::frame::{LEFT, duration_tick, tick};
+use crate::plot::label::{self, Px};
+use crate::plot::sheet::Sheet;
 
 const TOP: f64 = 10.0;
 const BOTTOM: f64 = 150.0;
 /// Width of a bar at most.
-const BAR_MAX: f64 = 64.0;
+const BAR_MAX: f64 = 160.0;
 
 /// The drawing; nothing if no answer was stale.
-pub(crate) fn staleness(buckets: &[Bucket], unit: Unit) -> Option<Markup> {
+pub(crate) fn staleness(sheet: Sheet, buckets: &[Bucket], unit: Unit) -> Option<Markup> {
     let highest = buckets.iter().map(|bucket| bucket.reads).max()?;
     let scale = Linear::new(0.0, highest as f64 * 1.05, BOTTOM, TOP);
-    let width = ((RIGHT - LEFT) / buckets.len() as f64).min(BAR_MAX);
+    let width = ((sheet.right() - LEFT) / buckets.len() as f64).min(BAR_MAX);
     let right = LEFT + width * buckets.len() as f64;
+    // Ranges grow by 1, 2, 5: where their names do not fit, one of each power of ten does.
+    let named = if width < label::width("500 ms ", 11.0) {
+        3
+    } else {
+        1
+    };
     let counts = scale.ticks(4);
     let content = html! {
         @for &count in counts.iter().filter(|count| count.fract() == 0.0) {
@@ -33,8 +40,10 @@ pub(crate) fn staleness(buckets: &[Bucket], unit: Unit) -> Option<Markup> {
                 height=(Px(BOTTOM - y)) {
                 title { (in_words(bucket, unit)) }
             }
-            text class="tick" x=(Px(x)) y=(Px(BOTTOM + 16.0)) text-anchor="middle" {
-                (bound(bucket.from, unit))
+            @if (buckets.len() - number).is_multiple_of(named) {
+                text class="tick" x=(Px(x)) y=(Px(BOTTOM + 16.0)) text-anchor="middle" {
+                    (bound(bucket.from, unit))
+                }
             }
         }
         @if let Some(last) = buckets.last() {
@@ -44,7 +53,7 @@ pub(crate) fn staleness(buckets: &[Bucket], unit: Unit) -> Option<Markup> {
         }
     };
     let label = "Stale answers by how far behind they were";
-    Some(drawing(label, WIDTH, BOTTOM + 26.0, &content))
+    Some(sheet.drawing(label, BOTTOM + 26.0, &content))
 }
 
 fn bound(lag: u64, unit: Unit) -> String {

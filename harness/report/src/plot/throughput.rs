@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use maud::{Markup, html};
 
 use crate::plot::axis::{Linear, bin};
-use crate::plot::frame::{Frame, LEFT, RIGHT, WIDTH, drawing, tick};
+use crate::plot::frame::{Frame, LEFT, tick};
 use crate::plot::label::Px;
 use crate::plot::samples::{Ending, Sample};
 
@@ -32,23 +32,22 @@ pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
         (frame.shades(TOP, BOTTOM))
         @for rate in scale.ticks(4) {
             @let y = scale.place(rate);
-            line class="grid" x1=(Px(LEFT)) x2=(Px(RIGHT)) y1=(Px(y)) y2=(Px(y)) {}
+            line class="grid" x1=(Px(LEFT)) x2=(Px(frame.sheet.right())) y1=(Px(y)) y2=(Px(y)) {}
             text class="tick" x=(Px(LEFT - 6.0)) y=(Px(y + 4.0)) text-anchor="end" {
                 (tick(rate)) "/s"
             }
         }
         @for (ending, rates) in &rates {
             @if rates.iter().any(|&rate| rate > 0.0) {
-                path class={ "rate " (ending.name()) } d=(steps(rates, &scale)) {}
+                path class={ "rate " (ending.name()) } d=(steps(frame, rates, &scale)) {}
             }
         }
     };
-    Some(drawing(
-        "Operations per second over time",
-        WIDTH,
-        BOTTOM + 26.0,
-        &content,
-    ))
+    Some(
+        frame
+            .sheet
+            .drawing("Operations per second over time", BOTTOM + 26.0, &content),
+    )
 }
 
 /// Operations per second that ended so, in bins of equal length.
@@ -66,8 +65,8 @@ fn rates(end: u64, samples: &[Sample], ending: Ending) -> Vec<f64> {
 }
 
 /// A line of steps through the bins.
-fn steps(rates: &[f64], scale: &Linear) -> String {
-    let width = (RIGHT - LEFT) / rates.len() as f64;
+fn steps(frame: &Frame, rates: &[f64], scale: &Linear) -> String {
+    let width = (frame.sheet.right() - LEFT) / rates.len() as f64;
     let mut path = format!("M{} {}", Px(LEFT), Px(scale.place(0.0)));
     for (number, &rate) in rates.iter().enumerate() {
         let _ = write!(

@@ -1,23 +1,26 @@
 //! A counterexample as a timeline: a row for each process, a bar for each operation.
 //!
 //! The order from left to right is exact; lengths are elastic (see [`crate::plot::elastic`]), so
-//! that every label fits into its bar and operations far apart still stand on one page.
+//! that labels fit into their bars and operations far apart still stand on one sheet.
 
 use maud::{Markup, html};
 
 use crate::phrase;
 use crate::plot::elastic::{self, Bounds, Room};
-use crate::plot::frame::{Band, WIDTH, drawing};
+use crate::plot::frame::Band;
 use crate::plot::label::{Px, width};
 use crate::plot::lanes;
+use crate::plot::sheet::Sheet;
 use crate::scene::{Scene, Shown};
 
 const LEFT: f64 = 64.0;
-const ROW: f64 = 42.0;
+const ROW: f64 = 46.0;
 const BAR: f64 = 28.0;
 const STRIP: f64 = 22.0;
 /// Room in a bar beside its label: the badge and the padding.
 const BESIDE: f64 = 40.0;
+/// Room for the badge alone.
+const BADGE: f64 = 28.0;
 const BOUNDS: Bounds = Bounds {
     narrow: 13.0,
     wide: 96.0,
@@ -39,13 +42,14 @@ enum Mark {
 
 /// The events of the axis in order, with their places.
 struct Axis {
+    sheet: Sheet,
     marks: Vec<Mark>,
     instants: Vec<u64>,
     places: Vec<f64>,
 }
 
 impl Axis {
-    fn of(scene: &Scene) -> Self {
+    fn of(sheet: Sheet, scene: &Scene) -> Self {
         let mut events = events(scene);
         events.sort_unstable();
         let last = events.last().map_or(0, |event| event.0);
@@ -54,43 +58,33 @@ impl Axis {
         instants.push(last);
         marks.push(Mark::End);
         let mut axis = Axis {
+            sheet,
             marks,
             instants,
             places: Vec::new(),
         };
-        axis.places = axis.stretched(&axis.rooms(scene));
+        let labelled = |shown: &Shown| width(&shown.label(VALUE_MAX), 12.0) + BESIDE;
+        // Where the sheet is too narrow, what contradicts keeps its room longest.
+        let wishes = [
+            axis.rooms(scene, &labelled),
+            axis.rooms(scene, &|it| if it.marked { labelled(it) } else { BADGE }),
+            axis.rooms(scene, &|_| BADGE),
+            axis.rooms(scene, &|it| if it.marked { BADGE } else { 0.0 }),
+        ];
+        let gaps = elastic::gaps(&axis.instants, BOUNDS);
+        axis.places = elastic::fitted((LEFT + 14.0, sheet.width() - BEYOND), &gaps, &wishes);
         axis
     }
 
-    /// The places for gaps so wide that the page is filled, if there is room.
-    fn stretched(&self, rooms: &[Room]) -> Vec<f64> {
-        let gaps = elastic::gaps(&self.instants, BOUNDS);
-        let places = |factor: f64| {
-            let wide: Vec<f64> = gaps.iter().map(|gap| gap * factor).collect();
-            elastic::places(LEFT + 14.0, &wide, rooms)
-        };
-        let fits = |places: &[f64]| places.last().is_none_or(|&end| end <= WIDTH - BEYOND);
-        let (mut low, mut high) = (1.0, 6.0);
-        for _ in 0..16 {
-            let middle = f64::midpoint(low, high);
-            if fits(&places(middle)) {
-                low = middle;
-            } else {
-                high = middle;
-            }
-        }
-        places(low)
-    }
-
-    /// The room that labels need.
-    fn rooms(&self, scene: &Scene) -> Vec<Room> {
+    /// The room that bars need to be so wide.
+    fn rooms(&self, scene: &Scene, width: &dyn Fn(&Shown) -> f64) -> Vec<Room> {
         let needed = |number: usize, shown: &Shown| {
             let from = self.rank(Mark::Called(number))?;
             let to = self.rank(self.ending(number, shown))?;
             Some(Room {
                 from,
                 to,
-                width: width(&shown.label(VALUE_MAX), 12.0) + BESIDE,
+                width: width(shown),
             })
         };
         scene
@@ -126,6 +120,22 @@ impl Axis {
             self.x(Mark::Returned(number))
         };
         (self.x(Mark::Called(number)), to)
+    }
+
+    /// From where to where its label stands above the bar, if it does not fit into it.
+    fn above(&self, scene: &Scene, number: usize) -> Option<(f64, f64)> {
+        let label = scene.operations[number].label(VALUE_MAX);
+        let (from, to) = self.span(scene, number);
+        (from + BADGE + width(&label, 12.0) >= to).then(|| self.sheet.extent(from, &label))
+    }
+
+    /// What bar and label take of their row: a label above two bars would seem to be of either.
+    fn extent(&self, scene: &Scene, number: usize) -> (f64, f64) {
+        let (from, to) = self.span(scene, number);
+        let above = self.above(scene, number);
+        above.map_or((from, to), |label| {
+            (from.min(label.0), to.max(label.1 + 6.0))
+        })
     }
 
     fn end(&self) -> f64 {
@@ -170,7 +180,7 @@ fn events(scene: &Scene) -> Vec<(u64, u32, Mark)> {
 }
 
 /// A row of bars that do not overlap: all of a process's operations, or, where one of them is open
-/// and the process went on, some of them.
+/// and the process went on, or labels need the room, some of them.
 struct Row {
     process: u64,
     /// Whether it is the first row of its process.
@@ -187,7 +197,7 @@ fn rows(scene: &Scene, axis: &Axis) -> Vec<Row> {
             .filter(|(_, shown)| shown.process == process)
             .map(|(n, _)| n)
             .collect();
-        let spans: Vec<(f64, f64)> = of_process.iter().map(|&n| axis.span(scene, n)).collect();
+        let spans: Vec<(f64, f64)> = of_process.iter().map(|&n| axis.extent(scene, n)).collect();
         let (lane, lanes) = lanes::pack(&spans);
         for row in 0..lanes {
             let here = of_process
@@ -206,18 +216,18 @@ fn rows(scene: &Scene, axis: &Axis) -> Vec<Row> {
 }
 
 /// The drawing; nothing if there is nothing to show.
-pub(crate) fn timeline(scene: &Scene) -> Option<Markup> {
+pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
     if scene.operations.is_empty() {
         return None;
     }
-    let axis = Axis::of(scene);
+    let axis = Axis::of(sheet, scene);
     let rows = rows(scene, &axis);
     let (strip, strips) = faults(scene, &axis);
-    let top = strips as f64 * STRIP + 6.0;
+    let top = strips as f64 * STRIP + 10.0;
     let bottom = top + rows.len() as f64 * ROW;
-    let right = axis.end().max(WIDTH);
+    let right = sheet.width();
     let content = html! {
-        (fade())
+        (fade(sheet))
         (shades(scene, &axis, bottom))
         (strip)
         @for (number, row) in rows.iter().enumerate() {
@@ -234,14 +244,14 @@ pub(crate) fn timeline(scene: &Scene) -> Option<Markup> {
         "Timeline of {}",
         phrase::counted(scene.operations.len() as u64, "operation")
     );
-    Some(drawing(&label, right, bottom + 44.0, &content))
+    Some(sheet.drawing(&label, bottom + 44.0, &content))
 }
 
 /// The gradient with which an operation of unknown end fades out.
-fn fade() -> Markup {
+fn fade(sheet: Sheet) -> Markup {
     let stop = |class: &str, unmarked: &str| {
         html! {
-            linearGradient id=(class) x1="0" x2="1" y1="0" y2="0" {
+            linearGradient id={ (class) "-" (sheet.name()) } x1="0" x2="1" y1="0" y2="0" {
                 stop offset="0.45" style={ "stop-color:var(" (unmarked) ")" } {}
                 stop offset="1" style={ "stop-color:var(" (unmarked) ");stop-opacity:0" } {}
             }
@@ -274,7 +284,8 @@ fn reach(axis: &Axis, number: usize) -> (f64, f64) {
 fn faults(scene: &Scene, axis: &Axis) -> (Markup, usize) {
     let named = |number: usize, band: &Band| {
         let (from, to) = reach(axis, number);
-        (from, to.max(from + width(&band.label, 11.0) + 14.0))
+        let label = axis.sheet.extent(from + 6.0, &band.label);
+        (from.min(label.0), to.max(label.1 + 8.0))
     };
     let spans: Vec<(f64, f64)> = scene
         .faults
@@ -289,7 +300,8 @@ fn faults(scene: &Scene, axis: &Axis) -> (Markup, usize) {
             @let y = lane[number] as f64 * STRIP + 2.0;
             rect class="fault" x=(Px(from)) y=(Px(y)) width=(Px((to - from).max(3.0)))
                 height=(Px(STRIP - 5.0)) rx="2" { title { (band.title) } }
-            text class="tick" x=(Px(from + 6.0)) y=(Px(y + 12.0)) { (band.label) }
+            @let (x, _) = axis.sheet.extent(from + 6.0, &band.label);
+            text class="tick" x=(Px(x)) y=(Px(y + 12.0)) { (band.label) }
         }
     };
     (markup, lanes)
@@ -304,28 +316,33 @@ fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
         g class={ (shown.class()) (marked) } {
             title { (title(scene, shown)) }
             @if shown.is_open() {
-                (open_bar(shown, from, to, top))
+                (open_bar(axis.sheet, shown, from, to, top))
             } @else {
                 rect class={ "bar " (shown.class()) (marked) } x=(Px(from)) y=(Px(top))
                     width=(Px(to - from)) height=(Px(BAR)) rx="3" {}
             }
-            circle class="badge" cx=(Px(from + 15.0)) cy=(Px(middle)) r="8.5" {}
-            text class="badge-number" x=(Px(from + 15.0)) y=(Px(middle + 3.8)) text-anchor="middle" {
-                (shown.number)
+            @if shown.number > 0 && to - from + 1.0 >= BADGE {
+                @let x = Px(from + BADGE / 2.0);
+                circle class="badge" cx=(x) cy=(Px(middle)) r="8.5" {}
+                text class="badge-number" x=(x) y=(Px(middle + 3.8)) text-anchor="middle" {
+                    (shown.number)
+                }
             }
-            text x=(Px(from + 29.0)) y=(Px(middle + 4.2)) { (shown.label(VALUE_MAX)) }
+            @let label = shown.label(VALUE_MAX);
+            @if let Some((x, _)) = axis.above(scene, number) {
+                text class="above" x=(Px(x)) y=(Px(top - 4.0)) { (label) }
+            } @else {
+                text x=(Px(from + BADGE)) y=(Px(middle + 4.2)) { (label) }
+            }
         }
     }
 }
 
 /// A bar without a right edge: nobody knows when it ended, or whether.
-fn open_bar(shown: &Shown, from: f64, to: f64, top: f64) -> Markup {
+fn open_bar(sheet: Sheet, shown: &Shown, from: f64, to: f64, top: f64) -> Markup {
     let solid = from + (to - from) * 0.4;
-    let fill = if shown.marked {
-        "url(#fade-marked)"
-    } else {
-        "url(#fade)"
-    };
+    let fade = if shown.marked { "fade-marked" } else { "fade" };
+    let fill = format!("url(#{fade}-{})", sheet.name());
     let left = format!(
         "M{x} {top}H{f}V{bottom}H{x}",
         x = Px(solid),
@@ -357,15 +374,17 @@ fn title(scene: &Scene, shown: &Shown) -> String {
         format!("{to}{unit}")
     };
     let mut title = format!(
-        "{}. p{}: {}\n{from}{unit} to {until}",
-        shown.number,
+        "p{}: {}\n{from}{unit} to {until}",
         shown.process,
         shown.label(200)
     );
     if let Some(node) = &shown.node {
         title.push_str(&format!("\nnode {node}"));
     }
-    title.push_str(&format!("\nevent {} of the recording", shown.index));
+    title.push_str(&format!(
+        "\nevent {} of the recording",
+        shown.invocation.index
+    ));
     if let Some(note) = &shown.note {
         title.push_str(&format!("\n{note}"));
     }
@@ -413,7 +432,7 @@ fn labelled(scene: &Scene, axis: &Axis) -> Vec<(f64, u64)> {
     let mut labelled: Vec<(f64, u64)> = Vec::new();
     for wanted in [true, false] {
         for (rank, &mark) in axis.marks.iter().enumerate() {
-            let x = axis.places[rank].max(LEFT + room / 2.0);
+            let x = axis.places[rank].clamp(LEFT + room / 2.0, axis.sheet.width() - room / 2.0);
             let free = labelled.iter().all(|(other, _)| (other - x).abs() >= room);
             if marked(mark) == Some(wanted) && free {
                 labelled.push((x, axis.instants[rank]));
@@ -435,7 +454,8 @@ fn shortened(axis: &Axis) -> Vec<(f64, u64)> {
         let free = shortened
             .last()
             .is_none_or(|(other, _)| middle - other >= label);
-        if width_drawn >= BOUNDS.wide && length > 0 && free && middle - label / 2.0 >= LEFT {
+        let has_room = free && next - x >= label / 2.0;
+        if width_drawn >= BOUNDS.wide && length > 0 && has_room && middle - label / 2.0 >= LEFT {
             shortened.push((middle, length));
         }
     }

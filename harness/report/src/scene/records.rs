@@ -54,6 +54,7 @@ impl<'a> Records<'a> {
         if operations.iter().any(is_another) {
             paired.clear();
         }
+        place(&mut paired, all);
         let denied = denied.iter().filter_map(|index| paired.get(index));
         let denied = denied.filter(|it| it.outcome == Outcome::Failed).cloned();
         Records {
@@ -142,9 +143,7 @@ fn idle(recorded: &Recorded, kept: &Recorded) -> Option<&'static str> {
         // It stands for what was known then by its answer.
         Outcome::Completed(_) if !asks_the_same => None,
         Outcome::Completed(kept) if !is_told || *kept != Answer::default() => None,
-        Outcome::Completed(_) if recorded.input.f == Function::Acquire => {
-            Some("its token does not matter here")
-        }
+        Outcome::Completed(_) if recorded.input.f == Function::Acquire => None,
         Outcome::Completed(_) => Some("what it was answered does not matter here"),
         _ if is_told => Some("when it ended and what it was answered do not matter here"),
         _ => Some("when it ended does not matter here"),
@@ -153,7 +152,7 @@ fn idle(recorded: &Recorded, kept: &Recorded) -> Option<&'static str> {
 
 /// The events of the operations that were called at these indices, in the order of the file. A
 /// counterexample may have forgotten how they ended.
-fn events_of<'a>(calls: &HashSet<u64>, all: &'a [Event]) -> Vec<&'a Event> {
+pub(super) fn events_of<'a>(calls: &HashSet<u64>, all: &'a [Event]) -> Vec<&'a Event> {
     let mut open: HashSet<&Process> = HashSet::new();
     let is_wanted = |event: &&'a Event| {
         let is_end = open.remove(&event.process) && event.kind != Kind::Invoke;
@@ -164,7 +163,7 @@ fn events_of<'a>(calls: &HashSet<u64>, all: &'a [Event]) -> Vec<&'a Event> {
 }
 
 /// The operations that some events are, by the index of the invocation.
-fn paired(events: &[&Event], model: Option<Model>) -> HashMap<u64, Recorded> {
+pub(super) fn paired(events: &[&Event], model: Option<Model>) -> HashMap<u64, Recorded> {
     let excerpt = Recording {
         events: events.iter().copied().cloned().collect(),
         order: Order::Lines,
@@ -174,6 +173,19 @@ fn paired(events: &[&Event], model: Option<Model>) -> HashMap<u64, Recorded> {
     let operations = history.iter().flat_map(|(history, _)| history.operations());
     let by_call = operations.map(|operation| (operation.call.index, operation.clone()));
     by_call.collect()
+}
+
+/// Gives operations the lines that their events have in the file.
+fn place(operations: &mut HashMap<u64, Recorded>, all: &Recording) {
+    let origins = operations
+        .values_mut()
+        .flat_map(|it| it.end.iter_mut().chain([&mut it.call]));
+    let mut origins: HashMap<u64, _> = origins.map(|origin| (origin.index, origin)).collect();
+    for (event, line) in all.events.iter().zip(&all.lines) {
+        if let Some(origin) = origins.get_mut(&event.index) {
+            origin.line = *line;
+        }
+    }
 }
 
 /// The order of events: that of the counterexample, in which those that it does without stand where

@@ -4,9 +4,13 @@ use crate::paint::Paint;
 use crate::phrase;
 use crate::scene::{Scene, Shown};
 use crate::table;
+use crate::text::Layout;
 
 /// Width of sentences.
 const WIDTH: usize = 92;
+/// Columns before a sentence, and before what stands beside a word.
+const INDENT: usize = 2;
+const MARGIN: usize = 13;
 /// Characters of a value in the table.
 const VALUE_MAX: usize = 32;
 
@@ -14,14 +18,16 @@ const VALUE_MAX: usize = 32;
 pub(crate) struct Page {
     /// Whether to paint.
     pub(crate) paint: Paint,
+    columns: usize,
     text: String,
 }
 
 impl Page {
     /// An empty page.
-    pub(crate) fn new(colour: bool) -> Self {
+    pub(crate) fn new(layout: Layout) -> Self {
         Page {
-            paint: Paint { on: colour },
+            paint: Paint { on: layout.colour },
+            columns: layout.columns,
             text: String::new(),
         }
     }
@@ -44,13 +50,44 @@ impl Page {
 
     /// Sentences, wrapped and indented.
     pub(crate) fn sentences(&mut self, text: &str) {
-        for line in table::wrap(&phrase::printable(text), WIDTH) {
+        for line in self.wrap(text) {
             self.line(&format!("  {line}"));
         }
     }
 
-    /// A word and what stands beside it.
+    fn wrap(&self, text: &str) -> Vec<String> {
+        table::wrap(&phrase::printable(text), WIDTH.min(self.columns - INDENT))
+    }
+
+    /// A line, or several where the terminal is too narrow for it.
+    fn indented(&mut self, indent: usize, text: &str) {
+        for line in table::wrap(&phrase::printable(text), self.columns - indent) {
+            self.line(&format!("{:indent$}{line}", ""));
+        }
+    }
+
+    /// A word and what stands beside it, wrapped only where the terminal is too narrow.
     pub(crate) fn entry(&mut self, word: &str, text: &str) {
+        self.paragraph(word, text, usize::MAX);
+    }
+
+    /// The same in lines of so many characters at most.
+    pub(crate) fn paragraph(&mut self, word: &str, text: &str, width: usize) {
+        self.entries(
+            word,
+            &table::wrap(&phrase::printable(text), width.min(self.columns - MARGIN)),
+        );
+    }
+
+    /// A word and several lines beside it.
+    pub(crate) fn entries(&mut self, word: &str, lines: &[String]) {
+        for (number, line) in lines.iter().enumerate() {
+            self.verbatim(if number == 0 { word } else { "" }, line);
+        }
+    }
+
+    /// A word and one line beside it, which can be copied.
+    pub(crate) fn verbatim(&mut self, word: &str, text: &str) {
         let word = self.paint.faint(&format!("{word:<10}"));
         self.line(&format!("  {word} {}", phrase::printable(text)));
     }
@@ -59,7 +96,7 @@ impl Page {
 /// The contradiction: sentences, the operations as a table, the faults around them.
 pub(crate) fn contradiction(page: &mut Page, scene: &Scene) {
     let paint = page.paint;
-    for line in table::wrap(&phrase::printable(&scene.headline), WIDTH) {
+    for line in page.wrap(&scene.headline) {
         page.line(&format!("  {}", paint.strong(&line)));
     }
     page.gap();
@@ -79,13 +116,13 @@ pub(crate) fn contradiction(page: &mut Page, scene: &Scene) {
     }
     operations(page, scene);
     for because in &scene.cycle {
-        page.line(&format!(
-            "  #{} before #{}: {}",
-            because.from, because.to, because.why
-        ));
+        page.indented(
+            INDENT,
+            &format!("#{} before #{}: {}", because.from, because.to, because.why),
+        );
     }
     if !scene.cycle.is_empty() {
-        page.line("  so each of them would have to come before itself");
+        page.line("  which is a circle");
         page.gap();
     }
     faults(page, scene);
@@ -116,7 +153,7 @@ fn faults(page: &mut Page, scene: &Scene) {
     }
     page.line("  Faults around it:");
     for fault in &scene.faults {
-        page.line(&format!("    {}", phrase::printable(&fault.title)));
+        page.indented(2 * INDENT, &fault.title);
     }
     page.gap();
 }

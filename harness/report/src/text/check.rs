@@ -2,22 +2,30 @@
 
 use testimony_checker::{Counterexample, Judgement, Verdict};
 
+use crate::text::Layout;
 use crate::text::blocks::{Page, contradiction};
 use crate::text::consistency::consistency;
 use crate::{CheckReport, RunOutcome, Tally, Timings, advice, phrase, understanding};
 
 /// The end of a check, as a terminal shows it.
 pub fn check(report: &CheckReport<'_>, colour: bool) -> String {
-    checked(report, None, colour)
+    checked(report, None, Layout::new(colour))
 }
 
 /// The same with a line that says what the file was taken for.
 pub fn check_understood(report: &CheckReport<'_>, tally: &Tally, colour: bool) -> String {
-    checked(report, Some(tally), colour)
+    Layout::new(colour).check(report, tally)
 }
 
-fn checked(report: &CheckReport<'_>, tally: Option<&Tally>, colour: bool) -> String {
-    let mut page = Page::new(colour);
+impl Layout {
+    /// See [`check_understood`].
+    pub fn check(self, report: &CheckReport<'_>, tally: &Tally) -> String {
+        checked(report, Some(tally), self)
+    }
+}
+
+fn checked(report: &CheckReport<'_>, tally: Option<&Tally>, layout: Layout) -> String {
+    let mut page = Page::new(layout);
     page.line(&headline(report, &page));
     page.gap();
     match &report.judgement.verdict {
@@ -41,7 +49,7 @@ fn checked(report: &CheckReport<'_>, tally: Option<&Tally>, colour: bool) -> Str
         page.entry("took", &took(timings));
     }
     if report.outcome() != RunOutcome::Pass {
-        page.entry("again", report.command);
+        page.verbatim("again", report.command);
     }
     page.into_text()
 }

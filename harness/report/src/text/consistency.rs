@@ -2,12 +2,14 @@
 
 use testimony_checker::examination::Examination;
 
-use crate::consistency::{Kept, delta, delta_tells_more, not_examined, promises, staleness};
-use crate::table;
+use crate::consistency::{
+    Kept, UNTESTED, delta, delta_tells_more, not_examined, promises, staleness,
+};
 use crate::text::blocks::Page;
 
 /// Width of what stands beside a word.
 const WIDTH: usize = 84;
+const HANDFUL: u64 = 5;
 
 /// The lines, where there is something to say.
 pub(crate) fn consistency(page: &mut Page, examination: Option<Result<&Examination, &str>>) {
@@ -37,6 +39,10 @@ fn examined(page: &mut Page, examination: &Examination) {
     if !holds.is_empty() {
         wrapped(page, "holds", &holds.join(", "));
     }
+    // That a handful of operations tests little goes without saying.
+    if examination.answers.all <= HANDFUL {
+        unknown.retain(|(_, why)| why != UNTESTED);
+    }
     for (why, names) in by_reason(unknown) {
         wrapped(page, "unknown", &format!("{}: {why}", names.join(", ")));
     }
@@ -55,7 +61,5 @@ fn by_reason(unknown: Vec<(&'static str, String)>) -> Vec<(String, Vec<&'static 
 }
 
 fn wrapped(page: &mut Page, word: &str, text: &str) {
-    for (number, line) in table::wrap(text, WIDTH).iter().enumerate() {
-        page.entry(if number == 0 { word } else { "" }, line);
-    }
+    page.paragraph(word, text, WIDTH);
 }

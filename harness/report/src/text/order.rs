@@ -4,40 +4,48 @@ use testimony_history::Event;
 
 use crate::order::Order;
 use crate::phrase;
+use crate::text::Layout;
 use crate::text::blocks::{Page, lines};
 
 /// The order, to stand behind a verdict; nothing if nothing happened. `events` are at least those
 /// of the order's [operations](Order::operations).
 pub fn order(order: &Order, events: &[Event], colour: bool) -> String {
-    let mut page = Page::new(colour);
-    if order.operations().next().is_none() {
-        return page.into_text();
-    }
-    page.gap();
-    page.sentences(
+    Layout::new(colour).order(order, events)
+}
+
+impl Layout {
+    /// See [`order`].
+    pub fn order(self, order: &Order, events: &[Event]) -> String {
+        let mut page = Page::new(self);
+        if order.operations().next().is_none() {
+            return page.into_text();
+        }
+        page.gap();
+        page.sentences(
         "One order that explains every answer. What had ended before another operation was called \
          comes before it; what overlapped may be in any order.",
     );
-    for (scene, left_out) in order.scenes(events) {
-        page.gap();
-        if !scene.headline.is_empty() {
-            let key = phrase::printable(&format!("on key {}", scene.headline));
-            page.line(&format!("  {}", page.paint.strong(&key)));
+        for (scene, left_out) in order.scenes(events) {
+            page.gap();
+            if !scene.headline.is_empty() {
+                let key = phrase::printable(&format!("on key {}", scene.headline));
+                page.line(&format!("  {}", page.paint.strong(&key)));
+            }
+            let mut lines = lines(&scene);
+            if let Some((behind, number)) = left_out {
+                lines.insert(1 + behind, format!("   {number}"));
+            }
+            let heads = page.paint.faint(&lines[0]);
+            page.line(&format!("  {heads}"));
+            lines[1..]
+                .iter()
+                .for_each(|line| page.line(&format!("  {line}")));
         }
-        let mut lines = lines(&scene);
-        if let Some((behind, number)) = left_out {
-            lines.insert(1 + behind, format!("   {number}"));
+        let others = order.others();
+        if !others.is_empty() {
+            page.gap();
         }
-        let heads = page.paint.faint(&lines[0]);
-        page.line(&format!("  {heads}"));
-        lines[1..]
-            .iter()
-            .for_each(|line| page.line(&format!("  {line}")));
+        others.iter().for_each(|sentence| page.sentences(sentence));
+        page.into_text()
     }
-    let others = order.others();
-    if !others.is_empty() {
-        page.gap();
-    }
-    others.iter().for_each(|sentence| page.sentences(sentence));
-    page.into_text()
 }

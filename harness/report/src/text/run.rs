@@ -1,49 +1,63 @@
 //! `testimony run` on a terminal.
 
 use testimony_checker::{Counterexample, Verdict};
-use testimony_engine::RunSummary;
+use testimony_engine::{RunSummary, Shortcoming};
 
+use crate::errors::HEADS;
 use crate::scene::Scene;
 use crate::text::blocks::{Page, contradiction};
 use crate::text::consistency::consistency;
-use crate::text::{judged, shrunk, took};
+use crate::text::{Layout, judged, shrunk, took};
 use crate::{RunOutcome, RunReport, advice, phrase, table};
+
+/// Reasons told of why faults had no effect.
+const TROUBLES_MAX: usize = 3;
 
 /// The end of a run, as a terminal shows it.
 pub fn run(report: &RunReport<'_>, colour: bool) -> String {
-    let mut page = Page::new(colour);
-    let outcome = page.paint.outcome(report.outcome);
-    page.line(&format!(
-        "{outcome}  {}",
-        phrase::printable(&report.title())
-    ));
-    page.gap();
-    why(&mut page, report);
-    counts(&mut page, report);
-    if let Some(stopped) = report.stopped_early {
-        page.entry("stopped", &phrase::printable(&stopped.to_string()));
+    Layout::new(colour).run(report, None)
+}
+
+impl Layout {
+    /// See [`run`]. `html` is the path of the run's page, if it has one.
+    pub fn run(self, report: &RunReport<'_>, html: Option<&str>) -> String {
+        let mut page = Page::new(self);
+        let outcome = page.paint.outcome(report.outcome);
+        page.line(&format!(
+            "{outcome}  {}",
+            phrase::printable(&report.title())
+        ));
+        page.gap();
+        why(&mut page, report);
+        counts(&mut page, report);
+        if let Some(stopped) = report.stopped_early {
+            page.entry("stopped", &phrase::printable(&stopped.to_string()));
+        }
+        if let Some(invariant) = &report.invariant {
+            page.entry("invariant", &phrase::printable(invariant));
+        }
+        if let Some(costs) = &report.costs {
+            page.entry("costs", costs);
+        }
+        if let Some(judgement) = report.judgement {
+            page.entry("judged", &judged(judgement, report.events.header.model));
+        }
+        if let Some(timings) = report.timings {
+            page.entry("took", &took(timings));
+        }
+        page.verbatim("folder", &report.folder);
+        if let Some(html) = html {
+            page.verbatim("report", html);
+        }
+        if report.outcome == RunOutcome::Undecided {
+            page.verbatim(
+                "recheck",
+                &format!("testimony check {}/history.jsonl", report.folder),
+            );
+        }
+        page.verbatim("again", &report.command);
+        page.into_text()
     }
-    if let Some(invariant) = &report.invariant {
-        page.entry("invariant", &phrase::printable(invariant));
-    }
-    if let Some(costs) = &report.costs {
-        page.entry("costs", costs);
-    }
-    if let Some(judgement) = report.judgement {
-        page.entry("judged", &judged(judgement, report.events.header.model));
-    }
-    if let Some(timings) = report.timings {
-        page.entry("took", &took(timings));
-    }
-    page.entry("folder", &report.folder);
-    if report.outcome == RunOutcome::Undecided {
-        page.entry(
-            "recheck",
-            &format!("testimony check {}/history.jsonl", report.folder),
-        );
-    }
-    page.entry("again", &report.command);
-    page.into_text()
 }
 
 fn why(page: &mut Page, report: &RunReport<'_>) {
@@ -68,6 +82,19 @@ fn why(page: &mut Page, report: &RunReport<'_>) {
     for shortcoming in &shortcomings {
         page.sentences(shortcoming);
     }
+    let lacks_faults = |it: &Shortcoming| {
+        matches!(
+            it,
+            Shortcoming::NoFaultTookEffect { .. } | Shortcoming::FewFaultsTookEffect { .. }
+        )
+    };
+    if report.outcome == RunOutcome::Broken
+        && report.summary.shortcomings().iter().any(lacks_faults)
+    {
+        for trouble in report.troubles().iter().take(TROUBLES_MAX) {
+            page.sentences(&format!("{trouble}."));
+        }
+    }
     if let Some(advice) = report.after_broken() {
         page.sentences(advice);
     }
@@ -85,9 +112,8 @@ fn counts(page: &mut Page, report: &RunReport<'_>) {
     if report.summary.operations.is_empty() {
         page.entry("operations", "none");
     }
-    for (number, line) in table::align(&operations(report.summary)).iter().enumerate() {
-        page.entry(if number == 0 { "operations" } else { "" }, line);
-    }
+    page.entries("operations", &table::align(&operations(report.summary)));
+    errors(page, report);
     page.entry("faults", &report.faults_in_words());
     if let Some(beyond) = report.beyond() {
         page.entry("beyond", &beyond);
@@ -119,4 +145,25 @@ fn operations(summary: &RunSummary) -> Vec<Vec<String>> {
         [summary.completed(), summary.failed(), summary.unknown()],
     ));
     rows
+}
+
+/// The operations that were not completed, by their errors; the table above has the functions.
+fn errors(page: &mut Page, report: &RunReport<'_>) {
+    let cells =
+        |[error, failed, unknown, _, answer]: [String; 5]| vec![error, failed, unknown, answer];
+    let mut rows: Vec<_> = report
+        .errors()
+        .iter()
+        .map(|errors| cells(errors.row()))
+        .collect();
+    if rows.is_empty() {
+        return page.entry("errors", "none");
+    }
+    let mut heads = cells(HEADS.map(str::to_owned));
+    heads[0].clear();
+    if rows.iter().all(|row| row[3].is_empty()) {
+        heads.pop();
+    }
+    rows.insert(0, heads);
+    page.entries("errors", &table::align(&rows));
 }

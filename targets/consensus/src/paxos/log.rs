@@ -41,6 +41,7 @@ use super::state::State;
 use super::synod::{Deed, Instance, Site};
 use super::{Position, Snapshot, Synod};
 use crate::NodeId;
+use crate::SmallMap;
 use crate::machine::StateMachine;
 use crate::replica::{Note, Output, Reply};
 
@@ -76,8 +77,8 @@ pub struct Paxos<M: StateMachine> {
     /// What this node has to propose, in the order of its requests.
     queue: Vec<Entry<M::Command>>,
     /// The reads among it, by ticket.
-    queries: BTreeMap<u64, M::Query>,
-    polls: BTreeMap<u64, Poll<M>>,
+    queries: SmallMap<u64, M::Query>,
+    polls: SmallMap<u64, Poll<M>>,
     /// When it may propose again.
     ready_at: u64,
     rounds: u64,

@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 
 use super::{Index, Term};
 use crate::NodeId;
+use crate::SmallMap;
 use crate::replica::{Audit, Breach, Output, Replica, Role, View};
 
 /// What can be seen of a node that runs Raft.
@@ -37,7 +38,7 @@ pub struct RaftAudit<E> {
     entries: BTreeMap<(Index, Term), Saved<E>>,
     /// Everything that was ever committed; entry 1 first.
     ledger: Vec<Committed<E>>,
-    seen: BTreeMap<NodeId, Seen>,
+    seen: SmallMap<NodeId, Seen>,
 }
 
 /// An entry, and the term of the one before it.
@@ -74,7 +75,7 @@ impl<E> Default for RaftAudit<E> {
             leaders: BTreeMap::new(),
             entries: BTreeMap::new(),
             ledger: Vec::new(),
-            seen: BTreeMap::new(),
+            seen: SmallMap::new(),
         }
     }
 }

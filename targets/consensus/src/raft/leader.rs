@@ -1,15 +1,16 @@
 //! What a leader keeps besides the log. Pure.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use super::entry::Index;
 use crate::NodeId;
+use crate::SmallMap;
 use crate::machine::StateMachine;
 
 /// A leader's view of its term.
 #[derive(Clone, Debug)]
 pub(super) struct Leader<M: StateMachine> {
-    pub(super) followers: BTreeMap<NodeId, Follower>,
+    pub(super) followers: SmallMap<NodeId, Follower>,
     /// The entry that reads wait for: it began the term.
     pub(super) began: Index,
     pub(super) rounds: Rounds,
@@ -116,7 +117,7 @@ impl Follower {
 impl<M: StateMachine> Leader<M> {
     pub(super) fn new(began: Index, now: u64) -> Self {
         Leader {
-            followers: BTreeMap::new(),
+            followers: SmallMap::new(),
             began,
             rounds: Rounds::default(),
             reads: VecDeque::new(),
@@ -130,8 +131,7 @@ impl<M: StateMachine> Leader<M> {
         self.followers.retain(|id, _| voters.contains(id));
         for id in voters.iter().filter(|id| **id != own) {
             self.followers
-                .entry(*id)
-                .or_insert_with(|| Follower::new(next, now));
+                .get_or_insert_with(*id, || Follower::new(next, now));
         }
     }
 

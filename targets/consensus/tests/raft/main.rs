@@ -13,6 +13,7 @@ mod journal;
 mod nemesis;
 mod properties;
 mod scripted;
+mod scripts;
 mod simulation;
 mod taken;
 mod world;

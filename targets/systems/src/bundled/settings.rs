@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
-use testimony_consensus::protocols::{self, Task};
-use testimony_consensus::replica::{Servable, Setup, StartError};
+use testimony_consensus::protocols;
+use testimony_consensus::replica::{Setup, StartError};
 use testimony_engine::{TargetInfo, span};
 
 use crate::{TargetError, TargetOptions};
@@ -50,7 +50,7 @@ impl Settings {
             settings: servers.clone(),
             ..Setup::new(NodeId(1), BTreeSet::from([NodeId(1)]))
         };
-        let tried = protocols::with(&info.name, Trial(setup)).unwrap_or(Ok(true));
+        let tried = protocols::try_start(&info.name, &setup).unwrap_or(Ok(true));
         let refused = |StartError { reason, .. }| TargetError::Refused {
             target: info.name.clone(),
             reason,
@@ -76,17 +76,6 @@ impl Settings {
     pub(super) fn arguments(&self) -> impl Iterator<Item = String> {
         let servers = self.servers.iter();
         servers.map(|(name, value)| format!("--set={name}={value}"))
-    }
-}
-
-/// Starts a node with nothing on its disk; whether the protocol has sessions.
-struct Trial(Setup);
-
-impl Task for Trial {
-    type Outcome = Result<bool, StartError>;
-
-    fn carry_out<R: Servable>(self) -> Self::Outcome {
-        R::start(&self.0, &R::Disk::default()).map(|_| R::SESSIONS)
     }
 }
 

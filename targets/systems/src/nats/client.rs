@@ -1,7 +1,6 @@
 //! A process's client: which object a call is about, and the connections to the nodes.
 
-use std::collections::BTreeMap;
-
+use testimony_consensus::SmallMap;
 use testimony_engine::{BoxFuture, Client, ClientOptions, Cluster, NodeName, ProcessId};
 use testimony_history::{Call, Model, Reply};
 use tokio::time::Instant;
@@ -23,7 +22,7 @@ pub(crate) struct NatsClient {
     streams: Streams,
     process: ProcessId,
     held: Held,
-    connections: BTreeMap<NodeName, Connection>,
+    connections: SmallMap<NodeName, Connection>,
     /// Connections opened so far: each has its own subject for answers.
     opened: u64,
 }
@@ -43,7 +42,7 @@ impl NatsClient {
             streams,
             process,
             held: Held::new(),
-            connections: BTreeMap::new(),
+            connections: SmallMap::new(),
             opened: 0,
         }
     }

@@ -1,8 +1,7 @@
 //! A lock: a key of the bucket that is created, and removed by whoever created it. The sequence of
 //! its creation is the fencing token.
 
-use std::collections::BTreeMap;
-
+use testimony_consensus::SmallMap;
 use testimony_history::{Call, Function, Value};
 
 use super::bucket;
@@ -11,7 +10,7 @@ use super::mishap::Refusal;
 use crate::mishap::{Answered, Mishap};
 
 /// The locks that a process holds: the sequence of its message under each subject.
-pub(super) type Held = BTreeMap<String, u64>;
+pub(super) type Held = SmallMap<String, u64>;
 
 pub(super) async fn carry_out(
     map: &mut Map<'_, '_>,

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use reqwest::header::{CONTENT_TYPE, LOCATION};
-use testimony_engine::own::{Heard, Meaning, OwnSystem};
+use testimony_engine::own::{Heard, Meaning, OwnSystem, RAW_ANSWER};
 use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName};
-use testimony_history::{Call, Ending, Function, Reply};
+use testimony_history::{Call, Ending, Function, Reply, Value};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::answer;
@@ -46,13 +46,14 @@ impl OwnClient {
             .unwrap_or(0);
         let request = match request(&self.system.http, &self.prefix, call) {
             Ok(request) => request,
-            Err(error) => return self.reply(1, at, Ending::Fail(error.into())),
+            Err(error) => return self.reply(1, at, Ending::Fail(error.into()), None),
         };
         let (mut attempts, mut redirects) = (0, 0);
         loop {
             attempts += 1;
-            let (place, error) = match self.ask(at, call, &request, deadline).await {
-                Met::End(ending) => return self.reply(attempts, at, ending),
+            let (met, heard) = self.ask(at, call, &request, deadline).await;
+            let (place, error) = match met {
+                Met::End(ending) => return self.reply(attempts, at, ending, heard),
                 Met::Ask(place, error) => (place, error),
             };
             match place.filter(|_| redirects < REDIRECTS_MAX) {
@@ -63,25 +64,33 @@ impl OwnClient {
                 }
             }
             if Instant::now() + PAUSE >= deadline {
-                return self.reply(attempts, at, Ending::Fail(error.into()));
+                return self.reply(attempts, at, Ending::Fail(error.into()), heard);
             }
         }
     }
 
-    /// One request to one node.
-    async fn ask(&self, at: usize, call: &Call, request: &Request, deadline: Instant) -> Met {
+    /// One request to one node, and its answer if one came.
+    async fn ask(
+        &self,
+        at: usize,
+        call: &Call,
+        request: &Request,
+        deadline: Instant,
+    ) -> (Met, Option<Heard>) {
         let (node, url) = &self.nodes[at];
         let exchange = self.exchange(url, request);
         let (heard, location) = match timeout_at(deadline, exchange).await {
             Ok(Ok(answered)) => answered,
-            Ok(Err(error)) if error.is_connect() => return Met::Ask(None, "refused".to_owned()),
-            Ok(Err(_)) => return unknown(call, "connection-lost"),
-            Err(_) => return unknown(call, "timeout"),
+            Ok(Err(error)) if error.is_connect() => {
+                return (Met::Ask(None, "refused".to_owned()), None);
+            }
+            Ok(Err(_)) => return (unknown(call, "connection-lost"), None),
+            Err(_) => return (unknown(call, "timeout"), None),
         };
         let meaning = request.operation.meaning(&heard);
         tracing::trace!(%node, path = request.path, heard.status, ?meaning, "answered");
         let status = || format!("status-{}", heard.status);
-        match meaning {
+        let met = match meaning {
             Meaning::Ok | Meaning::NoMatch | Meaning::Absent => {
                 let model = self.options.model;
                 match answer::answer(call, model, &request.operation, meaning, &heard) {
@@ -93,7 +102,8 @@ impl OwnClient {
             Meaning::Elsewhere => Met::Ask(None, status()),
             Meaning::Redirect => Met::Ask(location.and_then(|at| self.place(&at)), status()),
             Meaning::Unknown => unknown(call, &status()),
-        }
+        };
+        (met, Some(heard))
     }
 
     async fn exchange(
@@ -136,12 +146,17 @@ impl OwnClient {
             .position(|(_, url)| of(url).as_ref() == Some(&wanted))
     }
 
-    fn reply(&self, attempts: u32, at: usize, ending: Ending) -> Reply {
+    fn reply(&self, attempts: u32, at: usize, ending: Ending, heard: Option<Heard>) -> Reply {
+        // `status-503` alone does not say that the nodes have no quorum; the body does.
+        let refusal = heard.filter(|_| !matches!(ending, Ending::Ok(_)));
+        let raw = refusal
+            .map(|heard| heard.excerpt())
+            .filter(|raw| !raw.is_empty());
         Reply {
             ending,
             attempts,
             node: self.nodes.get(at).map(|(name, _)| Arc::from(name.as_str())),
-            extra: Vec::new(),
+            extra: Vec::from_iter(raw.map(|raw| (RAW_ANSWER.into(), Value::str(&raw)))),
         }
     }
 }

@@ -1,9 +1,9 @@
 //! A process's client of Postgres: it asks the primary, and in one mode reads where it is told to.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::{BoxFuture, Client, ClientOptions, Cluster, NodeName, ProcessId};
 use testimony_history::{Call, Model, Reply};
 use tokio::time::{Instant, timeout_at};
@@ -23,7 +23,7 @@ pub(crate) struct PostgresClient {
     timeout: Duration,
     /// Whether reads go to the node that is asked, whatever it is.
     reads_at_replicas: bool,
-    servers: BTreeMap<NodeName, Connection>,
+    servers: SmallMap<NodeName, Connection>,
 }
 
 impl PostgresClient {
@@ -39,7 +39,7 @@ impl PostgresClient {
             model: options.model,
             timeout: options.timeout,
             reads_at_replicas,
-            servers: BTreeMap::new(),
+            servers: SmallMap::new(),
         }
     }
 

@@ -1,8 +1,8 @@
 //! What a Redis node says of itself: the server its role, the Sentinel beside it the epoch.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
+use testimony_consensus::SmallMap;
 use testimony_engine::{Cluster, ClusterNode, NodeName, NodeStatus, Role};
 use tokio::time::timeout;
 
@@ -59,7 +59,7 @@ impl Replication {
     /// From the lines `name:value` of `INFO`.
     fn of(text: &str) -> Self {
         let lines = text.lines().filter_map(|line| line.split_once(':'));
-        let fields: BTreeMap<&str, &str> = lines.collect();
+        let fields: SmallMap<&str, &str> = lines.collect();
         let role = match fields.get("role") {
             Some(&"master") => Some(Role::Leader),
             Some(&"slave") => Some(Role::Follower),

@@ -9,6 +9,7 @@ use crate::expert::timeline::{NEVER, Timeline};
 use crate::models::set::{Set, SetInput, SetOutput};
 use crate::partition::{Op, narrow};
 use crate::search::{Answer, Found, Limits, Prunings, search};
+use crate::sorting::Sorting;
 
 /// A set whose elements are judged one by one.
 pub(super) struct Alone<'a> {
@@ -96,7 +97,7 @@ impl<'a> Alone<'a> {
             }
         }
         // Reads are first, and what happens at the moment of one comes after it.
-        points.sort_by_key(|&(at, _)| at);
+        points.order_by(|&(at, _)| at);
         Answer::Order(points.into_iter().map(|(_, op)| op).collect())
     }
 

@@ -2,8 +2,8 @@
 
 use super::extract::Extract;
 use crate::plot::elastic::{self, Bounds, Room};
-use crate::plot::frame::WIDTH;
 use crate::plot::label::width;
+use crate::plot::sheet::Sheet;
 
 /// Where the first event stands: room for the names of the rows.
 pub(super) const LEFT: f64 = 64.0;
@@ -12,7 +12,7 @@ const BOUNDS: Bounds = Bounds {
     wide: 30.0,
 };
 /// Room behind the last event.
-const BEYOND: f64 = 60.0;
+const BEYOND: f64 = 30.0;
 
 /// Instants and their places, both ascending.
 pub(super) struct Axis {
@@ -21,8 +21,8 @@ pub(super) struct Axis {
 }
 
 impl Axis {
-    /// With room for the labels of the operations; stretched to the page if there is room.
-    pub(super) fn of(extract: &Extract) -> Self {
+    /// As wide as the sheet, with room for the labels of the operations if it has that.
+    pub(super) fn of(sheet: Sheet, extract: &Extract) -> Self {
         let mut instants: Vec<u64> = extract.instants().collect();
         instants.sort_unstable();
         instants.dedup();
@@ -37,10 +37,7 @@ impl Axis {
             })
             .collect();
         let gaps = elastic::gaps(&instants, BOUNDS);
-        let natural: f64 = gaps.iter().sum();
-        let factor = ((WIDTH - LEFT - 2.0 * BEYOND) / natural.max(1.0)).clamp(1.0, 6.0);
-        let gaps: Vec<f64> = gaps.iter().map(|gap| gap * factor).collect();
-        let places = elastic::places(LEFT + 14.0, &gaps, &rooms);
+        let places = elastic::fitted((LEFT + 14.0, sheet.width() - BEYOND), &gaps, &[rooms]);
         Axis { instants, places }
     }
 
@@ -56,10 +53,5 @@ impl Axis {
             .iter()
             .copied()
             .zip(self.places.iter().copied())
-    }
-
-    /// Where the page ends.
-    pub(super) fn end(&self) -> f64 {
-        (self.places.last().copied().unwrap_or(LEFT) + BEYOND).max(WIDTH)
     }
 }

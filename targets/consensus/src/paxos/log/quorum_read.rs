@@ -1,11 +1,11 @@
 //! The naive read of a majority, which is not linearizable: `log.rs` says why.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Paxos;
 use super::message::Said;
 use crate::NodeId;
+use crate::SmallMap;
 use crate::machine::StateMachine;
 use crate::paxos::Position;
 use crate::replica::Reply;
@@ -16,7 +16,7 @@ const PATIENCE: u64 = 10;
 /// A read that waits for a majority.
 pub(super) struct Poll<M: StateMachine> {
     query: M::Query,
-    answers: BTreeMap<NodeId, (Position, M::Response)>,
+    answers: SmallMap<NodeId, (Position, M::Response)>,
     ask_at: u64,
 }
 
@@ -24,7 +24,7 @@ impl<M: StateMachine> Paxos<M> {
     pub(super) fn poll(&mut self, ticket: u64, query: M::Query) {
         let poll = Poll {
             query,
-            answers: BTreeMap::new(),
+            answers: SmallMap::new(),
             ask_at: self.now,
         };
         self.polls.insert(ticket, poll);
@@ -33,7 +33,7 @@ impl<M: StateMachine> Paxos<M> {
 
     pub(super) fn tick_polls(&mut self) {
         let mut asked = Vec::new();
-        for (ticket, poll) in &mut self.polls {
+        for (ticket, poll) in self.polls.iter_mut() {
             if poll.ask_at <= self.now {
                 poll.ask_at = self.now + PATIENCE;
                 asked.push((*ticket, poll.query.clone()));
@@ -74,7 +74,7 @@ impl<M: StateMachine> Paxos<M> {
         let answers = self.polls.remove(&ticket).map(|poll| poll.answers);
         let newest = answers
             .into_iter()
-            .flat_map(BTreeMap::into_values)
+            .flat_map(SmallMap::into_values)
             .max_by_key(|(applied, _)| *applied);
         if let Some((_, response)) = newest {
             self.reply(ticket, Reply::Answer(response));

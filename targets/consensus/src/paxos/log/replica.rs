@@ -1,6 +1,5 @@
 //! The log as a [`Replica`].
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +7,7 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
 use super::{LogAudit, LogDisk, LogMessage, LogRecord, Paxos};
+use crate::SmallMap;
 use crate::machine::StateMachine;
 use crate::paxos::snapshots::Snapshots;
 use crate::paxos::synod::Instance;
@@ -49,8 +49,8 @@ impl<M: StateMachine> Replica for Paxos<M> {
             snapshots,
             open: open.collect(),
             queue: Vec::new(),
-            queries: BTreeMap::new(),
-            polls: BTreeMap::new(),
+            queries: SmallMap::new(),
+            polls: SmallMap::new(),
             ready_at: 0,
             rounds: 0,
             failures: 0,

@@ -1,15 +1,16 @@
 //! What a leader keeps besides the log. Pure.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use super::{Ballot, Position};
 use crate::NodeId;
+use crate::SmallMap;
 use crate::machine::StateMachine;
 
 /// A leader's view of its ballot.
 pub(super) struct Office<M: StateMachine> {
     pub(super) ballot: Ballot,
-    pub(super) followers: BTreeMap<NodeId, Follower>,
+    pub(super) followers: SmallMap<NodeId, Follower>,
     /// The last position that it has proposed, and accepted itself.
     pub(super) last: Position,
     /// The last position that it proposed again when it began: reads wait for it.
@@ -17,7 +18,7 @@ pub(super) struct Office<M: StateMachine> {
     /// Whether the last position changes the members: nothing may follow.
     pub(super) is_closed: bool,
     /// Who waits for which position.
-    pub(super) waiting: BTreeMap<Position, u64>,
+    pub(super) waiting: SmallMap<Position, u64>,
     pub(super) reads: VecDeque<Read<M>>,
     /// Messages to everybody are numbered: this is the newest.
     pub(super) beat: u64,
@@ -62,11 +63,11 @@ impl<M: StateMachine> Office<M> {
     ) -> Self {
         let mut office = Office {
             ballot,
-            followers: BTreeMap::new(),
+            followers: SmallMap::new(),
             last: commit,
             began: commit,
             is_closed: false,
-            waiting: BTreeMap::new(),
+            waiting: SmallMap::new(),
             reads: VecDeque::new(),
             beat: 0,
             confirmed: 0,

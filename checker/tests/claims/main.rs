@@ -1,0 +1,29 @@
+//! What the checker claims, on histories of all sizes. Files are tests; folders make histories for
+//! them, or judge these by simpler means.
+
+mod brute;
+mod columns;
+mod corpus;
+mod cross_check;
+mod determinism;
+mod drained;
+mod examination;
+mod followed;
+mod growing;
+mod incremented;
+mod judged_again;
+mod large;
+mod load;
+mod long;
+mod metamorphic;
+mod ranked;
+mod relaxed;
+mod seeds;
+mod simulated;
+mod small;
+mod stopping;
+mod streaming;
+mod timeless;
+mod updates;
+mod wide;
+mod work;

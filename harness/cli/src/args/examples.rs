@@ -1,0 +1,79 @@
+//! What `--help` ends with. A test types every example.
+
+pub(super) const PROGRAM: &str = "Examples:
+  testimony run                           # test a cluster
+  testimony run --bug local-reads --open  # see a planted bug found
+  testimony check history.jsonl           # judge a recording
+  testimony init                          # describe your own system
+  testimony manual                        # the pages of the manual
+
+Exit codes: 0 pass, 1 violation, 2 usage or unreadable input, 3 undecided, 4 broken run (the \
+harness failed, or nothing was tested).";
+
+pub(super) const RUN: &str = "Examples:
+  testimony run --target raft --time 10s
+  testimony run scenario.toml --seeds 20 --junit junit.xml
+  testimony run --target etcd --nemesis kill-leader,halves
+  testimony run --lab maelstrom -- ./node.py
+
+More: testimony manual runs";
+
+pub(super) const SIMULATE: &str = "Examples:
+  testimony simulate --seeds 200
+  testimony simulate --target multi-paxos --seeds 0..1000 --shard 1/4 --json
+  testimony simulate --bug half-quorum
+
+More: testimony manual simulation";
+
+pub(super) const MERGE: &str = "Examples:
+  testimony merge part-1.json part-2.json";
+
+pub(super) const CHECK: &str = "Examples:
+  testimony check history.jsonl
+  testimony check --model cas-register --html why.html --open history.edn
+  testimony check runs/latest --key k4
+  testimony check --follow --until-quiet 10s history.jsonl
+
+More: testimony manual history-format";
+
+pub(super) const REPLAY: &str = "Examples:
+  testimony replay runs/latest --until-violation 5
+
+More: testimony manual runs";
+
+pub(super) const SHRINK: &str = "Examples:
+  testimony shrink history.jsonl --output small.jsonl
+  testimony shrink runs/latest --within 30s";
+
+pub(super) const EXPLAIN: &str = "Examples:
+  testimony explain runs/latest
+  testimony explain history.edn --key 3
+
+More: testimony manual consistency";
+
+pub(super) const REPORT: &str = "Examples:
+  testimony report runs/latest --open";
+
+pub(super) const CONVERT: &str = "Examples:
+  testimony convert history.edn history.jsonl
+  testimony convert runs/latest operations.csv
+
+More: testimony manual history-format";
+
+pub(super) const INIT: &str = "Examples:
+  testimony init
+  testimony init ci/scenario.toml --target external
+
+More: testimony manual your-system";
+
+pub(super) const MANUAL: &str = "Examples:
+  testimony manual your-system | less";
+
+pub(super) const COMPLETIONS: &str = "Examples:
+  testimony completions bash > ~/.local/share/bash-completion/completions/testimony
+  testimony completions zsh > ~/.zfunc/_testimony
+  testimony completions fish > ~/.config/fish/completions/testimony.fish";
+
+pub(super) const MAN: &str = "Examples:
+  testimony man | man -l -
+  testimony man --out ~/.local/share/man/man1";

@@ -1,0 +1,193 @@
+//! What a person may type to have clusters run.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use testimony_engine::ClientPlace;
+
+use super::Limits;
+use super::values::{parse_bytes, parse_seeds, parse_shard};
+
+#[derive(Debug, Args)]
+pub(crate) struct RunArguments {
+    /// A scenario, or the plan.toml of an earlier run; what is typed here wins over the file.
+    /// [default: scenario.toml, if it is here and no target, bug or lab is typed]
+    pub(crate) scenario: Option<PathBuf>,
+    /// What to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
+    #[arg(long)]
+    pub(crate) target: Option<String>,
+    /// Where to run it: process, netns, sim, external, maelstrom. [default: the first of the
+    /// target's]
+    #[arg(long)]
+    pub(crate) lab: Option<String>,
+    /// How many nodes. [default: 5]
+    #[arg(long)]
+    pub(crate) nodes: Option<usize>,
+    /// Time under faults, such as 30s. [default: 30s]
+    #[arg(long, value_parser = humantime::parse_duration)]
+    pub(crate) time: Option<Duration>,
+    /// The seed that the whole plan is drawn from. [default: drawn, and printed]
+    #[arg(long)]
+    pub(crate) seed: Option<u64>,
+    /// Several runs, with the seeds A up to but not including B, or from 0 if only B is given;
+    /// stops at the first finding.
+    #[arg(long, value_name = "A..B", conflicts_with = "seed", value_parser = parse_seeds)]
+    pub(crate) seeds: Option<std::ops::Range<u64>>,
+    /// With --seeds: go on after a finding.
+    #[arg(long, requires = "seeds")]
+    pub(crate) keep_going: bool,
+    /// Fault kinds: `all`, `none`, or a list such as `kill-leader,halves`. [default: all]
+    #[arg(long, value_delimiter = ',')]
+    pub(crate) nemesis: Option<Vec<String>>,
+    /// Which operations the clients call: `append`, `lock`, `queue` and others; an unknown name
+    /// lists them. [default: kv]
+    #[arg(long)]
+    pub(crate) workload: Option<String>,
+    /// How many client processes. [default: 10]
+    #[arg(long)]
+    pub(crate) clients: Option<usize>,
+    /// In the netns lab: `outside`, where no cut touches them, or each `beside` a node, cut off
+    /// with it. [default: outside]
+    #[arg(long, value_name = "PLACE")]
+    pub(crate) clients_at: Option<ClientPlace>,
+    /// Operations a second, over all processes.
+    #[arg(long)]
+    pub(crate) rate: Option<u32>,
+    /// Turn one planted bug on; it selects the nemesis and workload that show it.
+    #[arg(long)]
+    pub(crate) bug: Option<String>,
+    #[command(flatten)]
+    pub(crate) keeping: Keeping,
+    /// Write a JUnit file as well.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) junit: Option<PathBuf>,
+    /// Go on after the first violation; without this a run ends within a second of it.
+    #[arg(long)]
+    pub(crate) to_the_end: bool,
+    /// Judge not recovering within this time after the heal as a violation.
+    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    pub(crate) require_recovery: Option<Duration>,
+    /// One JSON object on stdout instead of text.
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+    /// With --lab maelstrom: the program that is every node, and its arguments.
+    #[arg(last = true, value_name = "PROGRAM")]
+    pub(crate) program: Vec<String>,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct SimulateArguments {
+    /// A scenario; what is typed here wins over the file.
+    pub(crate) scenario: Option<PathBuf>,
+    /// What to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
+    #[arg(long)]
+    pub(crate) target: Option<String>,
+    /// The seeds A up to but not including B, or from 0 if only B is given.
+    #[arg(long, value_name = "A..B", default_value = "0..100", value_parser = parse_seeds)]
+    pub(crate) seeds: std::ops::Range<u64>,
+    /// Of the seeds, only every N-th from the K-th on, counted from 1: to spread them over
+    /// machines.
+    #[arg(long, value_name = "K/N", value_parser = parse_shard)]
+    pub(crate) shard: Option<Shard>,
+    /// Virtual time under faults, such as 60s. [default: 60s]
+    #[arg(long, value_parser = humantime::parse_duration)]
+    pub(crate) time: Option<Duration>,
+    /// How many nodes. [default: 5]
+    #[arg(long)]
+    pub(crate) nodes: Option<u32>,
+    /// Fault kinds: `all`, `none`, or a list such as `kill-leader,halves`. [default: all]
+    #[arg(long, value_delimiter = ',')]
+    pub(crate) nemesis: Option<Vec<String>>,
+    /// Which operations the clients call: `append`, `lock`, `queue` and others; an unknown name
+    /// lists them. [default: kv]
+    #[arg(long)]
+    pub(crate) workload: Option<String>,
+    /// How many client processes. [default: 10]
+    #[arg(long)]
+    pub(crate) clients: Option<u32>,
+    /// Operations a second of virtual time, over all processes. [default: 200]
+    #[arg(long)]
+    pub(crate) rate: Option<u32>,
+    /// Turn one planted bug on; it selects the nemesis and workload that show it.
+    #[arg(long)]
+    pub(crate) bug: Option<String>,
+    /// Go on after a finding.
+    #[arg(long)]
+    pub(crate) keep_going: bool,
+    /// How many runs at a time. [default: one per core]
+    #[arg(long)]
+    pub(crate) jobs: Option<usize>,
+    /// Keep the recordings of so many findings; the others have their command.
+    #[arg(long, value_name = "N", default_value_t = 10)]
+    pub(crate) keep: usize,
+    /// Keep the recording of every run here. [default: of the first findings only, in runs]
+    #[arg(long, value_name = "DIR")]
+    pub(crate) out: Option<PathBuf>,
+    /// One JSON object on stdout instead of text.
+    #[arg(long)]
+    pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct MergeArguments {
+    /// What `testimony simulate --shard K/N --json` wrote, one file for each part.
+    #[arg(required = true)]
+    pub(crate) files: Vec<PathBuf>,
+    /// One JSON object on stdout instead of text.
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// One part of a campaign.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Shard {
+    /// Which part, counted from 0.
+    pub(crate) part: u64,
+    /// Of how many.
+    pub(crate) parts: u64,
+}
+
+impl Shard {
+    /// Whether a seed is of this part, by its place among all.
+    pub(crate) fn holds(self, place: u64) -> bool {
+        place % self.parts == self.part
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ReplayArguments {
+    /// A run's folder.
+    pub(crate) run: PathBuf,
+    /// Repeat until a violation is found, at most this many times.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) until_violation: u32,
+    /// Judge not recovering within this time after the heal as a violation.
+    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    pub(crate) require_recovery: Option<Duration>,
+    #[command(flatten)]
+    pub(crate) keeping: Keeping,
+    #[command(flatten)]
+    pub(crate) limits: Limits,
+}
+
+/// What becomes of the folders of runs.
+#[derive(Debug, Args)]
+pub(crate) struct Keeping {
+    /// Where run folders are made.
+    #[arg(long, default_value = "runs")]
+    pub(crate) out: PathBuf,
+    /// Beyond this size in all, old run folders there are removed, passes first. [default: 5GB]
+    #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
+    pub(crate) out_limit: Option<u64>,
+    /// Keep the nodes' data also after a pass, and beyond 1GB.
+    #[arg(long)]
+    pub(crate) keep_data: bool,
+    /// Open the last run's report.html in a browser.
+    #[arg(long)]
+    pub(crate) open: bool,
+}

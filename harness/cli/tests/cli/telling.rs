@@ -1,0 +1,103 @@
+//! Which contradiction is told, by which times and lines, and how loudly.
+
+use serde_json::{Value, json};
+
+use crate::program::{file, text_of, typed};
+
+/// Operations of a map, one after the other: a millisecond each from `start` on, or without times.
+fn history(operations: &[(&str, &str, Value)], start: Option<u64>) -> String {
+    let events = operations
+        .iter()
+        .flat_map(|it| [("invoke", it), ("ok", it)]);
+    let lines = events.zip(0..).map(|((kind, (f, key, value)), number)| {
+        let time = start.map(|start| start + number * 1_000_000);
+        let event = json!({"process": number / 2, "type": kind, "f": f, "key": key, "value": value, "time": time});
+        format!("{event}\n")
+    });
+    format!(
+        "{{\"testimony\":1,\"model\":\"kv\"}}\n{}",
+        String::from_iter(lines)
+    )
+}
+
+/// `a` takes several operations to be wrong, `b` is right, `c` takes one.
+fn three_keys() -> [(&'static str, &'static str, Value); 7] {
+    [
+        ("write", "a", json!(1)),
+        ("write", "a", json!(2)),
+        ("read", "a", json!(1)),
+        ("write", "a", json!(33)),
+        ("write", "b", json!(4)),
+        ("read", "b", json!(4)),
+        ("read", "c", json!(5)),
+    ]
+}
+
+#[test]
+fn the_easiest_key_is_told_and_the_others_are_named() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    file(folder, "h", history(&three_keys(), None));
+    typed(folder, "check h").exits_with(1).says(&[
+        "on key c",
+        "Also not linearizable: \"a\" (",
+        "line 14 line 15",
+    ]);
+    typed(folder, "check h --key a --html a.html")
+        .exits_with(1)
+        .says(&["on key a", "line 2 line 3", "--key=a"]);
+    assert!(
+        text_of(folder, "a.html").contains("write a=33"),
+        "with what else was done to it"
+    );
+    typed(folder, "explain h --key b")
+        .exits_with(0)
+        .says(&["key \"b\" of h is linearizable"]);
+    typed(folder, "check h --key d")
+        .exits_with(2)
+        .complains(&["no key d, but \"a\", \"b\", \"c\""]);
+}
+
+#[test]
+fn people_see_times_from_the_first_event_and_evidence_keeps_those_of_the_file() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    file(
+        folder,
+        "h",
+        history(&three_keys()[..3], Some(1_952_356_000_000)),
+    );
+    let answer = typed(folder, "check h --evidence out")
+        .exits_with(1)
+        .says(&[
+            "at 0.004 s",
+            "0.000 0.001",
+            "first event, at 1952356000000 ns",
+        ]);
+    assert!(!answer.stdout.contains("1952."), "{}", answer.stdout);
+    assert!(text_of(folder, "out/counterexample.jsonl").contains("\"time\":1952360000000"));
+}
+
+#[test]
+fn progress_faults_and_colour_are_shown_as_asked_for() {
+    let folder = tempfile::tempdir().unwrap();
+    let run = |options: &str| {
+        let line =
+            format!("run --lab sim --target raft --time 4s --nemesis halves --seed 1 {options}");
+        typed(folder.path(), &line).exits_with(0)
+    };
+    assert!(
+        !run("")
+            .complains(&["plan.toml", "--seeds 20"])
+            .stderr
+            .contains("halves for")
+    );
+    run("--verbose").complains(&["halves for"]);
+    assert_eq!(run("--quiet --color always").says(&["\u{1b}["]).stderr, "");
+    typed(folder.path(), "run runs/latest/history.jsonl")
+        .exits_with(2)
+        .complains(&["testimony check"]);
+    typed(folder.path(), "run runs/latest")
+        .exits_with(2)
+        .complains(&["testimony replay"]);
+}

@@ -1,0 +1,51 @@
+//! The end of the warm-up: faults begin, or the run gives up since nothing is ever completed.
+
+use std::time::Duration;
+
+use super::{Conductor, tally};
+use crate::{Command, Phase};
+
+/// How long a shorter warm-up goes on for want of a completed operation. Nodes that do not tell
+/// who leads count as serving before their first election, which takes Maelstrom's demonstration
+/// of Raft two seconds and more.
+const PATIENCE: Duration = Duration::from_secs(10);
+
+impl Conductor {
+    /// The same run, in which no fault begins before an operation was completed: the warm-up goes
+    /// on until then, up to ten seconds, and without one the run ends there. A plan that has no
+    /// warm-up, or lists its calls, means its times as they are and is not touched.
+    #[must_use]
+    pub fn needing_an_answer(mut self) -> Self {
+        if !self.plan.warm_up.is_zero() && self.calls.is_none() {
+            self.least_warm_up = Some(self.plan.warm_up);
+            self.plan.warm_up = self.plan.warm_up.max(PATIENCE);
+        }
+        self
+    }
+
+    pub(super) fn warm_up(&mut self) -> Vec<Command> {
+        if let Some(least) = self.least_warm_up.take_if(|_| self.summary.completed() > 0) {
+            self.plan.warm_up = least.max(self.now.since(self.started_at));
+            self.deadline = self.started_at + self.plan.warm_up;
+        }
+        if !self.is_late() {
+            return Vec::new();
+        }
+        if self.least_warm_up.is_some() {
+            return self.give_up();
+        }
+        self.phase = Phase::Faults;
+        self.summary.reached_faults = true;
+        self.injections.open(&self.plan, self.deadline);
+        self.deadline = self.deadline + self.plan.time;
+        Vec::new()
+    }
+
+    /// Nothing is broken and nothing is known to be written, so there is no heal and no final read.
+    fn give_up(&mut self) -> Vec<Command> {
+        self.summary.worked = self.now.since(self.started_at);
+        self.summary.operations_planned = tally::planned(&self.plan, self.summary.worked);
+        self.summary.finished = true;
+        self.finish()
+    }
+}

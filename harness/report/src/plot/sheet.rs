@@ -1,0 +1,70 @@
+//! What a drawing is laid out on. A page has no script, and one drawing scaled to half its width
+//! cannot be read: so each is made for a wide window and for a narrow one, and the style sheet
+//! shows one of them, scaled to its box.
+
+use maud::{Markup, html};
+
+use crate::plot::label::{Px, width};
+
+/// The kind of window that a drawing is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sheet {
+    Wide,
+    Narrow,
+}
+
+impl Sheet {
+    /// A drawing on each sheet, if there is anything to draw.
+    pub(crate) fn both(draw: impl Fn(Sheet) -> Option<Markup>) -> Option<Markup> {
+        Some(html! { (draw(Sheet::Wide)?) (draw(Sheet::Narrow)?) })
+    }
+
+    /// In pixels.
+    pub(crate) fn width(self) -> f64 {
+        match self {
+            Sheet::Wide => 1120.0,
+            Sheet::Narrow => 652.0,
+        }
+    }
+
+    /// Where a plot ends: half of the last tick's label stands behind it.
+    pub(crate) fn right(self) -> f64 {
+        self.width() - 24.0
+    }
+
+    /// How many things fit side by side, of which a wide sheet has so many.
+    pub(crate) fn share(self, wide: u32) -> u32 {
+        match self {
+            Sheet::Wide => wide,
+            Sheet::Narrow => wide / 2,
+        }
+    }
+
+    /// Its class in the style sheet. Also part of every `id`: a gradient or a marker of the
+    /// drawing that is hidden paints nothing.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Sheet::Wide => "wide",
+            Sheet::Narrow => "narrow",
+        }
+    }
+
+    /// From where to where a small label stands that would like to begin at `x`.
+    pub(crate) fn extent(self, x: f64, label: &str) -> (f64, f64) {
+        let width = width(label, 11.0);
+        let from = x.min(self.width() - width - 2.0).max(0.0);
+        (from, from + width)
+    }
+
+    /// The finished drawing.
+    pub(crate) fn drawing(self, label: &str, height: f64, content: &Markup) -> Markup {
+        html! {
+            div class={ "drawing " (self.name()) } {
+                svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label=(label)
+                    viewBox={ "0 0 " (Px(self.width())) " " (Px(height)) } {
+                    (content)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! What else was done to the key when it came to the contradiction. The proof does without it; a
+//! person who looks for the cause may not.
+
+use std::collections::HashSet;
+
+use testimony_checker::Counterexample;
+use testimony_history::{
+    Answer, Call, CompactHistory, Event, Kind, Model, Operation, Outcome, Process, Recording,
+};
+
+use super::records::{events_of, paired};
+use super::{Scene, Shown};
+
+/// So many calls before the last one of the contradiction, and so many after it.
+const BEFORE: usize = 18;
+const AFTER: usize = 5;
+
+/// The operations that a page shows around a contradiction, if its recording has their events.
+/// O(n).
+pub fn neighbours(
+    found: &Counterexample,
+    history: &CompactHistory,
+) -> Vec<Operation<Call, Answer>> {
+    let of_key = history.on_key(found.key.as_ref());
+    let near = near(found, &of_key, |&number| history.index(number as usize));
+    near.iter()
+        .map(|&number| history.operation(number as usize))
+        .collect()
+}
+
+/// Of the calls on the key, in their order, those that are shown.
+fn near<'a, T>(found: &Counterexample, calls: &'a [T], index: impl Fn(&T) -> u64) -> &'a [T] {
+    let last = found.explanation.marked.iter().max();
+    match calls.iter().position(|call| Some(&index(call)) == last) {
+        Some(at) => &calls[at.saturating_sub(BEFORE)..calls.len().min(at + 1 + AFTER)],
+        None => &[],
+    }
+}
+
+impl Scene {
+    /// The marked operations among their neighbours, which have no numbers; nothing if there are
+    /// none. What certainly did not happen is left out.
+    pub(crate) fn surroundings(
+        &self,
+        found: &Counterexample,
+        model: Model,
+        recording: &Recording,
+    ) -> Option<Scene> {
+        let is_call = |event: &&Event| {
+            event.kind == Kind::Invoke
+                && event.key == found.key
+                && matches!(event.process, Process::Client(_))
+        };
+        let of_key: Vec<u64> = recording
+            .events
+            .iter()
+            .filter(is_call)
+            .map(|event| event.index)
+            .collect();
+        let near = near(found, &of_key, |&index| index).iter();
+        let calls: HashSet<u64> = near.chain(&found.explanation.marked).copied().collect();
+        let paired = paired(&events_of(&calls, &recording.events), Some(model));
+        let happened = paired.values().filter(|it| it.outcome != Outcome::Failed);
+        let mut operations: Vec<Shown> = happened.map(|it| self.recognise(Shown::of(it))).collect();
+        operations.sort_by_key(|shown| shown.called);
+        operations
+            .iter()
+            .any(|shown| shown.number == 0)
+            .then(|| Scene {
+                operations,
+                ..Scene::default()
+            })
+    }
+
+    /// An operation as this scene shows it, if it does, in its own place.
+    fn recognise(&self, other: Shown) -> Shown {
+        let mut all = self.operations.iter();
+        match all.find(|shown| shown.invocation.index == other.invocation.index) {
+            Some(known) => Shown {
+                called: other.called,
+                returned: other.returned,
+                ..known.clone()
+            },
+            None => other,
+        }
+    }
+}
