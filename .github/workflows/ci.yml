@@ -9,6 +9,9 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
+        with:
+          # `cargo install --git` cannot fetch from a shallow clone.
+          fetch-depth: 0
       - uses: actions/cache@v4
         with:
           path: |
@@ -18,3 +21,13 @@ jobs:
       # Ubuntu keeps network namespaces from programs that it does not know.
       - run: sudo sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/run
+  container:
+    strategy:
+      matrix:
+        runner: [ubuntu-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: sudo sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: ci/release/try container

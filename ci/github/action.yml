@@ -69,10 +69,8 @@ runs:
         [[ $FIRST =~ ^(0|[1-9][0-9]*)$ ]] || fail "\`first-seed\` is \"$FIRST\", which is no number"
 
         # The program is known by what it is built from and for: a tag, a branch that moves and a
-        # commit are then all the same to the cache. `cksum` is on every runner.
-        cd "$GITHUB_ACTION_PATH/../.."
-        files=$(find . \( -name .git -o -name target \) -prune -o -type f -print | LC_ALL=C sort)
-        sum=$(tr '\n' '\0' <<<"$files" | xargs -0 cat | cksum | tr ' ' -)
+        # commit are then all the same to the cache.
+        sum=$(bash "$GITHUB_ACTION_PATH/../release/fingerprint")
         libc=$(getconf GNU_LIBC_VERSION 2>/dev/null | tr ' ' -) || libc=other
 
         # Names that no other leg of a matrix has, nor an earlier use in this job.
@@ -88,19 +86,38 @@ runs:
         ((use == 1)) || evidence+=-use-$use
         {
           echo "key=testimony-$RUNNER_OS-$RUNNER_ARCH-$libc-$sum"
+          echo "sources=$sum"
           echo "program=$RUNNER_TEMP/testimony-$sum"
           echo "seeds=$FIRST..$((FIRST + SEEDS))"
           echo "runs=$runs"
           echo "evidence=$evidence"
         } >>"$GITHUB_OUTPUT"
+    # A branch has the version of the last release long after it has moved on, so the sources have
+    # to be the same, too.
+    - name: Download the release
+      id: release
+      shell: bash
+      env:
+        PROGRAM: ${{ steps.prepare.outputs.program }}
+        SOURCES: ${{ steps.prepare.outputs.sources }}
+      run: |
+        cd "$GITHUB_ACTION_PATH/../release"
+        code=0
+        sh install.sh --version "$(sh version)" --built-from "$SOURCES" --to "$PROGRAM/bin" || code=$?
+        case $code in
+          0) echo found=true >>"$GITHUB_OUTPUT" ;;
+          3) echo "No release fits: Testimony is built, or taken from the cache." ;;
+          *) exit 4 ;;
+        esac
     - name: Restore the build
       id: cache
+      if: steps.release.outputs.found != 'true'
       uses: actions/cache/restore@v4
       with:
         path: ${{ steps.prepare.outputs.program }}
         key: ${{ steps.prepare.outputs.key }}
     - name: Build
-      if: steps.cache.outputs.cache-hit != 'true'
+      if: steps.release.outputs.found != 'true' && steps.cache.outputs.cache-hit != 'true'
       shell: bash
       env:
         PROGRAM: ${{ steps.prepare.outputs.program }}
@@ -109,7 +126,7 @@ runs:
         cargo install --locked --force --root "$PROGRAM" --path harness/cli
     # Before the run, so that a red one does not lose it.
     - name: Save the build
-      if: steps.cache.outputs.cache-hit != 'true'
+      if: steps.release.outputs.found != 'true' && steps.cache.outputs.cache-hit != 'true'
       uses: actions/cache/save@v4
       with:
         path: ${{ steps.prepare.outputs.program }}

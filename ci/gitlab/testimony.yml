@@ -12,7 +12,7 @@
 .testimony:
   image: rust:1.95
   variables:
-    # A tag, a branch or a commit.
+    # The tag of a release, which is downloaded; or a branch or a commit, which is built.
     TESTIMONY_VERSION: main
     # A scenario file of your repository. Without one, the arguments have to name a system.
     TESTIMONY_SCENARIO: ""
@@ -55,14 +55,23 @@
     # where it is, the last build will do.
     - |
       source=https://github.com/testimony-rs/testimony
+      release=${TESTIMONY_RELEASES:-$source/releases}/download/$TESTIMONY_VERSION
+      # Fails if there is no release for this machine; a damaged one ends the job.
+      download() {
+        installer=$(curl -fsSL --retry 3 "$release/install.sh") || return 1
+        sh -c "$installer" install.sh --version "$TESTIMONY_VERSION" --to .testimony-bin/bin ||
+          case $? in 3) return 1 ;; *) exit 4 ;; esac
+      }
       tip="$TESTIMONY_VERSION $(git ls-remote "$source" "$TESTIMONY_VERSION")" ||
-        tip=$(cat .testimony-bin/built-from)
+        tip=$(cat .testimony-bin/built-from 2>/dev/null || true)
       if ! .testimony-bin/bin/testimony --version 2>/dev/null ||
         [ "$(cat .testimony-bin/built-from 2>/dev/null)" != "$tip" ]; then
         rm -rf .testimony-bin .testimony-source
-        git clone "$source" .testimony-source
-        git -C .testimony-source checkout "$TESTIMONY_VERSION"
-        (cd .testimony-source && cargo install --locked --root ../.testimony-bin --path harness/cli)
+        if ! download; then
+          git clone "$source" .testimony-source
+          git -C .testimony-source checkout "$TESTIMONY_VERSION"
+          (cd .testimony-source && cargo install --locked --root ../.testimony-bin --path harness/cli)
+        fi
         echo "$tip" >.testimony-bin/built-from
       fi
     # The arguments are split into words on purpose, and come last: what stands behind `--` is your

@@ -97,16 +97,12 @@ fn a_pipeline_that_says_nothing_to_test_is_red_before_anything_is_built() {
 fn a_build_outlives_a_red_run_and_not_a_change_of_the_program() {
     let mut github = Github::new();
     let mut gitlab = Gitlab::new();
-    let builds = |place: &workplace::Workplace| {
-        let calls = place.calls();
-        calls.iter().filter(|call| *call == "built").count()
-    };
     for verdict in [1, 3, 4, 0] {
         github.artifacts.clear();
         github.job(0, verdict).uses(SCENARIO).exits_with(verdict);
         gitlab.job(SCENARIO, verdict).exits_with(verdict);
     }
-    assert_eq!((builds(&github.place), builds(&gitlab.place)), (1, 1));
+    assert_eq!((github.place.builds(), gitlab.place.builds()), (1, 1));
     // The same branch is pinned as before, and has moved on.
     github
         .place
@@ -116,7 +112,7 @@ fn a_build_outlives_a_red_run_and_not_a_change_of_the_program() {
         github.job(0, 0).uses(SCENARIO).exits_with(0);
         gitlab.job(SCENARIO, 0).exits_with(0);
     }
-    assert_eq!((builds(&github.place), builds(&gitlab.place)), (2, 2));
+    assert_eq!((github.place.builds(), gitlab.place.builds()), (2, 2));
 }
 
 #[test]
@@ -136,6 +132,43 @@ fn the_evidence_of_every_leg_and_every_use_has_a_name_of_its_own() {
             .artifacts
             .contains("testimony-runs-linearizability-1")
     );
+}
+
+#[test]
+fn a_release_is_downloaded_for_its_own_sources_only() {
+    let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
+    github.place.release("");
+    gitlab.place.release("");
+    gitlab.pin("v1.2.3");
+    github.job(0, 1).uses(SCENARIO).exits_with(1);
+    gitlab.job(SCENARIO, 1).exits_with(1);
+    assert_eq!((github.place.builds(), gitlab.place.builds()), (0, 0));
+    // The branch has moved on, and still has that version.
+    github.place.write("action/checker/a", "mended");
+    gitlab.pin("main");
+    github
+        .job(0, 0)
+        .uses(SCENARIO)
+        .exits_with(0)
+        .says("other sources");
+    gitlab.job(SCENARIO, 0).exits_with(0);
+    assert_eq!((github.place.builds(), gitlab.place.builds()), (1, 1));
+}
+
+#[test]
+fn a_download_that_does_not_match_its_checksum_is_not_run() {
+    let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
+    for place in [&github.place, &gitlab.place] {
+        place.release("echo | tee -a *.tar.gz");
+    }
+    gitlab.pin("v1.2.3");
+    github
+        .job(0, 0)
+        .uses(SCENARIO)
+        .exits_with(4)
+        .says("checksum");
+    gitlab.job(SCENARIO, 0).exits_with(4).says("checksum");
+    assert!(github.place.calls().is_empty() && gitlab.place.calls().is_empty());
 }
 
 impl Ended {

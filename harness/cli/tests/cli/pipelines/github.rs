@@ -24,11 +24,8 @@ pub(crate) struct Job<'a> {
 
 impl Github {
     pub(crate) fn new() -> Self {
-        let place = Workplace::new();
-        place.write("action/harness/cli/main.rs", "fn main() {}");
-        place.write("action/ci/github/action.yml", "");
         Github {
-            place,
+            place: Workplace::new(),
             artifacts: BTreeSet::new(),
             action: yaml("github/action.yml"),
         }
@@ -151,13 +148,19 @@ fn is_due(condition: Option<&str>, has_failed: bool, known: &BTreeMap<String, St
     let is = |name: &str, value: &str| known.get(name).is_some_and(|known| known == value);
     match condition {
         None => !has_failed,
-        Some("steps.cache.outputs.cache-hit != 'true'") => {
-            !has_failed && !is("steps.cache.outputs.cache-hit", "true")
-        }
         Some("(failure() || cancelled()) && steps.prepare.outputs.runs != ''") => {
             has_failed && known.contains_key("steps.prepare.outputs.runs")
         }
-        Some(other) => panic!("this test does not know {other}"),
+        Some(all) => {
+            !has_failed
+                && all.split(" && ").all(|one| {
+                    !is(
+                        one.strip_suffix(" != 'true'")
+                            .expect("this test knows the condition"),
+                        "true",
+                    )
+                })
+        }
     }
 }
 

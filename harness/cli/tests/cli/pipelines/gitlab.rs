@@ -21,6 +21,10 @@ impl Gitlab {
         Gitlab { place, job }
     }
 
+    pub(crate) fn pin(&mut self, version: &str) {
+        self.job["variables"]["TESTIMONY_VERSION"] = version.into();
+    }
+
     /// One job, in which `testimony` ends with this verdict.
     pub(crate) fn job(&mut self, [scenario, arguments, seeds]: Said, verdict: i32) -> Ended {
         let variables = self.job["variables"]

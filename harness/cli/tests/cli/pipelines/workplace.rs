@@ -30,6 +30,18 @@ if [ "$1" != --version ]; then
 fi
 "#;
 
+const RELEASE: &str = r#"
+cd "$PLACE"
+mkdir -p action/dist releases/download
+for name in testimony-{x86_64,aarch64}-{unknown-linux-gnu,apple-darwin}; do
+  cp -R programs "$name"
+  tar -czf "action/dist/$name.tar.gz" "$name"
+done
+action/ci/release/seal
+mv action/dist releases/download/v1.2.3
+cd releases/download/v1.2.3
+"#;
+
 pub(crate) struct Workplace {
     folder: tempfile::TempDir,
 }
@@ -52,7 +64,41 @@ impl Workplace {
         place.write("repository/ci/scenario.toml", "nodes = 3\n");
         place.write("repository/node.py", "");
         place.write("calls", "");
+        place.lay_sources();
         place
+    }
+
+    /// Sources of Testimony 1.2.3, of which only the scripts are the real ones.
+    fn lay_sources(&self) {
+        self.write("action/Cargo.toml", "version = \"1.2.3\"\n");
+        for name in [
+            "Cargo.lock",
+            "checker/a",
+            "docs/a",
+            "harness/cli/main.rs",
+            "histories/a",
+            "targets/a",
+            "ci/github/a",
+            "ci/release/a",
+        ] {
+            self.write(&format!("action/{name}"), "");
+        }
+        for script in ["fingerprint", "install.sh", "seal", "version"] {
+            let name = format!("release/{script}");
+            std::os::unix::fs::symlink(in_ci(&name), self.path("action/ci").join(name))
+                .expect("it can be linked");
+        }
+    }
+
+    /// Releases these sources; then does something to the archives.
+    pub(crate) fn release(&self, then: &str) {
+        let ended = self.shell(&["bash", "-e"], &[RELEASE, then].concat(), &[]);
+        assert_eq!(ended.code, 0, "{}", ended.said);
+    }
+
+    /// How often the program was built.
+    pub(crate) fn builds(&self) -> usize {
+        self.calls().iter().filter(|call| *call == "built").count()
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -88,6 +134,10 @@ impl Workplace {
             .current_dir(self.path("repository"))
             .env("PATH", format!("{}:{path}", programs.display()))
             .env("PLACE", self.folder.path())
+            .env(
+                "TESTIMONY_RELEASES",
+                format!("file://{}", self.path("releases").display()),
+            )
             .envs(env.iter().map(|(name, value)| (name, value)))
             .output()
             .expect("there is a shell");
@@ -101,9 +151,12 @@ impl Workplace {
 
 /// A file of `ci/`, read as those read it who carry it out.
 pub(crate) fn yaml(name: &str) -> Value {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../ci")
-        .join(name);
-    let text = fs::read_to_string(path).expect("the file is there");
+    let text = fs::read_to_string(in_ci(name)).expect("the file is there");
     serde_yaml_ng::from_str(&text).expect("it is YAML")
+}
+
+fn in_ci(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../ci")
+        .join(name)
 }
