@@ -22,6 +22,7 @@ mod queues;
 mod replay;
 mod review;
 mod rows;
+mod tickets;
 mod watch;
 mod zoned;
 
@@ -39,6 +40,7 @@ use object::{Object, Terms};
 use queues::Queues;
 pub(crate) use replay::first_illegal;
 use review::Reviewed;
+pub use tickets::Tickets;
 use watch::Standing;
 
 /// A number of an event that ends an operation; they rise.

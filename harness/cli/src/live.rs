@@ -2,10 +2,10 @@
 //! far is legal.
 
 use anyhow::anyhow;
-use testimony_checker::{Stream, StreamLimits, StreamVerdict, Ticket, Violation};
-use testimony_consensus::SmallMap;
+use testimony_checker::stream::Tickets;
+use testimony_checker::{Stream, StreamLimits, StreamVerdict, Violation};
 use testimony_history::{
-    EventReader, Format, Header, Model, OnlinePairing, Outcome, Paired, PlacedEvent, Value,
+    EventReader, Format, Header, Model, OnlinePairing, Paired, PlacedEvent, Value,
 };
 
 use crate::args::Reading;
@@ -30,7 +30,7 @@ struct Judge {
     pairing: OnlinePairing,
     stream: Stream,
     /// The operations that are open or have just ended.
-    tickets: SmallMap<u64, Ticket>,
+    tickets: Tickets,
     paired: Vec<Paired>,
 }
 
@@ -131,7 +131,7 @@ impl Live {
     /// Tells the stream what was paired, also what came before an error.
     fn tell(&mut self, paired: Result<(), testimony_history::HistoryError>) -> Result<(), Failure> {
         if let Some(judge) = &mut self.judge {
-            self.completed += judge.tell();
+            self.completed += judge.tickets.tell(&mut judge.stream, &mut judge.paired);
         }
         paired.map_err(|error| self.in_file(error))
     }
@@ -168,51 +168,9 @@ impl Judge {
             model,
             pairing: OnlinePairing::new(model),
             stream: stream.map_err(|problem| Failure::usage(anyhow!(problem)))?,
-            tickets: SmallMap::new(),
+            tickets: Tickets::default(),
             paired: Vec::new(),
         })
-    }
-
-    /// Tells the stream what was paired; how many operations completed.
-    fn tell(&mut self) -> u64 {
-        let mut completed = 0;
-        let mut ended = Vec::new();
-        for event in self.paired.drain(..) {
-            match event {
-                Paired::Call {
-                    operation,
-                    process,
-                    call,
-                    after,
-                    ..
-                } => {
-                    let after: Vec<Ticket> = after
-                        .iter()
-                        .filter_map(|earlier| self.tickets.get(earlier).copied())
-                        .collect();
-                    let ticket = self.stream.call(process, &call, &after);
-                    self.tickets.insert(operation, ticket);
-                }
-                Paired::End {
-                    operation,
-                    call,
-                    outcome,
-                    origin,
-                } => {
-                    completed += u64::from(matches!(outcome, Outcome::Completed(_)));
-                    if let Some(&ticket) = self.tickets.get(&operation) {
-                        self.stream.end(ticket, &call, &outcome, origin);
-                        ended.push(operation);
-                    }
-                }
-            }
-        }
-        // Calls rank before ends of the same time, so nothing that follows refers to these.
-        // The last first, which moves the fewest.
-        for operation in ended.into_iter().rev() {
-            self.tickets.remove(&operation);
-        }
-        completed
     }
 }
 

@@ -65,6 +65,7 @@ impl<K, V> SmallMap<K, V> {
 
 impl<K: Ord, V> SmallMap<K, V> {
     /// Where the key is, or would be.
+    #[inline]
     fn place<Q: Ord + ?Sized>(&self, key: &Q) -> Result<usize, usize>
     where
         K: Borrow<Q>,

@@ -112,7 +112,10 @@ impl Injections {
     pub(super) fn advance(&mut self, now: Nanos, status: Option<&ClusterStatus>) -> Vec<Command> {
         let mut commands = Vec::new();
         for index in 0..self.list.len() {
-            commands.extend(self.heal_due(index, now));
+            // This is asked at every step of a run, and most are not under way.
+            if !matches!(self.list[index].state, State::Waiting | State::Over) {
+                commands.extend(self.heal_due(index, now));
+            }
         }
         for index in 0..self.list.len() {
             if self.list[index].state == State::Waiting && self.list[index].at <= now {

@@ -10,19 +10,15 @@ use testimony_engine::Nanos;
 /// The heap orders small keys only: events are large, and moving them about was a tenth of a run.
 pub(super) struct Agenda<E> {
     keys: BinaryHeap<Reverse<Key>>,
-    next: u64,
+    next: u32,
     events: Vec<Option<E>>,
     /// Places in `events` that are free again.
     free: Vec<u32>,
 }
 
-/// When, then in which order; and where the event lies.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Key {
-    at: Nanos,
-    number: u64,
-    place: u32,
-}
+/// When, then in which order, then where the event lies: 64, 32 and 32 bits. One number is compared
+/// without a branch.
+type Key = u128;
 
 impl<E> Agenda<E> {
     pub(super) fn new() -> Self {
@@ -37,18 +33,23 @@ impl<E> Agenda<E> {
     /// Puts an event down. O(log n).
     pub(super) fn put(&mut self, at: Nanos, event: E) {
         let number = self.next;
-        self.next += 1;
+        self.next = number
+            .checked_add(1)
+            .expect("a run ends long before 2^32 events");
         let place = self.free.pop().unwrap_or_else(|| {
             self.events.push(None);
             u32::try_from(self.events.len() - 1).expect("fewer than 2^32 events at a time")
         });
         self.events[place as usize] = Some(event);
-        self.keys.push(Reverse(Key { at, number, place }));
+        let key = Key::from(at.0) << 64 | Key::from(number) << 32 | Key::from(place);
+        self.keys.push(Reverse(key));
     }
 
     /// Takes the earliest event. O(log n).
     pub(super) fn take(&mut self) -> Option<(Nanos, E)> {
-        let Reverse(Key { at, place, .. }) = self.keys.pop()?;
+        let Reverse(key) = self.keys.pop()?;
+        #[expect(clippy::cast_possible_truncation, reason = "the place is the low bits")]
+        let (at, place) = (Nanos((key >> 64) as u64), key as u32);
         self.free.push(place);
         let event = self.events[place as usize].take()?;
         Some((at, event))

@@ -41,8 +41,8 @@ impl<M: StateMachine> Raft<M> {
 
     /// The largest number that a quorum of these, one for each member, has reached.
     pub(super) fn reached_by_quorum(&self, mut numbers: Vec<u64>) -> Option<u64> {
-        numbers.sort_unstable_by(|a, b| b.cmp(a));
-        numbers.get(self.quorum() - 1).copied()
+        numbers.sort_unstable();
+        numbers.into_iter().nth_back(self.quorum() - 1)
     }
 
     /// Applies what is committed. Tells whether entries were added meanwhile.

@@ -1,0 +1,53 @@
+//! From events that were paired while they were read to the calls and ends that a stream is told.
+
+use rustc_hash::FxHashMap;
+use testimony_history::{Outcome, Paired};
+
+use super::{Stream, Ticket};
+
+/// The tickets of the operations that are open, by their numbers.
+#[derive(Debug, Default)]
+pub struct Tickets(FxHashMap<u64, Ticket>);
+
+impl Tickets {
+    /// Tells the stream what was paired; how many operations completed.
+    pub fn tell(&mut self, stream: &mut Stream, paired: &mut Vec<Paired>) -> u64 {
+        let mut completed = 0;
+        let mut ended = Vec::new();
+        for event in paired.drain(..) {
+            match event {
+                Paired::Call {
+                    operation,
+                    process,
+                    call,
+                    after,
+                    ..
+                } => {
+                    let after: Vec<Ticket> = after
+                        .iter()
+                        .filter_map(|earlier| self.0.get(earlier).copied())
+                        .collect();
+                    let ticket = stream.call(process, &call, &after);
+                    self.0.insert(operation, ticket);
+                }
+                Paired::End {
+                    operation,
+                    call,
+                    outcome,
+                    origin,
+                } => {
+                    completed += u64::from(matches!(outcome, Outcome::Completed(_)));
+                    if let Some(&ticket) = self.0.get(&operation) {
+                        stream.end(ticket, &call, &outcome, origin);
+                        ended.push(operation);
+                    }
+                }
+            }
+        }
+        // Calls rank before ends of the same time, so nothing that follows refers to these.
+        for operation in ended {
+            self.0.remove(&operation);
+        }
+        completed
+    }
+}
