@@ -8,15 +8,12 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
-mod bench_table;
-mod bugs;
-mod build_cost;
-mod campaigns;
-mod costs;
-mod layers;
-mod region;
+use crate::measure::{bench_table, bugs, build_cost, campaigns, costs};
+use crate::rules::{layers, tidy};
+
+mod measure;
+mod rules;
 mod soak;
-mod tidy;
 mod toolbox;
 
 #[derive(Parser)]

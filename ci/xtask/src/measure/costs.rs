@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use crate::{region, toolbox};
+use super::region;
+use crate::toolbox;
 
 const FILE: &str = "docs/costs.md";
 const NODES: [u64; 4] = [3, 5, 7, 9];

@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
-use crate::{region, toolbox};
+use super::region;
+use crate::toolbox;
 
 const FILE: &str = "docs/campaigns.md";
 /// So often a planted bug is searched for, each time from the seed after the last finding on.
