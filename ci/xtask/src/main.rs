@@ -29,9 +29,9 @@ enum Chore {
     Verify,
     /// Format, and let clippy mend what it can.
     Fix,
-    /// Fail if a crate depends on one that its layer may not know.
+    /// Fail if a crate or a module imports one that is not below it.
     Layers,
-    /// Fail on what no compiler checks: long lines and functions, missing module docs, leftovers.
+    /// Fail on what no compiler checks: long lines, functions and files, full folders, leftovers.
     Tidy,
     /// Run every planted bug with several seeds and print how often it was found.
     Bugs {

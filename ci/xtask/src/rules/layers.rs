@@ -1,9 +1,12 @@
 //! The layers of the house: which crate may depend on which. An edge that is not listed is an
-//! error, since a recording that knew the checker could bend towards a verdict.
+//! error, since a recording that knew the checker could bend towards a verdict. Inside each
+//! crate, [`floors`] checks the modules.
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
+use super::floors;
+use super::modules::Modules;
 use crate::toolbox;
 
 /// Crate, and what it may depend on. `testimony`, the binary, may know everything.
@@ -50,11 +53,35 @@ pub(crate) fn check() -> Result<()> {
         .manifest_path(manifest)
         .no_deps()
         .exec()?;
-    let wrong = wrong_edges(&metadata);
+    let mut wrong = wrong_edges(&metadata);
+    for package in metadata.workspace_packages() {
+        // The exceptions: crates that declare no floors yet.
+        if !package.metadata["layers"].is_null() {
+            wrong.extend(wrong_imports(package, &metadata)?);
+        }
+    }
     if !wrong.is_empty() {
-        bail!("edges that the design does not allow: {}", wrong.join(", "));
+        bail!("the layers are broken:\n{}", wrong.join("\n"));
     }
     Ok(())
+}
+
+fn wrong_imports(package: &Package, metadata: &Metadata) -> Result<Vec<String>> {
+    let workspace = &metadata.workspace_root;
+    let manifest = package.manifest_path.strip_prefix(workspace)?;
+    let declared: Option<Vec<Vec<String>>> =
+        serde_json::from_value(package.metadata["layers"]["floors"].clone())
+            .with_context(|| format!("{manifest}: `floors` must be a list of lists of modules"))?;
+    let library = package.targets.iter().find(|target| target.is_lib());
+    let target = library
+        .or_else(|| package.targets.iter().find(|target| target.is_bin()))
+        .with_context(|| format!("{manifest}: found neither a library nor a binary"))?;
+    let modules = Modules::read(target.src_path.strip_prefix(workspace)?.as_std_path())?;
+    Ok(floors::findings(
+        manifest.as_str(),
+        &declared.unwrap_or_default(),
+        &modules,
+    ))
 }
 
 fn wrong_edges(metadata: &Metadata) -> Vec<String> {
@@ -64,7 +91,10 @@ fn wrong_edges(metadata: &Metadata) -> Vec<String> {
         for dependency in &package.dependencies {
             let known = ours.iter().any(|other| *other.name == dependency.name);
             if known && !allowed(&package.name, &dependency.name, dependency.kind) {
-                wrong.push(format!("{} -> {}", package.name, dependency.name));
+                wrong.push(format!(
+                    "{} may not depend on {}",
+                    package.name, dependency.name
+                ));
             }
         }
     }

@@ -1,8 +1,10 @@
-//! Rules that no compiler checks: line and function length, module docs, leftovers, file names.
+//! Rules that no compiler checks: the size of lines, functions, files and folders, module docs,
+//! leftovers, file names, and where the checker may name a kind of object.
 //!
 //! A function counts from its signature's line to its closing brace. Tests are code too: the rules
 //! hold for them as well, but for the length of files.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -10,11 +12,13 @@ use anyhow::{Context, Result, bail};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
+use super::modules::Modules;
 use crate::toolbox;
 
 const COLUMNS: usize = 100;
 const FUNCTION_LINES: usize = 70;
-const FILE_LINES: usize = 500;
+const FILE_LINES: usize = 800;
+const FOLDER_FILES: usize = 12;
 const FOLDERS: [&str; 7] = [
     "histories",
     "checker",
@@ -28,7 +32,8 @@ const VAGUE_NAMES: [&str; 6] = ["utils", "util", "common", "helpers", "manager",
 
 /// Fail, naming every place that breaks a rule.
 pub(crate) fn check() -> Result<()> {
-    let mut findings = Vec::new();
+    let mut findings = named_kinds(&Modules::read(Path::new("checker/src/lib.rs"))?);
+    let mut names = Vec::new();
     for folder in FOLDERS {
         for file in sources(&toolbox::root().join(folder))? {
             let text = fs::read_to_string(&file).with_context(|| file.display().to_string())?;
@@ -38,12 +43,55 @@ pub(crate) fn check() -> Result<()> {
                 .display()
                 .to_string();
             findings.extend(judge(&name, &text)?);
+            names.push(name);
         }
     }
+    findings.extend(full_folders(&names));
     if !findings.is_empty() {
         bail!("{} untidy places:\n{}", findings.len(), findings.join("\n"));
     }
     Ok(())
+}
+
+fn full_folders(files: &[String]) -> Vec<String> {
+    let mut counts = BTreeMap::new();
+    let in_src = files.iter().filter(|file| file.contains("/src/"));
+    for (folder, _) in in_src.filter_map(|file| file.rsplit_once('/')) {
+        *counts.entry(folder).or_insert(0) += 1;
+    }
+    counts
+        .into_iter()
+        .filter(|(_, count)| *count > FOLDER_FILES)
+        .map(|(folder, count)| {
+            format!("{folder}: {count} files; group them (at most {FOLDER_FILES})")
+        })
+        .collect()
+}
+
+/// The checker's engines know no object: only `objects` names a variant of the history's `Model`.
+fn named_kinds(checker: &Modules) -> Vec<String> {
+    let is_variant =
+        |name: &str| name.starts_with(char::is_uppercase) && name.contains(char::is_lowercase);
+    let mut findings = Vec::new();
+    for module in &checker.0 {
+        if module.path.get(1).is_some_and(|top| top == "objects") {
+            continue;
+        }
+        for (written, line) in &module.imports.paths {
+            if let [source, .., model, name] =
+                &checker.resolve(&module.path, written, &|_| true)[..]
+                && source == "testimony_history"
+                && model == "Model"
+                && (name == "*" || is_variant(name))
+            {
+                let file = module.file.display();
+                findings.push(format!(
+                    "{file}:{line}: names `Model::{name}`; move this into `objects/`"
+                ));
+            }
+        }
+    }
+    findings
 }
 
 fn sources(folder: &Path) -> Result<Vec<PathBuf>> {
@@ -105,10 +153,12 @@ fn judge_lines(name: &str, text: &str) -> Vec<String> {
     findings
 }
 
-/// Lines before the first `#[cfg(test)]` module.
+/// Lines before the tests. A bare `mod tests;` may stand at the top, and ends nothing.
 fn body_lines(file: &syn::File, text: &str) -> usize {
-    let is_tests =
-        |item: &&syn::Item| matches!(item, syn::Item::Mod(module) if module.ident == "tests");
+    let is_tests = |item: &&syn::Item| match item {
+        syn::Item::Mod(module) => module.ident == "tests" && module.content.is_some(),
+        _ => false,
+    };
     file.items
         .iter()
         .find(is_tests)
@@ -171,6 +221,47 @@ mod tests {
         ] {
             assert!(findings.contains(claim), "{claim:?} is not in {findings}");
         }
+    }
+
+    #[test]
+    fn a_file_has_at_most_800_lines_before_its_tests() {
+        let findings = |head, lines| {
+            judge("a/b.rs", &format!("//!\n{head}{}", "\n".repeat(lines)))
+                .unwrap()
+                .len()
+        };
+        assert_eq!(findings("mod tests;", 799), 0);
+        assert_eq!(findings("mod tests;", 800), 1);
+        assert_eq!(findings("mod tests {}", 800), 0);
+    }
+
+    #[test]
+    fn a_folder_of_sources_has_at_most_twelve_files() {
+        let files: Vec<String> = [("a/src", 12), ("a/src/b", 13), ("a/tests", 13)]
+            .into_iter()
+            .flat_map(|(folder, count)| (0..count).map(move |n| format!("{folder}/{n}.rs")))
+            .collect();
+        assert_eq!(
+            full_folders(&files),
+            ["a/src/b: 13 files; group them (at most 12)"]
+        );
+    }
+
+    #[test]
+    fn only_objects_and_tests_name_a_kind() {
+        let text = "use testimony_history::{Model as Kind, Model::Log};
+            fn f() { matches!(kind, Kind::Queue); testimony_history::Model::Set; }
+            fn g() { Kind::ALL; Kind::name; Model::State; } // Kind::Mutex
+            #[cfg(test)] fn h() { Kind::Counter; }";
+        let files = [
+            ("lib.rs", "mod objects; mod search;"),
+            ("objects.rs", text),
+            ("search.rs", text),
+        ];
+        let expected = [(1, "Log"), (2, "Queue"), (2, "Set")].map(|(line, name)| {
+            format!("search.rs:{line}: names `Model::{name}`; move this into `objects/`")
+        });
+        assert_eq!(named_kinds(&Modules::of(&files)), expected);
     }
 
     #[test]

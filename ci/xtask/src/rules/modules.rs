@@ -1,0 +1,191 @@
+//! Reads the modules of a crate, for all platforms and features, and resolves the paths in them.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, ensure};
+
+use super::imports::{Imports, Segments, named_files, only_in_tests};
+use crate::toolbox;
+
+/// Ends the resolution of imports that refer to each other.
+const LONGEST_CHAIN: usize = 8;
+
+/// A module outside test code. A module with a file for each platform occurs once for each.
+pub(super) struct Module {
+    /// Begins with `crate`.
+    pub(super) path: Segments,
+    pub(super) file: PathBuf,
+    /// Whether it stands between braces in its parent's file.
+    pub(super) inline: bool,
+    pub(super) imports: Imports,
+}
+
+pub(super) struct Modules(pub(super) Vec<Module>);
+
+/// Gives the text of a file, if the file exists.
+type Files<'a> = &'a dyn Fn(&Path) -> Option<String>;
+
+/// Says whether to look behind the imports of a module.
+type Follow<'a> = &'a dyn Fn(&[String]) -> bool;
+
+impl Modules {
+    /// The crate with this root file, which is relative to the workspace.
+    pub(super) fn read(root: &Path) -> Result<Self> {
+        Self::read_from(root, &|file| {
+            fs::read_to_string(toolbox::root().join(file)).ok()
+        })
+    }
+
+    /// The crate made of these files; the first is its root.
+    #[cfg(test)]
+    pub(super) fn of(files: &[(&str, &str)]) -> Self {
+        let text = |file: &Path| {
+            let found = files.iter().find(|(name, _)| Path::new(name) == file);
+            found.map(|(_, text)| (*text).to_owned())
+        };
+        Self::read_from(Path::new(files[0].0), &text).unwrap()
+    }
+
+    fn read_from(root: &Path, files: Files<'_>) -> Result<Self> {
+        let mut modules = Self(Vec::new());
+        let folder = root.with_file_name("");
+        let found = modules.add_file(&["crate".to_owned()], root, &folder, files)?;
+        ensure!(found, "cannot read {}", root.display());
+        Ok(modules)
+    }
+
+    /// Returns whether the file exists. The files of its child modules are in `folder`.
+    fn add_file(
+        &mut self,
+        path: &[String],
+        file: &Path,
+        folder: &Path,
+        files: Files<'_>,
+    ) -> Result<bool> {
+        let Some(text) = files(file) else {
+            return Ok(false);
+        };
+        let syntax = syn::parse_file(&text).with_context(|| file.display().to_string())?;
+        if !only_in_tests(&syntax.attrs) {
+            self.add(path, file, false, &syntax.items, folder, files)?;
+        }
+        Ok(true)
+    }
+
+    fn add(
+        &mut self,
+        path: &[String],
+        file: &Path,
+        inline: bool,
+        items: &[syn::Item],
+        folder: &Path,
+        files: Files<'_>,
+    ) -> Result<()> {
+        self.0.push(Module {
+            path: path.to_vec(),
+            file: file.to_owned(),
+            inline,
+            imports: Imports::of(items),
+        });
+        for item in items {
+            let child = match item {
+                syn::Item::Mod(child) if !only_in_tests(&child.attrs) => child,
+                _ => continue,
+            };
+            let path = [path, &[child.ident.to_string()]].concat();
+            let folder = folder.join(child.ident.to_string());
+            if let Some((_, items)) = &child.content {
+                self.add(&path, file, true, items, &folder, files)?;
+                continue;
+            }
+            let mut found = self.add_file(&path, &folder.with_extension("rs"), &folder, files)?
+                || self.add_file(&path, &folder.join("mod.rs"), &folder, files)?;
+            for name in named_files(&child.attrs) {
+                let file = file.with_file_name(name);
+                found |= self.add_file(&path, &file, &file.with_file_name(""), files)?;
+            }
+            ensure!(
+                found,
+                "{}: module `{}` has no file",
+                file.display(),
+                child.ident
+            );
+        }
+        Ok(())
+    }
+
+    fn at(&self, path: &[String]) -> impl Iterator<Item = &Module> {
+        self.0.iter().filter(move |module| module.path == path)
+    }
+
+    /// Whether the path names a module with a file of its own.
+    pub(super) fn is_file(&self, path: &[String]) -> bool {
+        self.at(path).any(|module| !module.inline)
+    }
+
+    /// Whether the path names a module with further files below it.
+    pub(super) fn is_folder(&self, path: &[String]) -> bool {
+        let mut files = self.0.iter().filter(|module| !module.inline);
+        files.any(|module| module.path.len() > path.len() && module.path.starts_with(path))
+    }
+
+    /// The full form of a path that is written in `module`. It begins with `crate` if it stays in
+    /// this crate.
+    pub(super) fn resolve(
+        &self,
+        module: &[String],
+        path: &[String],
+        follow: Follow<'_>,
+    ) -> Segments {
+        self.walk(module, path, follow, LONGEST_CHAIN)
+    }
+
+    fn walk(
+        &self,
+        module: &[String],
+        path: &[String],
+        follow: Follow<'_>,
+        hops: usize,
+    ) -> Segments {
+        let mut here = module.to_vec();
+        for (index, name) in path.iter().enumerate() {
+            match name.as_str() {
+                "crate" => here.truncate(1),
+                "super" => drop(here.pop()),
+                "self" => {}
+                _ => match self.look_up(&here, name, follow, hops) {
+                    Some(found) => here = found,
+                    None if index == 0 => return path.to_vec(),
+                    None => here.push(name.clone()),
+                },
+            }
+        }
+        here
+    }
+
+    fn look_up(
+        &self,
+        module: &[String],
+        name: &str,
+        follow: Follow<'_>,
+        hops: usize,
+    ) -> Option<Segments> {
+        let own = [module, &[name.to_owned()]].concat();
+        let mut definitions = self.at(module).flat_map(|it| &it.imports.definitions);
+        if self.at(&own).next().is_some() || definitions.any(|defined| defined == name) {
+            return Some(own);
+        }
+        let hops = hops.checked_sub(1).filter(|_| name != "*")?;
+        let bindings = || self.at(module).flat_map(|it| &it.imports.bindings);
+        let found = match bindings().find(|(bound, _)| bound == name) {
+            Some((_, path)) => self.walk(module, path, follow, hops),
+            None => bindings()
+                .filter_map(|(_, path)| path.strip_suffix(&["*".to_owned()]))
+                .filter(|source| source.first().is_some_and(|first| first != name))
+                .map(|source| self.walk(module, source, follow, hops))
+                .find_map(|source| self.look_up(&source, name, follow, hops))?,
+        };
+        Some(if follow(module) { found } else { own })
+    }
+}
