@@ -79,7 +79,7 @@ pub fn info() -> TargetInfo {
         summary: "etcd of the distribution: a Raft cluster with a key-value store".to_owned(),
         modes: vec![SERIALIZABLE.to_owned(), LOCK.to_owned()],
         labs: vec!["netns".to_owned()],
-        models: Model::ALL.to_vec(),
+        models: crate::MODELS.to_vec(),
         faults: faults(),
         profile: RunProfile {
             nodes: Some(3),

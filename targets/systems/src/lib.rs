@@ -28,6 +28,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use testimony_engine::{Plan, Target, TargetInfo};
+use testimony_history::Model;
 use thiserror::Error;
 
 use crate::bundled::{BundledTarget, openraft};
@@ -221,3 +222,16 @@ pub fn unknown(name: &str) -> TargetError {
         known,
     }
 }
+
+/// The models that a general store's client has operations for. A new model joins this list only
+/// when the clients have learnt it.
+const MODELS: [Model; 8] = [
+    Model::Register,
+    Model::CasRegister,
+    Model::Kv,
+    Model::Counter,
+    Model::Set,
+    Model::Queue,
+    Model::Mutex,
+    Model::Log,
+];

@@ -25,7 +25,6 @@ use testimony_engine::{
     BoxFuture, Client, ClientOptions, Cluster, ClusterNode, FaultKind, NemesisDraft, NodeFile,
     NodeName, NodeSpec, NodeStatus, ProcessId, Program, RunProfile, SpanRange, Target, TargetInfo,
 };
-use testimony_history::Model;
 use tokio::time::{Instant, sleep};
 
 use crate::demands::Demands;
@@ -77,7 +76,7 @@ pub fn info() -> TargetInfo {
         summary: "Postgres: a primary, and replicas that are sent what it writes".to_owned(),
         modes: vec![REPLICA.to_owned()],
         labs: vec!["netns".to_owned()],
-        models: Model::ALL.to_vec(),
+        models: crate::MODELS.to_vec(),
         faults: FaultKind::of_crashes()
             .filter(|kind| !kind.asks_an_operator())
             .collect(),

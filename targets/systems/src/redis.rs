@@ -23,7 +23,6 @@ use testimony_engine::{
     BoxFuture, Client, ClientOptions, Cluster, FaultKind, NemesisDraft, NodeName, NodeSpec,
     NodeStatus, ProcessId, Program, RunProfile, SpanRange, Target, TargetInfo,
 };
-use testimony_history::Model;
 use tokio::time::{Instant, sleep};
 
 use crate::installed::Package;
@@ -73,7 +72,7 @@ pub fn info() -> TargetInfo {
         summary: "Redis with Sentinel: one master, replicas that copy from it".to_owned(),
         modes: vec!["min-replicas".to_owned(), "replica-reads".to_owned()],
         labs: vec!["netns".to_owned()],
-        models: Model::ALL.to_vec(),
+        models: crate::MODELS.to_vec(),
         faults: FaultKind::of_crashes()
             .filter(|kind| !kind.asks_an_operator())
             .collect(),

@@ -32,7 +32,7 @@ use testimony_engine::{
     NodeName, NodeSpec, NodeStatus, ProcessId, Program, RunProfile, SpanRange, Target, TargetInfo,
     WorkloadDraft, WorkloadKind,
 };
-use testimony_history::{Model, Value};
+use testimony_history::Value;
 use tokio::time::{Instant, sleep};
 
 use crate::installed::Package;
@@ -105,7 +105,7 @@ pub fn info() -> TargetInfo {
         summary: "ZooKeeper: every server answers reads from what it knows".to_owned(),
         modes: vec![SYNC.to_owned(), QUORUM_READS.to_owned()],
         labs: vec!["netns".to_owned()],
-        models: Model::ALL.to_vec(),
+        models: crate::MODELS.to_vec(),
         faults: FaultKind::of_crashes()
             .filter(|kind| !kind.asks_an_operator())
             .collect(),

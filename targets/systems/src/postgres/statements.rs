@@ -41,7 +41,7 @@ pub(crate) fn request(call: &Call, model: Model, token: &str) -> Result<String, 
     match model {
         Model::Set | Model::Queue | Model::Log => in_list(call, model, &key),
         Model::Mutex => lock(&call.f, &key, &literal(token)?),
-        Model::Register | Model::CasRegister | Model::Kv | Model::Counter => in_text(call, &key),
+        _ => in_text(call, &key),
     }
 }
 

@@ -34,9 +34,7 @@ pub(crate) fn step(
     match model {
         Model::Set | Model::Queue | Model::Log => in_list(call, model, held),
         Model::Mutex => lock(call, token, held),
-        Model::Register | Model::CasRegister | Model::Kv | Model::Counter => {
-            in_text(call, model, held)
-        }
+        _ => in_text(call, model, held),
     }
 }
 
