@@ -18,6 +18,7 @@ mod long;
 mod metamorphic;
 mod ranked;
 mod relaxed;
+mod released_api;
 mod seeds;
 mod simulated;
 mod small;
