@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Flaws, Link, NodeName, Turn, span};
+use crate::fault::{Flaws, Turn};
+use crate::node::{Link, NodeName};
+use crate::span;
 
 /// One thing to do to the cluster, with nothing left to decide. Undone by the heal of its
 /// injection.

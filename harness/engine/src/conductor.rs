@@ -26,20 +26,22 @@ use std::time::Duration;
 
 use testimony_history::{Call, Ending};
 
+use crate::action::Action;
 use crate::chance::Chance;
+use crate::fault::FaultKind;
+use crate::nanos::Nanos;
+use crate::node::{NodeName, ProcessId};
+use crate::plan::{CALL_GRACE, Plan};
+use crate::signal::{Command, Phase, Signal};
+use crate::status::ClusterStatus;
+use crate::summary::{Recovery, RunSummary};
 use crate::workload::Workload;
-use crate::{
-    Action, ClusterStatus, Command, FaultKind, Nanos, NodeName, Phase, Plan, ProcessId, Recovery,
-    RunSummary, Signal,
-};
 use calls::Calls;
 use final_reads::FinalReads;
 use injections::Injections;
 use pace::Pace;
 use processes::{Caller, Processes, Purpose};
 
-/// How much longer than its timeout a call may take before it is given up.
-pub(crate) const CALL_GRACE: Duration = Duration::from_secs(1);
 /// What is due but cannot be done yet, since all clients are busy perhaps, is tried again so much
 /// later.
 const WAKE_MIN: Duration = Duration::from_millis(1);

@@ -8,11 +8,13 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::fault::UnknownFaultKind;
-use crate::{
-    ClientPlace, External, FaultKind, Mix, OwnSystem, PlanError, PlannedInjection, Script,
-    SiteDelays, SpanRange, WorkloadKind, WorkloadParams, span,
-};
+use crate::fault::{FaultKind, PlannedInjection, UnknownFaultKind};
+use crate::own::{External, OwnSystem};
+use crate::place::ClientPlace;
+use crate::plan::{PlanError, Script};
+use crate::site::SiteDelays;
+use crate::span::{self, SpanRange};
+use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
 /// A plan with gaps. [`Plan::resolve`](crate::Plan::resolve) fills them. A plan's own file is a
 /// draft without gaps; unknown keys are errors, since a misspelt fault never fires.

@@ -7,11 +7,13 @@ use serde::{Deserialize, Serialize};
 use crate::span;
 
 mod kind;
+mod planned;
 mod rename;
 mod resolve;
 mod selector;
 
 pub use kind::{FaultKind, UnknownFaultKind};
+pub use planned::PlannedInjection;
 pub(crate) use resolve::Unresolved;
 pub use selector::Selector;
 

@@ -38,13 +38,13 @@ pub use action::Action;
 pub use chance::{Chance, Moments};
 pub use conductor::Conductor;
 pub use draft::{Draft, NemesisDraft, WorkloadDraft};
-pub use fault::{Fault, FaultKind, Flaws, Selector, Turn};
+pub use fault::{Fault, FaultKind, Flaws, PlannedInjection, Selector, Turn};
 pub use nanos::Nanos;
 pub use nemesis::NemesisParams;
 pub use node::{Link, NodeName, ProcessId};
 pub use own::{External, OwnSystem};
 pub use place::ClientPlace;
-pub use plan::{Plan, PlanError, PlannedCall, PlannedInjection, Script};
+pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, Script, TargetInfo};
 pub use record::InjectionRecord;
 pub use signal::{Command, Phase, Signal};
 pub use site::{Site, SiteDelays};
@@ -56,7 +56,7 @@ pub use summary::{
     RunSummary, Shortcoming, Trouble,
 };
 pub use target::{
-    AdminAction, AdminError, BoxFuture, BugInfo, Client, ClientOptions, Cluster, ClusterNode,
-    NodeFile, NodeSpec, Program, RunProfile, Target, TargetInfo,
+    AdminAction, AdminError, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeFile,
+    NodeSpec, Program, Target,
 };
 pub use workload::{Mix, WorkloadKind, WorkloadParams};

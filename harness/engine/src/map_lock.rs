@@ -11,7 +11,7 @@
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use crate::ProcessId;
+use crate::node::ProcessId;
 
 /// What follows from an answer of the map.
 #[derive(Clone, Debug, PartialEq)]

@@ -7,23 +7,31 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use testimony_history::Model;
 
-use crate::{
-    ClientPlace, External, Fault, FaultKind, NodeName, OwnSystem, ProcessId, SiteDelays,
-    WorkloadParams, span,
-};
+use crate::node::{NodeName, ProcessId};
+use crate::own::{External, OwnSystem};
+use crate::place::ClientPlace;
+use crate::site::SiteDelays;
+use crate::span;
+use crate::workload::WorkloadParams;
 
 mod error;
 mod line;
 mod own;
 mod resolve;
 mod script;
+mod target_info;
 mod validate;
 
+pub use crate::fault::PlannedInjection;
 pub use error::PlanError;
 pub use script::{PlannedCall, Script};
+pub use target_info::{BugInfo, RunProfile, TargetInfo};
 
 /// The version of the file's format.
 pub(crate) const VERSION: u32 = 1;
+
+/// How much longer than its timeout a call may take before it is given up.
+pub(crate) const CALL_GRACE: Duration = Duration::from_secs(1);
 
 /// A fully resolved run. The order of the fields is their order in `plan.toml`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,36 +110,6 @@ pub struct Plan {
     pub external: Option<External>,
 }
 
-/// One fault of the schedule.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct PlannedInjection {
-    /// Its number, unique in the plan, from 1. In a scenario all may be absent: then they are
-    /// numbered in order.
-    #[serde(default)]
-    pub id: u64,
-    /// When it begins, counted from the beginning of the time of faults.
-    #[serde(with = "span::text")]
-    pub at: Duration,
-    /// How long it is in effect; 0 for what is over at once.
-    #[serde(with = "span::text", default)]
-    pub duration: Duration,
-    /// What it is counted as.
-    pub kind: FaultKind,
-    /// What is broken.
-    pub fault: Fault,
-}
-
-impl PlannedInjection {
-    /// What to call it: its kind, or what the user calls a fault of their own.
-    pub fn name(&self) -> &str {
-        match &self.fault {
-            Fault::Command { name, .. } => name,
-            _ => self.kind.name(),
-        }
-    }
-}
-
 impl Plan {
     /// The names of the nodes: `n1`, `n2`, ...
     pub fn node_names(&self) -> Vec<NodeName> {
@@ -154,7 +132,7 @@ impl Plan {
     /// The longest that a run of this plan takes once the cluster serves.
     pub fn time_max(&self) -> Duration {
         let healing = self.recovery * 2;
-        let calls = self.call_timeout * 2 + crate::conductor::CALL_GRACE * 2;
+        let calls = self.call_timeout * 2 + CALL_GRACE * 2;
         self.warm_up + self.time + healing + calls + self.final_reads
     }
 

@@ -2,7 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Action, FaultKind, Nanos};
+use crate::action::Action;
+use crate::fault::FaultKind;
+use crate::nanos::Nanos;
 
 /// One injection as it happened. Written by the lab, read by reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

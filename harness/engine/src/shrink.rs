@@ -12,7 +12,8 @@ mod timeline;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::{Chance, Plan, PlannedCall, Script};
+use crate::chance::Chance;
+use crate::plan::{Plan, PlannedCall, Script};
 
 pub use ddmin::ddmin;
 

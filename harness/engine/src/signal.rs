@@ -2,7 +2,11 @@
 
 use testimony_history::{Call, Ending};
 
-use crate::{Action, ClusterStatus, FaultKind, Nanos, NodeName, ProcessId};
+use crate::action::Action;
+use crate::fault::FaultKind;
+use crate::nanos::Nanos;
+use crate::node::{NodeName, ProcessId};
+use crate::status::ClusterStatus;
 
 /// What the conductor asks of the lab. Carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]

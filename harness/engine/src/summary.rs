@@ -6,7 +6,8 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use testimony_history::Function;
 
-use crate::{FaultKind, span};
+use crate::fault::FaultKind;
+use crate::span;
 
 mod recount;
 mod shortcoming;

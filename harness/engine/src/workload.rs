@@ -21,7 +21,8 @@ use std::time::Duration;
 use testimony_history::{Call, Ending, Function, Model, Value};
 
 use crate::chance::Chance;
-use crate::{Nanos, ProcessId};
+use crate::nanos::Nanos;
+use crate::node::ProcessId;
 use barrier::Barriers;
 use key::{Key, KeyKind};
 

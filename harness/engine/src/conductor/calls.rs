@@ -4,8 +4,10 @@ use std::collections::VecDeque;
 
 use testimony_history::{Model, Value};
 
-use super::{CALL_GRACE, Conductor, Purpose};
-use crate::{Command, Nanos, Phase, Plan, PlannedCall};
+use super::{Conductor, Purpose};
+use crate::nanos::Nanos;
+use crate::plan::{CALL_GRACE, Plan, PlannedCall};
+use crate::signal::{Command, Phase};
 
 /// The calls that a plan lists.
 #[derive(Clone, Debug)]

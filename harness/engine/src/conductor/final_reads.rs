@@ -8,7 +8,10 @@ use std::time::Duration;
 use testimony_history::{Call, Ending, Function, Value};
 
 use crate::chance::Chance;
-use crate::{FinalReadCounts, Nanos, NodeName, WorkloadKind, WorkloadParams};
+use crate::nanos::Nanos;
+use crate::node::NodeName;
+use crate::summary::FinalReadCounts;
+use crate::workload::{WorkloadKind, WorkloadParams};
 
 /// How long a read that was not completed waits before it is tried again, at first and at most.
 const RETRY_FIRST: Duration = Duration::from_millis(50);

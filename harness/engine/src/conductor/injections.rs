@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::fault::Unresolved;
-use crate::{
-    Action, ClusterStatus, Command, FaultKind, InjectionCounts, InjectionTrouble, Nanos, NodeName,
-    Plan, PlannedInjection, Trouble,
-};
+use crate::action::Action;
+use crate::fault::{FaultKind, PlannedInjection, Unresolved};
+use crate::nanos::Nanos;
+use crate::node::NodeName;
+use crate::plan::Plan;
+use crate::signal::Command;
+use crate::status::ClusterStatus;
+use crate::summary::{InjectionCounts, InjectionTrouble, Trouble};
 
 /// Why an injection is skipped if the time of faults ends before it could begin.
 const TOO_LATE: &str = "the time of faults was over before it could begin";
@@ -278,7 +281,7 @@ impl Injections {
 
     fn ask(&mut self, index: usize, action: Action, now: Nanos) -> Command {
         let injection = &mut self.list[index];
-        injection.state = State::Asked(now + self.verify_timeout + super::CALL_GRACE);
+        injection.state = State::Asked(now + self.verify_timeout + crate::plan::CALL_GRACE);
         injection.action = Some(action.clone());
         Command::Inject {
             injection: injection.planned.id,
@@ -330,7 +333,7 @@ impl Injections {
 
     fn heal(&mut self, index: usize, now: Nanos) -> Command {
         let injection = &mut self.list[index];
-        injection.state = State::Healing(now + self.verify_timeout + super::CALL_GRACE);
+        injection.state = State::Healing(now + self.verify_timeout + crate::plan::CALL_GRACE);
         injection.heals += 1;
         Command::Heal {
             injection: injection.planned.id,

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use testimony_history::Call;
 
 use crate::chance::Chance;
-use crate::{Nanos, NodeName, Plan, ProcessId};
+use crate::nanos::Nanos;
+use crate::node::{NodeName, ProcessId};
+use crate::plan::Plan;
 
 /// What a call is made for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use testimony_history::{Call, Ending};
 
-use crate::{Misread, Plan, RunSummary, own};
+use crate::own;
+use crate::plan::Plan;
+use crate::summary::{Misread, RunSummary};
 
 /// The summary of a run that has not begun.
 pub(super) fn blank(plan: &Plan) -> RunSummary {

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use thiserror::Error;
 
 use super::{Fault, Selector};
-use crate::{Action, Link, NodeName};
+use crate::action::Action;
+use crate::node::{Link, NodeName};
 
 /// Why a fault means nothing now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

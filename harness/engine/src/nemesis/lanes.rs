@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::FaultKind;
+use crate::fault::FaultKind;
 
 /// Faults of one lane are never in effect together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! Messages that arrive once at most: what nobody has asked to be doubled.
 
-use crate::{Fault, Flaws, PlannedInjection};
+use crate::fault::{Fault, Flaws, PlannedInjection};
 
 /// Takes the doubled messages out of a schedule, and leaves the rest of it as it was drawn.
 ///

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::fault::FaultKind;
 use crate::own::Aim;
-use crate::{FaultKind, SpanRange};
+use crate::span::SpanRange;
 
 /// What a schedule is drawn from.
 #[derive(Clone, Debug, PartialEq, Eq)]

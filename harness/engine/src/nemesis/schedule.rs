@@ -7,7 +7,7 @@ use super::NemesisParams;
 use super::episode::{Episode, room_needed};
 use super::lanes::{Lane, Lanes};
 use crate::chance::Chance;
-use crate::{FaultKind, PlannedInjection};
+use crate::fault::{FaultKind, PlannedInjection};
 
 /// How long a lane rests after a fault, so that a late heal does not delay the next fault. Less if
 /// the gaps asked for may be shorter.

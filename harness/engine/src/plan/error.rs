@@ -2,7 +2,7 @@
 
 use thiserror::Error;
 
-use crate::FaultKind;
+use crate::fault::FaultKind;
 use crate::number::counted;
 
 /// Why a plan cannot be run.

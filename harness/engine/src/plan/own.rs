@@ -1,7 +1,7 @@
 //! Whether what a plan says of a system of the user's own fits to where it runs.
 
 use super::{Plan, PlanError};
-use crate::Fault;
+use crate::fault::Fault;
 use crate::number::counted;
 use crate::own::Aim;
 

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{Plan, PlanError, PlannedInjection, VERSION};
+use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION};
 use crate::draft::{Draft, NemesisDraft, WorkloadDraft};
-use crate::target::RunProfile;
-use crate::{
-    ClientPlace, FaultKind, NemesisParams, TargetInfo, WorkloadKind, WorkloadParams, nemesis, span,
-};
+use crate::fault::FaultKind;
+use crate::nemesis::{self, NemesisParams};
+use crate::place::ClientPlace;
+use crate::span;
+use crate::workload::{WorkloadKind, WorkloadParams};
 
 impl Plan {
     /// Fills the gaps of `draft`: from the profiles of the target, its mode and the bug (that of

@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use testimony_history::{Call, Event, Function, Kind, Process, Value};
 
 use super::{Plan, PlanError};
-use crate::{NodeName, span};
+use crate::node::NodeName;
+use crate::span;
 
 /// The operations of a run, all of them: there are no others, and no reads at the end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,10 @@ use std::time::Duration;
 use super::{Plan, PlanError, PlannedInjection};
 use testimony_history::Function;
 
-use crate::{Fault, NodeName, Selector, WorkloadParams, span};
+use crate::fault::{Fault, Selector};
+use crate::node::NodeName;
+use crate::span;
+use crate::workload::WorkloadParams;
 
 /// The most nodes: beyond it one machine is not the place.
 const NODES_MAX: u32 = 99;

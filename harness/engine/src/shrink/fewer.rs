@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::{NodeName, Plan, PlannedCall, Selector};
+use crate::fault::Selector;
+use crate::node::NodeName;
+use crate::plan::{Plan, PlannedCall};
 
 /// The plan without its `number`-th node: those behind it move up, faults leave it out, and whoever
 /// asked it asks its neighbour.

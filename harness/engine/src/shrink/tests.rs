@@ -1,7 +1,9 @@
 //! What a plan is made smaller to, as a judge of this file's wants it.
 
 use super::*;
-use crate::{Draft, Fault, FaultKind, PlannedInjection, TargetInfo};
+use crate::draft::Draft;
+use crate::fault::{Fault, FaultKind, PlannedInjection};
+use crate::plan::TargetInfo;
 
 fn target() -> TargetInfo {
     TargetInfo {

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::Plan;
+use crate::plan::Plan;
 
 /// The times of all that is planned, in ascending order, without repetition.
 pub(super) fn marks(plan: &Plan) -> Vec<Duration> {

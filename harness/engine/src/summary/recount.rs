@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 
 use testimony_history::{Event, InjectionState, Kind, Process, Value};
 
-use crate::{InjectionRecord, Plan, RunSummary};
+use super::RunSummary;
+use crate::plan::Plan;
+use crate::record::InjectionRecord;
 
 impl RunSummary {
     /// The summary of a run that has none: what was called and what broke, by what was written down

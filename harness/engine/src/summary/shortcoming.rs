@@ -3,8 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
+use super::{Recovery, RunSummary};
 use crate::number::counted;
-use crate::{Recovery, RunSummary, span};
+use crate::span;
 
 /// Operations per second that suffice, however many more the rate allowed for.
 const ENOUGH_PER_SECOND: u64 = 10;

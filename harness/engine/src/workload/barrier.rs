@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_history::{Answer, Call, Ending, Function, Value};
 
-use crate::ProcessId;
+use crate::node::ProcessId;
 
 /// So many processes must have arrived.
 const PARTIES: usize = 3;

@@ -3,8 +3,8 @@
 use testimony_history::{Answer, Call, Ending, Function, Value};
 
 use super::{WorkloadKind, WorkloadParams};
-use crate::Nanos;
 use crate::chance::Chance;
+use crate::nanos::Nanos;
 
 /// How many of the values lately seen a compare-and-set chooses from.
 const SEEN_MAX: usize = 4;

@@ -1,0 +1,109 @@
+//! The modes, faults and defaults that a target offers. A draft is resolved against them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use testimony_history::Model;
+
+use crate::draft::{NemesisDraft, WorkloadDraft};
+use crate::fault::FaultKind;
+use crate::place::ClientPlace;
+use crate::workload::WorkloadKind;
+
+/// What a target offers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TargetInfo {
+    /// Its name on the command line.
+    pub name: String,
+    /// One sentence.
+    pub summary: String,
+    /// Its modes; the run is `name:mode`. Empty if it has none.
+    pub modes: Vec<String>,
+    /// The labs it runs in.
+    pub labs: Vec<String>,
+    /// Whether none of its nodes ever leads, so that it serves when all of them answer.
+    pub leaderless: bool,
+    /// The models its histories can be judged as.
+    pub models: Vec<Model>,
+    /// The workloads that it takes; empty: all that are judged as one of its models.
+    pub workloads: Vec<WorkloadKind>,
+    /// The kinds of faults that it is put under unless the user asks for others: a system that is
+    /// correct has to stand them.
+    pub faults: BTreeSet<FaultKind>,
+    /// The kinds that it can be put under besides, for which no verdict is promised.
+    pub beyond: BTreeSet<FaultKind>,
+    /// What its default run looks like. What is absent is as usual.
+    pub profile: RunProfile,
+    /// What a mode changes in that, by mode. Most change nothing.
+    pub mode_profiles: BTreeMap<String, RunProfile>,
+    /// Its own settings with their defaults, for example `snapshot-every`; a plan may set them.
+    pub settings: BTreeMap<String, String>,
+    /// The mistakes that can be planted in it.
+    pub bugs: Vec<BugInfo>,
+}
+
+/// A mistake that can be planted, and the run that shows it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BugInfo {
+    /// Its name on the command line.
+    pub name: String,
+    /// One sentence.
+    pub summary: String,
+    /// What a run of it looks like, unless the user asks for another.
+    pub profile: RunProfile,
+}
+
+/// What a target, a mode of it, or a bug changes in the usual run. What is absent stays as it is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RunProfile {
+    /// Which faults, how often, how long.
+    pub nemesis: NemesisDraft,
+    /// Which operations. What they may answer, and the model, are not changed by it.
+    pub workload: WorkloadDraft,
+    /// How many nodes.
+    pub nodes: Option<u32>,
+    /// How many clients.
+    pub clients: Option<u32>,
+    /// Where the clients are, in a lab that has places.
+    pub clients_at: Option<ClientPlace>,
+    /// Operations per second over all clients.
+    pub rate: Option<u32>,
+    /// How long healing may take; see [`Plan::recovery`](crate::Plan::recovery).
+    pub recovery: Option<Duration>,
+    /// Settings of the target.
+    pub settings: BTreeMap<String, String>,
+}
+
+impl RunProfile {
+    /// This profile, with whatever `over` says in place of what this one says.
+    #[must_use]
+    pub fn overlay(&self, over: &RunProfile) -> RunProfile {
+        let mut settings = self.settings.clone();
+        settings.extend(over.settings.clone());
+        RunProfile {
+            nemesis: self.nemesis.overlay(&over.nemesis),
+            workload: self.workload.overlay(&over.workload),
+            nodes: over.nodes.or(self.nodes),
+            clients: over.clients.or(self.clients),
+            clients_at: over.clients_at.or(self.clients_at),
+            rate: over.rate.or(self.rate),
+            recovery: over.recovery.or(self.recovery),
+            settings,
+        }
+    }
+}
+
+impl TargetInfo {
+    /// What the default run in `mode` looks like.
+    pub fn profile_of(&self, mode: Option<&str>) -> RunProfile {
+        match mode.and_then(|mode| self.mode_profiles.get(mode)) {
+            Some(changes) => self.profile.overlay(changes),
+            None => self.profile.clone(),
+        }
+    }
+
+    /// The bug of that name.
+    pub fn bug(&self, name: &str) -> Option<&BugInfo> {
+        self.bugs.iter().find(|bug| bug.name == name)
+    }
+}
