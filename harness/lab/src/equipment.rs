@@ -11,7 +11,7 @@ use testimony_engine::{FaultKind, NodeName, Plan};
 
 use crate::disks::{SmallDisk, Supervisor};
 use crate::netns;
-use crate::run::Folder;
+use crate::run::folder::Folder;
 
 /// How much a disk of a node's own holds. The systems that were tried need less than a third.
 const DISK_BYTES: u64 = 512 << 20;

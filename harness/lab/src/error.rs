@@ -7,7 +7,7 @@ use std::time::Duration;
 use testimony_engine::NodeName;
 use thiserror::Error;
 
-use crate::Death;
+use crate::nodes::Death;
 
 /// A run that did not come to its end. What was recorded until then is in its folder.
 #[derive(Debug, Error)]

@@ -18,11 +18,12 @@ use testimony_engine::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::faults::Seen;
-use crate::process::Spawner;
-use crate::run::{Ended, Folder, LabOptions, Setting, perform};
+use crate::error::LabError;
+use crate::faults::seeing::Seen;
+use crate::process::{Launcher, Spawner};
+use crate::run::folder::Folder;
+use crate::run::{BuildVenue, Ended, LabOptions, perform};
 use crate::venue::Venue;
-use crate::{LabError, Launcher};
 use command::Shell;
 
 /// Its name in plans.
@@ -41,7 +42,10 @@ pub async fn run(
     target: Arc<dyn Target>,
     options: LabOptions,
 ) -> Result<Ended, LabError> {
-    let ended = perform(plan, Setting::External(target), options).await;
+    let build: BuildVenue = Box::new(|plan, launcher, folder, _| {
+        Box::pin(async move { Ok(Arc::new(Elsewhere::new(plan, target, launcher, folder)?) as _) })
+    });
+    let ended = perform(plan, build, options).await;
     ended.map_err(as_seen_from_here)
 }
 
@@ -54,7 +58,7 @@ fn as_seen_from_here(error: LabError) -> LabError {
 }
 
 /// The cluster that runs elsewhere.
-pub(crate) struct Elsewhere {
+struct Elsewhere {
     cluster: Cluster,
     target: Arc<dyn Target>,
     external: External,
@@ -65,7 +69,7 @@ pub(crate) struct Elsewhere {
 }
 
 impl Elsewhere {
-    pub(crate) fn new(
+    fn new(
         plan: &Plan,
         target: Arc<dyn Target>,
         launcher: Launcher,

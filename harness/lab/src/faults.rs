@@ -1,4 +1,4 @@
-//! Breaks things, sees that they are broken, mends them, sees that they are mended.
+//! Injects and heals faults, and verifies both.
 
 mod clocks;
 mod disks;
@@ -7,7 +7,7 @@ mod network;
 mod packets;
 mod processes;
 mod quality;
-mod seeing;
+pub(crate) mod seeing;
 mod starvation;
 
 use std::collections::BTreeSet;
@@ -19,18 +19,14 @@ use testimony_engine::{Action, Link, NodeName};
 use tokio::sync::{Mutex as Turn, OwnedMutexGuard};
 
 use crate::clocks::Skew;
-use crate::link::{Links, Shape};
+use crate::link::{Links, Shape, shape};
 use crate::site::{Site, Wires};
 
 use crate::netns::Counts;
 use crate::packets::Counts as Treated;
 use network::Evidence;
-pub(crate) use network::shape;
-pub(crate) use seeing::{all, within};
+use seeing::{Seen, within};
 use starvation::Starver;
-
-/// What was seen of an injection or a heal; on failure, why it is not as it should be.
-pub(crate) type Seen = Result<Option<String>, String>;
 
 /// Everything that is broken at present, and how to mend it.
 pub(crate) struct Faults {
@@ -248,7 +244,7 @@ impl Faults {
 
 fn composed(active: &SmallMap<u64, Active>, link: &Link) -> Shape {
     let on_links = active.values().filter(|active| !active.has_left_links);
-    let shapes = on_links.map(|active| network::shape(&active.action, link));
+    let shapes = on_links.map(|active| shape(&active.action, link));
     shapes.fold(Shape::default(), Shape::with)
 }
 

@@ -15,6 +15,7 @@
 mod clock;
 #[cfg_attr(not(target_os = "linux"), path = "clocks/elsewhere.rs")]
 pub mod clocks;
+mod cluster;
 #[cfg_attr(not(target_os = "linux"), path = "disks/elsewhere.rs")]
 pub mod disks;
 mod equipment;
@@ -40,9 +41,10 @@ mod testing;
 mod together;
 mod venue;
 
+pub use cluster::run;
 pub use error::LabError;
 pub use link::Links;
 pub use nodes::Death;
 pub use process::{EXEC_SUBCOMMAND, Entrance, Exit, Launcher, sees_processes};
-pub use run::{Ended, LabOptions, Progress, run};
+pub use run::{Ended, LabOptions, Progress};
 pub use shell::quoted;

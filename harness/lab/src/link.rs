@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use testimony_consensus::SmallMap;
-use testimony_engine::{Link, NodeName};
+use testimony_engine::{Action, Link, NodeName};
 use tokio::task::JoinSet;
 
 pub use gate::{Shape, Traffic};
@@ -133,5 +133,38 @@ impl Links {
         self.proxies
             .get(link)
             .ok_or_else(|| NoSuchLink(link.clone()))
+    }
+}
+
+/// What an action by itself makes of a link.
+pub(crate) fn shape(action: &Action, link: &Link) -> Shape {
+    let links = match action {
+        Action::Cut { links } | Action::Slow { links, .. } | Action::Throttle { links, .. } => {
+            links
+        }
+        _ => return Shape::default(),
+    };
+    match action {
+        _ if !links.contains(link) => Shape::default(),
+        Action::Cut { .. } => Shape {
+            cut: true,
+            ..Shape::default()
+        },
+        // Up and down by `jitter`: that is from a smaller delay upwards, by twice as much.
+        Action::Slow { delay, jitter, .. } => {
+            let (delay, jitter) = (delay.saturating_sub(*jitter), *jitter * 2);
+            Shape {
+                delay,
+                jitter,
+                ..Shape::default()
+            }
+        }
+        Action::Throttle {
+            bytes_per_second, ..
+        } => Shape {
+            bytes_per_second: Some(*bytes_per_second),
+            ..Shape::default()
+        },
+        _ => Shape::default(),
     }
 }

@@ -20,13 +20,15 @@ mod probing;
 mod services;
 mod troupe;
 
+use std::sync::Arc;
+
 use testimony_engine::{FaultKind, Mix, Plan, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind};
 use testimony_history::Model;
 
-use crate::LabError;
-use crate::run::{Ended, LabOptions, Setting, perform};
+use crate::error::LabError;
+use crate::run::{BuildVenue, Ended, LabOptions, perform};
 
-pub(crate) use troupe::Troupe;
+use troupe::Troupe;
 
 /// Its name in plans, as a lab and as the target that is in it.
 pub const LAB: &str = "maelstrom";
@@ -90,7 +92,10 @@ pub fn info() -> TargetInfo {
 /// If a node cannot be started, does not answer `init`, or writes what is no message, or if the
 /// recording cannot be written.
 pub async fn run(plan: &Plan, options: LabOptions) -> Result<Ended, LabError> {
-    perform(plan, Setting::Maelstrom, options).await
+    let build: BuildVenue = Box::new(|plan, launcher, folder, notes| {
+        Box::pin(async move { Ok(Arc::new(Troupe::new(plan, launcher, folder, notes)?) as _) })
+    });
+    perform(plan, build, options).await
 }
 
 #[cfg(test)]

@@ -11,11 +11,12 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 
 use crate::equipment::{self, Equipment};
+use crate::error::LabError;
+use crate::link::Links;
 use crate::netns::{self, Network, Post};
 use crate::nodes::{Death, Nodes, Place};
-use crate::process::ReservedPort;
-use crate::run::Folder;
-use crate::{LabError, Launcher, Links};
+use crate::process::{Launcher, ReservedPort};
+use crate::run::folder::Folder;
 
 /// Where a node with an address of its own hears the others.
 const PEER_PORT: u16 = 7_000;

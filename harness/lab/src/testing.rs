@@ -21,7 +21,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, interval, sleep, timeout};
 
-use crate::{EXEC_SUBCOMMAND, Entrance, Launcher};
+use crate::process::{EXEC_SUBCOMMAND, Entrance, Launcher};
 
 /// Far longer than anything here takes, on any machine.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);

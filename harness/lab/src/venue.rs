@@ -1,18 +1,15 @@
 //! Where a run takes place: what differs between the labs that run in real time.
 
-use std::sync::Arc;
-
 use testimony_consensus::SmallMap;
 use testimony_engine::{
-    Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
-    Target,
+    Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, Plan, ProcessId,
 };
 use tokio::sync::mpsc;
 
-use crate::faults::{Faults, Seen};
+use crate::error::LabError;
+use crate::faults::seeing::Seen;
 use crate::netns::Post;
-use crate::site::{Site, Wires};
-use crate::{Death, LabError};
+use crate::nodes::Death;
 
 /// The nodes, whatever they are, and what can be done to them.
 pub(crate) trait Venue: Send + Sync {
@@ -69,76 +66,4 @@ pub(crate) struct Notes {
     pub(crate) deaths: mpsc::UnboundedSender<Death>,
     /// Something happened after which the run cannot go on.
     pub(crate) breaks: mpsc::UnboundedSender<LabError>,
-}
-
-/// Nodes that are processes which reach each other over links of the lab.
-pub(crate) struct Processes {
-    pub(crate) site: Arc<Site>,
-    pub(crate) faults: Faults,
-}
-
-impl Venue for Processes {
-    fn start(&self) -> BoxFuture<'_, Result<(), LabError>> {
-        Box::pin(async {
-            for node in self.site.cluster.nodes.iter().map(|node| &node.name) {
-                let started = self.site.nodes.start(node).await;
-                started.map_err(|source| LabError::Start {
-                    node: node.clone(),
-                    source,
-                })?;
-            }
-            Ok(())
-        })
-    }
-
-    fn set_up(&self) -> BoxFuture<'_, Result<(), String>> {
-        self.site.target.set_up(&self.site.cluster)
-    }
-
-    fn is_leaderless(&self) -> bool {
-        self.site.target.info().leaderless
-    }
-
-    fn status<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Option<NodeStatus>> {
-        Box::pin(self.site.status(node))
-    }
-
-    fn posts(&self, plan: &Plan) -> Result<SmallMap<NodeName, Post>, LabError> {
-        self.site.posts(plan)
-    }
-
-    fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client> {
-        let (target, cluster): (&Arc<dyn Target>, &Cluster) =
-            (&self.site.target, &self.site.cluster);
-        target.client(cluster, process, options)
-    }
-
-    fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {
-        Box::pin(self.faults.inject(injection, action))
-    }
-
-    fn heal(&self, injection: u64) -> BoxFuture<'_, Seen> {
-        Box::pin(self.faults.heal(injection))
-    }
-
-    fn stop(&self) -> BoxFuture<'_, Vec<String>> {
-        Box::pin(self.site.nodes.stop())
-    }
-
-    fn clue(&self) -> Option<&'static str> {
-        let is_cluster = self.site.cluster.nodes.len() > 1;
-        let is_unused = matches!(&self.site.wires, Wires::Proxies(links) if !links.are_used());
-        (is_cluster && is_unused).then_some(
-            "no node has connected to another over the links of this lab: do the nodes understand \
-             `{peers}` as it is written?",
-        )
-    }
-
-    fn put_away(&self, keep_data: bool) {
-        self.site.equipment.put_away(keep_data);
-    }
-
-    fn destroy(&self) {
-        self.site.nodes.destroy();
-    }
 }

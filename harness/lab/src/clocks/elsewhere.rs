@@ -11,6 +11,6 @@ pub async fn skew(process: u32, _: Skew) -> Result<usize, ClockError> {
 
 /// Always fails: no clock was changed.
 pub async fn restore(process: u32) -> Result<usize, ClockError> {
-    let why = crate::netns::needs_linux().to_string();
+    let why = crate::process::needs_linux().to_string();
     Err(ClockError::Impossible { process, why })
 }

@@ -11,7 +11,7 @@ use testimony_engine::NodeName;
 
 pub use saves::{SaveCounts, Saves};
 
-use crate::netns::needs_linux;
+use crate::process::needs_linux;
 
 /// Would decide what becomes of saves.
 #[derive(Debug)]

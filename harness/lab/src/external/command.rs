@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
-use crate::LabError;
-use crate::faults::Seen;
+use crate::error::LabError;
+use crate::faults::seeing::Seen;
 use crate::process::{Child, Exit, Spawner, Start};
 
 /// How much of what a command said is told.

@@ -8,8 +8,8 @@ use testimony_consensus::SmallMap;
 use testimony_engine::NodeName;
 use tokio::time::{Instant, sleep};
 
-use super::seeing::all;
-use super::{Faults, Seen};
+use super::Faults;
+use super::seeing::{Seen, all};
 use crate::clocks::{self, Skew};
 use crate::process::has_become_its_program;
 

@@ -7,9 +7,9 @@ use testimony_consensus::SmallMap;
 use testimony_engine::{Action, NodeName};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::Faults;
 use super::processes::answers;
-use super::seeing::all;
-use super::{Faults, Seen};
+use super::seeing::{Seen, all};
 use crate::disks::{SaveCounts, Saves, SmallDisk, Supervisor};
 use crate::site::Site;
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use testimony_engine::{AdminAction, AdminError, NodeName, Role};
 use tokio::time::sleep;
 
-use super::Seen;
+use super::seeing::Seen;
 use crate::site::Site;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);

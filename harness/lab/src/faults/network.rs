@@ -9,8 +9,9 @@ use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link};
 use tokio::time::Instant;
 
-use super::{Faults, Seen};
-use crate::link::{Links, Probe, Shape, Traffic};
+use super::Faults;
+use super::seeing::Seen;
+use crate::link::{Links, Probe, Traffic, shape};
 use crate::together::{join_all, try_join_all};
 
 /// What is said of links that nobody uses.
@@ -29,39 +30,6 @@ pub(super) struct Evidence {
     traffic: SmallMap<Link, Traffic>,
     /// Each has a byte waiting in the link.
     probes: SmallMap<Link, Probe>,
-}
-
-/// What an action by itself makes of a link.
-pub(crate) fn shape(action: &Action, link: &Link) -> Shape {
-    let links = match action {
-        Action::Cut { links } | Action::Slow { links, .. } | Action::Throttle { links, .. } => {
-            links
-        }
-        _ => return Shape::default(),
-    };
-    match action {
-        _ if !links.contains(link) => Shape::default(),
-        Action::Cut { .. } => Shape {
-            cut: true,
-            ..Shape::default()
-        },
-        // Up and down by `jitter`: that is from a smaller delay upwards, by twice as much.
-        Action::Slow { delay, jitter, .. } => {
-            let (delay, jitter) = (delay.saturating_sub(*jitter), *jitter * 2);
-            Shape {
-                delay,
-                jitter,
-                ..Shape::default()
-            }
-        }
-        Action::Throttle {
-            bytes_per_second, ..
-        } => Shape {
-            bytes_per_second: Some(*bytes_per_second),
-            ..Shape::default()
-        },
-        _ => Shape::default(),
-    }
 }
 
 /// Drops the connections. Seen in effect when they are gone; without any there is no effect.

@@ -7,7 +7,8 @@ use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link};
 use tokio::time::sleep;
 
-use super::{Faults, Seen};
+use super::Faults;
+use super::seeing::Seen;
 use crate::netns::{Counts, Network};
 use crate::together::try_join_all;
 

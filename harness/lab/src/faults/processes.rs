@@ -6,8 +6,8 @@ use std::time::Duration;
 use testimony_engine::NodeName;
 use tokio::time::sleep;
 
-use super::seeing::all;
-use super::{Faults, Seen};
+use super::Faults;
+use super::seeing::{Seen, all};
 use crate::site::Site;
 
 /// How often a node is asked whether it is back.

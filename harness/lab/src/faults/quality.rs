@@ -8,7 +8,8 @@ use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link};
 use tokio::time::{Instant, sleep};
 
-use super::{Active, Faults, Seen, Treated};
+use super::seeing::Seen;
+use super::{Active, Faults, Treated};
 use crate::netns::Network;
 use crate::packets::{Treatment, wait_max};
 use crate::together::try_join_all;

@@ -1,4 +1,4 @@
-//! What it is to see something done: to every node, and in time.
+//! Verifies that a fault or a heal took effect: on every node, and in time.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,8 +6,10 @@ use std::time::Duration;
 use testimony_engine::NodeName;
 use tokio::time::timeout;
 
-use super::Seen;
 use crate::together::join_all;
+
+/// What was seen of an injection or a heal; on failure, why it is not as it should be.
+pub(crate) type Seen = Result<Option<String>, String>;
 
 /// Does the same to every node, all at once, and goes on to the end also if one of them fails.
 pub(crate) async fn all<'a, F>(

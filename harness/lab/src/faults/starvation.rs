@@ -14,8 +14,8 @@ use tokio::sync::Mutex as Turn;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
-use super::seeing::all;
-use super::{Faults, Seen};
+use super::Faults;
+use super::seeing::{Seen, all};
 use crate::site::Site;
 
 const PERIOD: Duration = Duration::from_millis(100);

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 
 use super::*;
 use crate::nodes::Death;
-use crate::run::Folder;
+use crate::run::folder::Folder;
 use crate::testing::{DEADLINE, Fake, launcher};
 
 /// Three nodes that run.

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 
 use super::message::{Message, body};
 use super::post::Post;
-use crate::LabError;
+use crate::error::LabError;
 use crate::nodes::watch as watch_over;
 use crate::process::{Child, Exit, Pipes, Spawner, Start};
 use crate::venue::Notes;

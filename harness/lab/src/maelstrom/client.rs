@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::codes::{NO_SUCH_KEY, PRECONDITION_FAILED, is_definite};
 use super::message::{Message, body};
 use super::post::Post;
-use crate::LabError;
+use crate::error::LabError;
 
 /// Sequential; it never asks twice.
 pub(crate) struct MaelstromClient {

@@ -9,8 +9,8 @@ use testimony_engine::{Action, Flaws, Link, NodeName};
 use tokio::time::sleep;
 
 use super::troupe::Troupe;
-use crate::faults::{Seen, all, shape, within};
-use crate::link::Shape;
+use crate::faults::seeing::{Seen, all, within};
+use crate::link::{Shape, shape};
 use crate::sim::{flaws, links, worse};
 
 /// How often a node is asked whether it is back.

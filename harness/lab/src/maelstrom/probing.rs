@@ -8,7 +8,8 @@ use tokio::time::{sleep, timeout};
 
 use super::post::Probe;
 use super::troupe::Troupe;
-use crate::faults::{Seen, shape};
+use crate::faults::seeing::Seen;
+use crate::link::shape;
 use crate::together::join_all;
 
 /// How long links are watched. Where nothing is broken, a message takes a few milliseconds.

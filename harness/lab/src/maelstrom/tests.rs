@@ -12,9 +12,9 @@ use tokio::time::timeout;
 use super::message::{Message, body};
 use super::post::Post;
 use super::*;
-use crate::Launcher;
 use crate::link::Shape;
-use crate::run::Folder;
+use crate::process::Launcher;
+use crate::run::folder::Folder;
 use crate::testing::{DEADLINE, eventually};
 use crate::venue::{Notes, Venue};
 

@@ -13,12 +13,12 @@ use super::actor::Actor;
 use super::client::MaelstromClient;
 use super::faults::Active;
 use super::post::Post;
-use crate::faults::Seen;
-use crate::process::Spawner;
-use crate::run::Folder;
+use crate::error::LabError;
+use crate::faults::seeing::Seen;
+use crate::process::{Launcher, Spawner};
+use crate::run::folder::Folder;
 use crate::together::join_all;
 use crate::venue::{Notes, Venue};
-use crate::{LabError, Launcher};
 
 /// How long a node may take to end by itself before it is killed.
 const STOP_PATIENCE: Duration = Duration::from_secs(3);

@@ -22,13 +22,7 @@ pub use faculty::Faculty;
 pub use words::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, LAB, TRY_SUBCOMMAND};
 
 use crate::packets::{self, Treatment};
-
-/// What a person is told who asks for what only Linux has.
-pub(crate) fn needs_linux() -> io::Error {
-    let text = "the netns lab needs Linux; `--lab process` works here, with the systems for which \
-                `testimony targets` names that lab";
-    io::Error::new(io::ErrorKind::Unsupported, text)
-}
+use crate::process::needs_linux;
 
 /// Always fails: this needs Linux.
 pub fn enter(_: &[OsString]) -> io::Result<u8> {

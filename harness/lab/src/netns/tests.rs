@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::Network;
 use crate::faults::Faults;
-use crate::run::Folder;
+use crate::run::folder::Folder;
 use crate::site::{Site, Wires};
 use crate::testing::{DEADLINE, Fake, eventually, is_inside, launcher};
 

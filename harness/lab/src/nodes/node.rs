@@ -13,7 +13,7 @@ use testimony_engine::{NodeFile, NodeName, NodeSpec, Program};
 use super::tail;
 use crate::disks::Supervisor;
 use crate::process::{Child, Exit, Spawner, Start};
-use crate::quoted;
+use crate::shell::quoted;
 use crate::together::{join_all, try_join_all};
 
 /// A node and the processes that it runs as, if it runs.

@@ -13,8 +13,7 @@ use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, WaitOptions, waitid, w
 use tokio::time::sleep;
 
 use super::exec::{Entrance, check_parent};
-use super::{Exit, family};
-use crate::netns;
+use super::{Exit, family, needs_linux};
 
 /// How often it is looked whether a process has ended.
 const LOOK_INTERVAL: Duration = Duration::from_millis(5);
@@ -144,7 +143,7 @@ fn listed() -> io::Result<Vec<(u32, u32, char)>> {
 /// Sees that the node can be where it is to be, which is here.
 pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
     if entrance.net.is_some() || entrance.announce_saves {
-        return Err(netns::needs_linux());
+        return Err(needs_linux());
     }
     if entrance.unprivileged.is_some() && rustix::process::geteuid().is_root() {
         return Err(io::Error::other(

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use testimony_engine::NodeName;
 
-use crate::LabError;
+use crate::error::LabError;
 
 /// The folder of a run.
 #[derive(Clone, Debug)]

@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::folder::Folder;
-use crate::LabError;
+use crate::error::LabError;
 use crate::venue::Venue;
 
 /// How often each node is asked, and a sample is taken.

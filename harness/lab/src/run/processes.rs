@@ -11,7 +11,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::LabError;
+use crate::error::LabError;
 use crate::netns::Post;
 use crate::venue::Venue;
 

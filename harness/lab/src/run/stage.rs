@@ -16,14 +16,15 @@ use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
 use super::folder::Folder;
 use super::journal::Journal;
 use super::observer::{self, Observer};
+use super::options::{BuildVenue, Ended, LabOptions};
 use super::processes::Processes;
 use super::progress::{Progress, Tally};
 use super::recording::Recording;
-use super::{Ended, LabOptions, Setting};
 use crate::clock::Clock;
-use crate::faults::Seen;
+use crate::error::LabError;
+use crate::faults::seeing::Seen;
+use crate::nodes::Death;
 use crate::venue::{Notes, Venue};
-use crate::{Death, LabError};
 
 /// Everything of a run.
 pub(super) struct Stage {
@@ -79,7 +80,7 @@ impl Stage {
     /// Makes the folder, the venue and the files, and starts the nodes.
     pub(super) async fn set(
         plan: &Plan,
-        setting: Setting,
+        build: BuildVenue,
         options: LabOptions,
     ) -> Result<Self, LabError> {
         let clock = Clock::start();
@@ -91,7 +92,7 @@ impl Stage {
             deaths,
             breaks: sender,
         };
-        let venue = setting.venue(plan, &folder, &options, notes).await?;
+        let venue = build(plan, options.launcher.clone(), &folder, notes).await?;
         let guard = Guard(Arc::clone(&venue));
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");

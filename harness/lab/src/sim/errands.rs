@@ -11,7 +11,7 @@ use super::client::Heard;
 use super::cores::Input;
 use super::translation::{Reply, Request};
 use super::world::{Asker, Event, World};
-use crate::faults::Seen;
+use crate::faults::seeing::Seen;
 
 /// How long an operator waits before trying again.
 const ADMIN_PAUSE: Duration = Duration::from_millis(50);

@@ -17,8 +17,8 @@ use super::interrupted::Interrupted;
 use super::network::worse;
 use super::node::Clock;
 use super::world::{Event, World};
-use crate::faults::{Seen, shape};
-use crate::link::Shape;
+use crate::faults::seeing::Seen;
+use crate::link::{Shape, shape};
 
 /// A node that dies a little later has so many outputs more at most, unless it has more at once,
 /// and so much time.

@@ -10,10 +10,10 @@ use testimony_engine::{FaultKind, Link, NodeName};
 
 use super::super::{Network, passage};
 use super::Faculty;
-use crate::EXEC_SUBCOMMAND;
 use crate::clocks::{self, Skew};
 use crate::disks::{SmallDisk, Supervisor};
 use crate::packets::Treatment;
+use crate::process::EXEC_SUBCOMMAND;
 
 /// Long for a packet between two namespaces.
 const A_MOMENT: Duration = Duration::from_secs(2);

@@ -1,0 +1,113 @@
+//! The `process` and `netns` labs: a cluster of local processes, joined by proxies or by a bridge.
+
+use std::sync::Arc;
+
+use testimony_consensus::SmallMap;
+use testimony_engine::{
+    Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
+    Target,
+};
+
+use crate::error::LabError;
+use crate::faults::Faults;
+use crate::faults::seeing::Seen;
+use crate::netns::Post;
+use crate::run::{BuildVenue, Ended, LabOptions, perform};
+use crate::site::{Site, Wires};
+use crate::venue::Venue;
+
+/// Runs a plan: starts the nodes, drives the conductor, and records into the folder
+/// `history.jsonl`, `injections.jsonl`, `status.jsonl`, and `nodes/<name>/{stdout,stderr}`.
+///
+/// Whichever way this ends, also if the future is dropped, no process is left when it has; if this
+/// process itself is killed, the kernel kills the nodes. Must be called within a runtime that
+/// drives sockets and time.
+///
+/// # Errors
+/// If the cluster cannot be set up or does not serve, or if the recording cannot be written.
+pub async fn run(
+    plan: &Plan,
+    target: Arc<dyn Target>,
+    options: LabOptions,
+) -> Result<Ended, LabError> {
+    let build: BuildVenue = Box::new(|plan, launcher, folder, notes| {
+        Box::pin(async move {
+            let site = Arc::new(Site::build(plan, target, launcher, folder, notes.deaths).await?);
+            let faults = Faults::new(Arc::clone(&site), plan.verify_timeout);
+            Ok(Arc::new(Processes { site, faults }) as _)
+        })
+    });
+    perform(plan, build, options).await
+}
+
+/// Nodes that are processes which reach each other over links of the lab.
+struct Processes {
+    site: Arc<Site>,
+    faults: Faults,
+}
+
+impl Venue for Processes {
+    fn start(&self) -> BoxFuture<'_, Result<(), LabError>> {
+        Box::pin(async {
+            for node in self.site.cluster.nodes.iter().map(|node| &node.name) {
+                let started = self.site.nodes.start(node).await;
+                started.map_err(|source| LabError::Start {
+                    node: node.clone(),
+                    source,
+                })?;
+            }
+            Ok(())
+        })
+    }
+
+    fn set_up(&self) -> BoxFuture<'_, Result<(), String>> {
+        self.site.target.set_up(&self.site.cluster)
+    }
+
+    fn is_leaderless(&self) -> bool {
+        self.site.target.info().leaderless
+    }
+
+    fn status<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Option<NodeStatus>> {
+        Box::pin(self.site.status(node))
+    }
+
+    fn posts(&self, plan: &Plan) -> Result<SmallMap<NodeName, Post>, LabError> {
+        self.site.posts(plan)
+    }
+
+    fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client> {
+        let (target, cluster): (&Arc<dyn Target>, &Cluster) =
+            (&self.site.target, &self.site.cluster);
+        target.client(cluster, process, options)
+    }
+
+    fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {
+        Box::pin(self.faults.inject(injection, action))
+    }
+
+    fn heal(&self, injection: u64) -> BoxFuture<'_, Seen> {
+        Box::pin(self.faults.heal(injection))
+    }
+
+    fn stop(&self) -> BoxFuture<'_, Vec<String>> {
+        Box::pin(self.site.nodes.stop())
+    }
+
+    fn clue(&self) -> Option<&'static str> {
+        let is_cluster = self.site.cluster.nodes.len() > 1;
+        let is_unused = matches!(&self.site.wires, Wires::Proxies(links) if !links.are_used());
+        (is_cluster && is_unused).then_some(
+            "no node has connected to another over the links of this lab: do the nodes understand \
+             `{peers}` as it is written?",
+        )
+    }
+
+    fn put_away(&self, keep_data: bool) {
+        self.site.equipment.put_away(keep_data);
+    }
+
+    fn destroy(&self) {
+        self.site.nodes.destroy();
+    }
+}

@@ -1,0 +1,48 @@
+//! The input and the result of a run in real time.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::LocalBoxFuture;
+use testimony_engine::{Plan, RunSummary};
+use tokio::sync::mpsc;
+
+use super::folder::Folder;
+use super::progress::Progress;
+use crate::error::LabError;
+use crate::nodes::Death;
+use crate::process::Launcher;
+use crate::venue::{Notes, Venue};
+
+/// What a run needs from its caller besides the plan.
+pub struct LabOptions {
+    /// The folder of this run: an empty one, or one to be made. Its name names the run.
+    pub folder: PathBuf,
+    /// Starts the node processes.
+    pub launcher: Launcher,
+    /// How long the nodes may take from their start until all answer and one leads.
+    pub start_deadline: Duration,
+    /// Called about ten times a second.
+    pub progress: Box<dyn FnMut(&Progress) + Send>,
+    /// Each message is an interrupt: the first ends the run early, with heal and final reads, the
+    /// second at once.
+    pub interrupts: mpsc::UnboundedReceiver<()>,
+    /// Whether the nodes' data stay in the folder.
+    pub keep_data: bool,
+}
+
+/// Builds a lab's venue in the folder of the run. It starts no node.
+pub(crate) type BuildVenue =
+    Box<dyn for<'a> FnOnce(&'a Plan, Launcher, &'a Folder, Notes) -> Building<'a>>;
+
+type Building<'a> = LocalBoxFuture<'a, Result<Arc<dyn Venue>, LabError>>;
+
+/// A run that came to its end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Ended {
+    /// What it amounted to.
+    pub summary: RunSummary,
+    /// Nodes that ended by themselves. A run with any of them is broken, whatever else it shows.
+    pub deaths: Vec<Death>,
+}
