@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Request, Setup, StartError, View,
 };

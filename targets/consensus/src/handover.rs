@@ -1,8 +1,8 @@
 //! A leader hands over on request: who is to follow, and what whoever asked is told. When the heir
 //! has everything, and how it is told to campaign, is each protocol's own.
 
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Reply;
 
 /// A hand-over under way, at the node that led when it was asked for.

@@ -5,7 +5,7 @@ use std::ops::Range;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::NodeId;
+use crate::node_id::NodeId;
 
 /// A time for each term, drawn by chance: two who wanted to lead at the same moment, so that
 /// neither could, want it at different moments in the next term (Ongaro and Ousterhout, "In Search

@@ -20,10 +20,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::NodeId;
 use crate::journal::{Journal, UPDATES_MAX};
 use crate::ledger::{Ledger, Update, Wish};
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::{
     Description, Disk, Input, NoAudit, Note, Output, Replica, Reply, Role, Setup, StartError, View,
 };

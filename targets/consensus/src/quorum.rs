@@ -29,13 +29,13 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::NodeId;
-use crate::SmallMap;
 use crate::bug::Bug;
 use crate::machine::store::{Command, Query, Response, Store};
+use crate::node_id::NodeId;
 use crate::replica::{
     Description, Input, Output, Replica, Reply, Request, Setup, StartError, View,
 };
+use crate::small_map::SmallMap;
 
 mod audit;
 mod cells;

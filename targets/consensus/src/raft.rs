@@ -9,10 +9,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::handover::Handover;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::patience::Patience;
 
 mod audit;
@@ -44,9 +44,9 @@ pub use crate::replica::{Reply, Request};
 pub use audit::{Insight, RaftAudit};
 pub use config::{Config, ConfigError};
 pub use durable::{Durable, StartError};
-pub use entry::{Entry, Index, Payload, Term};
+pub use entry::{Entry, Index, Payload, Position, Term};
 pub use input::Input;
-pub use message::{Body, Envelope, Message, Position};
+pub use message::{Body, Envelope, Message};
 pub use output::{Event, Output};
 pub use replica::Record;
 pub use snapshot::Snapshot;

@@ -15,10 +15,10 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::machine::store::Store;
+use crate::node_id::NodeId;
 
 mod reply;
 mod request;

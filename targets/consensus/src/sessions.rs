@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::machine::StateMachine;
-use crate::raft::Index;
 use crate::replica::Reply;
 
 /// All open sessions. Every node has the same: they change by entries of the log only.
@@ -18,7 +17,7 @@ pub(crate) struct Sessions<R> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Session<R> {
     /// The entry that used it last.
-    used: Index,
+    used: u64,
     /// The last command's number and what it was answered with.
     last: Option<(u64, R)>,
 }
@@ -51,7 +50,7 @@ impl<R: Clone> Sessions<R> {
 
     /// Opens one, at the entry `index`; if that makes more than `max`, forgets the one that was not
     /// used for longest. Linear in the number of sessions when there are that many.
-    pub(crate) fn open(&mut self, session: u64, index: Index, max: usize) {
+    pub(crate) fn open(&mut self, session: u64, index: u64, max: usize) {
         let fresh = Session {
             used: index,
             last: None,
@@ -67,7 +66,7 @@ impl<R: Clone> Sessions<R> {
     }
 
     /// Notes that an entry uses a session, and tells what is known of its command.
-    pub(crate) fn look_up(&mut self, session: u64, sequence: u64, index: Index) -> Known<R> {
+    pub(crate) fn look_up(&mut self, session: u64, sequence: u64, index: u64) -> Known<R> {
         let Some(session) = self.open.get_mut(&session) else {
             return Known::NoSession;
         };
@@ -95,7 +94,7 @@ impl<R: Clone> Sessions<R> {
         machine: &mut M,
         (session, sequence): (u64, u64),
         command: &M::Command,
-        index: Index,
+        index: u64,
     ) -> Reply<M> {
         match self.look_up(session, sequence, index) {
             Known::New => {

@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::NodeId;
 use crate::journal::{Journal, UPDATES_MAX};
 use crate::ledger::{Ledger, Update, Wish};
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Role, Setup, StartError, View,
 };

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use crate::NodeId;
 use crate::bug::Bug;
+use crate::node_id::NodeId;
 use crate::replica::{
     Audit, Disk, Input, Note, Output, Replica, Reply, Request, Setup, TICK, View,
 };

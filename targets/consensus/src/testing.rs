@@ -9,8 +9,8 @@ use std::time::Duration;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::NodeId;
 use crate::bug::Bug;
+use crate::node_id::NodeId;
 use crate::replica::{
     Audit, Breach, Description, Disk, Input, Output, Replica, Reply, Request, Setup, View,
 };

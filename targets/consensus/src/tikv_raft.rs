@@ -31,10 +31,10 @@ use std::time::Duration;
 use raft::prelude::ConfState;
 use raft::{INVALID_ID, RawNode, StateRole};
 
-use crate::NodeId;
 use crate::handover::Handover;
 use crate::ledger::Ledger;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::raft::{Index, Term};
 use crate::replica::{Note, Output, Reply};
 

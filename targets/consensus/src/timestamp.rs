@@ -24,9 +24,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::NodeId;
 use crate::machine::StateMachine;
 use crate::machine::store::{Command, Query, Response, Store, about_bytes};
+use crate::node_id::NodeId;
 use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Request, Setup, StartError, View,
 };

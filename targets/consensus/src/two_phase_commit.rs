@@ -21,11 +21,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::journal::UPDATES_MAX;
 use crate::ledger::{Ledger, Update, Wish};
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::{
     Description, Input, NoAudit, Output, Replica, Reply, Request, Role, Setup, StartError, View,
 };

@@ -11,10 +11,11 @@ use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
+use crate::error::NodeError;
 use crate::http::{self, Desk};
 use crate::listen::listen;
+use crate::options::NodeOptions;
 use crate::service::AnyService;
-use crate::{NodeError, NodeOptions};
 
 /// How long requests that are under way at the end may still take.
 const DRAIN: Duration = Duration::from_secs(1);

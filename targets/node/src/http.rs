@@ -42,8 +42,8 @@ use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::{Reply, Request};
 use tokio::time::timeout;
 
-use crate::service::AnyService;
-use crate::{NodeOptions, Silence};
+use crate::options::NodeOptions;
+use crate::service::{AnyService, Silence};
 
 mod answer;
 mod operation;

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 
 use tokio::net::{TcpListener, TcpSocket};
 
-use crate::NodeError;
+use crate::error::NodeError;
 
 const BACKLOG: u32 = 1024;
 

@@ -13,13 +13,14 @@ use testimony_consensus::replica::Servable;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 
+use crate::error::NodeError;
 use crate::front::Front;
 use crate::listen::listen;
+use crate::options::NodeOptions;
 use crate::peers::{Deliver, Transport};
 use crate::protocol::{Protocol, Recovered, Wiring, on_the_disk};
 use crate::runner::{AnyMessage, Handle, Work};
 use crate::storage::StorageError;
-use crate::{NodeError, NodeOptions};
 
 /// Inputs that may wait for the core; beyond that messages are lost and requests refused.
 const WORK_MAX: usize = 8192;

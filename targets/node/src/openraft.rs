@@ -17,11 +17,13 @@ use openraft::{AnyError, Config, EmptyNode, StorageIOError};
 use testimony_consensus::NodeId;
 use tokio::sync::mpsc::channel;
 
+use crate::error::NodeError;
 use crate::listen::listen;
+use crate::options::NodeOptions;
 use crate::peers::{Deliver, Transport, decode};
+use crate::process::serve_service;
 use crate::protocol::{on_the_disk, open_log};
 use crate::storage::Opened;
-use crate::{NodeError, NodeOptions, serve_service};
 use log_store::LogStore;
 use machine::Machine;
 use member::Member;

@@ -9,7 +9,7 @@ use testimony_consensus::NodeId;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::Setup;
 
-use crate::NodeError;
+use crate::error::NodeError;
 
 /// Where another node is reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,10 +8,12 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::Servable;
 use tokio::signal::unix::{SignalKind, signal};
 
+use crate::error::NodeError;
 use crate::front::Front;
-use crate::node::Running;
+use crate::node::{Addresses, Running};
+use crate::options::NodeOptions;
 use crate::protocol::Protocol;
-use crate::{Addresses, NodeError, NodeOptions, Service};
+use crate::service::Service;
 
 /// Runs a node of a protocol until `shutdown` resolves, or until SIGTERM or SIGINT. Its first line
 /// on stdout says in JSON that it serves, and where. When it returns, everything is on the disk.

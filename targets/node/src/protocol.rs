@@ -11,10 +11,11 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Disk, Servable, StartError, TICK};
 use tokio::sync::watch;
 
+use crate::error::NodeError;
+use crate::options::NodeOptions;
 use crate::peers::{Decode, Sender, decode};
 use crate::runner::{AnyMessage, Forgetfulness, Runner, Seen, Ticker, Waiting, Work, now};
 use crate::storage::{DurableLog, Identity, Opened, StorageError};
-use crate::{NodeError, NodeOptions};
 
 /// A protocol that can be served.
 #[derive(Clone, Copy)]

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use crate::NodeId;
+use crate::node_id::NodeId;
 use crate::replica::Breach;
 
 /// Everything that was ever held for chosen, by place.

@@ -40,10 +40,10 @@ use super::snapshots::Snapshots;
 use super::state::State;
 use super::synod::{Deed, Instance, Site};
 use super::{Position, Snapshot, Synod};
-use crate::NodeId;
-use crate::SmallMap;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
+use crate::small_map::SmallMap;
 
 pub use audit::LogAudit;
 pub use disk::{LogDisk, LogRecord};

@@ -31,8 +31,8 @@ use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 
 use super::synod::{Deed, Instance, Site};
-use crate::NodeId;
 use crate::machine::store::{Command, Query, Response, Store};
+use crate::node_id::NodeId;
 use crate::replica::{Note, Output, Reply, Request};
 
 pub use audit::RegisterAudit;

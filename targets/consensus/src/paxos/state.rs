@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::Action;
-use crate::NodeId;
 use crate::machine::{MalformedSnapshot, StateMachine};
+use crate::node_id::NodeId;
 use crate::replica::Reply;
 use crate::sessions::Sessions;
 

@@ -1,9 +1,9 @@
 //! What a node does with what others tell it.
 
 use super::{Message, Output, PrimaryBackup, Record};
-use crate::NodeId;
 use crate::ledger::{Ledger, Update};
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 
 /// So many updates are sent again at once.
 const RESENT_MAX: usize = 256;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::{Cell, Quorum, Record, Tag};
-use crate::NodeId;
+use crate::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output};
 
 /// A tag stands for one value, at all nodes and at all times: or else two nodes that agree on the

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::NodeId;
 use crate::machine::store::about_bytes;
+use crate::node_id::NodeId;
 use crate::replica::Disk;
 
 /// Orders the values of a key. No two writes have the same.

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 
 use super::{Cell, Message, Round};
-use crate::NodeId;
 use crate::machine::store::{Response, Store};
+use crate::node_id::NodeId;
 use crate::replica::Reply;
 
 /// One operation.

@@ -9,9 +9,9 @@
 use std::collections::BTreeMap;
 
 use super::{Index, Term};
-use crate::NodeId;
-use crate::SmallMap;
+use crate::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output, Replica, Role, View};
+use crate::small_map::SmallMap;
 
 /// What can be seen of a node that runs Raft.
 pub trait Insight: Replica {

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use crate::NodeId;
 use crate::bug::Bug;
+use crate::node_id::NodeId;
 
 /// The settings of one node. Durations are in ticks.
 #[derive(Clone, Debug)]

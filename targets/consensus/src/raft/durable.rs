@@ -2,11 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::entry::{Entry, Index, Term};
-use super::message::Position;
+use super::entry::{Entry, Index, Position, Term};
 use super::snapshot::Snapshot;
-use crate::NodeId;
 use crate::machine::MalformedSnapshot;
+use crate::node_id::NodeId;
 use crate::raft::ConfigError;
 
 /// The sum of everything that was saved.

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use super::leader::Leader;
 use super::{Ballot, Body, Event, Payload, Post, Raft, Reply, Term};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 
 /// A campaign under way.
 #[derive(Clone, Debug)]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use crate::NodeId;
+use crate::node_id::NodeId;
 
 /// Counts leaders: at most one per term.
 pub type Term = u64;
@@ -59,4 +59,16 @@ pub enum Payload<C> {
         /// The whole command.
         command: C,
     },
+}
+
+/// An entry's place and term; 0 and 0 before the first.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
+pub struct Position {
+    /// The term: first, since a later term makes a log more up to date, whatever its length
+    /// (Raft paper section 5.4.1).
+    pub term: Term,
+    /// The index.
+    pub index: Index,
 }

@@ -1,9 +1,9 @@
 //! How a node takes what a leader orders.
 
 use super::{Body, Entry, Event, Index, Members, Output, Position, Raft, Snapshot, State, Term};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 
 /// Entries from a leader.
 pub(super) struct Append<C> {

@@ -1,7 +1,6 @@
 //! The log in memory. Pure.
 
-use super::entry::{Entry, Index, Term};
-use super::message::Position;
+use super::entry::{Entry, Index, Position, Term};
 
 /// Entries behind a base. The base is the beginning of time or an entry that a snapshot contains.
 #[derive(Clone, Debug)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::entry::{Entry, Index, Payload};
-use crate::NodeId;
+use crate::node_id::NodeId;
 
 /// The members, and the earlier ones that a truncation brings back. They count from the moment an
 /// entry that names them is in the log, committed or not (dissertation section 4.1).

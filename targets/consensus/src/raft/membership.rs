@@ -10,9 +10,9 @@
 use std::collections::BTreeSet;
 
 use super::{Event, Payload, Raft, Reply};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 
 impl<M: StateMachine> Raft<M> {
     pub(super) fn add_node(&mut self, ticket: u64, id: NodeId) {

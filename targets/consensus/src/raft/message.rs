@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::entry::{Entry, Index, Term};
+use super::entry::{Entry, Index, Position, Term};
 use super::snapshot::Snapshot;
-use crate::NodeId;
+use crate::node_id::NodeId;
 
 /// A message on its way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,16 +82,4 @@ pub enum Body<C> {
     },
     /// Asks the receiver to campaign at once: leadership is handed over.
     TimeoutNow,
-}
-
-/// An entry's place and term; 0 and 0 before the first.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
-)]
-pub struct Position {
-    /// The term: first, since a later term makes a log more up to date, whatever its length
-    /// (Raft paper section 5.4.1).
-    pub term: Term,
-    /// The index.
-    pub index: Index,
 }

@@ -3,8 +3,8 @@
 use super::entry::{Entry, Index, Term};
 use super::message::Envelope;
 use super::snapshot::Snapshot;
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Reply;
 
 /// One output. They are executed in order, and what is saved must be durable before any later

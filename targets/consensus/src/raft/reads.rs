@@ -5,9 +5,9 @@
 
 use super::leader::Read;
 use super::{Raft, Reply};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 
 impl<M: StateMachine> Raft<M> {
     pub(super) fn on_query(&mut self, ticket: u64, query: M::Query) {

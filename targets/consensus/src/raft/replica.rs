@@ -11,8 +11,8 @@ use super::{
     Body, Config, Durable, Entry, Envelope, Event, Index, Input, Message, Output, Raft, Role,
     Snapshot, Term,
 };
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::{self, Description, Disk, Note, Replica, Setup, StartError, TICK, View};
 
 /// What a Raft node saves in one piece.

@@ -3,9 +3,9 @@
 use super::follower::Rejection;
 use super::leader::{Flight, Follower};
 use super::{Body, Entry, Index, Leader, Payload, Position, Post, Raft, Term};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 
 /// Entries that are not answered within so many heartbeats are sent again.
 const PATIENCE: u64 = 2;

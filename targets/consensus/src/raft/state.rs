@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Reply;
 use super::entry::{Entry, Index, Payload};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::{Comparison, MalformedSnapshot, StateMachine};
+use crate::node_id::NodeId;
 use crate::sessions::{Known, Sessions};
 
 /// The machine and the sessions, as of an entry.

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::entry::{Index, Term};
-use crate::NodeId;
+use crate::node_id::NodeId;
 
 /// What a node does in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

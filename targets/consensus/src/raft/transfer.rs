@@ -1,9 +1,9 @@
 //! Leadership handed over on request (dissertation section 3.10).
 
 use super::{Body, Raft, Reply, Term};
-use crate::NodeId;
 use crate::handover::Handover;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 
 impl<M: StateMachine> Raft<M> {
     pub(super) fn transfer(&mut self, ticket: u64, to: NodeId) {

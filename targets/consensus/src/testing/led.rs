@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use rand::RngExt;
 
 use super::Net;
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::machine::counter::{Command, Counter, Query};
+use crate::node_id::NodeId;
 use crate::replica::{Replica, Reply, Request, Role};
 
 /// Adds one, once per session and number.

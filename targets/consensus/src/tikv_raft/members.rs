@@ -3,8 +3,8 @@
 use raft::prelude::{ConfChange, ConfChangeType};
 
 use super::TikvRaft;
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Reply;
 
 impl<M: StateMachine> TikvRaft<M> {

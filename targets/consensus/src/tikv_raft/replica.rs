@@ -9,9 +9,9 @@ use raft::{Config, RawNode, ReadOnlyOption, StateRole};
 use slog::{Discard, Logger, o};
 
 use super::{Log, TikvDisk, TikvMessage, TikvRaft, TikvRecord, Timeout};
-use crate::NodeId;
 use crate::ledger::Ledger;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::raft::{Index, Insight, RaftAudit, Term};
 use crate::replica::{Description, Input, Output, Replica, Role, Setup, StartError, View};
 use crate::settings::Settings;

@@ -4,9 +4,9 @@ use raft::SnapshotStatus;
 use raft::prelude::{Snapshot, SnapshotMetadata};
 
 use super::{TikvRaft, TikvRecord};
-use crate::NodeId;
 use crate::ledger::Ledger;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Note;
 
 /// After so many ticks a snapshot that was sent is taken for lost. The crate sends nothing else to

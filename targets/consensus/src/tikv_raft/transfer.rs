@@ -1,9 +1,9 @@
 //! Leadership handed over on request.
 
 use super::TikvRaft;
-use crate::NodeId;
 use crate::handover::Handover;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Reply;
 
 impl<M: StateMachine> TikvRaft<M> {

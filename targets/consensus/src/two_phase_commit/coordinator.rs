@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::{Message, Output, Post, Record, Transaction, TwoPhaseCommit};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::ledger::Update;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Reply;
 
 /// After so many ticks those who have not voted are asked again.

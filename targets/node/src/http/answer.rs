@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use testimony_consensus::machine::store::{Response, Store};
 use testimony_consensus::replica::Reply;
 
-use crate::Silence;
+use crate::service::Silence;
 
 /// One answer to one request.
 #[derive(Clone, Debug, PartialEq, Eq)]

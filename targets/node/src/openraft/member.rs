@@ -17,7 +17,7 @@ use testimony_consensus::{NodeId, Update};
 use super::machine::Machine;
 use super::types::{LogId, Raft, Types};
 use crate::peers::Counters;
-use crate::{Service, Silence, Traffic};
+use crate::service::{Service, Silence, Traffic};
 
 /// One node, as its clients see it.
 pub(crate) struct Member {

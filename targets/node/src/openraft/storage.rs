@@ -57,7 +57,7 @@ impl Storage {
 }
 
 impl Shared {
-    fn save(&self, record: &Record) -> Result<(), crate::StorageError> {
+    fn save(&self, record: &Record) -> Result<(), crate::storage::StorageError> {
         let mut log = lock(&self.log);
         log.stage(record.clone());
         log.commit()?;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use testimony_consensus::NodeId;
 
-use crate::Traffic;
+use crate::service::Traffic;
 
 /// A number that only grows.
 #[derive(Clone, Debug, Default)]

@@ -10,8 +10,7 @@ use tokio::sync::{oneshot, watch};
 
 use super::{Seen, Work};
 use crate::peers::Counters;
-use crate::service::{AnyService, Asked};
-use crate::{Silence, Traffic};
+use crate::service::{AnyService, Asked, Silence, Traffic};
 
 /// Hands requests to a core that runs, and says what it takes itself for.
 pub(crate) struct Handle {

@@ -6,8 +6,8 @@
 
 use super::Paxos;
 use super::message::Batch;
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::paxos::Position;
 use crate::paxos::agreement::Agreement;
 use crate::replica::{Audit, Breach, Output};

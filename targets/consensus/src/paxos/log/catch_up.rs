@@ -4,8 +4,8 @@ use rand::RngExt;
 
 use super::Paxos;
 use super::message::{Batch, Said};
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::paxos::Position;
 
 /// How often a node asks, in ticks.

@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use super::Paxos;
 use super::message::Said;
-use crate::NodeId;
-use crate::SmallMap;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::paxos::Position;
 use crate::replica::Reply;
+use crate::small_map::SmallMap;
 
 /// Who has not answered after so many ticks is asked again.
 const PATIENCE: u64 = 10;

@@ -7,11 +7,11 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
 use super::{LogAudit, LogDisk, LogMessage, LogRecord, Paxos};
-use crate::SmallMap;
 use crate::machine::StateMachine;
 use crate::paxos::snapshots::Snapshots;
 use crate::paxos::synod::Instance;
 use crate::replica::{Description, Input, Output, Replica, Setup, StartError, View};
+use crate::small_map::SmallMap;
 
 /// The mode in which a read asks a majority instead of the log.
 const QUORUM_READ: &str = "quorum-read";

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 
 use super::Paxos;
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::paxos::Action;
 use crate::replica::{Reply, Request};
 

@@ -2,8 +2,8 @@
 
 use super::message::Said;
 use super::{LogRecord, Paxos, Snapshot};
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::{Note, Output};
 
 impl<M: StateMachine> Paxos<M> {

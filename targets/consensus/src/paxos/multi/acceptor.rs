@@ -2,9 +2,9 @@
 
 use super::message::{Accept, Accepted, Message};
 use super::{Action, Ballot, MultiPaxos, MultiRecord, Position, Post, Slot, Snapshot};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Note;
 
 impl<M: StateMachine> MultiPaxos<M> {

@@ -6,8 +6,8 @@
 //! looked at.
 
 use super::MultiPaxos;
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::paxos::agreement::Agreement;
 use crate::paxos::{Action, Position};
 use crate::replica::{Audit, Breach, Output};

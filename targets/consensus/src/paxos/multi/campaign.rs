@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::message::Message;
 use super::office::Office;
 use super::{Action, Ballot, MultiPaxos, MultiRecord, Position, Post, Slot, Snapshot};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Note;
 
 /// A campaign under way.

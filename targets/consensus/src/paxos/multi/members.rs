@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use super::message::{Accept, Message};
 use super::{Action, MultiPaxos};
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::{Note, Reply};
 
 impl<M: StateMachine> MultiPaxos<M> {

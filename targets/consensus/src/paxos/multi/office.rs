@@ -3,9 +3,9 @@
 use std::collections::VecDeque;
 
 use super::{Ballot, Position};
-use crate::NodeId;
-use crate::SmallMap;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
+use crate::small_map::SmallMap;
 
 /// A leader's view of its ballot.
 pub(super) struct Office<M: StateMachine> {

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, Post};
-use crate::NodeId;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::patience::Patience;
 use crate::paxos::snapshots::Snapshots;
 use crate::replica::{Description, Input, Output, Replica, Role, Setup, StartError, View};

@@ -2,9 +2,9 @@
 
 use super::message::{Accept, Accepted, Message};
 use super::{Action, MultiPaxos, MultiRecord, Position, Slot};
-use crate::NodeId;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 
 /// A message carries so many actions at most.
 const BATCH_MAX: u64 = 256;

@@ -2,9 +2,9 @@
 
 use super::message::Message;
 use super::{Ballot, MultiPaxos};
-use crate::NodeId;
 use crate::handover::Handover;
 use crate::machine::StateMachine;
+use crate::node_id::NodeId;
 use crate::replica::Reply;
 
 impl<M: StateMachine> MultiPaxos<M> {

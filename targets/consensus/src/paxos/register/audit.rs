@@ -4,7 +4,7 @@
 //! at once, and forgets it if it dies before its disk is done, so that is not looked at.
 
 use super::{PaxosRegister, Proposal};
-use crate::NodeId;
+use crate::node_id::NodeId;
 use crate::paxos::agreement::Agreement;
 use crate::replica::{Audit, Breach, Output};
 

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::NodeId;
+use crate::node_id::NodeId;
 use crate::paxos::Synod;
 
 /// A message about one key.

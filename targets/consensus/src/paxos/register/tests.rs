@@ -4,7 +4,7 @@ use rand::RngExt;
 use serde_json::json;
 
 use super::*;
-use crate::Replica;
+use crate::replica::Replica;
 use crate::testing::{Net, seeds};
 
 type Registers = Net<PaxosRegister>;
