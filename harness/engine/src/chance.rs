@@ -7,7 +7,7 @@ use std::time::Duration;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::span::SpanRange;
+use crate::units::span::SpanRange;
 
 pub use moments::Moments;
 

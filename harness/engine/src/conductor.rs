@@ -18,6 +18,7 @@ mod injections;
 mod pace;
 mod processes;
 mod recovery;
+pub mod signal;
 mod tally;
 mod warm_up;
 
@@ -26,21 +27,21 @@ use std::time::Duration;
 
 use testimony_history::{Call, Ending};
 
-use crate::action::Action;
 use crate::chance::Chance;
+use crate::cluster::node::{NodeName, ProcessId};
+use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
-use crate::nanos::Nanos;
-use crate::node::{NodeName, ProcessId};
+use crate::fault::action::Action;
 use crate::plan::{CALL_GRACE, Plan};
-use crate::signal::{Command, Phase, Signal};
-use crate::status::ClusterStatus;
-use crate::summary::{Recovery, RunSummary};
+use crate::recording::summary::{Recovery, RunSummary};
+use crate::units::nanos::Nanos;
 use crate::workload::Workload;
 use calls::Calls;
 use final_reads::FinalReads;
 use injections::Injections;
 use pace::Pace;
 use processes::{Caller, Processes, Purpose};
+use signal::{Command, Phase, Signal};
 
 /// What is due but cannot be done yet, since all clients are busy perhaps, is tried again so much
 /// later.

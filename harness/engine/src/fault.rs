@@ -1,10 +1,12 @@
 //! What a nemesis can break: faults that still name nodes by their role.
 
+pub mod action;
+
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::span;
+use crate::units::span;
 
 mod kind;
 mod planned;

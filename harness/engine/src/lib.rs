@@ -9,49 +9,42 @@
 //! A [`Target`] describes the system under test. The engine does not know the checker: a recording
 //! cannot bend towards a verdict.
 
-pub mod action;
 mod chance;
+mod cluster;
 pub mod conductor;
-pub mod draft;
 pub mod fault;
-pub mod json;
-pub mod map_lock;
-pub mod nanos;
 pub mod nemesis;
-pub mod node;
-pub mod number;
 pub mod own;
-pub mod place;
 pub mod plan;
-pub mod record;
-pub mod shrink;
-pub mod signal;
-pub mod site;
-pub mod span;
-pub mod status;
-pub mod story;
-pub mod summary;
+mod recording;
 pub mod target;
+mod units;
 pub mod workload;
 
-pub use action::Action;
+pub use cluster::{node, place, site, status};
+pub use conductor::signal;
+pub use fault::action;
+pub use plan::{draft, shrink};
+pub use recording::{record, story, summary};
+pub use target::{json, map_lock};
+pub use units::{nanos, number, span};
+
 pub use chance::{Chance, Moments};
+pub use cluster::node::{Link, NodeName, ProcessId};
+pub use cluster::place::ClientPlace;
+pub use cluster::site::{Site, SiteDelays};
+pub use cluster::status::{ClusterStatus, NodeStatus, Role, StatusSample};
 pub use conductor::Conductor;
-pub use draft::{Draft, NemesisDraft, WorkloadDraft};
+pub use conductor::signal::{Command, Phase, Signal};
+pub use fault::action::Action;
 pub use fault::{Fault, FaultKind, Flaws, PlannedInjection, Selector, Turn};
-pub use nanos::Nanos;
 pub use nemesis::NemesisParams;
-pub use node::{Link, NodeName, ProcessId};
 pub use own::{External, OwnSystem};
-pub use place::ClientPlace;
+pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};
 pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, Script, TargetInfo};
-pub use record::InjectionRecord;
-pub use signal::{Command, Phase, Signal};
-pub use site::{Site, SiteDelays};
-pub use span::SpanRange;
-pub use status::{ClusterStatus, NodeStatus, Role, StatusSample};
-pub use story::{Happening, Moment};
-pub use summary::{
+pub use recording::record::InjectionRecord;
+pub use recording::story::{Happening, Moment};
+pub use recording::summary::{
     FinalReadCounts, InjectionCounts, InjectionTrouble, Misread, OperationCounts, Recovery,
     RunSummary, Shortcoming, Trouble,
 };
@@ -59,4 +52,6 @@ pub use target::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeFile,
     NodeSpec, Program, Target,
 };
+pub use units::nanos::Nanos;
+pub use units::span::SpanRange;
 pub use workload::{Mix, WorkloadKind, WorkloadParams};

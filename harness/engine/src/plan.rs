@@ -1,17 +1,20 @@
 //! A fully resolved run: nothing is left to chance or to a default. Printed first, kept with the
 //! recording, and read back to do the same again.
 
+pub mod draft;
+pub mod shrink;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use testimony_history::Model;
 
-use crate::node::{NodeName, ProcessId};
+use crate::cluster::node::{NodeName, ProcessId};
+use crate::cluster::place::ClientPlace;
+use crate::cluster::site::SiteDelays;
 use crate::own::{External, OwnSystem};
-use crate::place::ClientPlace;
-use crate::site::SiteDelays;
-use crate::span;
+use crate::units::span;
 use crate::workload::WorkloadParams;
 
 mod error;

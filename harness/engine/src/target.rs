@@ -1,5 +1,8 @@
 //! What a run needs to know of the system under test: described as data, called through a client.
 
+pub mod json;
+pub mod map_lock;
+
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::net::{IpAddr, SocketAddr};
@@ -10,8 +13,8 @@ use std::time::Duration;
 use testimony_history::{Call, Model, Reply};
 use thiserror::Error;
 
-use crate::node::{NodeName, ProcessId};
-use crate::status::NodeStatus;
+use crate::cluster::node::{NodeName, ProcessId};
+use crate::cluster::status::NodeStatus;
 
 pub use crate::plan::{BugInfo, RunProfile, TargetInfo};
 

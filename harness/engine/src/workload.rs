@@ -21,8 +21,8 @@ use std::time::Duration;
 use testimony_history::{Call, Ending, Function, Model, Value};
 
 use crate::chance::Chance;
-use crate::nanos::Nanos;
-use crate::node::ProcessId;
+use crate::cluster::node::ProcessId;
+use crate::units::nanos::Nanos;
 use barrier::Barriers;
 use key::{Key, KeyKind};
 

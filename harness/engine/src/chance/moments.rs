@@ -4,7 +4,7 @@ use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
 
 use super::{Chance, fingerprint};
-use crate::nanos::Nanos;
+use crate::units::nanos::Nanos;
 
 /// Draws for every place and moment.
 ///

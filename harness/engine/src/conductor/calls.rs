@@ -4,10 +4,10 @@ use std::collections::VecDeque;
 
 use testimony_history::{Model, Value};
 
+use super::signal::{Command, Phase};
 use super::{Conductor, Purpose};
-use crate::nanos::Nanos;
 use crate::plan::{CALL_GRACE, Plan, PlannedCall};
-use crate::signal::{Command, Phase};
+use crate::units::nanos::Nanos;
 
 /// The calls that a plan lists.
 #[derive(Clone, Debug)]

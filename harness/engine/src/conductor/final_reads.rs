@@ -8,9 +8,9 @@ use std::time::Duration;
 use testimony_history::{Call, Ending, Function, Value};
 
 use crate::chance::Chance;
-use crate::nanos::Nanos;
-use crate::node::NodeName;
-use crate::summary::FinalReadCounts;
+use crate::cluster::node::NodeName;
+use crate::recording::summary::FinalReadCounts;
+use crate::units::nanos::Nanos;
 use crate::workload::{WorkloadKind, WorkloadParams};
 
 /// How long a read that was not completed waits before it is tried again, at first and at most.

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::action::Action;
+use super::signal::Command;
+use crate::cluster::node::NodeName;
+use crate::cluster::status::ClusterStatus;
+use crate::fault::action::Action;
 use crate::fault::{FaultKind, PlannedInjection, Unresolved};
-use crate::nanos::Nanos;
-use crate::node::NodeName;
 use crate::plan::Plan;
-use crate::signal::Command;
-use crate::status::ClusterStatus;
-use crate::summary::{InjectionCounts, InjectionTrouble, Trouble};
+use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
+use crate::units::nanos::Nanos;
 
 /// Why an injection is skipped if the time of faults ends before it could begin.
 const TOO_LATE: &str = "the time of faults was over before it could begin";
@@ -300,7 +300,7 @@ impl Injections {
     fn heal_due(&mut self, index: usize, now: Nanos) -> Vec<Command> {
         match self.list[index].state {
             State::Asked(until) if until <= now => {
-                let waited = crate::span::format(self.verify_timeout);
+                let waited = crate::units::span::format(self.verify_timeout);
                 self.fail(
                     index,
                     &format!("it was not seen in effect within {waited}"),
@@ -309,7 +309,7 @@ impl Injections {
             }
             State::Active(until) if until <= now || self.closing => vec![self.heal(index, now)],
             State::Healing(until) if until <= now => {
-                let waited = crate::span::format(self.verify_timeout);
+                let waited = crate::units::span::format(self.verify_timeout);
                 self.not_healed(index, &format!("it was not seen undone within {waited}"));
                 self.heal_again(index, now)
             }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use crate::chance::Chance;
-use crate::nanos::Nanos;
 use crate::plan::Plan;
+use crate::units::nanos::Nanos;
 
 /// Operations start in bursts of random size, so that some of them race, and the pauses between
 /// bursts are as long as the rate asks for on average.

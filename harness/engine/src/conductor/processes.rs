@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use testimony_history::Call;
 
 use crate::chance::Chance;
-use crate::nanos::Nanos;
-use crate::node::{NodeName, ProcessId};
+use crate::cluster::node::{NodeName, ProcessId};
 use crate::plan::Plan;
+use crate::units::nanos::Nanos;
 
 /// What a call is made for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use testimony_history::Call;
 
 use super::Conductor;
-use crate::node::NodeName;
+use crate::cluster::node::NodeName;
 use crate::workload::is_update;
 
 impl Conductor {

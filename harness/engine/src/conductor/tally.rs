@@ -6,7 +6,7 @@ use testimony_history::{Call, Ending};
 
 use crate::own;
 use crate::plan::Plan;
-use crate::summary::{Misread, RunSummary};
+use crate::recording::summary::{Misread, RunSummary};
 
 /// The summary of a run that has not begun.
 pub(super) fn blank(plan: &Plan) -> RunSummary {

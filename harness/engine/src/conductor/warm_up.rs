@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use super::signal::{Command, Phase};
 use super::{Conductor, tally};
-use crate::signal::{Command, Phase};
 
 /// How long a shorter warm-up goes on for want of a completed operation. Nodes that do not tell
 /// who leads count as serving before their first election, which takes Maelstrom's demonstration

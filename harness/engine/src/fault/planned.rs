@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Fault, FaultKind};
-use crate::span;
+use crate::units::span;
 
 /// One fault of the schedule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use thiserror::Error;
 
+use super::action::Action;
 use super::{Fault, Selector};
-use crate::action::Action;
-use crate::node::{Link, NodeName};
+use crate::cluster::node::{Link, NodeName};
 
 /// Why a fault means nothing now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::NemesisParams;
 use crate::chance::Chance;
+use crate::cluster::node::NodeName;
+use crate::cluster::site::Site;
 use crate::fault::{Fault, FaultKind, Flaws, Selector, Turn};
-use crate::node::NodeName;
 use crate::own::Aim;
-use crate::site::Site;
-use crate::span::SpanRange;
+use crate::units::span::SpanRange;
 
 /// How long a node is cut off, and let back, while flapping.
 const FLAP: SpanRange = SpanRange::millis(150, 500);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::fault::FaultKind;
 use crate::own::Aim;
-use crate::span::SpanRange;
+use crate::units::span::SpanRange;
 
 /// What a schedule is drawn from.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::fmt;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{InCommand, Template};
-use crate::node::NodeName;
+use crate::cluster::node::NodeName;
 
 /// A cluster that already runs. Nothing of it is started, stopped or killed but by the user's own
 /// commands.

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::*;
-use crate::draft::Draft;
+use crate::plan::draft::Draft;
 
 /// A scenario that says all there is to say.
 const WHOLE: &str = r#"

@@ -3,7 +3,7 @@
 use thiserror::Error;
 
 use crate::fault::FaultKind;
-use crate::number::counted;
+use crate::units::number::counted;
 
 /// Why a plan cannot be run.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]

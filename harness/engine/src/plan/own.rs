@@ -2,8 +2,8 @@
 
 use super::{Plan, PlanError};
 use crate::fault::Fault;
-use crate::number::counted;
 use crate::own::Aim;
+use crate::units::number::counted;
 
 impl Plan {
     /// Checks that what a lab or a target needs of the user is there, and that nothing is there

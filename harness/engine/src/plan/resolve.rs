@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::draft::{Draft, NemesisDraft, WorkloadDraft};
 use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION};
-use crate::draft::{Draft, NemesisDraft, WorkloadDraft};
+use crate::cluster::place::ClientPlace;
 use crate::fault::FaultKind;
 use crate::nemesis::{self, NemesisParams};
-use crate::place::ClientPlace;
-use crate::span;
+use crate::units::span;
 use crate::workload::{WorkloadKind, WorkloadParams};
 
 impl Plan {

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use testimony_history::{Call, Event, Function, Kind, Process, Value};
 
 use super::{Plan, PlanError};
-use crate::node::NodeName;
-use crate::span;
+use crate::cluster::node::NodeName;
+use crate::units::span;
 
 /// The operations of a run, all of them: there are no others, and no reads at the end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

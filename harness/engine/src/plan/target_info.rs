@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use testimony_history::Model;
 
-use crate::draft::{NemesisDraft, WorkloadDraft};
+use super::draft::{NemesisDraft, WorkloadDraft};
+use crate::cluster::place::ClientPlace;
 use crate::fault::FaultKind;
-use crate::place::ClientPlace;
 use crate::workload::WorkloadKind;
 
 /// What a target offers.

@@ -7,9 +7,9 @@ use std::time::Duration;
 use super::{Plan, PlanError, PlannedInjection};
 use testimony_history::Function;
 
+use crate::cluster::node::NodeName;
 use crate::fault::{Fault, Selector};
-use crate::node::NodeName;
-use crate::span;
+use crate::units::span;
 use crate::workload::WorkloadParams;
 
 /// The most nodes: beyond it one machine is not the place.

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_history::{Answer, Call, Ending, Function, Value};
 
-use crate::node::ProcessId;
+use crate::cluster::node::ProcessId;
 
 /// So many processes must have arrived.
 const PARTIES: usize = 3;

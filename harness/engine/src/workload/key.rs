@@ -4,7 +4,7 @@ use testimony_history::{Answer, Call, Ending, Function, Value};
 
 use super::{WorkloadKind, WorkloadParams};
 use crate::chance::Chance;
-use crate::nanos::Nanos;
+use crate::units::nanos::Nanos;
 
 /// How many of the values lately seen a compare-and-set chooses from.
 const SEEN_MAX: usize = 4;

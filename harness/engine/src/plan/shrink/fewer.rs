@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use crate::cluster::node::NodeName;
 use crate::fault::Selector;
-use crate::node::NodeName;
 use crate::plan::{Plan, PlannedCall};
 
 /// The plan without its `number`-th node: those behind it move up, faults leave it out, and whoever

@@ -1,9 +1,9 @@
 //! What a plan is made smaller to, as a judge of this file's wants it.
 
 use super::*;
-use crate::draft::Draft;
 use crate::fault::{Fault, FaultKind, PlannedInjection};
 use crate::plan::TargetInfo;
+use crate::plan::draft::Draft;
 
 fn target() -> TargetInfo {
     TargetInfo {

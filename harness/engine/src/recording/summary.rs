@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use testimony_history::Function;
 
 use crate::fault::FaultKind;
-use crate::span;
+use crate::units::span;
 
 mod recount;
 mod shortcoming;

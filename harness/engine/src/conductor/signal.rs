@@ -2,11 +2,11 @@
 
 use testimony_history::{Call, Ending};
 
-use crate::action::Action;
+use crate::cluster::node::{NodeName, ProcessId};
+use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
-use crate::nanos::Nanos;
-use crate::node::{NodeName, ProcessId};
-use crate::status::ClusterStatus;
+use crate::fault::action::Action;
+use crate::units::nanos::Nanos;
 
 /// What the conductor asks of the lab. Carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]

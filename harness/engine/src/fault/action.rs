@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::node::{Link, NodeName};
 use crate::fault::{Flaws, Turn};
-use crate::node::{Link, NodeName};
-use crate::span;
+use crate::units::span;
 
 /// One thing to do to the cluster, with nothing left to decide. Undone by the heal of its
 /// injection.

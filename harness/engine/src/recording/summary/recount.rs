@@ -7,7 +7,7 @@ use testimony_history::{Event, InjectionState, Kind, Process, Value};
 
 use super::RunSummary;
 use crate::plan::Plan;
-use crate::record::InjectionRecord;
+use crate::recording::record::InjectionRecord;
 
 impl RunSummary {
     /// The summary of a run that has none: what was called and what broke, by what was written down

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::span;
+use crate::units::span;
 
 /// A place of several nodes, which may fail or be cut off together: `n1` is in the first, `n2` in
 /// the second, `n3` in the third, `n4` in the first again.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::nanos::Nanos;
-use crate::node::NodeName;
+use super::node::NodeName;
+use crate::units::nanos::Nanos;
 
 /// What a node takes itself for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]

@@ -4,8 +4,8 @@ use std::fmt;
 use std::time::Duration;
 
 use super::{Recovery, RunSummary};
-use crate::number::counted;
-use crate::span;
+use crate::units::number::counted;
+use crate::units::span;
 
 /// Operations per second that suffice, however many more the rate allowed for.
 const ENOUGH_PER_SECOND: u64 = 10;

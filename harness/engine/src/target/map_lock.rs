@@ -11,7 +11,7 @@
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use crate::node::ProcessId;
+use crate::cluster::node::ProcessId;
 
 /// What follows from an answer of the map.
 #[derive(Clone, Debug, PartialEq)]

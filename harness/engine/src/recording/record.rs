@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::action::Action;
 use crate::fault::FaultKind;
-use crate::nanos::Nanos;
+use crate::fault::action::Action;
+use crate::units::nanos::Nanos;
 
 /// One injection as it happened. Written by the lab, read by reports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,12 +8,12 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::cluster::place::ClientPlace;
+use crate::cluster::site::SiteDelays;
 use crate::fault::{FaultKind, PlannedInjection, UnknownFaultKind};
 use crate::own::{External, OwnSystem};
-use crate::place::ClientPlace;
 use crate::plan::{PlanError, Script};
-use crate::site::SiteDelays;
-use crate::span::{self, SpanRange};
+use crate::units::span::{self, SpanRange};
 use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
 /// A plan with gaps. [`Plan::resolve`](crate::Plan::resolve) fills them. A plan's own file is a

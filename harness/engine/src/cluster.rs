@@ -1,0 +1,6 @@
+//! A cluster as data: the names of its nodes, their sites and status, and the place of its clients.
+
+pub mod node;
+pub mod place;
+pub mod site;
+pub mod status;

@@ -1,0 +1,5 @@
+//! The records of a run beside its history: injections, the story of a simulation, the summary.
+
+pub mod record;
+pub mod story;
+pub mod summary;
