@@ -1,5 +1,10 @@
 //! The `process` and `netns` labs: a cluster of local processes, joined by proxies or by a bridge.
 
+mod equipment;
+pub(crate) mod faults;
+pub(crate) mod nodes;
+pub(crate) mod site;
+
 use std::sync::Arc;
 
 use testimony_consensus::SmallMap;
@@ -8,13 +13,13 @@ use testimony_engine::{
     Target,
 };
 
-use crate::error::LabError;
-use crate::faults::Faults;
-use crate::faults::seeing::Seen;
-use crate::netns::Post;
+use crate::namespaces::netns::Post;
 use crate::run::{BuildVenue, Ended, LabOptions, perform};
-use crate::site::{Site, Wires};
 use crate::venue::Venue;
+use crate::venue::error::LabError;
+use crate::venue::verification::Seen;
+use faults::Faults;
+use site::{Site, Wires};
 
 /// Runs a plan: starts the nodes, drives the conductor, and records into the folder
 /// `history.jsonl`, `injections.jsonl`, `status.jsonl`, and `nodes/<name>/{stdout,stderr}`.

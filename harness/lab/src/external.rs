@@ -18,12 +18,12 @@ use testimony_engine::{
 };
 use tokio::time::{sleep, timeout};
 
-use crate::error::LabError;
-use crate::faults::seeing::Seen;
-use crate::process::{Launcher, Spawner};
-use crate::run::folder::Folder;
+use crate::os::process::{Launcher, Spawner};
+use crate::recording::folder::Folder;
 use crate::run::{BuildVenue, Ended, LabOptions, perform};
 use crate::venue::Venue;
+use crate::venue::error::LabError;
+use crate::venue::verification::Seen;
 use command::Shell;
 
 /// Its name in plans.
@@ -43,7 +43,9 @@ pub async fn run(
     options: LabOptions,
 ) -> Result<Ended, LabError> {
     let build: BuildVenue = Box::new(|plan, launcher, folder, _| {
-        Box::pin(async move { Ok(Arc::new(Elsewhere::new(plan, target, launcher, folder)?) as _) })
+        Box::pin(
+            async move { Ok(Arc::new(ExternalCluster::new(plan, target, launcher, folder)?) as _) },
+        )
     });
     let ended = perform(plan, build, options).await;
     ended.map_err(as_seen_from_here)
@@ -58,7 +60,7 @@ fn as_seen_from_here(error: LabError) -> LabError {
 }
 
 /// The cluster that runs elsewhere.
-struct Elsewhere {
+struct ExternalCluster {
     cluster: Cluster,
     target: Arc<dyn Target>,
     external: External,
@@ -68,7 +70,7 @@ struct Elsewhere {
     active: Mutex<SmallMap<u64, (UserFault, NodeName)>>,
 }
 
-impl Elsewhere {
+impl ExternalCluster {
     fn new(
         plan: &Plan,
         target: Arc<dyn Target>,
@@ -86,7 +88,7 @@ impl Elsewhere {
             data: PathBuf::new(),
             routes: BTreeMap::new(),
         };
-        Ok(Elsewhere {
+        Ok(ExternalCluster {
             cluster: Cluster {
                 nodes: plan.node_names().into_iter().map(node).collect(),
             },
@@ -163,7 +165,7 @@ impl Elsewhere {
     }
 }
 
-impl Venue for Elsewhere {
+impl Venue for ExternalCluster {
     fn start(&self) -> BoxFuture<'_, Result<(), LabError>> {
         Box::pin(async { Ok(()) })
     }

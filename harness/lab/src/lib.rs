@@ -3,48 +3,33 @@
 //!
 //! The engine decides; this crate does, checks that it took effect, and writes down what happened.
 //! [`run()`] is the whole of it; [`external::run`] is for a cluster that already runs,
-//! [`maelstrom::run`] for programs that speak over their standard streams. Inside, `link` and
-//! `netns` are the two kinds of network between the nodes, `process` starts and signals single
-//! processes, `nodes` and `site` are the cluster made of both, `faults` breaks and mends it, and
-//! `run` is the loop that ties them to the conductor.
+//! [`maelstrom::run`] for programs that speak over their standard streams.
 //!
-//! Where the kernel is not Linux, the files named `elsewhere` take the place of what only Linux can
-//! do: the process lab and the simulated one work, the lab of network namespaces says that it
-//! cannot.
+//! `cluster`, `external` and `maelstrom` are the labs in real time. Each builds a `venue` and hands
+//! it to the loop in `run`, which writes the `recording`. [`sim`] is the lab in virtual time.
+//! `link` and `namespaces` are the two kinds of network, and `os` starts and signals processes.
+//!
+//! Only the lab of network namespaces needs Linux; other systems report it as unsupported.
 
-mod clock;
-#[cfg_attr(not(target_os = "linux"), path = "clocks/elsewhere.rs")]
-pub mod clocks;
 mod cluster;
-#[cfg_attr(not(target_os = "linux"), path = "disks/elsewhere.rs")]
-pub mod disks;
-mod equipment;
-mod error;
 pub mod external;
-pub(crate) mod faults;
-#[cfg(target_os = "linux")]
-mod kernel;
 pub mod link;
 pub mod maelstrom;
-#[cfg_attr(not(target_os = "linux"), path = "netns/elsewhere.rs")]
-pub mod netns;
-mod nodes;
-#[cfg_attr(not(target_os = "linux"), path = "packets/elsewhere.rs")]
-pub mod packets;
-mod process;
+mod namespaces;
+mod os;
+mod recording;
 mod run;
-mod shell;
 pub mod sim;
-mod site;
 #[cfg(test)]
 mod testing;
-mod together;
 mod venue;
 
+pub use namespaces::{clocks, disks, netns, packets};
+
 pub use cluster::run;
-pub use error::LabError;
 pub use link::Links;
-pub use nodes::Death;
-pub use process::{EXEC_SUBCOMMAND, Entrance, Exit, Launcher, sees_processes};
+pub use os::process::{EXEC_SUBCOMMAND, Entrance, Exit, Launcher, sees_processes};
+pub use os::shell::quoted;
 pub use run::{Ended, LabOptions, Progress};
-pub use shell::quoted;
+pub use venue::death::Death;
+pub use venue::error::LabError;

@@ -2,7 +2,7 @@
 //! streams is a node, and the network between the nodes is the simulated one, in real time.
 //!
 //! Nodes are called `n1`, `n2`, ..., clients `c1`, `c2`, ... What a node writes to its standard
-//! output is routed by [`post`]: to another node through the network, which cuts, slows, loses,
+//! output is routed by [`network`]: to another node through the network, which cuts, slows, loses,
 //! reorders and, if asked to, doubles; to clients and to [`services`] directly. What it writes to
 //! its standard error is kept in the recording. Something else on its standard output than messages
 //! ends the run.
@@ -10,25 +10,25 @@
 //! What is said here of Maelstrom itself is in its repository, jepsen-io/maelstrom; the files are
 //! named where something follows from them.
 
-mod actor;
 mod client;
+mod cluster;
 mod codes;
 mod faults;
 mod message;
-mod post;
+mod network;
+mod node;
 mod probing;
 mod services;
-mod troupe;
 
 use std::sync::Arc;
 
 use testimony_engine::{FaultKind, Mix, Plan, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind};
 use testimony_history::Model;
 
-use crate::error::LabError;
 use crate::run::{BuildVenue, Ended, LabOptions, perform};
+use crate::venue::error::LabError;
 
-use troupe::Troupe;
+use cluster::Cluster;
 
 /// Its name in plans, as a lab and as the target that is in it.
 pub const LAB: &str = "maelstrom";
@@ -93,7 +93,7 @@ pub fn info() -> TargetInfo {
 /// recording cannot be written.
 pub async fn run(plan: &Plan, options: LabOptions) -> Result<Ended, LabError> {
     let build: BuildVenue = Box::new(|plan, launcher, folder, notes| {
-        Box::pin(async move { Ok(Arc::new(Troupe::new(plan, launcher, folder, notes)?) as _) })
+        Box::pin(async move { Ok(Arc::new(Cluster::new(plan, launcher, folder, notes)?) as _) })
     });
     perform(plan, build, options).await
 }

@@ -1,19 +1,16 @@
 //! One run: the cluster set up, the conductor's commands carried out in real time, all written
 //! down.
 
-pub(crate) mod folder;
-pub(crate) mod journal;
 mod observer;
 mod options;
 mod processes;
 mod progress;
-pub(crate) mod recording;
 mod stage;
 
 use futures_util::future::LocalBoxFuture;
 use testimony_engine::Plan;
 
-use crate::error::LabError;
+use crate::venue::error::LabError;
 
 pub(crate) use options::BuildVenue;
 pub use options::{Ended, LabOptions};

@@ -6,18 +6,13 @@
 //! depends on the order of a hash map: the same plan gives the same bytes on every machine.
 
 mod agenda;
-mod ambush;
 mod client;
-mod clients;
 mod cores;
 mod delay;
-mod errands;
-mod faults;
 mod finding;
 mod interrupted;
 mod network;
 mod node;
-mod nodes;
 mod recording;
 mod translation;
 mod world;
@@ -30,10 +25,10 @@ use testimony_consensus::replica::Servable;
 use testimony_engine::Plan;
 
 use cores::{Cluster, Cores};
-pub(crate) use faults::{flaws, links};
 pub use finding::{Costs, Finding, Latency, SimError, Simulated, Traffic};
 pub(crate) use network::{Network, Passage, worse};
 use world::World;
+pub(crate) use world::faults::{flaws, links};
 
 /// What a simulated run is to leave besides what every run leaves.
 #[derive(Clone, Copy, Debug, Default)]

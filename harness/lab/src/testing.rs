@@ -21,13 +21,13 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, interval, sleep, timeout};
 
-use crate::process::{EXEC_SUBCOMMAND, Entrance, Launcher};
+use crate::os::process::{EXEC_SUBCOMMAND, Entrance, Launcher};
 
 /// Far longer than anything here takes, on any machine.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
 
 /// The test that plays a role when it finds itself called for it. See [`play_role`].
-const ROLE: &str = "process::tests::a_node_dies_with_the_thread_that_started_it";
+const ROLE: &str = "os::process::tests::a_node_dies_with_the_thread_that_started_it";
 const NODE: &str = "fake-node";
 const HARNESS: &str = "fake-harness";
 

@@ -1,15 +1,19 @@
 //! Where a run takes place: what differs between the labs that run in real time.
 
+pub(crate) mod death;
+pub(crate) mod error;
+pub(crate) mod verification;
+
 use testimony_consensus::SmallMap;
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, Plan, ProcessId,
 };
 use tokio::sync::mpsc;
 
-use crate::error::LabError;
-use crate::faults::seeing::Seen;
-use crate::netns::Post;
-use crate::nodes::Death;
+use crate::namespaces::netns::Post;
+use death::Death;
+use error::LabError;
+use verification::Seen;
 
 /// The nodes, whatever they are, and what can be done to them.
 pub(crate) trait Venue: Send + Sync {

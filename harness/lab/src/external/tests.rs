@@ -13,12 +13,12 @@ fn fault(inject: &str, heal: &str, verify: &str) -> UserFault {
 }
 
 /// A cluster of one node, in a folder in which faults leave traces.
-fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -> Elsewhere {
+fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -> ExternalCluster {
     let external = serde_json::json!({ "nodes": { "n1": "http://127.0.0.1:9" } });
     let mut external: External = serde_json::from_value(external).unwrap();
     external.faults.insert("break".to_owned(), fault);
     let spawner = Spawner::new(launcher()).unwrap();
-    Elsewhere {
+    ExternalCluster {
         cluster: Cluster::default(),
         target: Arc::new(Fake::default()),
         external,

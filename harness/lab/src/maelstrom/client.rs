@@ -15,12 +15,12 @@ use tokio::time::timeout;
 
 use super::codes::{NO_SUCH_KEY, PRECONDITION_FAILED, is_definite};
 use super::message::{Message, body};
-use super::post::Post;
-use crate::error::LabError;
+use super::network::Network;
+use crate::venue::error::LabError;
 
 /// Sequential; it never asks twice.
 pub(crate) struct MaelstromClient {
-    post: Arc<Post>,
+    network: Arc<Network>,
     name: String,
     inbox: mpsc::UnboundedReceiver<Message>,
     breaks: mpsc::UnboundedSender<LabError>,
@@ -31,15 +31,15 @@ pub(crate) struct MaelstromClient {
 
 impl MaelstromClient {
     pub(crate) fn new(
-        post: Arc<Post>,
+        network: Arc<Network>,
         process: ProcessId,
         breaks: mpsc::UnboundedSender<LabError>,
         options: ClientOptions,
     ) -> Self {
         let name = format!("c{}", process.0 + 1);
-        let inbox = post.register(&name);
+        let inbox = network.register(&name);
         MaelstromClient {
-            post,
+            network,
             name,
             inbox,
             breaks,
@@ -59,7 +59,7 @@ impl MaelstromClient {
             dest: node.to_string(),
             body,
         };
-        if !self.post.call(&message) {
+        if !self.network.call(&message) {
             return Ending::Fail("the node is down".into());
         }
         let limit = self.options.timeout;
@@ -198,7 +198,7 @@ impl Client for MaelstromClient {
 
 impl Drop for MaelstromClient {
     fn drop(&mut self) {
-        self.post.forget(&self.name);
+        self.network.forget(&self.name);
     }
 }
 

@@ -8,10 +8,10 @@ use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Flaws, Link, NodeName};
 use tokio::time::sleep;
 
-use super::troupe::Troupe;
-use crate::faults::seeing::{Seen, all, within};
+use super::cluster::Cluster;
 use crate::link::{Shape, shape};
 use crate::sim::{flaws, links, worse};
+use crate::venue::verification::{Seen, all, within};
 
 /// How often a node is asked whether it is back.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
@@ -24,7 +24,7 @@ pub(super) struct Active {
     has_left_links: bool,
 }
 
-impl Troupe {
+impl Cluster {
     /// Does the action and sees that it took effect. Whatever the result, parts of it may have been
     /// done until [`mend`](Self::mend) succeeds.
     pub(super) async fn break_it(&self, injection: u64, action: &Action) -> Seen {
@@ -73,7 +73,7 @@ impl Troupe {
             Action::Reset { links } => self.reset(links).await,
             Action::Kill { nodes } => {
                 all(nodes, |name| async move {
-                    self.actor(name)?
+                    self.node(name)?
                         .kill()
                         .await
                         .map_err(|e| format!("{name}: {e}"))?;
@@ -83,7 +83,7 @@ impl Troupe {
             }
             Action::Pause { nodes } => {
                 all(nodes, |name| async move {
-                    self.actor(name)?
+                    self.node(name)?
                         .pause()
                         .await
                         .map_err(|e| format!("{name}: {e}"))
@@ -103,8 +103,8 @@ impl Troupe {
             Action::Kill { nodes } => all(nodes, |name| self.bring_back(name)).await,
             Action::Pause { nodes } => {
                 all(nodes, |name| async move {
-                    let actor = self.actor(name)?;
-                    actor.resume().await.map_err(|e| format!("{name}: {e}"))
+                    let node = self.node(name)?;
+                    node.resume().await.map_err(|e| format!("{name}: {e}"))
                 })
                 .await
             }
@@ -114,13 +114,13 @@ impl Troupe {
 
     /// Starts a node that was killed. Seen when it has answered `init`.
     async fn bring_back(&self, name: &NodeName) -> Result<(), String> {
-        let actor = self.actor(name)?;
-        if !actor.is_running() {
-            let started = actor.start(&self.spawner).await;
+        let node = self.node(name)?;
+        if !node.is_running() {
+            let started = node.start(&self.spawner).await;
             started.map_err(|error| format!("{name}: {error}"))?;
         }
-        while !actor.serves() {
-            if !actor.is_running() {
+        while !node.serves() {
+            if !node.is_running() {
                 return Err(format!("{name} ended by itself"));
             }
             sleep(LOOK_INTERVAL).await;
@@ -134,7 +134,7 @@ impl Troupe {
         let active = self.active();
         for link in links {
             let (shape, flaws) = composed(&active, link);
-            self.post.shape(link, shape, flaws);
+            self.network.shape(link, shape, flaws);
         }
     }
 

@@ -6,11 +6,11 @@ use std::time::Duration;
 use testimony_engine::{Action, Flaws, Link};
 use tokio::time::{sleep, timeout};
 
-use super::post::Probe;
-use super::troupe::Troupe;
-use crate::faults::seeing::Seen;
+use super::cluster::Cluster;
+use super::network::Probe;
 use crate::link::shape;
-use crate::together::join_all;
+use crate::os::together::join_all;
+use crate::venue::verification::Seen;
 
 /// How long links are watched. Where nothing is broken, a message takes a few milliseconds.
 const WATCH: Duration = Duration::from_millis(40);
@@ -21,11 +21,11 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// A throttled link is given what it passes in so long.
 const THROTTLED: Duration = Duration::from_millis(100);
 
-impl Troupe {
+impl Cluster {
     /// Seen in effect when a probe over each link is lost.
     pub(super) async fn see_cut(&self, links: &BTreeSet<Link>) -> Seen {
         let watches = links.iter().map(|link| async move {
-            let arrived = timeout(WATCH, self.post.probe(link, 1).arrival()).await;
+            let arrived = timeout(WATCH, self.network.probe(link, 1).arrival()).await;
             matches!(arrived, Ok(Some(_))).then_some(link)
         });
         let crossed = join_all(watches).await;
@@ -93,7 +93,7 @@ impl Troupe {
             let volley = open
                 .iter()
                 .flat_map(|link| std::iter::repeat_n(*link, VOLLEY));
-            let mut probes: Vec<Probe> = volley.map(|link| self.post.probe(link, 1)).collect();
+            let mut probes: Vec<Probe> = volley.map(|link| self.network.probe(link, 1)).collect();
             sleep(WATCH).await;
             for probe in &mut probes {
                 match probe.arrived() {
@@ -111,7 +111,7 @@ impl Troupe {
 
     /// Loses what is under way. Seen in effect when probes that were under way are lost.
     pub(super) async fn reset(&self, links: &BTreeSet<Link>) -> Seen {
-        let reset = |link| (link, self.post.reset(link));
+        let reset = |link| (link, self.network.reset(link));
         let probes: Vec<(&Link, Probe)> = links.iter().map(reset).collect();
         sleep(WATCH).await;
         for (link, mut probe) in probes {
@@ -137,7 +137,7 @@ impl Troupe {
     /// cut meanwhile.
     async fn crossing(&self, link: &Link, bytes: usize) -> Option<Duration> {
         loop {
-            let took = timeout(PATIENCE, self.post.probe(link, bytes).arrival()).await;
+            let took = timeout(PATIENCE, self.network.probe(link, bytes).arrival()).await;
             if let Ok(Some(took)) = took {
                 return Some(took);
             }

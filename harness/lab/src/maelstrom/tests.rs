@@ -10,11 +10,11 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::message::{Message, body};
-use super::post::Post;
+use super::network::Network;
 use super::*;
 use crate::link::Shape;
-use crate::process::Launcher;
-use crate::run::folder::Folder;
+use crate::os::process::Launcher;
+use crate::recording::folder::Folder;
 use crate::testing::{DEADLINE, eventually};
 use crate::venue::{Notes, Venue};
 
@@ -32,7 +32,7 @@ fn launcher() -> Launcher {
 }
 
 struct Scene {
-    troupe: Troupe,
+    cluster: Cluster,
     breaks: mpsc::UnboundedReceiver<LabError>,
     _folder: tempfile::TempDir,
 }
@@ -54,10 +54,10 @@ async fn scene(script: &str) -> Scene {
         deaths,
         breaks: sender,
     };
-    let troupe = Troupe::new(&plan, launcher(), &folder, notes).unwrap();
-    troupe.start().await.unwrap();
+    let cluster = Cluster::new(&plan, launcher(), &folder, notes).unwrap();
+    cluster.start().await.unwrap();
     Scene {
-        troupe,
+        cluster,
         breaks,
         _folder: files,
     }
@@ -65,7 +65,7 @@ async fn scene(script: &str) -> Scene {
 
 async fn quiet() -> Scene {
     let scene = scene(QUIET).await;
-    eventually(|| scene.troupe.actors.values().all(|actor| actor.serves())).await;
+    eventually(|| scene.cluster.nodes.values().all(|node| node.serves())).await;
     scene
 }
 
@@ -107,18 +107,18 @@ async fn every_fault_of_links_is_seen_in_effect_and_healed() {
         },
     ];
     for (number, fault) in (1..).zip(faults) {
-        scene.troupe.inject(number, &fault).await.unwrap();
-        scene.troupe.heal(number).await.unwrap();
+        scene.cluster.inject(number, &fault).await.unwrap();
+        scene.cluster.heal(number).await.unwrap();
     }
     let reset = Action::Reset { links: both() };
-    scene.troupe.inject(9, &reset).await.unwrap();
+    scene.cluster.inject(9, &reset).await.unwrap();
 }
 
 /// Each would put back what the other did, if it still counted while it is healed.
 #[tokio::test]
 async fn faults_that_are_healed_together_leave_nothing() {
     let scene = quiet().await;
-    let troupe = &scene.troupe;
+    let cluster = &scene.cluster;
     let slow = Action::Slow {
         links: links("n1>n2"),
         delay: Duration::from_millis(40),
@@ -127,11 +127,11 @@ async fn faults_that_are_healed_together_leave_nothing() {
     let cut = Action::Cut {
         links: links("n1>n2"),
     };
-    troupe.inject(1, &slow).await.unwrap();
-    troupe.inject(2, &cut).await.unwrap();
-    let (cut, slow) = tokio::join!(troupe.heal(2), troupe.heal(1));
+    cluster.inject(1, &slow).await.unwrap();
+    cluster.inject(2, &cut).await.unwrap();
+    let (cut, slow) = tokio::join!(cluster.heal(2), cluster.heal(1));
     assert!(cut.is_ok() && slow.is_ok(), "{cut:?} {slow:?}");
-    let mut probe = troupe.post.probe(&"n1>n2".parse().unwrap(), 1);
+    let mut probe = cluster.network.probe(&"n1>n2".parse().unwrap(), 1);
     let arrival = timeout(DEADLINE, probe.arrival()).await.unwrap();
     assert!(arrival.is_some(), "the link is cut for good");
 }
@@ -143,39 +143,39 @@ async fn a_fault_of_links_that_are_cut_cannot_be_seen() {
     let cut = Action::Cut {
         links: links.clone(),
     };
-    scene.troupe.inject(1, &cut).await.unwrap();
+    scene.cluster.inject(1, &cut).await.unwrap();
     let (delay, jitter) = (Duration::from_millis(10), Duration::ZERO);
     let slow = Action::Slow {
         links: links.clone(),
         delay,
         jitter,
     };
-    assert!(scene.troupe.inject(2, &slow).await.is_err());
+    assert!(scene.cluster.inject(2, &slow).await.is_err());
     let none = Action::Lossy {
         links,
         flaws: Flaws::default(),
     };
-    assert!(scene.troupe.inject(3, &none).await.is_err());
+    assert!(scene.cluster.inject(3, &none).await.is_err());
 }
 
 #[tokio::test]
 async fn a_killed_node_is_gone_and_comes_back_and_a_paused_one_stands_still() {
     let scene = quiet().await;
-    let troupe = &scene.troupe;
-    let serves = |name: &str| troupe.actors[&NodeName::new(name)].serves();
+    let cluster = &scene.cluster;
+    let serves = |name: &str| cluster.nodes[&NodeName::new(name)].serves();
     let kill = Action::Kill {
         nodes: nodes("n1 n2"),
     };
-    troupe.inject(1, &kill).await.unwrap();
+    cluster.inject(1, &kill).await.unwrap();
     assert!(!serves("n1") && !serves("n2") && serves("n3"));
-    troupe.heal(1).await.unwrap();
+    cluster.heal(1).await.unwrap();
     assert!(serves("n1") && serves("n2"));
     let pause = Action::Pause { nodes: nodes("n3") };
-    troupe.inject(2, &pause).await.unwrap();
+    cluster.inject(2, &pause).await.unwrap();
     assert!(!serves("n3"));
-    troupe.heal(2).await.unwrap();
+    cluster.heal(2).await.unwrap();
     assert!(serves("n3"));
-    assert!(troupe.stop().await.is_empty());
+    assert!(cluster.stop().await.is_empty());
 }
 
 #[tokio::test]
@@ -216,53 +216,53 @@ fn message(src: &str, dest: &str, number: u64) -> Message {
     }
 }
 
-fn post() -> (Arc<Post>, mpsc::UnboundedReceiver<String>) {
-    let post = Post::new(1, vec!["n1".into(), "n2".into()]);
+fn network() -> (Arc<Network>, mpsc::UnboundedReceiver<String>) {
+    let network = Network::new(1, vec!["n1".into(), "n2".into()]);
     let (lines, inbox) = mpsc::unbounded_channel();
-    post.attend(0, Some(lines));
-    tokio::spawn(Arc::clone(&post).deliver());
-    (post, inbox)
+    network.attend(0, Some(lines));
+    tokio::spawn(Arc::clone(&network).deliver());
+    (network, inbox)
 }
 
 #[tokio::test]
 async fn a_message_is_for_a_node_a_client_or_a_service() {
-    let (post, mut inbox) = post();
-    let mut client = post.register("c1");
-    post.send(1, message("n2", "n1", 1)).unwrap();
+    let (network, mut inbox) = network();
+    let mut client = network.register("c1");
+    network.send(1, message("n2", "n1", 1)).unwrap();
     let line = timeout(DEADLINE, inbox.recv()).await.unwrap().unwrap();
     assert_eq!(Message::parse(&line).unwrap(), message("n2", "n1", 1));
-    post.send(0, message("n1", "lin-kv", 2)).unwrap();
+    network.send(0, message("n1", "lin-kv", 2)).unwrap();
     let answer = timeout(DEADLINE, inbox.recv()).await.unwrap().unwrap();
     assert_eq!(Message::parse(&answer).unwrap().in_reply_to(), Some(2));
-    post.send(0, message("n1", "c1", 3)).unwrap();
+    network.send(0, message("n1", "c1", 3)).unwrap();
     assert_eq!(client.recv().await.unwrap(), message("n1", "c1", 3));
-    post.forget("c1");
-    post.send(0, message("n1", "c1", 4)).unwrap();
-    assert!(post.send(0, message("n1", "nobody", 5)).is_err());
+    network.forget("c1");
+    network.send(0, message("n1", "c1", 4)).unwrap();
+    assert!(network.send(0, message("n1", "nobody", 5)).is_err());
 }
 
 /// Maelstrom's own Raft in Python hands a client's request on to the leader as it is.
 #[tokio::test]
 async fn what_is_handed_on_in_a_clients_name_takes_the_way_of_whoever_hands_it_on() {
-    let (post, mut inbox) = post();
-    let mut client = post.register("c1");
-    post.send(1, message("c1", "n1", 1)).unwrap();
+    let (network, mut inbox) = network();
+    let mut client = network.register("c1");
+    network.send(1, message("c1", "n1", 1)).unwrap();
     let line = timeout(DEADLINE, inbox.recv()).await.unwrap().unwrap();
     assert_eq!(Message::parse(&line).unwrap(), message("c1", "n1", 1));
     let cut = Shape {
         cut: true,
         ..Shape::default()
     };
-    post.shape(&"n2>n1".parse().unwrap(), cut, Flaws::default());
-    post.send(1, message("c1", "n1", 2)).unwrap();
+    network.shape(&"n2>n1".parse().unwrap(), cut, Flaws::default());
+    network.send(1, message("c1", "n1", 2)).unwrap();
     // A service answers whoever is named, and later than the message would have come.
     for number in 3..6 {
-        post.send(1, message("c1", "lin-kv", number)).unwrap();
+        network.send(1, message("c1", "lin-kv", number)).unwrap();
         let answer = timeout(DEADLINE, client.recv()).await.unwrap().unwrap();
         assert_eq!(answer.in_reply_to(), Some(number));
     }
     assert!(inbox.try_recv().is_err(), "it has crossed a cut link");
-    assert!(post.send(1, message("n7", "n1", 6)).is_err());
+    assert!(network.send(1, message("n7", "n1", 6)).is_err());
 }
 
 /// A program that is right in Maelstrom may carry out twice what comes twice.
@@ -294,11 +294,11 @@ fn messages_are_doubled_only_if_that_is_asked_for() {
 
 #[tokio::test]
 async fn a_node_that_is_not_there_hears_nothing() {
-    let (post, mut inbox) = post();
-    assert!(post.call(&message("c1", "n1", 1)));
+    let (network, mut inbox) = network();
+    assert!(network.call(&message("c1", "n1", 1)));
     assert!(inbox.recv().await.is_some());
-    assert!(!post.call(&message("c1", "n2", 1)));
-    post.attend(0, None);
-    assert!(!post.call(&message("c1", "n1", 2)));
+    assert!(!network.call(&message("c1", "n2", 1)));
+    network.attend(0, None);
+    assert!(!network.call(&message("c1", "n1", 2)));
     assert!(inbox.recv().await.is_none());
 }

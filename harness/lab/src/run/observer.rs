@@ -12,9 +12,9 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
-use super::folder::Folder;
-use crate::error::LabError;
+use crate::recording::folder::Folder;
 use crate::venue::Venue;
+use crate::venue::error::LabError;
 
 /// How often each node is asked, and a sample is taken.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);

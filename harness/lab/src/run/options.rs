@@ -8,11 +8,11 @@ use futures_util::future::LocalBoxFuture;
 use testimony_engine::{Plan, RunSummary};
 use tokio::sync::mpsc;
 
-use super::folder::Folder;
 use super::progress::Progress;
-use crate::error::LabError;
-use crate::nodes::Death;
-use crate::process::Launcher;
+use crate::os::process::Launcher;
+use crate::recording::folder::Folder;
+use crate::venue::death::Death;
+use crate::venue::error::LabError;
 use crate::venue::{Notes, Venue};
 
 /// What a run needs from its caller besides the plan.

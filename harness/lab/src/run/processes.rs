@@ -11,9 +11,9 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::error::LabError;
-use crate::netns::Post;
+use crate::namespaces::netns::Post;
 use crate::venue::Venue;
+use crate::venue::error::LabError;
 
 /// A client keeps its timeout itself; this is how long after it the lab gives up on one that does
 /// not.

@@ -13,17 +13,17 @@ use testimony_engine::{
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
 
-use super::folder::Folder;
-use super::journal::Journal;
 use super::observer::{self, Observer};
 use super::options::{BuildVenue, Ended, LabOptions};
 use super::processes::Processes;
 use super::progress::{Progress, Tally};
-use super::recording::Recording;
-use crate::clock::Clock;
-use crate::error::LabError;
-use crate::faults::seeing::Seen;
-use crate::nodes::Death;
+use crate::os::clock::Clock;
+use crate::recording::folder::Folder;
+use crate::recording::history::Recording;
+use crate::recording::journal::Journal;
+use crate::venue::death::Death;
+use crate::venue::error::LabError;
+use crate::venue::verification::Seen;
 use crate::venue::{Notes, Venue};
 
 /// Everything of a run.

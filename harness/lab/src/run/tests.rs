@@ -375,8 +375,8 @@ async fn a_folder_that_cannot_be_made_is_an_error_that_names_it() {
 async fn the_children_of_this_process_can_be_listed() {
     // What the other tests rely on to see that nothing is left.
     let folder = tempfile::tempdir().unwrap();
-    let spawner = crate::process::Spawner::new(launcher()).unwrap();
-    let start = crate::process::Start {
+    let spawner = crate::os::process::Spawner::new(launcher()).unwrap();
+    let start = crate::os::process::Start {
         program: "sleep".into(),
         args: vec!["1000".into()],
         env: Vec::new(),
@@ -387,7 +387,7 @@ async fn the_children_of_this_process_can_be_listed() {
         stderr: folder.path().join("stderr"),
         talks: false,
     };
-    let child = crate::process::Child::new(spawner.start(start).await.unwrap()).unwrap();
+    let child = crate::os::process::Child::new(spawner.start(start).await.unwrap()).unwrap();
     eventually(|| nodes_of(folder.path()) == [child.pid()]).await;
     child.kill().await.unwrap();
     assert!(!is_there(child.pid()) && nodes_of(folder.path()).is_empty());

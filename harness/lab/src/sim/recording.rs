@@ -8,8 +8,8 @@ use serde::Serialize;
 use testimony_engine::{Happening, Moment, Nanos, Plan, StatusSample};
 use testimony_history::Recorder;
 
-use crate::run::journal::Journal;
-use crate::run::recording::header;
+use crate::recording::history::header;
+use crate::recording::journal::Journal;
 
 /// When every simulation started: it does not know the hour.
 const STARTED: &str = "1970-01-01T00:00:00.000Z";

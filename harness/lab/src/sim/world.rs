@@ -1,5 +1,11 @@
 //! Everything of a simulated run, and the loop that takes it from event to event.
 
+pub(super) mod ambush;
+pub(super) mod clients;
+pub(super) mod errands;
+pub(super) mod faults;
+pub(super) mod nodes;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -12,16 +18,16 @@ use testimony_engine::{
     Plan, ProcessId, Recovery, Signal, Site, StatusSample,
 };
 
+use super::SimOptions;
 use super::agenda::Agenda;
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};
-use super::faults::Faults;
 use super::finding::{Costs, Finding, SimError, Simulated, Traffic as KindOfTraffic};
 use super::network::{Network, Passage, Traffic};
 use super::node::Node;
-use super::recording::Recording;
+use super::recording::{self, Recording};
 use super::translation::Request;
-use super::{SimOptions, recording};
+use faults::Faults;
 
 /// How often the nodes are asked what they take themselves for.
 const LOOK_EVERY: Duration = Duration::from_millis(100);

@@ -1,0 +1,16 @@
+//! Per-node clocks need Linux; this reports them as unsupported.
+
+mod skew;
+
+pub use skew::{ClockError, Skew};
+
+/// Always fails: a clock is changed in what Linux maps into the process.
+pub async fn skew(process: u32, _: Skew) -> Result<usize, ClockError> {
+    restore(process).await
+}
+
+/// Always fails: no clock was changed.
+pub async fn restore(process: u32) -> Result<usize, ClockError> {
+    let why = crate::os::process::needs_linux().to_string();
+    Err(ClockError::Impossible { process, why })
+}

@@ -1,0 +1,122 @@
+//! Network namespaces need Linux; this reports them as unsupported.
+//!
+//! Nobody ever has a [`Network`] here, so what could be done with one needs no answer.
+
+mod counts;
+mod faculty;
+mod words;
+
+use std::collections::BTreeSet;
+use std::convert::Infallible;
+use std::ffi::OsString;
+use std::io;
+use std::net::IpAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use testimony_engine::{Link, NodeName};
+use tokio::runtime::Handle;
+
+pub(crate) use counts::Counts;
+pub use faculty::Faculty;
+pub use words::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, LAB, TRY_SUBCOMMAND};
+
+use super::packets::{self, Treatment};
+use crate::os::process::needs_linux;
+
+/// Always fails: this needs Linux.
+pub fn enter(_: &[OsString]) -> io::Result<u8> {
+    Err(needs_linux())
+}
+
+/// Always fails: this needs Linux.
+pub fn cross(_: u32, _: &[OsString]) -> io::Result<u8> {
+    Err(needs_linux())
+}
+
+/// Always fails: this needs Linux.
+pub fn be_first(_: &[OsString]) -> io::Result<u8> {
+    Err(needs_linux())
+}
+
+/// Always fails: this needs Linux.
+pub fn try_from_outside() -> Result<Vec<Faculty>, String> {
+    Err(needs_linux().to_string())
+}
+
+/// Says of the first thing that the lab does that it is missing, and nothing of what needs that.
+pub async fn try_out() -> Vec<Faculty> {
+    vec![Faculty {
+        what: "a network namespace for each node".to_owned(),
+        faults: BTreeSet::new(),
+        missing: Some(needs_linux().to_string()),
+    }]
+}
+
+/// Would join the nodes.
+#[derive(Debug)]
+pub(crate) struct Network(Infallible);
+
+/// Would be a place for clients beside a node.
+#[derive(Debug)]
+pub(crate) struct Post(Infallible);
+
+impl Post {
+    pub(crate) fn tasks(&self) -> &Handle {
+        match self.0 {}
+    }
+}
+
+impl Network {
+    pub(crate) async fn build(_: &[NodeName], _: Option<u64>) -> io::Result<Self> {
+        Err(needs_linux())
+    }
+
+    pub(crate) fn address(&self, _: &NodeName) -> Option<IpAddr> {
+        match self.0 {}
+    }
+
+    pub(crate) fn space(&self, _: &NodeName) -> Option<PathBuf> {
+        match self.0 {}
+    }
+
+    pub(crate) fn post(&self, _: &NodeName) -> io::Result<Post> {
+        match self.0 {}
+    }
+
+    pub(crate) async fn cut(&self, _: &BTreeSet<Link>) -> io::Result<()> {
+        match self.0 {}
+    }
+
+    pub(crate) async fn join(&self, _: &BTreeSet<Link>) -> io::Result<()> {
+        match self.0 {}
+    }
+
+    pub(crate) async fn counts(&self) -> io::Result<Counts> {
+        match self.0 {}
+    }
+
+    pub(crate) async fn probe(&self, _: &Link) -> io::Result<u64> {
+        match self.0 {}
+    }
+
+    pub(crate) fn has_heard(&self, _: u64) -> bool {
+        match self.0 {}
+    }
+
+    pub(crate) async fn passes(&self, _: &Link, _: Duration) -> io::Result<bool> {
+        match self.0 {}
+    }
+
+    pub(crate) fn treat(&self, _: &Link, _: Treatment) -> io::Result<()> {
+        match self.0 {}
+    }
+
+    pub(crate) fn treated(&self, _: &Link) -> io::Result<packets::Counts> {
+        match self.0 {}
+    }
+
+    pub(crate) fn reset(&self, _: &Link) -> io::Result<usize> {
+        match self.0 {}
+    }
+}

@@ -1,0 +1,12 @@
+//! Packet faults need Linux; this keeps only their types.
+
+#[cfg_attr(
+    not(test),
+    expect(dead_code, reason = "only the switch has lines, and it needs Linux")
+)]
+mod line;
+mod treatment;
+
+pub use line::Counts;
+pub(crate) use line::wait_max;
+pub use treatment::Treatment;

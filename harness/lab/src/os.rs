@@ -1,0 +1,10 @@
+//! The operating system as the labs use it: processes, the clock, system calls, concurrent waits.
+
+pub(crate) mod clock;
+#[cfg(target_os = "linux")]
+pub(crate) mod kernel;
+pub(crate) mod process;
+#[cfg(target_os = "linux")]
+pub(crate) mod seccomp;
+pub(crate) mod shell;
+pub(crate) mod together;

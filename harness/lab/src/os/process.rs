@@ -1,0 +1,33 @@
+//! Node processes: started so that they cannot outlive the harness, signalled, watched, reaped.
+
+mod child;
+mod exec;
+pub(crate) mod family;
+mod guard;
+mod port;
+mod spawner;
+#[cfg_attr(target_os = "linux", path = "process/linux.rs")]
+#[cfg_attr(not(target_os = "linux"), path = "process/unix.rs")]
+mod system;
+
+pub(crate) use child::Child;
+pub use child::Exit;
+pub(crate) use exec::has_become_its_program;
+pub use exec::{EXEC_SUBCOMMAND, Entrance};
+pub(crate) use port::ReservedPort;
+pub use spawner::Launcher;
+pub(crate) use spawner::{Pipes, Spawner, Start};
+pub use system::sees_processes;
+#[cfg(target_os = "linux")]
+pub(crate) use system::{bind_to_parent, of_threads};
+
+/// What a person is told who asks for what only Linux has.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn needs_linux() -> std::io::Error {
+    let text = "the netns lab needs Linux; `--lab process` works here, with the systems for which \
+                `testimony targets` names that lab";
+    std::io::Error::new(std::io::ErrorKind::Unsupported, text)
+}
+
+#[cfg(test)]
+mod tests;

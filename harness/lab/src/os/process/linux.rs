@@ -1,0 +1,248 @@
+//! What Linux offers the lab for its processes: handles, `/proc`, and death with the parent.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::fd::{AsFd, OwnedFd};
+use std::path::Path;
+use std::process::Child;
+use std::sync::Arc;
+
+use rustix::fs::{AtFlags, CWD, Gid, Uid, chownat};
+use rustix::io::Errno;
+use rustix::process::{
+    Pid, PidfdFlags, Signal, WaitId, WaitIdOptions, pidfd_open, pidfd_send_signal,
+    set_parent_process_death_signal, waitid,
+};
+use rustix::thread::{
+    LinkNameSpaceType, UnshareFlags, move_into_link_name_space, set_thread_gid, set_thread_groups,
+    set_thread_uid,
+};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+
+use super::Exit;
+use super::exec::{Entrance, check_parent};
+use crate::os::seccomp::announce_saves;
+
+/// Who nobody is. Programs look up their own name, and this number has one everywhere.
+const NOBODY: u32 = 65_534;
+
+/// Names a process without the danger that its number is given to another one.
+#[derive(Debug)]
+pub(super) struct Handle(Arc<OwnedFd>);
+
+impl Handle {
+    /// Of a child that nobody has reaped, so its number is still its own.
+    pub(super) fn of(child: &Child) -> io::Result<Self> {
+        let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
+        let impossible = || io::Error::other("the kernel gave a process an impossible number");
+        let opened = pidfd_open(pid.ok_or_else(impossible)?, PidfdFlags::empty())?;
+        Ok(Handle(Arc::new(opened)))
+    }
+
+    /// A process that has ended already is not an error.
+    pub(super) fn signal(&self, signal: Signal) -> io::Result<()> {
+        match pidfd_send_signal(&self.0, signal) {
+            Err(error) if error != Errno::SRCH => Err(error.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether it has ended; perhaps waits for that, without the runtime. It keeps its number.
+    pub(super) fn has_ended(&self, wait: bool) -> io::Result<bool> {
+        let patience = match wait {
+            true => WaitIdOptions::empty(),
+            false => WaitIdOptions::NOHANG,
+        };
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT | patience;
+        Ok(waitid(WaitId::PidFd(self.0.as_fd()), options)?.is_some())
+    }
+
+    /// Reaps it if it has ended.
+    pub(super) fn reap(&self) -> io::Result<Option<Exit>> {
+        let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG;
+        let status = waitid(WaitId::PidFd(self.0.as_fd()), options)?;
+        Ok(status.map(|status| Exit {
+            code: status.exit_status(),
+            signal: status.terminating_signal(),
+        }))
+    }
+}
+
+/// The end of a process, which the kernel tells the runtime of.
+#[derive(Debug)]
+pub(super) struct End(AsyncFd<Arc<OwnedFd>>);
+
+impl End {
+    /// Must be called within a runtime.
+    pub(super) fn of(handle: &Handle) -> io::Result<Self> {
+        #[expect(
+            deprecated,
+            reason = "the replacement is unsafe for the sake of other types: an OwnedFd never changes"
+        )]
+        let end = AsyncFd::with_interest(Arc::clone(&handle.0), Interest::READABLE)?;
+        Ok(End(end))
+    }
+
+    /// Returns when the process may have ended.
+    pub(super) async fn is_near(&self) -> io::Result<()> {
+        // Readable means ended, and stays so; the guard need not be cleared.
+        self.0.readable().await.map(drop)
+    }
+}
+
+/// Whether the lab can see what becomes of processes; otherwise what to do about that.
+pub fn sees_processes() -> Result<(), String> {
+    match Path::new("/proc/self/stat").exists() {
+        true => Ok(()),
+        false => Err("pausing and killing is verified in /proc; mount it".to_owned()),
+    }
+}
+
+/// A file of `/proc` of every thread; those that are gone are left out.
+pub(crate) fn of_threads(process: u32, file: &str) -> io::Result<Vec<String>> {
+    let mut texts = Vec::new();
+    for thread in fs::read_dir(format!("/proc/{process}/task"))? {
+        texts.extend(fs::read_to_string(thread?.path().join(file)));
+    }
+    Ok(texts)
+}
+
+/// The states of all threads that have not ended, as letters of proc(5).
+pub(super) fn states(process: u32) -> io::Result<Vec<char>> {
+    let stats = of_threads(process, "stat").unwrap_or_default();
+    // The command's name stands in parentheses and may itself contain anything.
+    let state = |stat: &String| {
+        let (_, rest) = stat.rsplit_once(") ")?;
+        rest.chars().next()
+    };
+    let states = stats.iter().filter_map(state);
+    Ok(states.filter(|state| !"ZX".contains(*state)).collect())
+}
+
+/// Those that a process has started.
+pub(super) fn children(process: u32) -> io::Result<Vec<u32>> {
+    // The file is there with CONFIG_PROC_CHILDREN only, see proc_tid_children(5). A server that is
+    // the child of a script would go on while its script is paused.
+    match Path::new("/proc/thread-self/children").exists() {
+        true => listed_children(process),
+        false => children_by_parent(process),
+    }
+}
+
+/// The children of a process as the kernel lists them.
+fn listed_children(process: u32) -> io::Result<Vec<u32>> {
+    let lists = of_threads(process, "children")?;
+    let numbers = lists.iter().flat_map(|list| list.split_whitespace());
+    Ok(numbers.filter_map(|number| number.parse().ok()).collect())
+}
+
+/// All processes whose parent it is: slower, and possible on every kernel.
+fn children_by_parent(process: u32) -> io::Result<Vec<u32>> {
+    let mut children = Vec::new();
+    for entry in fs::read_dir("/proc")? {
+        let name = entry?.file_name();
+        let number = name.to_str().and_then(|name| name.parse().ok());
+        // Whoever has ended meanwhile is nobody's child any more.
+        let parent = |number: &u32| {
+            let stat = fs::read_to_string(format!("/proc/{number}/stat")).ok()?;
+            let (_, rest) = stat.rsplit_once(") ")?;
+            rest.split(' ').nth(1)?.parse::<u32>().ok()
+        };
+        children.extend(number.filter(|number| parent(number) == Some(process)));
+    }
+    Ok(children)
+}
+
+/// Goes where the node is to be, and binds this process to the harness.
+pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
+    if let Some(path) = &entrance.net {
+        let space = File::open(path)?;
+        move_into_link_name_space(space.as_fd(), Some(LinkNameSpaceType::Network))?;
+    }
+    if let Some(data) = &entrance.unprivileged
+        && rustix::process::geteuid().is_root()
+    {
+        give_up_root(data)?;
+    }
+    // Not before: the kernel forgets the request when a process becomes somebody else.
+    bind_to_parent(entrance.parent)?;
+    if entrance.announce_saves {
+        announce_saves()?;
+    }
+    Ok(())
+}
+
+/// Asks the kernel to kill this process when the thread that started it ends.
+pub(crate) fn bind_to_parent(parent: u32) -> io::Result<()> {
+    set_parent_process_death_signal(Some(Signal::KILL))?;
+    check_parent(parent)
+}
+
+/// In a namespace of users in which root is called otherwise, and so owns the same files; where
+/// that is refused, as another user, who is given the data.
+fn give_up_root(data: &Path) -> io::Result<()> {
+    // Asked before: in the new namespace it has no name yet.
+    let group = rustix::process::getegid().as_raw();
+    #[expect(
+        deprecated,
+        reason = "the replacement is unsafe for the sake of other flags: this process has one \
+                  thread, from which nothing can be taken"
+    )]
+    let renamed = rustix::thread::unshare(UnshareFlags::NEWUSER);
+    if renamed.is_ok() {
+        fs::write("/proc/self/setgroups", "deny")?;
+        fs::write("/proc/self/uid_map", format!("{NOBODY} 0 1\n"))?;
+        return fs::write("/proc/self/gid_map", format!("{NOBODY} {group} 1\n"));
+    }
+    give_away(data)?;
+    set_thread_groups(&[])?;
+    set_thread_gid(Gid::from_raw(NOBODY))?;
+    Ok(set_thread_uid(Uid::from_raw(NOBODY))?)
+}
+
+/// Makes nobody the owner of a folder and all that is in it.
+fn give_away(path: &Path) -> io::Result<()> {
+    let (user, group) = (Uid::from_raw(NOBODY), Gid::from_raw(NOBODY));
+    chownat(
+        CWD,
+        path,
+        Some(user),
+        Some(group),
+        AtFlags::SYMLINK_NOFOLLOW,
+    )?;
+    if fs::symlink_metadata(path)?.is_dir() {
+        for entry in fs::read_dir(path)? {
+            give_away(&entry?.path())?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::{Command, Stdio};
+
+    use super::*;
+
+    #[test]
+    fn a_child_is_found_with_and_without_a_list_of_children() {
+        #[expect(
+            clippy::disallowed_methods,
+            reason = "a child that nobody else starts or ends"
+        )]
+        let mut child = Command::new("cat")
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .spawn()
+            .unwrap();
+        let this = std::process::id();
+        let found = children_by_parent(this).unwrap();
+        let listed = children(this).unwrap();
+        let number = child.id();
+        drop(child.stdin.take());
+        child.wait().unwrap();
+        assert!(found.contains(&number) && listed.contains(&number));
+        assert!(!children_by_parent(number).unwrap().contains(&number));
+    }
+}

@@ -1,0 +1,39 @@
+//! Verifies that a fault or a heal took effect: on every node, and in time.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use testimony_engine::NodeName;
+use tokio::time::timeout;
+
+use crate::os::together::join_all;
+
+/// What was seen of an injection or a heal; on failure, why it is not as it should be.
+pub(crate) type Seen = Result<Option<String>, String>;
+
+/// Does the same to every node, all at once, and goes on to the end also if one of them fails.
+pub(crate) async fn all<'a, F>(
+    nodes: &'a BTreeSet<NodeName>,
+    act: impl Fn(&'a NodeName) -> F,
+) -> Seen
+where
+    F: Future<Output = Result<(), String>> + Send,
+{
+    let results = join_all(nodes.iter().map(act)).await;
+    let failed: Vec<String> = results.into_iter().filter_map(Result::err).collect();
+    if failed.is_empty() {
+        Ok(None)
+    } else {
+        Err(failed.join("; "))
+    }
+}
+
+/// What is not seen within the limit was not done; `what` goes on after the time that it took.
+pub(crate) async fn within(
+    limit: Duration,
+    what: &str,
+    seeing: impl Future<Output = Seen>,
+) -> Seen {
+    let late = |_| Err(format!("took longer than {} ms {what}", limit.as_millis()));
+    timeout(limit, seeing).await.unwrap_or_else(late)
+}
