@@ -1,17 +1,17 @@
 //! All protocols by their names, for those who run whichever is asked for.
 
-use crate::broadcast::Broadcast;
 use crate::machine::store::Store;
 use crate::paxos::{MultiPaxos, Paxos, PaxosRegister};
-use crate::primary_backup::PrimaryBackup;
-use crate::quorum::Quorum;
 use crate::raft::Raft;
 use crate::replica::{Servable, Setup, StartError};
-use crate::single::Single;
+use crate::simple::broadcast::Broadcast;
+use crate::simple::primary_backup::PrimaryBackup;
+use crate::simple::quorum::Quorum;
+use crate::simple::single::Single;
+use crate::simple::timestamp::Timestamp;
+use crate::simple::two_phase_commit::TwoPhaseCommit;
 #[cfg(feature = "tikv-raft")]
 use crate::tikv_raft::TikvRaft;
-use crate::timestamp::Timestamp;
-use crate::two_phase_commit::TwoPhaseCommit;
 
 /// What can be done with any protocol.
 pub trait Task {

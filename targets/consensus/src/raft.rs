@@ -5,57 +5,45 @@
 //! Members change one at a time, with a committed entry of the leader's own term before
 //! (`membership.rs`).
 
+mod interface;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
 use crate::bug::Bug;
-use crate::handover::Handover;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
-use crate::patience::Patience;
+use crate::parts::handover::Handover;
+use crate::parts::patience::Patience;
+use crate::replica::node_id::NodeId;
 
 mod audit;
-mod commit;
-mod config;
-mod durable;
 mod election;
-mod entry;
 mod follower;
-mod input;
 mod leader;
 mod log;
-mod members;
-mod membership;
-mod message;
-mod output;
-mod reads;
 mod replica;
-mod replication;
 mod requests;
 
-mod snapshot;
 mod snapshots;
 mod state;
-mod status;
-mod transfer;
 
 pub use crate::replica::{Reply, Request};
 pub use audit::{Insight, RaftAudit};
-pub use config::{Config, ConfigError};
-pub use durable::{Durable, StartError};
-pub use entry::{Entry, Index, Payload, Position, Term};
-pub use input::Input;
-pub use message::{Body, Envelope, Message};
-pub use output::{Event, Output};
+pub use interface::config::{Config, ConfigError};
+pub use interface::durable::{Durable, StartError};
+pub use interface::input::Input;
+pub use interface::message::{Body, Envelope, Message};
+pub use interface::output::{Event, Output};
+pub use interface::status::{Role, Status};
+pub use log::entry::{Entry, Index, Payload, Position, Term};
+pub use log::snapshot::Snapshot;
 pub use replica::Record;
-pub use snapshot::Snapshot;
-pub use status::{Role, Status};
 
 use election::Campaign;
 use leader::Leader;
 use log::Log;
-use members::Members;
+use log::members::Members;
 use state::{Rules, State};
 
 /// One node.

@@ -8,6 +8,8 @@
 //! functions. What must hold across all nodes goes into an [`Audit`]. `examples/own-protocol` does
 //! it.
 
+pub(crate) mod node_id;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Debug};
 use std::time::Duration;
@@ -18,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::machine::store::Store;
-use crate::node_id::NodeId;
+use node_id::NodeId;
 
 mod reply;
 mod request;

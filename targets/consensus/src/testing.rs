@@ -1,6 +1,7 @@
 //! Nodes of any protocol, their disks and the wire between them, for tests.
 
 mod led;
+pub(crate) mod stage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -10,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use crate::bug::Bug;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::replica::{
     Audit, Breach, Description, Disk, Input, Output, Replica, Reply, Request, Setup, View,
 };

@@ -12,9 +12,7 @@
 
 mod apply;
 mod disk;
-mod members;
 mod message;
-mod reads;
 mod ready;
 mod replica;
 mod requests;
@@ -22,7 +20,6 @@ mod snapshots;
 #[cfg(test)]
 mod tests;
 mod timeout;
-mod transfer;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -31,18 +28,18 @@ use std::time::Duration;
 use raft::prelude::ConfState;
 use raft::{INVALID_ID, RawNode, StateRole};
 
-use crate::handover::Handover;
-use crate::ledger::Ledger;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::parts::handover::Handover;
+use crate::parts::ledger::Ledger;
 use crate::raft::{Index, Term};
+use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
 
 pub use disk::{TikvDisk, TikvRecord};
 pub use message::TikvMessage;
 
 use disk::Log;
-use reads::Read;
+use requests::reads::Read;
 use timeout::Timeout;
 
 /// One node.

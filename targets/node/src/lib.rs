@@ -13,25 +13,22 @@
 //! too: [`serve_service`].
 
 mod error;
-mod front;
 mod http;
 mod listen;
-mod node;
 #[cfg(feature = "systems")]
 mod openraft;
 mod options;
 mod peers;
-mod process;
-mod protocol;
 mod runner;
+mod server;
 mod service;
 mod storage;
 
 #[cfg(feature = "systems")]
 pub use self::openraft::serve_openraft;
 pub use error::NodeError;
-pub use node::{Addresses, Node};
 pub use options::{NodeOptions, PeerAddress};
-pub use process::{serve, serve_service};
+pub use server::node::{Addresses, Node};
+pub use server::process::{serve, serve_service};
 pub use service::{Service, Silence, Traffic};
 pub use storage::StorageError;

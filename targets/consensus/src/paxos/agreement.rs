@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 
-use crate::node_id::NodeId;
 use crate::replica::Breach;
+use crate::replica::node_id::NodeId;
 
 /// Everything that was ever held for chosen, by place.
 #[derive(Clone, Debug)]

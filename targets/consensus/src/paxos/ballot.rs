@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 
 /// A round of one proposer. The node makes the numbers of different proposers different, as the
 /// algorithm demands; each proposer sees to it that it never uses one of its own twice.

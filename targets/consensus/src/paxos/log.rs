@@ -41,7 +41,7 @@ use super::state::State;
 use super::synod::{Deed, Instance, Site};
 use super::{Position, Snapshot, Synod};
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
 use crate::small_map::SmallMap;
 

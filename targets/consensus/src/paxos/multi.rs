@@ -31,17 +31,13 @@ mod acceptor;
 mod audit;
 mod campaign;
 mod disk;
-mod members;
 mod message;
 mod office;
-mod reads;
 mod replica;
-mod replication;
 mod requests;
 mod snapshots;
 #[cfg(test)]
 mod tests;
-mod transfer;
 
 use std::collections::BTreeMap;
 
@@ -49,12 +45,12 @@ use super::snapshots::Snapshots;
 use super::state::State;
 use super::{Action, Ballot, Position, Snapshot};
 use crate::bug::Bug;
-use crate::handover::Handover;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
-use crate::patience::Patience;
+use crate::parts::handover::Handover;
+use crate::parts::patience::Patience;
+use crate::parts::settings::Settings;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
-use crate::settings::Settings;
 
 pub use audit::MultiAudit;
 pub use disk::{MultiDisk, MultiRecord, Slot};

@@ -32,7 +32,7 @@ use serde_json::Value;
 
 use super::synod::{Deed, Instance, Site};
 use crate::machine::store::{Command, Query, Response, Store};
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply, Request};
 
 pub use audit::RegisterAudit;

@@ -15,7 +15,7 @@ pub struct Snapshot {
     /// The last position that is in it.
     pub position: Position,
     /// Machine, sessions and members.
-    #[serde(with = "crate::hex")]
+    #[serde(with = "crate::parts::hex")]
     pub data: Vec<u8>,
 }
 

@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use super::Action;
 use crate::machine::{MalformedSnapshot, StateMachine};
-use crate::node_id::NodeId;
+use crate::parts::sessions::Sessions;
 use crate::replica::Reply;
-use crate::sessions::Sessions;
+use crate::replica::node_id::NodeId;
 
 /// So many sessions are kept; the one that was used least recently goes first.
 const SESSIONS_MAX: usize = 10_000;

@@ -11,7 +11,7 @@ use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
 
 use super::Ballot;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 
 /// A round that is not through after so many ticks is given up; twice as many after each failure.
 const PATIENCE: u64 = 10;

@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use super::{Index, Term};
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output, Replica, Role, View};
 use crate::small_map::SmallMap;
 

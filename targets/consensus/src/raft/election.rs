@@ -6,7 +6,7 @@ use super::leader::Leader;
 use super::{Ballot, Body, Event, Payload, Post, Raft, Reply, Term};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 
 /// A campaign under way.
 #[derive(Clone, Debug)]

@@ -3,7 +3,7 @@
 use super::{Body, Entry, Event, Index, Members, Output, Position, Raft, Snapshot, State, Term};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 
 /// Entries from a leader.
 pub(super) struct Append<C> {

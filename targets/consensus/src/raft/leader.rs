@@ -1,10 +1,16 @@
 //! What a leader keeps besides the log. Pure.
 
+pub(super) mod commit;
+pub(super) mod membership;
+pub(super) mod reads;
+pub(super) mod replication;
+pub(super) mod transfer;
+
 use std::collections::{BTreeSet, VecDeque};
 
-use super::entry::Index;
+use super::log::entry::Index;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::small_map::SmallMap;
 
 /// A leader's view of its term.

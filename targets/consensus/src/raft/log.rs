@@ -1,6 +1,10 @@
 //! The log in memory. Pure.
 
-use super::entry::{Entry, Index, Position, Term};
+pub(super) mod entry;
+pub(super) mod members;
+pub(super) mod snapshot;
+
+use entry::{Entry, Index, Position, Term};
 
 /// Entries behind a base. The base is the beginning of time or an entry that a snapshot contains.
 #[derive(Clone, Debug)]

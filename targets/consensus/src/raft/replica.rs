@@ -12,7 +12,7 @@ use super::{
     Snapshot, Term,
 };
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::replica::{self, Description, Disk, Note, Replica, Setup, StartError, TICK, View};
 
 /// What a Raft node saves in one piece.

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::Reply;
-use super::entry::{Entry, Index, Payload};
+use super::log::entry::{Entry, Index, Payload};
 use crate::bug::Bug;
 use crate::machine::{Comparison, MalformedSnapshot, StateMachine};
-use crate::node_id::NodeId;
-use crate::sessions::{Known, Sessions};
+use crate::parts::sessions::{Known, Sessions};
+use crate::replica::node_id::NodeId;
 
 /// The machine and the sessions, as of an entry.
 #[derive(Clone, Debug)]

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::node_id::NodeId;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 
 /// The one answer that every request gets, sooner or later, while the node lives.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

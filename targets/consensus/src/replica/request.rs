@@ -1,7 +1,7 @@
 //! What clients and operators ask of a node.
 
+use super::node_id::NodeId;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 
 /// What clients and operators want.
 #[derive(Clone, Debug, PartialEq)]

@@ -8,7 +8,7 @@ use super::Net;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::machine::counter::{Command, Counter, Query};
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Replica, Reply, Request, Role};
 
 /// Adds one, once per session and number.

@@ -5,8 +5,8 @@ use raft::StateRole;
 use raft::prelude::{ConfChange, Entry, EntryType};
 
 use super::TikvRaft;
-use crate::ledger::Update;
 use crate::machine::StateMachine;
+use crate::parts::ledger::Update;
 use crate::replica::{Note, Reply};
 
 impl<M: StateMachine> TikvRaft<M> {

@@ -4,7 +4,7 @@ use raft::prelude::{Message, MessageType, Ready};
 
 use super::{TikvMessage, TikvRaft, TikvRecord};
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output};
 
 impl<M: StateMachine> TikvRaft<M> {

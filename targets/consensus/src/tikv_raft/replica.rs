@@ -9,12 +9,12 @@ use raft::{Config, RawNode, ReadOnlyOption, StateRole};
 use slog::{Discard, Logger, o};
 
 use super::{Log, TikvDisk, TikvMessage, TikvRaft, TikvRecord, Timeout};
-use crate::ledger::Ledger;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::parts::ledger::Ledger;
+use crate::parts::settings::Settings;
 use crate::raft::{Index, Insight, RaftAudit, Term};
+use crate::replica::node_id::NodeId;
 use crate::replica::{Description, Input, Output, Replica, Role, Setup, StartError, View};
-use crate::settings::Settings;
 
 /// A message carries so many bytes of entries at most, as in TiKV.
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;

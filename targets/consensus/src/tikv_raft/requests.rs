@@ -1,8 +1,12 @@
 //! What clients and operators want, and who may have it.
 
+pub(super) mod members;
+pub(super) mod reads;
+pub(super) mod transfer;
+
 use super::{Proposal, TikvRaft};
-use crate::ledger::{Update, Wish};
 use crate::machine::StateMachine;
+use crate::parts::ledger::{Update, Wish};
 use crate::replica::{Reply, Request};
 
 impl<M: StateMachine> TikvRaft<M> {

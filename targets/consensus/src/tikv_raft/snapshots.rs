@@ -4,10 +4,10 @@ use raft::SnapshotStatus;
 use raft::prelude::{Snapshot, SnapshotMetadata};
 
 use super::{TikvRaft, TikvRecord};
-use crate::ledger::Ledger;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::parts::ledger::Ledger;
 use crate::replica::Note;
+use crate::replica::node_id::NodeId;
 
 /// After so many ticks a snapshot that was sent is taken for lost. The crate sends nothing else to
 /// its receiver until it is told what became of it.

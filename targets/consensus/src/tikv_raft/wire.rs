@@ -3,7 +3,7 @@
 use protobuf::Message;
 use serde::{Deserializer, Serializer, de, ser};
 
-use crate::hex;
+use crate::parts::hex;
 
 pub(super) fn serialize<T: Message, S: Serializer>(data: &T, out: S) -> Result<S::Ok, S::Error> {
     let bytes = data.write_to_bytes().map_err(ser::Error::custom)?;

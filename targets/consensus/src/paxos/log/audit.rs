@@ -7,9 +7,9 @@
 use super::Paxos;
 use super::message::Batch;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 use crate::paxos::Position;
 use crate::paxos::agreement::Agreement;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output};
 
 /// What was ever held for chosen.

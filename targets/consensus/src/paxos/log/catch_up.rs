@@ -5,8 +5,8 @@ use rand::RngExt;
 use super::Paxos;
 use super::message::{Batch, Said};
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 use crate::paxos::Position;
+use crate::replica::node_id::NodeId;
 
 /// How often a node asks, in ticks.
 const EVERY: u64 = 20;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use super::Paxos;
 use super::message::Said;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 use crate::paxos::Position;
 use crate::replica::Reply;
+use crate::replica::node_id::NodeId;
 use crate::small_map::SmallMap;
 
 /// Who has not answered after so many ticks is asked again.

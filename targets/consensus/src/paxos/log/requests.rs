@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Paxos;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 use crate::paxos::Action;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Reply, Request};
 
 /// A request's part of the log. Who and which tell it apart from all others.

@@ -3,7 +3,7 @@
 use super::message::Said;
 use super::{LogRecord, Paxos, Snapshot};
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output};
 
 impl<M: StateMachine> Paxos<M> {

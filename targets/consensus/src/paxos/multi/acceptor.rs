@@ -4,8 +4,8 @@ use super::message::{Accept, Accepted, Message};
 use super::{Action, Ballot, MultiPaxos, MultiRecord, Position, Post, Slot, Snapshot};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 use crate::replica::Note;
+use crate::replica::node_id::NodeId;
 
 impl<M: StateMachine> MultiPaxos<M> {
     /// Phase 1. Who asks again is told again: the answer may be lost.

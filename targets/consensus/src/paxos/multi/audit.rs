@@ -7,9 +7,9 @@
 
 use super::MultiPaxos;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 use crate::paxos::agreement::Agreement;
 use crate::paxos::{Action, Position};
+use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output};
 
 /// What was ever held for chosen.

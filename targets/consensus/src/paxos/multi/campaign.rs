@@ -7,8 +7,8 @@ use super::office::Office;
 use super::{Action, Ballot, MultiPaxos, MultiRecord, Position, Post, Slot, Snapshot};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
 use crate::replica::Note;
+use crate::replica::node_id::NodeId;
 
 /// A campaign under way.
 #[derive(Clone, Debug)]

@@ -1,10 +1,15 @@
 //! What a leader keeps besides the log. Pure.
 
+pub(super) mod members;
+pub(super) mod reads;
+pub(super) mod replication;
+pub(super) mod transfer;
+
 use std::collections::VecDeque;
 
 use super::{Ballot, Position};
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
+use crate::replica::node_id::NodeId;
 use crate::small_map::SmallMap;
 
 /// A leader's view of its ballot.

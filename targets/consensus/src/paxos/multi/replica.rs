@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use super::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, Post};
 use crate::machine::StateMachine;
-use crate::node_id::NodeId;
-use crate::patience::Patience;
+use crate::parts::patience::Patience;
+use crate::parts::settings::Settings;
 use crate::paxos::snapshots::Snapshots;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Description, Input, Output, Replica, Role, Setup, StartError, View};
-use crate::settings::Settings;
 
 impl<M: StateMachine> Replica for MultiPaxos<M> {
     type Machine = M;

@@ -4,8 +4,8 @@
 //! at once, and forgets it if it dies before its disk is done, so that is not looked at.
 
 use super::{PaxosRegister, Proposal};
-use crate::node_id::NodeId;
 use crate::paxos::agreement::Agreement;
+use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output};
 
 /// What was ever held for chosen.

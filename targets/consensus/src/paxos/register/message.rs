@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::node_id::NodeId;
 use crate::paxos::Synod;
+use crate::replica::node_id::NodeId;
 
 /// A message about one key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

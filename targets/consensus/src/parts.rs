@@ -1,0 +1,9 @@
+//! Building blocks that several protocols share: sessions, journals, election timeouts, handovers.
+
+pub(crate) mod handover;
+pub(crate) mod hex;
+pub(crate) mod journal;
+pub(crate) mod ledger;
+pub(crate) mod patience;
+pub(crate) mod sessions;
+pub(crate) mod settings;

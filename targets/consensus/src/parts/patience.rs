@@ -1,0 +1,77 @@
+//! How long a node waits for a leader before it wants to lead.
+
+use std::ops::Range;
+
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+
+use crate::replica::node_id::NodeId;
+
+/// A time for each term, drawn by chance: two who wanted to lead at the same moment, so that
+/// neither could, want it at different moments in the next term (Ongaro and Ousterhout, "In Search
+/// of an Understandable Consensus Algorithm", section 5.2).
+///
+/// It depends on the node and the term alone, and not on how many messages came meanwhile. So a run
+/// from which an operation was left out has the same leaders as before.
+pub(crate) struct Patience {
+    chance: ChaCha8Rng,
+    ticks: Range<u64>,
+    /// What was drawn last, and for which term.
+    drawn: Option<(u64, u64)>,
+}
+
+impl Patience {
+    /// That of a node, within so many ticks.
+    pub(crate) fn new<T>(seed: u64, id: NodeId, ticks: &Range<T>) -> Self
+    where
+        T: Copy + Into<u64>,
+    {
+        Patience {
+            chance: ChaCha8Rng::seed_from_u64(seed ^ id.0.rotate_left(32)),
+            ticks: ticks.start.into()..ticks.end.into(),
+            drawn: None,
+        }
+    }
+
+    /// For how many ticks it waits in this term.
+    pub(crate) fn in_term(&mut self, term: u64) -> u64 {
+        if let Some((known, ticks)) = self.drawn
+            && known == term
+        {
+            return ticks;
+        }
+        self.chance.set_stream(term);
+        self.chance.set_word_pos(0);
+        let ticks = self.chance.random_range(self.ticks.clone());
+        self.drawn = Some((term, ticks));
+        ticks
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn of(node: u64) -> Patience {
+        Patience::new(1, NodeId(node), &(15_u64..30))
+    }
+
+    #[test]
+    fn a_term_has_its_time_whatever_was_asked_before() {
+        let (mut one, mut other) = (of(1), of(1));
+        let times: Vec<u64> = (1..=40).map(|term| one.in_term(term)).collect();
+        assert_eq!(other.in_term(40), times[39]);
+        assert_eq!((other.in_term(7), other.in_term(7)), (times[6], times[6]));
+        assert!(times.iter().all(|time| (15..30).contains(time)));
+        assert!(times.iter().collect::<BTreeSet<_>>().len() > 10);
+    }
+
+    #[test]
+    fn nodes_differ_in_most_terms() {
+        let (mut one, mut other) = (of(1), of(2));
+        let alike = (1..=100).filter(|term| one.in_term(*term) == other.in_term(*term));
+        assert!(alike.count() < 20);
+    }
+}

@@ -1,0 +1,77 @@
+//! Reads without the log, by the crate's `ReadIndex`: it says from which entry on a read may be
+//! answered, once a majority has confirmed who leads.
+//!
+//! In the mode `lease-reads` it asks no majority, and in the mode `follower-reads` any node may be
+//! asked, which then asks its leader.
+
+use raft::ReadState;
+
+use crate::machine::StateMachine;
+use crate::raft::Index;
+use crate::tikv_raft::TikvRaft;
+
+/// After so many ticks it is asked again: the question to another node may be lost.
+const PATIENCE: u64 = 20;
+
+/// A read that waits.
+pub(in crate::tikv_raft) struct Read<M: StateMachine> {
+    query: M::Query,
+    /// What names it to the crate: never the same again, not after a restart either, since the
+    /// leader may still have the question of before.
+    name: Vec<u8>,
+    /// When the crate is to be asked.
+    ask_at: u64,
+    /// The state must have this entry.
+    index: Option<Index>,
+}
+
+impl<M: StateMachine> TikvRaft<M> {
+    pub(in crate::tikv_raft) fn on_query(&mut self, ticket: u64, query: M::Query) {
+        let clock = u64::try_from(self.clock.as_nanos()).unwrap_or(u64::MAX);
+        let name = [ticket, self.id.0, clock].map(u64::to_be_bytes).concat();
+        let read = Read {
+            query,
+            name,
+            ask_at: self.now,
+            index: None,
+        };
+        self.reads.insert(ticket, read);
+    }
+
+    /// The crate drops questions until its leader has committed an entry of its own term.
+    pub(in crate::tikv_raft) fn ask_for_reads(&mut self) {
+        let knows = match self.is_leader() {
+            true => self.node.raft.commit_to_current_term(),
+            false => self.leader().is_some(),
+        };
+        if !knows {
+            return;
+        }
+        for read in self.reads.values_mut() {
+            if read.index.is_none() && read.ask_at <= self.now {
+                read.ask_at = self.now + PATIENCE;
+                self.node.read_index(read.name.clone());
+            }
+        }
+    }
+
+    pub(in crate::tikv_raft) fn confirm_reads(&mut self, states: Vec<ReadState>) {
+        for state in states {
+            let ticket = state.request_ctx.first_chunk().copied();
+            let read = ticket.and_then(|bytes| self.reads.get_mut(&u64::from_be_bytes(bytes)));
+            if let Some(read) = read.filter(|read| read.name == state.request_ctx) {
+                read.index = Some(state.index);
+            }
+        }
+    }
+
+    pub(in crate::tikv_raft) fn answer_reads(&mut self) {
+        let applied = self.applied;
+        let is_ready = |_: &u64, read: &mut Read<M>| read.index.is_some_and(|at| at <= applied);
+        let ready: Vec<_> = self.reads.extract_if(.., is_ready).collect();
+        for (ticket, read) in ready {
+            let reply = self.ledger.query(&read.query);
+            self.reply(ticket, reply);
+        }
+    }
+}

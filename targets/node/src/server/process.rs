@@ -1,0 +1,103 @@
+//! A node as a process: it says that it serves, and ends when it is told to.
+
+use std::io::{self, Write};
+
+use serde_json::json;
+use testimony_consensus::NodeId;
+use testimony_consensus::bug::Bug;
+use testimony_consensus::replica::Servable;
+use tokio::signal::unix::{SignalKind, signal};
+
+use super::front::Front;
+use super::node::{Addresses, Running};
+use super::protocol::Protocol;
+use crate::error::NodeError;
+use crate::options::NodeOptions;
+use crate::service::Service;
+
+/// Runs a node of a protocol until `shutdown` resolves, or until SIGTERM or SIGINT. Its first line
+/// on stdout says in JSON that it serves, and where. When it returns, everything is on the disk.
+///
+/// # Errors
+/// If the node cannot start, and when its disk fails: then nobody knows what is on it, and the next
+/// start finds out.
+pub async fn serve<R: Servable>(
+    options: NodeOptions,
+    shutdown: impl Future<Output = ()>,
+) -> Result<(), NodeError> {
+    serve_protocol(Protocol::of::<R>(), options, shutdown).await
+}
+
+async fn serve_protocol(
+    protocol: Protocol,
+    options: NodeOptions,
+    shutdown: impl Future<Output = ()>,
+) -> Result<(), NodeError> {
+    let told = told(shutdown)?;
+    warn_of(options.bug)?;
+    let id = options.id;
+    let node = Running::start(protocol, options).await?;
+    announce(id, node.addresses())?;
+    node.run(told).await
+}
+
+/// Serves clients through something that runs already and is no
+/// [`Replica`](testimony_consensus::Replica), until `shutdown` resolves or the process is told to
+/// end. `peer` is where it listens for other nodes. Data and peers are its own business; it is
+/// dropped before this returns.
+///
+/// # Errors
+/// If the address for clients is taken.
+pub async fn serve_service<S: Service>(
+    options: &NodeOptions,
+    peer: std::net::SocketAddr,
+    service: S,
+    shutdown: impl Future<Output = ()>,
+) -> Result<(), NodeError> {
+    let told = told(shutdown)?;
+    warn_of(options.bug)?;
+    let front = Front::open(options, Box::new(service))?;
+    let http = front.address();
+    announce(options.id, Addresses { peer, http })?;
+    front.run(told).await;
+    Ok(())
+}
+
+/// Resolves when the process is to end.
+fn told(shutdown: impl Future<Output = ()>) -> Result<impl Future<Output = ()>, NodeError> {
+    let listen = |kind, what| signal(kind).map_err(NodeError::system(what));
+    let mut terminate = listen(SignalKind::terminate(), "cannot listen for SIGTERM")?;
+    let mut interrupt = listen(SignalKind::interrupt(), "cannot listen for SIGINT")?;
+    Ok(async move {
+        tokio::select! {
+            () = shutdown => {}
+            _ = terminate.recv() => tracing::info!("SIGTERM: stopping"),
+            _ = interrupt.recv() => tracing::info!("SIGINT: stopping"),
+        }
+    })
+}
+
+/// Says on stdout that the node serves, in one line of JSON.
+fn announce(id: NodeId, Addresses { peer, http }: Addresses) -> Result<(), NodeError> {
+    let line = json!({ "ready": true, "id": id, "peer": peer, "http": http });
+    let mut stdout = io::stdout().lock();
+    writeln!(stdout, "{line}")
+        .and_then(|()| stdout.flush())
+        .map_err(NodeError::system("cannot write to stdout"))
+}
+
+/// Whoever runs a node with a bug shall know it, whatever is done with its log.
+fn warn_of(bug: Option<Bug>) -> Result<(), NodeError> {
+    let Some(bug) = bug else { return Ok(()) };
+    tracing::warn!(%bug, "this node is wrong on purpose: {}", bug.summary());
+    let (name, summary) = (bug.name(), bug.summary());
+    let line = "!".repeat(78);
+    let text = format!(
+        "{line}\n!! PLANTED BUG `{name}`: {summary}.\n!! This node is WRONG ON PURPOSE. \
+         It exists to test testers; never give it data that you need.\n{line}\n"
+    );
+    io::stderr()
+        .lock()
+        .write_all(text.as_bytes())
+        .map_err(NodeError::system("cannot write to stderr"))
+}
