@@ -5,15 +5,11 @@
 
 mod administrator;
 mod client;
+mod errors;
 mod exchange;
-mod mishap;
-pub mod openraft;
-mod paxos;
-pub mod raft;
+mod protocols;
 mod settings;
-mod simple;
 mod status;
-mod tikv_raft;
 mod wire;
 
 use testimony_engine::{
@@ -22,13 +18,17 @@ use testimony_engine::{
 };
 use testimony_history::Model;
 
-use crate::wire::CONNECT_TIMEOUT;
-use crate::{TargetError, TargetOptions, http, planted};
+use crate::client::http;
+use crate::client::wire::CONNECT_TIMEOUT;
+use crate::{TargetError, TargetOptions};
 use client::MapClient;
 use exchange::Exchange;
+use protocols::planted;
+use protocols::{paxos, simple, tikv_raft};
 use settings::Settings;
 
-pub(crate) use tikv_raft::NAME as TIKV_RAFT;
+pub(crate) use protocols::tikv_raft::NAME as TIKV_RAFT;
+pub use protocols::{openraft, raft};
 
 /// A cluster of one of the bundled protocols.
 #[derive(Debug)]

@@ -6,22 +6,11 @@
 //! a failure would manufacture violations, and to call a failure unknown would hide them.
 
 pub mod bundled;
-mod change;
-mod demands;
-pub mod etcd;
-mod http;
-pub mod installed;
-mod mishap;
-pub mod nats;
+mod client;
 pub mod own;
-mod planted;
-pub mod postgres;
-pub mod redis;
 #[cfg(test)]
 mod testing;
-mod text;
-mod wire;
-pub mod zookeeper;
+mod third_party;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -31,13 +20,17 @@ use testimony_engine::{Plan, Target, TargetInfo};
 use testimony_history::Model;
 use thiserror::Error;
 
-use crate::bundled::{BundledTarget, openraft};
-use crate::demands::Demands;
-use crate::etcd::EtcdTarget;
-use crate::nats::NatsTarget;
-use crate::postgres::PostgresTarget;
-use crate::redis::RedisTarget;
-use crate::zookeeper::ZooKeeperTarget;
+use crate::bundled::BundledTarget;
+use bundled::openraft;
+use third_party::etcd::EtcdTarget;
+use third_party::nats::NatsTarget;
+use third_party::postgres::PostgresTarget;
+use third_party::redis::RedisTarget;
+use third_party::scaffold::demands::Demands;
+use third_party::zookeeper::ZooKeeperTarget;
+
+pub use third_party::scaffold::installed;
+pub use third_party::{etcd, nats, postgres, redis, zookeeper};
 
 /// What the caller decides about a target.
 #[derive(Clone, Debug)]

@@ -35,7 +35,7 @@ use testimony_engine::{
 };
 use testimony_history::{Function, Model};
 
-use crate::http;
+use crate::client::http;
 use client::OwnClient;
 
 /// The target's name in plans.

@@ -8,8 +8,8 @@ use testimony_engine::map_lock::{self, LockStep};
 use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId};
 use testimony_history::{Call, Ending, Reply};
 
+use super::errors::Certainty;
 use super::exchange::{Asked, Exchange, Patience, Question, Unanswered};
-use super::mishap::Certainty;
 use super::settings::Settings;
 use super::wire;
 

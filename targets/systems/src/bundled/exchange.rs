@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 use testimony_engine::{Cluster, NodeName};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use super::mishap::{Certainty, Mishap, Next};
+use super::errors::{Certainty, Mishap, Next};
 
 /// How many answers in a row may name another node; an election can make two nodes name each other.
 const REDIRECTS_MAX: u32 = 5;

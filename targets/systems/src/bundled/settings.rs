@@ -82,7 +82,7 @@ impl Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bundled::raft;
+    use crate::bundled::protocols::raft;
 
     fn settings(name: &str, value: &str) -> Result<Settings, TargetError> {
         let options = TargetOptions {

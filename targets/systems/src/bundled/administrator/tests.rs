@@ -113,7 +113,7 @@ fn status(name: &str, state: &State) -> Json {
 
 async fn carry_out_on(cluster: &Cluster, action: AdminAction) -> Result<(), AdminError> {
     carry_out(
-        &crate::http::client(crate::wire::CONNECT_TIMEOUT),
+        &crate::client::http::client(crate::client::wire::CONNECT_TIMEOUT),
         cluster,
         &action,
     )

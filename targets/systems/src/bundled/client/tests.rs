@@ -88,7 +88,7 @@ impl Scene {
             apart: false,
         };
         let exchange = Exchange::new(
-            crate::http::client(crate::wire::CONNECT_TIMEOUT),
+            crate::client::http::client(crate::client::wire::CONNECT_TIMEOUT),
             &cluster(&addresses),
         );
         let settings = Settings::of_clients(DEADLINE, true);

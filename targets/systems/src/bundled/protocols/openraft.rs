@@ -1,0 +1,112 @@
+//! Servers built from the crate `openraft`: others wrote the protocol, and all else is as in the
+//! bundled ones.
+
+use testimony_engine::FaultKind::{KillAll, KillLeader, RollingRestart, TransferLeader};
+use testimony_engine::{FaultKind, NemesisDraft, RunProfile, SpanRange, TargetInfo};
+
+use crate::bundled::{BundledTarget, of, settings};
+use crate::{TargetError, TargetOptions};
+
+/// The target's name on the command line.
+pub const NAME: &str = "openraft";
+
+/// It is not saved which entry was committed last.
+const UNSAVED: &str = "unsaved-commits";
+
+/// What can be tested of it. The settings are openraft's own, by its own names.
+pub fn info() -> TargetInfo {
+    TargetInfo {
+        modes: vec![UNSAVED.to_owned()],
+        labs: ["process", "netns"].map(str::to_owned).into(),
+        // openraft 0.9 cannot hand leadership over.
+        faults: FaultKind::of_crashes()
+            .filter(|kind| *kind != TransferLeader)
+            .collect(),
+        beyond: [].into(),
+        // A leader saves entry by entry, and twice for each: the disk of a busy machine does not
+        // follow much more.
+        profile: RunProfile {
+            rate: Some(100),
+            ..RunProfile::default()
+        },
+        mode_profiles: [(UNSAVED.to_owned(), quick_restarts())].into(),
+        settings: settings::with(&[
+            ("election-timeout-min", "400"),
+            ("election-timeout-max", "800"),
+            ("heartbeat-interval", "200"),
+            ("install-snapshot-timeout", "2000"),
+            ("max-in-snapshot-log-to-keep", "100"),
+            ("replication-lag-threshold", "1000"),
+            ("snapshot-policy", "since_last:500"),
+        ]),
+        ..of(
+            NAME,
+            "five servers built from the crate openraft, with a key-value map",
+        )
+    }
+}
+
+/// The target.
+///
+/// # Errors
+/// If this program was built without it, or there is no such mode, bug, or setting.
+pub fn target(options: TargetOptions) -> Result<BundledTarget, TargetError> {
+    if !cfg!(feature = "systems") {
+        return Err(TargetError::NotBuilt {
+            target: NAME.to_owned(),
+            feature: "systems",
+        });
+    }
+    match options.mode.as_deref() {
+        None | Some(UNSAVED) => BundledTarget::new(info(), options),
+        Some(other) => Err(TargetError::Refused {
+            target: NAME.to_owned(),
+            reason: format!("there is no mode `{other}`, only `{UNSAVED}`"),
+        }),
+    }
+}
+
+/// A leader that is back before anybody has missed it goes on leading.
+fn quick_restarts() -> RunProfile {
+    RunProfile {
+        nemesis: NemesisDraft {
+            kinds: Some([KillLeader, KillAll, RollingRestart].into()),
+            duration: Some(SpanRange::millis(20, 100)),
+            ..NemesisDraft::default()
+        },
+        ..RunProfile::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[cfg(feature = "systems")]
+    use testimony_engine::Target;
+
+    use super::*;
+
+    fn made(mode: Option<&str>) -> Result<BundledTarget, TargetError> {
+        target(TargetOptions {
+            program: "/bin/testimony".into(),
+            mode: mode.map(str::to_owned),
+            bug: None,
+            settings: [].into(),
+        })
+    }
+
+    #[test]
+    #[cfg(not(feature = "systems"))]
+    fn a_program_that_lacks_it_says_how_to_build_one_that_has_it() {
+        let error = made(None).unwrap_err().to_string();
+        assert!(error.contains("--features systems") && !error.contains('\n'));
+    }
+
+    #[test]
+    #[cfg(feature = "systems")]
+    fn it_is_started_in_its_modes_and_in_no_other() {
+        assert_eq!(made(Some(UNSAVED)).unwrap().info().name, NAME);
+        assert!(made(None).is_ok());
+        let error = made(Some("no-such-mode")).unwrap_err();
+        assert!(matches!(error, TargetError::Refused { .. }));
+    }
+}

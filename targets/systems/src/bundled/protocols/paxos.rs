@@ -1,0 +1,132 @@
+//! Paxos: what each of its three forms can be put under.
+//!
+//! All stand crashes, any network, and disks that fail; a disk that forgets and a node that lies
+//! are beyond what Paxos promises.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use testimony_consensus::bug::Bug;
+use testimony_engine::FaultKind::{
+    Bridge, Flapping, Halves, IsolateLeader, KillAll, KillLeader, KillVoter, Membership, OneWay,
+    PauseLeader, SlowLinks, SnapshotNow, TransferLeader,
+};
+use testimony_engine::{FaultKind, RunProfile, SpanRange, TargetInfo, WorkloadDraft, WorkloadKind};
+use testimony_history::Model;
+
+use super::planted::{self, faults};
+use crate::bundled::{settings, with_elections};
+
+/// All of them.
+pub(in crate::bundled) fn all() -> Vec<TargetInfo> {
+    vec![paxos_register(), paxos(), multi_paxos()]
+}
+
+fn paxos_register() -> TargetInfo {
+    let usual = RunProfile {
+        workload: WorkloadDraft {
+            name: Some(WorkloadKind::Propose),
+            ..WorkloadDraft::default()
+        },
+        ..RunProfile::default()
+    };
+    TargetInfo {
+        leaderless: true,
+        modes: vec!["no-back-off".to_owned()],
+        models: vec![Model::Kv],
+        workloads: vec![WorkloadKind::Propose],
+        faults: of_nodes(),
+        profile: usual,
+        ..of(
+            "paxos-register",
+            "keys that are chosen once, each by single-decree Paxos",
+        )
+    }
+}
+
+fn paxos() -> TargetInfo {
+    TargetInfo {
+        leaderless: true,
+        modes: vec!["quorum-read".to_owned()],
+        faults: of_nodes().into_iter().chain([SnapshotNow]).collect(),
+        settings: settings::with(&[("snapshot-every", "1000")]),
+        ..of(
+            "paxos",
+            "a replicated log without a leader: each position is chosen by Paxos",
+        )
+    }
+}
+
+fn multi_paxos() -> TargetInfo {
+    let name = "multi-paxos";
+    TargetInfo {
+        bugs: planted::bugs(name, profile),
+        ..with_elections(name, "a replicated log with a leader that Paxos chooses")
+    }
+}
+
+fn of(name: &str, summary: &str) -> TargetInfo {
+    TargetInfo {
+        faults: FaultKind::of_crashes().collect(),
+        bugs: planted::bugs(name, profile),
+        ..crate::bundled::of(name, summary)
+    }
+}
+
+/// What a system can be put under in which nobody leads, and nothing is asked of an operator.
+fn of_nodes() -> BTreeSet<FaultKind> {
+    let of_leaders = [
+        IsolateLeader,
+        KillLeader,
+        PauseLeader,
+        TransferLeader,
+        Membership,
+        SnapshotNow,
+    ];
+    let all = FaultKind::of_crashes();
+    all.filter(|kind| !of_leaders.contains(kind)).collect()
+}
+
+fn profile(bug: Bug) -> RunProfile {
+    match bug {
+        Bug::PaxosForgottenPromise => promises_and_restarts(),
+        Bug::PaxosUncheckedAccept => faults(&[(PauseLeader, 3), (IsolateLeader, 2), (Flapping, 1)]),
+        Bug::PaxosReusedRound => elections_at_the_same_time(),
+        Bug::PaxosOwnValue => faults(&[(KillLeader, 2), (IsolateLeader, 2), (KillAll, 1)]),
+        Bug::PaxosMinority => faults(&[(Halves, 4), (IsolateLeader, 1)]),
+        // Those of other targets.
+        _ => RunProfile::default(),
+    }
+}
+
+/// A forgotten promise counts if the acceptor restarts right after it while the leader of before
+/// still sends, which does not hear its successor over a bridge. Few acceptors make each of them
+/// count.
+fn promises_and_restarts() -> RunProfile {
+    let weights = [(KillVoter, 20), (Bridge, 8), (SlowLinks, 2)];
+    let long = SpanRange::millis(1_500, 4_000);
+    let mut profile = faults(&weights);
+    profile.nemesis.duration = Some(SpanRange::millis(10, 40));
+    profile.nemesis.durations = [Bridge, SlowLinks].map(|kind| (kind, long)).into();
+    profile.nemesis.gap = Some(SpanRange::millis(50, 250));
+    profile.nemesis.overlap = Some(80);
+    profile.nodes = Some(3);
+    profile
+}
+
+/// Two nodes that campaign together begin the same round. So elections are frequent, their timeouts
+/// are close together, and what candidates say takes its time.
+fn elections_at_the_same_time() -> RunProfile {
+    let weights = [
+        (KillLeader, 4),
+        (IsolateLeader, 3),
+        (SlowLinks, 2),
+        (OneWay, 2),
+    ];
+    let mut profile = faults(&weights);
+    profile.nemesis.duration = Some(SpanRange::millis(300, 1_000));
+    profile.nemesis.gap = Some(SpanRange::millis(50, 300));
+    profile.nemesis.overlap = Some(60);
+    let election = ("election".to_owned(), "200-230".to_owned());
+    profile.settings = BTreeMap::from([election]);
+    profile
+}

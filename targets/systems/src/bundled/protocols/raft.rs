@@ -1,0 +1,142 @@
+//! Raft: what it can be put under, and the faults and operations that show each planted bug.
+//!
+//! A profile chooses what happens to the cluster, never what the workload may be answered or how
+//! the history is judged.
+
+use std::collections::BTreeMap;
+
+use testimony_consensus::bug::Bug;
+use testimony_engine::FaultKind::{
+    Bridge, DropConnections, Flapping, Halves, IsolateLeader, KillAll, KillLeader, KillMinority,
+    KillOne, KillVoter, Membership, OneWay, PauseLeader, RollingRestart, SlowLinks, SnapshotNow,
+    TransferLeader,
+};
+use testimony_engine::{FaultKind, Mix, RunProfile, SpanRange, TargetInfo, WorkloadDraft};
+
+use super::planted::{self, faults};
+use crate::bundled::settings;
+
+/// The target's name on the command line.
+pub const NAME: &str = "raft";
+
+/// What can be tested of it.
+pub fn info() -> TargetInfo {
+    TargetInfo {
+        faults: FaultKind::of_crashes()
+            .chain(FaultKind::of_consensus())
+            .collect(),
+        settings: settings::with(&[
+            ("election", "150-300"),
+            ("heartbeat", "40"),
+            ("snapshot-every", "500"),
+            ("batch", "256"),
+            ("lease-reads", "false"),
+        ]),
+        bugs: planted::bugs(NAME, profile),
+        ..crate::bundled::of(
+            NAME,
+            "five Raft servers with a key-value map, bundled with Testimony",
+        )
+    }
+}
+
+fn profile(bug: Bug) -> RunProfile {
+    match bug {
+        Bug::LocalReads => faults(&[(IsolateLeader, 2), (Halves, 2), (SlowLinks, 1)]),
+        Bug::StaleLeaderRead => faults(&[(PauseLeader, 3), (IsolateLeader, 2), (OneWay, 1)]),
+        Bug::VoteNotPersisted => elections_with_restarts(),
+        Bug::TermNotPersisted => forgotten_terms(),
+        Bug::AckBeforeMajority => faults(&[(IsolateLeader, 3), (Halves, 1), (KillLeader, 1)]),
+        Bug::AckBeforeFsync => faults(&[(KillAll, 3), (KillMinority, 1)]),
+        Bug::CommitEarlierTerm => leaders_that_come_and_go(),
+        Bug::RetryAppliedTwice => impatient_clients(),
+        Bug::TornCas => contended_cas(),
+        Bug::SnapshotMissesLast => frequent_snapshots(),
+        Bug::HalfQuorum => faults(&[(Halves, 4), (IsolateLeader, 1)]),
+        Bug::StaleAppendTruncates => faults(&[(PauseLeader, 3), (IsolateLeader, 2), (Flapping, 1)]),
+        Bug::UnsafeMembership => faults(&[(Membership, 3), (Halves, 3), (IsolateLeader, 2)]),
+        // Those of other targets.
+        _ => RunProfile::default(),
+    }
+}
+
+/// A second vote in the same term counts if the voter restarts between its first vote and the first
+/// entries of the leader whom it elected, while another candidate of that term still asks. So there
+/// are few voters, who often campaign together; links on which votes and entries take their time;
+/// and whoever votes is killed right afterwards. Where that cannot be seen, restarts all the time.
+fn elections_with_restarts() -> RunProfile {
+    let mut profile = faults(&[(KillVoter, 20), (KillOne, 4), (SlowLinks, 6), (Bridge, 1)]);
+    let long = SpanRange::millis(2_000, 5_000);
+    profile.nemesis.duration = Some(SpanRange::millis(20, 60));
+    profile.nemesis.durations = [(SlowLinks, long), (Bridge, long)].into();
+    profile.nemesis.gap = Some(SpanRange::millis(100, 400));
+    profile.nemesis.overlap = Some(80);
+    profile.nodes = Some(3);
+    profile.settings = setting("election", "250-280");
+    profile
+}
+
+/// Terms begin again from the start when every node restarts. Restarts that follow each other, with
+/// some node cut off meanwhile, give the same index and term to different entries; and a log that
+/// ends in an old, high term beats one with newer entries of a low term.
+fn forgotten_terms() -> RunProfile {
+    let mut profile = faults(&[(KillAll, 4), (IsolateLeader, 3), (Halves, 3)]);
+    profile.nemesis.duration = Some(SpanRange::millis(400, 1_500));
+    profile.nemesis.durations = [(KillAll, SpanRange::millis(50, 200))].into();
+    profile.nemesis.gap = Some(SpanRange::millis(50, 400));
+    profile.nemesis.overlap = Some(90);
+    profile
+}
+
+/// Figure 8: each leader is cut off with an entry that nobody else has, as soon as another one
+/// leads instead; the first comes back, brings its entry to a majority, and is cut off again. So
+/// the cuts follow each other at once, and each lasts as long as an election. With few nodes the
+/// old leaders win them, since nobody else has as much.
+fn leaders_that_come_and_go() -> RunProfile {
+    let mut profile = faults(&[(IsolateLeader, 1)]);
+    profile.nemesis.duration = Some(SpanRange::millis(250, 350));
+    profile.nemesis.gap = Some(SpanRange::millis(1, 20));
+    profile.nemesis.overlap = Some(0);
+    profile.nodes = Some(3);
+    profile
+}
+
+/// Clients that repeat a request before its answer can have come.
+fn impatient_clients() -> RunProfile {
+    let mut profile = faults(&[(SlowLinks, 4), (DropConnections, 2), (IsolateLeader, 1)]);
+    profile.settings = setting("attempt-timeout", "60ms");
+    profile
+}
+
+/// Two entries of one comparison need another update between them: few keys, much contention.
+fn contended_cas() -> RunProfile {
+    let mut profile = faults(&[(SlowLinks, 3), (TransferLeader, 1)]);
+    profile.workload = WorkloadDraft {
+        keys: Some(2),
+        contention: Some(60),
+        mix: Some(Mix {
+            read: 40,
+            write: 15,
+            cas: 45,
+            ..Mix::default()
+        }),
+        ..WorkloadDraft::default()
+    };
+    profile
+}
+
+/// What a snapshot lacks is missed once a node starts from it.
+fn frequent_snapshots() -> RunProfile {
+    let mut profile = faults(&[
+        (KillAll, 2),
+        (KillLeader, 2),
+        (RollingRestart, 2),
+        (SnapshotNow, 2),
+    ]);
+    profile.settings = setting("snapshot-every", "40");
+    profile
+}
+
+fn setting(name: &str, value: &str) -> BTreeMap<String, String> {
+    [(name.to_owned(), value.to_owned())].into()
+}
