@@ -24,6 +24,7 @@ mod versions;
 use std::sync::Arc;
 
 use crate::intake::Words;
+use crate::models::row::Contents;
 use crate::{Model, ReadError, ReadOptions, Recording};
 use calls::Calls;
 use glance::Glance;
@@ -164,10 +165,11 @@ pub(crate) fn settle(
         versions::drop(&mut recording, &calls);
     }
     let model = told.or_else(|| Words::of(&recording.events).suggested_model());
-    if model == Some(Model::Mutex) {
+    let contents = model.map(Model::contents);
+    if contents == Some(Contents::Holder) {
         threads::join(&mut recording);
     }
-    if glance.has_steps && model == Some(Model::Counter) {
+    if glance.has_steps && contents == Some(Contents::Number) {
         synonyms::add_steps(&mut recording, &calls);
     }
     if glance.lacks_arguments {

@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use crate::Value;
 
+pub use crate::models::function::Function;
+pub use crate::models::table::Model;
+
 /// Who an event is about. Only clients are judged; a nemesis writes down what it broke.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Process {
@@ -25,61 +28,6 @@ pub enum Kind {
     Fail,
     /// Nobody knows: it may take effect at any later time, or never.
     Info,
-}
-
-/// What is called. The words of all models; `get`, `set`/`put`, `delete` are read as `read`,
-/// `write`, `remove` where the model is a register or a map.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Function {
-    /// Read a value, a set, a counter, a log.
-    Read,
-    /// Write a value.
-    Write,
-    /// Compare and set: `[old, new]`.
-    Cas,
-    /// Is the key, or the element, there?
-    Contains,
-    /// Remove a key or an element.
-    Remove,
-    /// Append to a string or a log.
-    Append,
-    /// Add a number to a counter or the value of a key, or an element to a set.
-    Add,
-    /// Add 1.
-    Increment,
-    /// Add -1.
-    Decrement,
-    /// Put a value at the end of a queue.
-    Enqueue,
-    /// Take a value from the front of a queue.
-    Dequeue,
-    /// Take a mutex.
-    Acquire,
-    /// Give a mutex back.
-    Release,
-    /// Any other word: a nemesis's, or one that no model has.
-    Other(Arc<str>),
-}
-
-/// The objects a history can be judged against.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub enum Model {
-    /// Read and write.
-    Register,
-    /// Read, write, compare-and-set.
-    CasRegister,
-    /// A map from keys to values.
-    Kv,
-    /// A number that is added to.
-    Counter,
-    /// A set of elements.
-    Set,
-    /// First in, first out.
-    Queue,
-    /// A lock with an owner.
-    Mutex,
-    /// An append-only list.
-    Log,
 }
 
 /// What a client asked for.
@@ -172,62 +120,6 @@ impl Event {
     }
 }
 
-impl Function {
-    /// The word in a history file.
-    pub fn name(&self) -> &str {
-        match self {
-            Function::Read => "read",
-            Function::Write => "write",
-            Function::Cas => "cas",
-            Function::Contains => "contains",
-            Function::Remove => "remove",
-            Function::Append => "append",
-            Function::Add => "add",
-            Function::Increment => "increment",
-            Function::Decrement => "decrement",
-            Function::Enqueue => "enqueue",
-            Function::Dequeue => "dequeue",
-            Function::Acquire => "acquire",
-            Function::Release => "release",
-            Function::Other(word) => word,
-        }
-    }
-
-    /// The function that a word of a history file names. Synonyms are the reader's business.
-    pub fn from_name(word: &str) -> Self {
-        match word {
-            "read" => Function::Read,
-            "write" => Function::Write,
-            "cas" => Function::Cas,
-            "contains" => Function::Contains,
-            "remove" => Function::Remove,
-            "append" => Function::Append,
-            "add" => Function::Add,
-            "increment" => Function::Increment,
-            "decrement" => Function::Decrement,
-            "enqueue" => Function::Enqueue,
-            "dequeue" => Function::Dequeue,
-            "acquire" => Function::Acquire,
-            "release" => Function::Release,
-            other => Function::Other(Arc::from(other)),
-        }
-    }
-}
-
-impl Function {
-    /// Whether it is the `drain` of a queue: as many dequeues as it returns elements. Recordings
-    /// have it; in the history that they make the dequeues stand in its place.
-    pub fn is_drain(&self) -> bool {
-        matches!(self, Function::Other(word) if **word == *"drain")
-    }
-}
-
-impl From<&str> for Function {
-    fn from(word: &str) -> Self {
-        Function::from_name(word)
-    }
-}
-
 impl Kind {
     /// The word in a history file.
     pub fn name(self) -> &'static str {
@@ -246,56 +138,11 @@ impl Kind {
     }
 }
 
-impl Model {
-    /// Every model, in the order of the documentation.
-    pub const ALL: [Model; 8] = [
-        Model::Register,
-        Model::CasRegister,
-        Model::Kv,
-        Model::Counter,
-        Model::Set,
-        Model::Queue,
-        Model::Mutex,
-        Model::Log,
-    ];
-
-    /// The word in a header and on the command line.
-    pub fn name(self) -> &'static str {
-        match self {
-            Model::Register => "register",
-            Model::CasRegister => "cas-register",
-            Model::Kv => "kv",
-            Model::Counter => "counter",
-            Model::Set => "set",
-            Model::Queue => "queue",
-            Model::Mutex => "mutex",
-            Model::Log => "log",
-        }
-    }
-
-    /// The model of that name, if there is one.
-    pub fn from_name(word: &str) -> Option<Self> {
-        Model::ALL.into_iter().find(|model| model.name() == word)
-    }
-}
-
 impl fmt::Display for Process {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Process::Client(number) => write!(f, "p{number}"),
             Process::Named(name) => f.write_str(name),
         }
-    }
-}
-
-impl fmt::Display for Function {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-impl fmt::Display for Model {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
     }
 }

@@ -54,6 +54,7 @@ pub mod history;
 pub mod intake;
 mod jepsen;
 mod jsonl;
+mod models;
 mod naming;
 pub mod online;
 mod order;
@@ -76,7 +77,7 @@ mod vocabulary;
 pub use builder::{Builder, OpId};
 pub use compact::CompactHistory;
 pub use conventions::Conventions;
-pub use event::{Answer, Call, Event, Function, Kind, Model, Process};
+pub use event::{Answer, Call, Event, Kind, Process};
 pub use format::{
     FailedCas, Format, Keyed, ReadError, ReadOptions, ReadProblem, read, read_by, write,
 };
@@ -85,6 +86,9 @@ pub use intake::{
     CompactError, CompactOptions, CompactRecording, ModelFrom, read_compact, read_compact_by,
 };
 pub use jsonl::{EventReader, PlacedEvent};
+pub use models::function::Function;
+pub use models::row::Contents;
+pub use models::table::Model;
 pub use naming::Naming;
 pub use online::{OnlinePairing, Paired};
 pub use pairing::{HistoryError, HistoryProblem};

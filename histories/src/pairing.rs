@@ -441,9 +441,7 @@ pub(crate) fn same_call(
         };
         Err((part, problem))
     };
-    if event.f != *invocation.f
-        && vocabulary::function(model, &event.f) != vocabulary::function(model, invocation.f)
-    {
+    if event.f != *invocation.f && model.function(&event.f) != model.function(invocation.f) {
         return other(
             |columns| columns.f,
             event.f.to_string(),

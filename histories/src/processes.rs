@@ -11,6 +11,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::Model;
+use crate::models::row::Contents;
 
 /// What is known of each process while a history is put together.
 #[derive(Clone, Debug, Default)]
@@ -175,5 +176,5 @@ impl Processes {
 
 /// Whether a process that goes on after an unknown outcome is still the same to an object.
 pub(crate) fn are_lasting(model: Model) -> bool {
-    model == Model::Mutex
+    model.contents() == Contents::Holder
 }

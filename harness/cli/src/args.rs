@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ColorChoice, Parser, Subcommand, ValueEnum};
+use testimony_history::Model;
 
 mod examples;
 mod own;
@@ -128,8 +129,10 @@ pub(crate) struct Limits {
 
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct Reading {
-    /// The model to judge against. [default: the history's header, or what its operations suggest]
-    #[arg(long)]
+    #[arg(long, help = format!(
+        "The model to check against: {}. [default: from the header, or from the operations]",
+        Model::choices()
+    ))]
     pub(crate) model: Option<String>,
     /// The initial value, as JSON; or `unknown`, for whatever explains the history. [default: the
     /// header's, or nothing]

@@ -154,7 +154,7 @@ pub(crate) fn initial(header: &Header, reading: &Reading) -> Result<Option<Value
 /// The model of that name.
 pub(crate) fn model_named(word: Option<&str>) -> Result<Option<Model>, Failure> {
     let Some(word) = word else { return Ok(None) };
-    let known = Model::ALL.map(Model::name).join(", ");
-    let unknown = || Failure::usage(anyhow!("no model is called {word:?}; there are {known}"));
+    let known = Model::choices();
+    let unknown = || Failure::usage(anyhow!("no model is called {word:?}; use {known}"));
     Model::from_name(word).map(Some).ok_or_else(unknown)
 }

@@ -13,8 +13,8 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use testimony_checker::Counterexample;
 use testimony_history::{
-    Answer, Call, CompactHistory, Event, Function, Kind, Model, Naming, Operation, Process,
-    Recording, Value,
+    Answer, Call, CompactHistory, Contents, Event, Function, Kind, Model, Naming, Operation,
+    Process, Recording, Value,
 };
 
 use crate::phrase::{self, Instants};
@@ -217,8 +217,8 @@ fn noun(call: &Call) -> String {
 
 /// How people say that an answer showed a value.
 fn seen(model: Model, by: &Function) -> &'static str {
-    match (model, by) {
-        (Model::Counter, _) => "was counted",
+    match (model.contents(), by) {
+        (Contents::Number, _) => "was counted",
         (_, Function::Read) => "was read",
         (_, Function::Dequeue) => "was dequeued",
         _ => "was found",

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::value::Value as Json;
 use testimony_history::compact::{Action, Fate};
-use testimony_history::{CompactHistory, Model, Recording, Warning};
+use testimony_history::{CompactHistory, Contents, Recording, Warning};
 
 use crate::{CheckReport, RunOutcome, json, phrase};
 
@@ -78,11 +78,11 @@ fn object(report: &CheckReport<'_>) -> String {
     } else {
         ""
     };
-    let beginning = match (report.initial, report.model) {
-        (_, Model::Mutex) => "free at first".to_owned(),
+    let beginning = match (report.initial, report.model.contents()) {
+        (_, Contents::Holder) => "free at first".to_owned(),
         (Some(value), _) => format!("starting as {}", phrase::value(value, 40)),
-        (None, Model::Counter) => "starting at 0".to_owned(),
-        (None, Model::Set | Model::Queue | Model::Log) => "starting empty".to_owned(),
+        (None, Contents::Number) => "starting at 0".to_owned(),
+        (None, contents) if contents.has_elements() => "starting empty".to_owned(),
         (None, _) => "starting as null".to_owned(),
     };
     format!("{}{keys}{pairs}, {beginning}", report.model)

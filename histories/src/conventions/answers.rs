@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::calls::Calls;
-use crate::vocabulary::{self, Shape, Tells};
+use crate::models::row::{Contents, Shape, Tells};
 use crate::{Event, Function, Kind, Model, ReadError, ReadProblem, Recording, Value};
 
 /// Puts every answer where our format has it. O(n).
@@ -44,7 +44,7 @@ struct Told {
 
 /// Puts the answer of one completion right.
 fn one(event: &mut Event, call: &Event, model: Option<Model>, told: &Told) {
-    let f = vocabulary::function(model.unwrap_or(Model::Set), &event.f);
+    let f = model.unwrap_or(Model::Set).function(&event.f);
     let f = f.unwrap_or_else(|| event.f.clone());
     match (&f, &event.value) {
         (Function::Cas, Some(Value::Bool(matched))) => {
@@ -82,7 +82,9 @@ fn one(event: &mut Event, call: &Event, model: Option<Model>, told: &Told) {
             event.value = model.map_or(Some(Value::Null), |model| Some(nothing_yet(model, call)));
         }
         // Redis gives numbers back as text.
-        (Function::Read, Some(Value::Str(text))) if model == Some(Model::Counter) => {
+        (Function::Read, Some(Value::Str(text)))
+            if model.map(Model::contents) == Some(Contents::Number) =>
+        {
             if let Ok(number) = text.parse() {
                 event.value = Some(Value::Int(number));
             }
@@ -118,7 +120,7 @@ fn is_answer(f: &Function, value: &Value, call: &Event, balances: bool) -> bool 
 /// What an object that is not there yet was read as.
 fn nothing_yet(model: Model, call: &Event) -> Value {
     let with_argument = !matches!(call.value, None | Some(Value::Null));
-    match vocabulary::tells(model, &Function::Read, with_argument) {
+    match model.tells(&Function::Read, with_argument) {
         Tells::Value(Shape::Int) => Value::Int(0),
         Tells::Value(Shape::List) => Value::list([]),
         _ => Value::Null,
@@ -140,7 +142,7 @@ fn tell_locks(recording: &Recording, calls: &Calls) -> bool {
 /// Whether additions were answered with the new balance: with any number that is not the one added.
 /// Then all are, for one that is equal may well be so by chance.
 fn tell_balances(recording: &Recording, calls: &Calls, model: Option<Model>) -> bool {
-    if !matches!(model, None | Some(Model::Counter | Model::Kv)) {
+    if model.is_some_and(|model| model.tells(&Function::Add, true) != Tells::Result(Shape::Int)) {
         return false;
     }
     let mut events = recording.events.iter().enumerate();

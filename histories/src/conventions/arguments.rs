@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::calls::Calls;
-use crate::vocabulary::{self, Takes};
+use crate::models::row::{Contents, Shape, Takes};
 use crate::{Event, Function, Kind, Model, Recording, Value, Warning};
 
 /// Stands for a value that nobody learnt, and that nobody saw.
@@ -76,8 +76,9 @@ fn lacks_argument(event: &Event, model: Model) -> bool {
     let is_call = event.is_call();
     is_call
         && matches!(event.value, None | Some(Value::Null))
-        && vocabulary::function(model, &event.f)
-            .is_some_and(|f| matches!(vocabulary::takes(model, &f), Takes::Needed(_)))
+        && model
+            .function(&event.f)
+            .is_some_and(|f| matches!(model.takes(&f), Takes::Needed(_)))
 }
 
 /// What the completion of a call says that its argument was.
@@ -152,10 +153,11 @@ fn parts(event: &Event) -> Vec<Value> {
 
 /// An argument of the shape that a function takes, with this value if that has it.
 fn any_argument(model: Model, f: &Function, value: Value) -> Value {
-    match (model, f) {
-        (_, Function::Cas) => Value::list([Value::str(NOT_TOLD), value]),
-        (Model::Counter, _) => Value::Int(0),
-        (Model::Kv, Function::Append) => Value::str(""),
+    match (model.contents(), model.takes(f)) {
+        (_, Takes::Needed(Shape::Pair)) => Value::list([Value::str(NOT_TOLD), value]),
+        (contents, Takes::Needed(shape)) if contents.has_elements() => shape.like(value),
+        (Contents::Number, _) => Value::Int(0),
+        (_, Takes::Needed(Shape::Text)) => Value::str(""),
         _ => value,
     }
 }

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::vocabulary;
 use crate::{Event, Function, Kind, Model, Process, Recording, Value, Warning};
 
 /// The key under which an event keeps the name of its client.
@@ -59,9 +58,9 @@ fn names(recording: &Recording, model: Option<Model>, not_clients: &[Arc<str>]) 
 /// Whether clients of the model, or of any where none is told, call that.
 fn is_known(model: Option<Model>, f: &Function) -> bool {
     let mut models = model
-        .map_or(Model::ALL.to_vec(), |model| vec![model])
+        .map_or(Model::all().to_vec(), |model| vec![model])
         .into_iter();
-    models.any(|model| vocabulary::function(model, f).is_some())
+    models.any(|model| model.function(f).is_some())
 }
 
 /// `client-3` is 3 if nobody else is; `writer` takes the next number that is free.

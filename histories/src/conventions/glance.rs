@@ -2,6 +2,7 @@
 //! event.
 
 use super::transactions;
+use crate::models::row::Contents;
 use crate::{Function, Kind, Model, Recording, Value};
 
 /// Which rules have something to do.
@@ -79,10 +80,7 @@ impl Glance {
 
     /// Whether completions may hold answers where others have values.
     pub(super) fn answers(&self, model: Option<Model>) -> bool {
-        let is_cell = matches!(
-            model,
-            None | Some(Model::Register | Model::CasRegister | Model::Kv)
-        );
+        let is_cell = model.is_none_or(|model| model.contents() == Contents::Value);
         self.updates || self.compares || !is_cell
     }
 }

@@ -6,8 +6,7 @@
 use std::io;
 
 use super::{EQUAL_TIMES, HEADER, NO_MATCH};
-use crate::jsonl;
-use crate::{Event, Function, Kind, Order, Process, Recording, Value};
+use crate::{Event, Function, Kind, Order, Process, Recording, Value, jsonl};
 
 /// Writes a recording.
 pub(crate) fn write(recording: &Recording, out: &mut impl io::Write) -> io::Result<()> {

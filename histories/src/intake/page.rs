@@ -4,9 +4,10 @@ use super::row::{Batch, Datum, Row};
 use crate::HistoryError;
 use crate::compact::{ValueId, Values};
 use crate::jsonl::{EventLine, event};
+use crate::models::row::Shape;
 use crate::place::Place;
 use crate::strings::Strings;
-use crate::vocabulary::{Complaint, Shape};
+use crate::vocabulary::Complaint;
 
 /// A batch and the numbers of the values that it holds, as far as they are known.
 pub(super) struct Page<'a> {

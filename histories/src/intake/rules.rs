@@ -1,12 +1,13 @@
 //! What the vocabulary says about a model, asked once.
 
 use super::row::Word;
-use crate::Model;
 use crate::compact::Action;
-use crate::vocabulary::{self, Takes, Tells};
+use crate::models::row::{Takes, Tells};
+use crate::{Model, vocabulary};
 
 /// The rules of a model, by word and by action.
 pub(super) struct Rules {
+    pub(super) needs_key: bool,
     pub(super) calls: [Option<(Action, Takes)>; Word::ALL.len()],
     /// Words with the same number mean the same function.
     pub(super) functions: [usize; Word::ALL.len()],
@@ -18,10 +19,10 @@ pub(super) struct Rules {
 impl Rules {
     /// The rules of a model.
     pub(super) fn of(model: Model) -> Self {
-        let function = |word: Word| vocabulary::function(model, &word.function());
+        let function = |word: Word| model.function(&word.function());
         let call = |word: Word| {
             let f = function(word)?;
-            let takes = vocabulary::takes(model, &f);
+            let takes = model.takes(&f);
             Some((Action::of_call(&f)?, takes))
         };
         let number = |word: Word| {
@@ -31,11 +32,11 @@ impl Rules {
         };
         let with_or_without = [false, true];
         Rules {
+            needs_key: model.row().needs_key,
             calls: Word::ALL.map(call),
             functions: Word::ALL.map(number),
-            tells: Action::ALL.map(|action| {
-                with_or_without.map(|with| vocabulary::tells(model, &action.function(), with))
-            }),
+            tells: Action::ALL
+                .map(|action| with_or_without.map(|with| model.tells(&action.function(), with))),
             silent: Action::ALL.map(|action| {
                 with_or_without.map(|with| vocabulary::is_silent(&action.function(), with))
             }),

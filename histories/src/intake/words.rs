@@ -1,10 +1,8 @@
 //! Which functions the clients of a history called, and which model that suggests.
 
 use super::row::{Row, Who, Word};
+use crate::models::row::Guess;
 use crate::{Event, Model, Process};
-
-/// What changes a value that is then incremented: no counter has it.
-const WRITES: [Word; 4] = [Word::Write, Word::Set, Word::Put, Word::Cas];
 
 /// A set of words.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,39 +33,24 @@ impl Words {
         self.0 |= 1 << word as u32;
     }
 
-    /// The only model that has all the functions called, if there is exactly one that people would
-    /// mean.
+    /// The first model of the table that these words suggest.
     pub(crate) fn suggested_model(self) -> Option<Model> {
-        let only = |words: &[Word]| self.0 & !Words::from(words).0 == 0;
-        let some = |words: &[Word]| self.0 & Words::from(words).0 != 0;
         if self == Words::default() {
             return None;
         }
-        let steps = some(&[Word::Increment, Word::Decrement]);
-        let fits = [
-            (Model::Register, only(&[Word::Read, Word::Write])),
-            (
-                Model::CasRegister,
-                only(&[Word::Read, Word::Write, Word::Cas]),
-            ),
-            (
-                Model::Queue,
-                only(&[Word::Enqueue, Word::Dequeue, Word::Drain]),
-            ),
-            (Model::Mutex, only(&[Word::Acquire, Word::Release])),
-            (Model::Kv, steps && some(&WRITES)),
-            (Model::Counter, steps),
-        ];
-        let fitting = fits.into_iter().find(|(_, fits)| *fits);
-        fitting.map(|(model, _)| model)
+        let has_one = |names: &&[&str]| self.0 & Words::named(names.iter().copied()).0 != 0;
+        let fits = |model: &Model| match model.row().guess {
+            Guess::Never => false,
+            Guess::OnlyItsFunctions => self.0 & !Words::named(model.words()).0 == 0,
+            Guess::OneOfEach(lists) => lists.iter().all(has_one),
+        };
+        Model::all().iter().copied().find(fits)
     }
-}
 
-impl From<&[Word]> for Words {
-    fn from(list: &[Word]) -> Self {
+    fn named<'a>(names: impl Iterator<Item = &'a str>) -> Self {
         let mut words = Words::default();
-        for &word in list {
-            words.insert(word);
+        for name in names {
+            words.insert(Word::from_text(name.as_bytes()));
         }
         words
     }

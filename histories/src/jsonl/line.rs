@@ -144,7 +144,7 @@ fn tell_header(header: &mut Header, key: Arc<str>, value: Value) -> Result<(), R
                 .map(|name| Model::from_name(name).ok_or(name));
             header.model = known.transpose().map_err(|name| ReadProblem::WrongType {
                 key: "model",
-                expected: "register, cas-register, kv, counter, set, queue, mutex or log",
+                expected: Model::choices(),
                 found: excerpt(name),
             })?;
         }

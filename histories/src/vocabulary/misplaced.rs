@@ -6,7 +6,8 @@
 
 use std::sync::Arc;
 
-use super::{AT_RESULT, AT_VALUE, Complaint, Shape, Tells, excerpt, function, steps, tells, told};
+use super::{AT_RESULT, AT_VALUE, Complaint, excerpt, steps, told};
+use crate::models::row::{Shape, Tells};
 use crate::pairing::Invocation;
 use crate::{Event, Function, HistoryProblem, Model, Process, Value};
 
@@ -22,7 +23,7 @@ pub(crate) fn misplaced(
         let value = told(event.value.as_ref());
         value.filter(|value| !repeats(invocation, event, value))
     };
-    let (place, field, answer, shape) = match tells(model, &call.f, call.value.is_some()) {
+    let (place, field, answer, shape) = match model.tells(&call.f, call.value.is_some()) {
         // An explicit null was read: there was nothing.
         Tells::Value(shape) if event.value.is_none() => (AT_RESULT, "value", result()?, shape),
         Tells::Element if event.result.is_none() => (AT_VALUE, "result", unasked()?, Shape::Any),
@@ -39,7 +40,7 @@ pub(crate) fn misplaced(
         _ => return None,
     };
     let problem = HistoryProblem::MisplacedAnswer {
-        f: function(model, &event.f).unwrap_or_else(|| call.f.clone()),
+        f: model.function(&event.f).unwrap_or_else(|| call.f.clone()),
         field,
         expected: shape.expected(),
         right: right(invocation, event, field, &shape.like(answer)),
@@ -91,19 +92,5 @@ fn short(value: &Value) -> Value {
     match excerpt(value) {
         whole if *whole == *text => value.clone(),
         beginning => Value::Str(beginning.into()),
-    }
-}
-
-impl Shape {
-    /// The value, or if it has another shape, one that has this.
-    fn like(self, value: Value) -> Value {
-        match self {
-            _ if self.admits(&value) => value,
-            Shape::Truth => Value::Bool(true),
-            Shape::Int | Shape::Offset => Value::Int(0),
-            Shape::Pair => Value::list([Value::Int(0), Value::Int(1)]),
-            Shape::List => Value::list([value]),
-            Shape::Any | Shape::Text => Value::str(""),
-        }
     }
 }

@@ -30,7 +30,7 @@ fn name(path: &Path) -> String {
 fn model_of(path: &Path) -> Model {
     let name = name(path);
     let named = |model: &&Model| name.starts_with(&format!("{model}-"));
-    let model = Model::ALL.iter().find(named);
+    let model = Model::all().iter().find(named);
     *model.unwrap_or_else(|| panic!("{path:?} is of no model"))
 }
 
@@ -58,6 +58,7 @@ fn every_history_with_a_verdict_is_read_and_paired() {
         );
         models.insert((path.parent().map(Path::to_path_buf), model));
     }
+    models.retain(|(_, model)| Model::ALL.contains(model));
     assert_eq!(
         models.len(),
         2 * Model::ALL.len(),

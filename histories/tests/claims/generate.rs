@@ -106,7 +106,7 @@ fn extra() -> impl Strategy<Value = Vec<(Arc<str>, Value)>> {
 
 pub(crate) fn header() -> impl Strategy<Value = Header> {
     let texts = (option::of(text()), option::of(text()), vec(text(), 0..3));
-    let model = option::of(prop::sample::select(Model::ALL.to_vec()));
+    let model = option::of(prop::sample::select(Model::all()));
     (
         model,
         option::of(value()),

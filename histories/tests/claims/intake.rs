@@ -141,7 +141,12 @@ fn same(bytes: &[u8], models: &[Option<Model>]) {
 const HEADER: &str = "{\"testimony\":1}\n";
 
 fn every_model() -> Vec<Option<Model>> {
-    Model::ALL.into_iter().map(Some).chain([None]).collect()
+    Model::all()
+        .iter()
+        .copied()
+        .map(Some)
+        .chain([None])
+        .collect()
 }
 
 fn as_jsonl(recording: &Recording) -> Vec<u8> {
@@ -344,7 +349,7 @@ fn call(model: Model, number: i64, chance: u16) -> (&'static str, String) {
         Model::Queue if chance % 7 == 1 => ("drain", String::new()),
         Model::Queue => (pick(&["enqueue", "dequeue"]), format!("{{\"n\":{number}}}")),
         Model::Mutex => (pick(&["acquire", "release"]), "null".to_owned()),
-        Model::Log => (pick(&["append", "read"]), format!("{number}")),
+        _ => (pick(&["append", "read"]), format!("{number}")),
     };
     let value = match f {
         "cas" => format!(",\"value\":[{value},{number}]"),

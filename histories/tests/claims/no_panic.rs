@@ -21,7 +21,7 @@ fn survives(bytes: &[u8]) {
             match read(bytes, &options) {
                 Err(error) => assert!(error.place.line > 0 && error.place.column > 0, "{error}"),
                 Ok(recording) => {
-                    for model in Model::ALL {
+                    for &model in Model::all() {
                         if let Err(error) = recording.history(model) {
                             assert!(error.place.line > 0 && error.place.column > 0, "{error}");
                         }

@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use testimony_history::compact::{Action, Row, ValueId};
 use testimony_history::{
-    Answer, Call, Function, Model, Operation, Outcome, RecordedHistory, Value,
+    Answer, Call, Contents, Function, Operation, Outcome, RecordedHistory, Value,
 };
 
 use super::is_linearizable;
@@ -14,7 +14,7 @@ use crate::history_file::HistoryFile;
 /// Whether additions were answered with numbers.
 pub(super) fn are_told(file: &HistoryFile) -> bool {
     let is_told = |row: &Row| row.action == Action::Add && row.answer != ValueId::ABSENT;
-    file.model() == Model::Counter && file.history.rows().iter().any(is_told)
+    file.model().contents() == Contents::Number && file.history.rows().iter().any(is_told)
 }
 
 /// An error if a counter is illegal only because its answers are the balances before.

@@ -2,7 +2,7 @@
 
 use anyhow::anyhow;
 use testimony_checker::Counterexample;
-use testimony_history::{Event, Function, Model, Outcome, Process, Value, Warning};
+use testimony_history::{Contents, Event, Function, Model, Outcome, Process, Value, Warning};
 
 use super::parts;
 use crate::failure::Failure;
@@ -67,7 +67,12 @@ fn changes(event: &Event) -> bool {
 
 /// Whether what others saw may come from it.
 fn matters(model: Model, event: &Event, seen: &[Value]) -> bool {
-    let of_whole = matches!(model, Model::Counter | Model::Mutex | Model::Log);
+    let of_whole = match model.contents() {
+        Contents::Number | Contents::Holder => true,
+        // An append moves the offsets of all later elements.
+        Contents::Sequence => event.f == Function::Append,
+        Contents::Value | Contents::Set | Contents::Bag => false,
+    };
     let values = event.value.iter().flat_map(parts);
     let mut values = values.filter(|value| **value != Value::Null).peekable();
     let takes_none = matches!(event.f, Function::Dequeue | Function::Remove);

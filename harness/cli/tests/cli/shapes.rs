@@ -34,7 +34,7 @@ fn model(path: &Path) -> &'static str {
         .file_name()
         .and_then(|name| name.to_str())
         .expect("a name");
-    let models = Model::ALL.iter().map(|model| model.name());
+    let models = Model::all().iter().map(|model| model.name());
     let mut named = models.filter(|model| name.starts_with(&format!("{model}-")));
     named.next().expect("a model")
 }

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, HashMap};
 
 use testimony_history::compact::{Action, Fate, Row, ValueId};
-use testimony_history::{Answer, Call, CompactHistory, Function, Model, Operation, Outcome, Value};
+use testimony_history::{
+    Answer, Call, CompactHistory, Contents, Function, Model, Operation, Outcome, Value,
+};
 
 use super::texts::Text;
 
@@ -32,17 +34,17 @@ impl Sight {
             return Vec::new();
         };
         let call = &operation.input;
-        match model {
-            Model::Register | Model::CasRegister | Model::Kv => of_cell(call, answer),
-            Model::Counter => {
+        match model.contents() {
+            Contents::Value => of_cell(call, answer),
+            Contents::Number => {
                 let told = answer.value.as_ref().or(answer.result.as_ref());
                 match told.map(Value::canonical) {
                     Some(Value::Int(sum)) => vec![Sight::Sum(sum)],
                     _ => Vec::new(),
                 }
             }
-            Model::Set | Model::Queue | Model::Log => of_elements(call, answer),
-            Model::Mutex => Vec::new(),
+            Contents::Set | Contents::Sequence | Contents::Bag => of_elements(call, answer),
+            Contents::Holder => Vec::new(),
         }
     }
 }
@@ -215,7 +217,7 @@ impl Earlier<'_> {
     /// What an update leaves of a register or a key, or adds to what has elements.
     fn made(&self, row: &Row) -> Option<Value> {
         let value = |id| self.history.values().get(id).canonical();
-        let has_elements = matches!(self.history.model(), Model::Set | Model::Queue | Model::Log);
+        let has_elements = self.history.model().contents().has_elements();
         match row.action {
             Action::Cas if row.fate == Fate::NotSwapped => None,
             Action::Cas => Some(value(row.replacement)),

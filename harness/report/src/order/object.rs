@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use testimony_history::compact::Action;
-use testimony_history::{Answer, Call, Function, Model, Operation, Outcome, Value};
+use testimony_history::{Answer, Call, Contents, Function, Model, Operation, Outcome, Value};
 
 use crate::phrase;
 
@@ -21,8 +21,10 @@ pub(super) enum Object {
     Elements(BTreeSet<Value>),
     /// A queue or a log.
     Row(VecDeque<Value>),
-    /// A mutex: who has it is what the last operation says.
-    Lock,
+    /// Elements that leave in an order which only the model knows.
+    Bag(Vec<Value>),
+    /// A mutex, whose last operation names the holder; or a bag that lost an unknown element.
+    Untold,
 }
 
 /// Whether an operation can leave an object other than it was.
@@ -37,14 +39,13 @@ impl Object {
             Value::List(elements) => elements.to_vec(),
             _ => Vec::new(),
         };
-        match model {
-            Model::Register | Model::CasRegister | Model::Kv => {
-                Object::Cell(initial, String::new())
-            }
-            Model::Counter => Object::Count(number(&initial)),
-            Model::Set => Object::Elements(elements.into_iter().collect()),
-            Model::Queue | Model::Log => Object::Row(elements.into()),
-            Model::Mutex => Object::Lock,
+        match model.contents() {
+            Contents::Value => Object::Cell(initial, String::new()),
+            Contents::Number => Object::Count(number(&initial)),
+            Contents::Set => Object::Elements(elements.into_iter().collect()),
+            Contents::Bag => Object::Bag(elements),
+            Contents::Sequence => Object::Row(elements.into()),
+            Contents::Holder => Object::Untold,
         }
     }
 
@@ -52,7 +53,7 @@ impl Object {
     pub(super) fn take(&mut self, operation: &Operation<Call, Answer>) {
         let f = &operation.input.f;
         let value = || operation.input.value.clone().unwrap_or_default();
-        match (self, f) {
+        match (&mut *self, f) {
             (Object::Cell(_, appended), Function::Append) => {
                 if let Value::Str(text) = value() {
                     appended.push_str(&text);
@@ -76,6 +77,23 @@ impl Object {
             (Object::Row(row), Function::Enqueue | Function::Append) => row.push_back(value()),
             (Object::Row(row), Function::Dequeue) => {
                 row.pop_front();
+            }
+            (Object::Bag(all), Function::Enqueue | Function::Append | Function::Add) => {
+                all.push(value());
+            }
+            (Object::Bag(all), Function::Dequeue | Function::Remove) => {
+                let taken = match &operation.outcome {
+                    Outcome::Completed(answer) if *f == Function::Dequeue => &answer.value,
+                    _ => &operation.input.value,
+                };
+                match all
+                    .iter()
+                    .position(|element| Some(element) == taken.as_ref())
+                {
+                    Some(place) => drop(all.remove(place)),
+                    None if taken.is_none() => *self = Object::Untold,
+                    None => {}
+                }
             }
             _ => {}
         }
@@ -102,7 +120,10 @@ impl Object {
             Object::Row(row) => {
                 (*f != Function::Read).then(|| ["[", &listed(row.len(), row.iter()), "]"].concat())
             }
-            Object::Lock => None,
+            Object::Bag(all) => {
+                (*f != Function::Read).then(|| ["{", &listed(all.len(), all.iter()), "}"].concat())
+            }
+            Object::Untold => None,
         }
     }
 }

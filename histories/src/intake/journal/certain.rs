@@ -1,11 +1,11 @@
 //! What a row says for certain, so that it need not be read again as a whole event.
 
 use super::Journal;
+use crate::Kind;
 use crate::compact::{self, Action, Fate, Placement, ValueId};
 use crate::intake::page::Page;
 use crate::intake::row::{Datum, Row, Word};
-use crate::vocabulary::{Shape, Takes, Tells};
-use crate::{Kind, Model};
+use crate::models::row::{Shape, Takes, Tells};
 
 impl Journal {
     /// The call that a row makes, if it certainly makes one.
@@ -14,7 +14,7 @@ impl Journal {
         let values = &mut self.history.values;
         let key = match row.key.told() {
             Some(key) => page.id(key, values),
-            None if self.model == Model::Kv => return None,
+            None if self.rules.needs_key => return None,
             None => ValueId::ABSENT,
         };
         let mut replacement = ValueId::ABSENT;

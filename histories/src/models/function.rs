@@ -1,0 +1,121 @@
+//! The functions that clients call, in all models.
+
+use std::fmt;
+use std::sync::Arc;
+
+/// What is called. The words of all models; `get`, `set`/`put`, `delete` are read as `read`,
+/// `write`, `remove` where the model is a register or a map.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub enum Function {
+    /// Read a value, a set, a counter, a log.
+    Read,
+    /// Write a value.
+    Write,
+    /// Compare and set: `[old, new]`.
+    Cas,
+    /// Is the key, or the element, there?
+    Contains,
+    /// Remove a key or an element.
+    Remove,
+    /// Append to a string or a log.
+    Append,
+    /// Add a number to a counter or the value of a key, or an element to a set.
+    Add,
+    /// Add 1.
+    Increment,
+    /// Add -1.
+    Decrement,
+    /// Put a value at the end of a queue.
+    Enqueue,
+    /// Take a value from the front of a queue.
+    Dequeue,
+    /// Take a mutex.
+    Acquire,
+    /// Give a mutex back.
+    Release,
+    /// Any other word: a nemesis's, or one that no model has.
+    Other(Arc<str>),
+}
+
+impl Function {
+    /// The number of variants.
+    pub(super) const VARIANTS: usize = 14;
+
+    /// The number of its variant, as an index.
+    pub(super) const fn variant(&self) -> usize {
+        match self {
+            Function::Read => 0,
+            Function::Write => 1,
+            Function::Cas => 2,
+            Function::Contains => 3,
+            Function::Remove => 4,
+            Function::Append => 5,
+            Function::Add => 6,
+            Function::Increment => 7,
+            Function::Decrement => 8,
+            Function::Enqueue => 9,
+            Function::Dequeue => 10,
+            Function::Acquire => 11,
+            Function::Release => 12,
+            Function::Other(_) => 13,
+        }
+    }
+
+    /// The word in a history file.
+    pub fn name(&self) -> &str {
+        match self {
+            Function::Read => "read",
+            Function::Write => "write",
+            Function::Cas => "cas",
+            Function::Contains => "contains",
+            Function::Remove => "remove",
+            Function::Append => "append",
+            Function::Add => "add",
+            Function::Increment => "increment",
+            Function::Decrement => "decrement",
+            Function::Enqueue => "enqueue",
+            Function::Dequeue => "dequeue",
+            Function::Acquire => "acquire",
+            Function::Release => "release",
+            Function::Other(word) => word,
+        }
+    }
+
+    /// The function that a word of a history file names. Synonyms are the reader's business.
+    pub fn from_name(word: &str) -> Self {
+        match word {
+            "read" => Function::Read,
+            "write" => Function::Write,
+            "cas" => Function::Cas,
+            "contains" => Function::Contains,
+            "remove" => Function::Remove,
+            "append" => Function::Append,
+            "add" => Function::Add,
+            "increment" => Function::Increment,
+            "decrement" => Function::Decrement,
+            "enqueue" => Function::Enqueue,
+            "dequeue" => Function::Dequeue,
+            "acquire" => Function::Acquire,
+            "release" => Function::Release,
+            other => Function::Other(Arc::from(other)),
+        }
+    }
+
+    /// Whether it is the `drain` of a queue: as many dequeues as it returns elements. Recordings
+    /// have it; in the history that they make the dequeues stand in its place.
+    pub fn is_drain(&self) -> bool {
+        matches!(self, Function::Other(word) if **word == *"drain")
+    }
+}
+
+impl From<&str> for Function {
+    fn from(word: &str) -> Self {
+        Function::from_name(word)
+    }
+}
+
+impl fmt::Display for Function {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}

@@ -1,0 +1,141 @@
+//! The columns of the table of models.
+
+use crate::models::function::Function;
+use crate::value::Value;
+
+/// Everything that readers and reports need to know about a model.
+pub(crate) struct Row {
+    pub(crate) contents: Contents,
+    /// Each function with its argument and its answer, in the order in which errors list them.
+    pub(crate) functions: &'static [(Function, Takes, Tells)],
+    /// Other words for functions.
+    pub(crate) synonyms: &'static [(&'static str, Function)],
+    /// Whether every call must name a key.
+    pub(crate) needs_key: bool,
+    /// Whether clients may call `drain`, which pairing unfolds into dequeues.
+    pub(crate) drains: bool,
+    pub(crate) guess: Guess,
+}
+
+/// What an object of a model holds. Later versions may add variants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Contents {
+    /// One value, which updates replace; null at first.
+    Value,
+    /// A sum; 0 at first.
+    Number,
+    /// Distinct elements.
+    Set,
+    /// Elements in the order of their arrival.
+    Sequence,
+    /// Elements that may repeat; the model chooses which one leaves next.
+    Bag,
+    /// The process that holds a lock.
+    Holder,
+}
+
+impl Contents {
+    /// Whether the object is a collection, which starts empty.
+    pub fn has_elements(self) -> bool {
+        matches!(self, Contents::Set | Contents::Sequence | Contents::Bag)
+    }
+}
+
+/// When a file that names no model is read as this one. The first row that fits wins.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Guess {
+    /// Never: a header or `--model` must name it.
+    Never,
+    /// If clients call only its functions, by their own names.
+    OnlyItsFunctions,
+    /// If clients call at least one word of each list.
+    OneOfEach(&'static [&'static [&'static str]]),
+}
+
+/// What a function takes as its argument.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Takes {
+    /// Nothing; a value that stands there all the same is passed over.
+    Nothing,
+    /// A value of this shape.
+    Needed(Shape),
+    /// A value of this shape, or null or nothing.
+    Optional(Shape),
+    /// Nothing, null or 1; it means this number.
+    Step(i64),
+    /// A number of such steps; nothing or null is one.
+    Steps(i64),
+}
+
+/// What a completed function tells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tells {
+    /// Nothing that counts.
+    Nothing,
+    /// Under `value`.
+    Value(Shape),
+    /// Under `result`; null past the end. The answer to a call with an optional offset.
+    Element,
+    /// Under `result`, if it tells anything.
+    Result(Shape),
+    /// Whether it matched, and what it found instead.
+    Comparison,
+}
+
+/// What a value must look like.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// Anything.
+    Any,
+    /// An integer of 64 bits.
+    Int,
+    /// An integer from 0 on.
+    Offset,
+    /// A list of two.
+    Pair,
+    /// A list.
+    List,
+    /// A string.
+    Text,
+    /// True or false.
+    Truth,
+}
+
+impl Shape {
+    /// Whether a value looks like that.
+    pub(crate) fn admits(self, value: &Value) -> bool {
+        match self {
+            Shape::Any => true,
+            Shape::Int => matches!(value, Value::Int(_)),
+            Shape::Offset => matches!(value, Value::Int(0..)),
+            Shape::Pair => matches!(value, Value::List(items) if items.len() == 2),
+            Shape::List => matches!(value, Value::List(_)),
+            Shape::Text => matches!(value, Value::Str(_)),
+            Shape::Truth => matches!(value, Value::Bool(_)),
+        }
+    }
+
+    pub(crate) fn expected(self) -> &'static str {
+        match self {
+            Shape::Any => "a value",
+            Shape::Int => "a whole number that fits 64 bits",
+            Shape::Offset => "an offset (0, 1, ...)",
+            Shape::Pair => "a pair [old, new]",
+            Shape::List => "a list",
+            Shape::Text => "a string",
+            Shape::Truth => "true or false",
+        }
+    }
+
+    /// The value, or if it has another shape, one that has this.
+    pub(crate) fn like(self, value: Value) -> Value {
+        match self {
+            _ if self.admits(&value) => value,
+            Shape::Truth => Value::Bool(true),
+            Shape::Int | Shape::Offset => Value::Int(0),
+            Shape::Pair => Value::list([Value::Int(0), Value::Int(1)]),
+            Shape::List => Value::list([value]),
+            Shape::Any | Shape::Text => Value::str(""),
+        }
+    }
+}

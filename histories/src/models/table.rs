@@ -1,0 +1,133 @@
+//! The table of models. One row adds a model to every reader, report and message.
+
+use crate::models::function::Function::{
+    self, Acquire, Add, Append, Cas, Contains, Decrement, Dequeue, Enqueue, Increment, Read,
+    Release, Remove, Write,
+};
+use crate::models::row::Shape::{Any, Int, List, Offset, Pair, Text, Truth};
+use crate::models::row::{Contents, Guess, Row, Takes, Tells};
+
+/// Makes the enum and its rows from one list, so that they cannot disagree.
+macro_rules! models {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal { $($column:tt)* })*) => {
+        /// The objects that a history can be checked against.
+        ///
+        /// Later versions may add variants: give a `match` on it a `_` arm.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+        pub enum Model {
+            $($(#[$doc])* $variant,)*
+        }
+
+        pub(super) const MODELS: &[Model] = &[$(Model::$variant),*];
+        pub(super) const NAMES: &[&str] = &[$($name),*];
+        pub(super) const ROWS: &[Row] = &[$(Row { $($column)* ..DEFAULTS }),*];
+    };
+}
+
+/// The columns that a row leaves out.
+const DEFAULTS: Row = Row {
+    contents: Contents::Value,
+    functions: &[],
+    synonyms: &[],
+    needs_key: false,
+    drains: false,
+    guess: Guess::Never,
+};
+
+const STORE_WORDS: &[(&str, Function)] = &[
+    ("get", Read),
+    ("set", Write),
+    ("put", Write),
+    ("delete", Remove),
+];
+
+// New rows go last: programs can see the order of the variants.
+models! {
+    /// Read and write.
+    Register = "register" {
+        contents: Contents::Value,
+        functions: &[
+            (Read, Takes::Nothing, Tells::Value(Any)),
+            (Write, Takes::Needed(Any), Tells::Nothing),
+        ],
+        synonyms: STORE_WORDS,
+        guess: Guess::OnlyItsFunctions,
+    }
+    /// Read, write, compare-and-set.
+    CasRegister = "cas-register" {
+        contents: Contents::Value,
+        functions: &[
+            (Read, Takes::Nothing, Tells::Value(Any)),
+            (Write, Takes::Needed(Any), Tells::Nothing),
+            (Cas, Takes::Needed(Pair), Tells::Comparison),
+        ],
+        synonyms: STORE_WORDS,
+        guess: Guess::OnlyItsFunctions,
+    }
+    /// A map from keys to values.
+    Kv = "kv" {
+        contents: Contents::Value,
+        functions: &[
+            (Read, Takes::Nothing, Tells::Value(Any)),
+            (Write, Takes::Needed(Any), Tells::Nothing),
+            (Cas, Takes::Needed(Pair), Tells::Comparison),
+            (Contains, Takes::Nothing, Tells::Result(Truth)),
+            (Remove, Takes::Nothing, Tells::Result(Truth)),
+            (Append, Takes::Needed(Text), Tells::Nothing),
+            (Increment, Takes::Steps(1), Tells::Result(Int)),
+            (Decrement, Takes::Steps(-1), Tells::Result(Int)),
+            (Add, Takes::Needed(Int), Tells::Result(Int)),
+        ],
+        synonyms: STORE_WORDS,
+        needs_key: true,
+        guess: Guess::OneOfEach(&[&["increment", "decrement"], &["write", "set", "put", "cas"]]),
+    }
+    /// A number that is added to.
+    Counter = "counter" {
+        contents: Contents::Number,
+        functions: &[
+            (Read, Takes::Nothing, Tells::Value(Int)),
+            (Add, Takes::Needed(Int), Tells::Result(Int)),
+            (Increment, Takes::Step(1), Tells::Result(Int)),
+            (Decrement, Takes::Step(-1), Tells::Result(Int)),
+        ],
+        guess: Guess::OneOfEach(&[&["increment", "decrement"]]),
+    }
+    /// A set of elements.
+    Set = "set" {
+        contents: Contents::Set,
+        functions: &[
+            (Read, Takes::Nothing, Tells::Value(List)),
+            (Add, Takes::Needed(Any), Tells::Result(Truth)),
+            (Remove, Takes::Needed(Any), Tells::Result(Truth)),
+            (Contains, Takes::Needed(Any), Tells::Result(Truth)),
+        ],
+    }
+    /// First in, first out.
+    Queue = "queue" {
+        contents: Contents::Sequence,
+        functions: &[
+            (Enqueue, Takes::Needed(Any), Tells::Nothing),
+            (Dequeue, Takes::Nothing, Tells::Value(Any)),
+        ],
+        drains: true,
+        guess: Guess::OnlyItsFunctions,
+    }
+    /// A lock with an owner.
+    Mutex = "mutex" {
+        contents: Contents::Holder,
+        functions: &[
+            (Acquire, Takes::Nothing, Tells::Result(Any)),
+            (Release, Takes::Nothing, Tells::Nothing),
+        ],
+        guess: Guess::OnlyItsFunctions,
+    }
+    /// An append-only list.
+    Log = "log" {
+        contents: Contents::Sequence,
+        functions: &[
+            (Append, Takes::Needed(Any), Tells::Result(Offset)),
+            (Read, Takes::Optional(Offset), Tells::Value(List)),
+        ],
+    }
+}
