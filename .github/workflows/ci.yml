@@ -20,6 +20,10 @@ jobs:
           key: cargo-${{ runner.os }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml') }}
       # Ubuntu keeps network namespaces from programs that it does not know.
       - run: sudo sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
+      # Prebuilt, so that ci/api/check does not compile it.
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-semver-checks@0.51.0
       - run: .ci/run
   container:
     strategy:
