@@ -1,8 +1,8 @@
 //! Histories of one's own making: for tests that record calls in memory.
 
+use crate::history::{History, Operation, Origin, Outcome, Position};
 use crate::place::index32;
 use crate::processes::Processes;
-use crate::{History, Operation, Origin, Outcome, Position};
 
 /// Builds a history from calls and returns in the order in which they happen. Each call of a method
 /// is one event, later than all before it.
@@ -34,6 +34,13 @@ pub struct Builder<I, O> {
 /// An operation in a [`Builder`]: its number in the order of calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct OpId(u32);
+
+impl<I, O> History<I, O> {
+    /// Collects a history call by call.
+    pub fn builder() -> Builder<I, O> {
+        Builder::default()
+    }
+}
 
 impl<I, O> Default for Builder<I, O> {
     fn default() -> Self {

@@ -13,10 +13,12 @@ mod values;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use crate::event::{Answer, Call};
+use crate::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::place::index32;
-use crate::{
-    Answer, Call, Function, Model, Operation, Origin, Outcome, Position, RecordedHistory, Value,
-};
+use crate::value::Value;
 use origins::Origins;
 pub use row::Row;
 pub use values::{ValueId, Values};

@@ -23,9 +23,12 @@ mod versions;
 
 use std::sync::Arc;
 
-use crate::intake::Words;
+use crate::intake::words::Words;
 use crate::models::row::Contents;
-use crate::{Model, ReadError, ReadOptions, Recording};
+use crate::models::table::Model;
+use crate::reading::errors::ReadError;
+use crate::reading::options::ReadOptions;
+use crate::recording::Recording;
 use calls::Calls;
 use glance::Glance;
 pub(crate) use synonyms::known;

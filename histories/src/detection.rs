@@ -1,11 +1,11 @@
 //! Which format a file has, by its beginning.
 
 use crate::conventions::Conventions;
+use crate::encoding::{self, LOOKED_AT};
 use crate::place::{Place, excerpt};
-use crate::{Format, ReadError, ReadProblem, encoding, jepsen, records};
-
-/// How many bytes of its content tell the format.
-pub(crate) const LOOKED_AT: usize = 4096;
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::Format;
+use crate::{jepsen, records};
 
 /// A file from its first character on that is no white space.
 pub(crate) fn content(bytes: &[u8]) -> &[u8] {

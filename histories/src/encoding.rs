@@ -8,7 +8,10 @@ use std::borrow::Cow;
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
 
 use crate::place::{Place, ordinal};
-use crate::{ReadError, ReadProblem, detection};
+use crate::reading::errors::{ReadError, ReadProblem};
+
+/// How many bytes tell the encoding and the format of a file.
+pub(crate) const LOOKED_AT: usize = 4096;
 
 /// What some editors write at the beginning of UTF-8.
 pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -42,13 +45,13 @@ impl Saved {
 /// A file as UTF-8 with ordinary ends of lines, if it is no code page of 8 bits. O(n) in its length
 /// where something is to be changed, else O(1).
 pub(crate) fn plain(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let start = &bytes[..bytes.len().min(detection::LOOKED_AT)];
+    let start = &bytes[..bytes.len().min(LOOKED_AT)];
     match Saved::of(start) {
         Saved::Plainly => Cow::Borrowed(bytes),
         Saved::Wide(encoding) => {
             let (text, _) = encoding.decode_with_bom_removal(bytes);
             let text = text.into_owned().into_bytes();
-            match Saved::of(&text[..text.len().min(detection::LOOKED_AT)]) {
+            match Saved::of(&text[..text.len().min(LOOKED_AT)]) {
                 Saved::WithReturns => Cow::Owned(with_newlines(text)),
                 _ => Cow::Owned(text),
             }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 
-use crate::Value;
+use crate::value::Value;
 
 /// Up to so many entries are looked through for a key that recurs; more get a set of keys.
 const LOOKED_THROUGH: usize = 16;

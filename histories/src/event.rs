@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::Value;
+use crate::value::Value;
 
 pub use crate::models::function::Function;
 pub use crate::models::table::Model;

@@ -3,9 +3,10 @@
 
 use rustc_hash::FxHashSet;
 
-use crate::format::ReadProblem;
+use crate::event::Event;
 use crate::place::Place;
-use crate::{Columns, Event, Header, Order, ReadError, Recording, Warning};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::recording::{Columns, Header, Order, Recording, Warning};
 
 /// A recording in the making.
 pub(crate) struct Gather {

@@ -1,6 +1,6 @@
 //! Events paired into operations: the thing that is judged.
 
-use crate::{Answer, Builder, Call};
+use crate::event::{Answer, Call};
 
 /// A point in the order of a history. Positions are dense ranks of events: `a` ended before `b`
 /// began exactly if `a.returned < b.called`. Where events of several processes carry the same time,
@@ -82,11 +82,6 @@ impl<I, O> History<I, O> {
             assert!(after, "operation {index} is after a later one");
         }
         History { operations }
-    }
-
-    /// Collects a history call by call.
-    pub fn builder() -> Builder<I, O> {
-        Builder::default()
     }
 
     /// The operations in the order of their calls.

@@ -13,22 +13,27 @@ mod repeats;
 mod row;
 mod rules;
 mod scanner;
-mod words;
+pub(crate) mod words;
 
 use std::io::{self, Read};
 
-use crate::encoding::{BYTE_ORDER_MARK, Saved};
+use crate::compact::CompactHistory;
+use crate::conventions::Conventions;
+use crate::encoding::{BYTE_ORDER_MARK, LOOKED_AT, Saved};
+use crate::event::{Event, Process};
+use crate::intake::words::Words;
 use crate::jsonl::{header, is_blank, placed};
+use crate::models::table::Model;
+use crate::pairing::errors::HistoryError;
 use crate::place::Place;
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::{Format, ReadOptions};
+use crate::recording::{Header, Recording, Warning};
 use crate::strings::Strings;
-use crate::{
-    CompactHistory, Conventions, Event, Format, Header, HistoryError, Model, Process, ReadError,
-    ReadOptions, ReadProblem, Recording, Warning, detection, format,
-};
+use crate::{detection, format};
 use blocks::Blocks;
 use journal::Journal;
 use scanner::Scanner;
-pub(crate) use words::Words;
 
 /// How to read a large history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -214,8 +219,8 @@ fn read_once(
 fn beginning(source: &mut dyn Read) -> io::Result<Vec<u8>> {
     let mut start = Vec::new();
     loop {
-        let wanted = u64::try_from(detection::LOOKED_AT).unwrap_or(u64::MAX);
-        let enough = detection::content(&start).len() >= detection::LOOKED_AT;
+        let wanted = u64::try_from(LOOKED_AT).unwrap_or(u64::MAX);
+        let enough = detection::content(&start).len() >= LOOKED_AT;
         if enough || (&mut *source).take(wanted).read_to_end(&mut start)? == 0 {
             return Ok(start);
         }
@@ -310,7 +315,7 @@ impl<R: Read + Send> JsonLines<R> {
     ) -> Result<Attempt, CompactError> {
         let told = told_model(&self.header, options);
         let first = Scanner::default().scan(self.rest);
-        let guess = || suggested.or_else(|| Words::in_rows(&first.rows).suggested_model());
+        let guess = || suggested.or_else(|| first.words().suggested_model());
         let model = told.map(|(model, _)| model).or_else(guess);
         let model = model.unwrap_or(Model::Register);
         let mut journal = Journal::new(model, self.header.initial.clone(), self.line);

@@ -6,10 +6,13 @@
 use crate::conventions::Raw;
 use crate::edn::{self, Form, SyntaxError};
 use crate::encoding::lines;
-use crate::format::ReadProblem;
+use crate::event::{Event, Kind};
 use crate::gather::Gather;
 use crate::place::{Place, excerpt, ordinal};
-use crate::{Columns, Event, Header, Kind, Order, ReadError, ReadOptions, Value, Warning};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::ReadOptions;
+use crate::recording::{Columns, Header, Order, Warning};
+use crate::value::Value;
 
 /// The logger that writes events into the log.
 const LOGGER: &str = "jepsen.util";

@@ -64,6 +64,7 @@ mod porcupine;
 mod processes;
 mod ranks;
 pub mod reach;
+mod reading;
 pub mod recorder;
 pub mod recording;
 mod records;
@@ -85,7 +86,7 @@ pub use history::{History, Operation, Origin, Outcome, Position, RecordedHistory
 pub use intake::{
     CompactError, CompactOptions, CompactRecording, ModelFrom, read_compact, read_compact_by,
 };
-pub use jsonl::{EventReader, PlacedEvent};
+pub use jsonl::EventReader;
 pub use models::function::Function;
 pub use models::row::Contents;
 pub use models::table::Model;
@@ -95,7 +96,7 @@ pub use pairing::{HistoryError, HistoryProblem};
 pub use place::Place;
 pub use reach::Reach;
 pub use recorder::{Ending, InjectionState, Recorder, Reply, Stamp};
-pub use recording::{Columns, Header, Order, Recording, Warning};
+pub use recording::{Columns, Header, Order, PlacedEvent, Recording, Warning};
 pub use spelling::spelled_alike;
 pub use table::write_csv;
 pub use value::Value;

@@ -6,3 +6,4 @@ pub(crate) mod function;
 pub(crate) mod lookup;
 pub(crate) mod row;
 pub(crate) mod table;
+pub(crate) mod word;

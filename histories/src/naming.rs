@@ -1,6 +1,6 @@
 //! How a person is told which event is meant, where no time says so.
 
-use crate::Origin;
+use crate::history::Origin;
 
 /// Names events by their lines, which an editor finds; by their indices where lines do not tell
 /// them apart, as in a list of JSON that is all one line.

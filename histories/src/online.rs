@@ -6,15 +6,17 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::jsonl::PlacedEvent;
-use crate::pairing::{Invocation, return_without_call, same_call, two_open_calls};
+use crate::event::{Answer, Call, Kind, Process};
+use crate::history::{Origin, Outcome};
+use crate::models::function::Function;
+use crate::models::table::Model;
+use crate::pairing::errors::{HistoryError, HistoryProblem};
+use crate::pairing::{return_without_call, same_call, two_open_calls};
 use crate::place::Place;
 use crate::processes::are_lasting;
-use crate::vocabulary::{self, Complaint};
-use crate::{
-    Answer, Call, Function, HistoryError, HistoryProblem, Kind, Model, Origin, Outcome, Process,
-    Value,
-};
+use crate::recording::PlacedEvent;
+use crate::value::Value;
+use crate::vocabulary::{self, Complaint, Invocation};
 
 /// Pairs events as they come.
 #[derive(Debug)]

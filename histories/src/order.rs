@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use crate::{Event, Kind, Process, Recording, Value};
+use crate::event::{Event, Kind, Process};
+use crate::recording::Recording;
+use crate::value::Value;
 
 /// The key under which a raised time keeps what was recorded.
 pub(crate) const TIME_RECORDED: &str = "time_recorded";

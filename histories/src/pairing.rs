@@ -2,142 +2,22 @@
 //! the words for both.
 
 pub(crate) mod drains;
+pub(crate) mod errors;
 
 use std::sync::Arc;
 
 use drains::Drains;
 
-use crate::place::{Place, excerpt, index32};
+use crate::event::{Answer, Call, Event, Kind, Process};
+use crate::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::models::table::Model;
+use crate::place::{excerpt, index32};
 use crate::processes::Processes;
 use crate::ranks::{Ranked, Ranks, Step};
-use crate::recording::{Columns, Order};
-use crate::vocabulary::{self, Complaint};
-use crate::{
-    Answer, Call, Event, Function, Kind, Model, Operation, Origin, Outcome, Position, Process,
-    RecordedHistory, Recording, Value, Warning,
-};
+use crate::recording::{Columns, Order, Recording, Warning};
+use crate::vocabulary::{self, Complaint, Invocation};
 
-/// Why the events of a recording make no history of a model, and where.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{place}: {problem}")]
-pub struct HistoryError {
-    /// The offending part of an event; zeros if there was no file.
-    pub place: Place,
-    /// What is wrong with it.
-    pub problem: HistoryProblem,
-}
-
-/// What is wrong with an event.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum HistoryProblem {
-    /// A function that the model lacks.
-    #[error("the model {model} has no function {f:?}; it has {known}")]
-    UnknownFunction {
-        /// The word in the file.
-        f: Box<str>,
-        /// The model.
-        model: Model,
-        /// What the model has instead.
-        known: Box<str>,
-    },
-    /// A call on a map that does not say where.
-    #[error("{f} on a kv needs a \"key\"")]
-    MissingKey {
-        /// The function.
-        f: Function,
-    },
-    /// A call without its argument.
-    #[error("{f} needs a \"value\": {expected}")]
-    MissingArgument {
-        /// The function.
-        f: Function,
-        /// What its argument must be.
-        expected: &'static str,
-    },
-    /// A call with an argument that the function does not take.
-    #[error("the \"value\" of {f} must be {expected}, found {found}")]
-    WrongArgument {
-        /// The function.
-        f: Function,
-        /// What its argument must be.
-        expected: &'static str,
-        /// What it is.
-        found: Box<str>,
-    },
-    /// A completed operation without its answer.
-    #[error("a completed {f} needs {field:?}")]
-    MissingAnswer {
-        /// The function.
-        f: Function,
-        /// The key under which the answer should stand.
-        field: &'static str,
-    },
-    /// An answer that the function does not give.
-    #[error("the {field:?} of a completed {f} must be {expected}, found {found}")]
-    WrongAnswer {
-        /// The function.
-        f: Function,
-        /// The key under which the answer stands.
-        field: &'static str,
-        /// What it must be.
-        expected: &'static str,
-        /// What it is.
-        found: Box<str>,
-    },
-    /// An answer under a key where the format has something else.
-    #[error("a completed {f} has its answer under {field:?} ({expected}): {right}")]
-    MisplacedAnswer {
-        /// The function.
-        f: Function,
-        /// The key under which the answer belongs.
-        field: &'static str,
-        /// What it must be.
-        expected: &'static str,
-        /// The event as it should be, in JSON.
-        right: Box<str>,
-    },
-    /// A comparison that matched, and found what it was not looking for.
-    #[error("{f} says that it swapped, but the \"actual\" value that it found was {found}")]
-    SwappedFromAnother {
-        /// The function.
-        f: Function,
-        /// What it found.
-        found: Box<str>,
-    },
-    /// A completion of nothing.
-    #[error("process {process} returns without a call")]
-    ReturnWithoutCall {
-        /// The process.
-        process: u64,
-    },
-    /// A second call before the first has returned.
-    #[error("process {process} calls while its call on line {line} is open")]
-    TwoOpenCalls {
-        /// The process.
-        process: u64,
-        /// The line of the first call.
-        line: u32,
-    },
-    /// An event at a time whose events have been paired already; only while a history is followed.
-    #[error("another event at time {time} came after those at that time had been judged")]
-    LateTie {
-        /// The time.
-        time: u64,
-    },
-    /// A completion of something else.
-    #[error("process {process} returns from {returned}, but its call on line {line} was {called}")]
-    OtherCall {
-        /// The process.
-        process: u64,
-        /// What the completion says.
-        returned: Box<str>,
-        /// The line of the call.
-        line: u32,
-        /// What the call says.
-        called: Box<str>,
-    },
-}
+pub use crate::pairing::errors::{HistoryError, HistoryProblem};
 
 impl Recording {
     /// Pairs the clients' events into the operations of a model. O(n) in the number of events.
@@ -178,18 +58,6 @@ pub(crate) struct Oddities {
     fresh: Option<(u64, u32, u64)>,
     named: Option<(Arc<str>, u32, u64)>,
     differing: Option<(u32, u64)>,
-}
-
-/// What a completion must fit.
-pub(crate) struct Invocation<'a> {
-    /// The word that called.
-    pub(crate) f: &'a Function,
-    /// The call that it made.
-    pub(crate) call: &'a Call,
-    /// A value that the invocation has though the function takes none.
-    pub(crate) unused: Option<&'a Value>,
-    /// Where it stands.
-    pub(crate) line: u32,
 }
 
 impl<'a> Pairing<'a> {

@@ -6,13 +6,16 @@
 
 use crate::conventions::Raw;
 use crate::edn::{self, Form, SyntaxError, What};
-use crate::format::ReadProblem;
+use crate::event::{Event, Kind};
 use crate::gather::Gather;
+use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::place::{Place, excerpt, ordinal};
-use crate::{
-    Columns, Event, Function, Header, Kind, Model, Order, ReadError, ReadOptions, Recording, Value,
-    Warning,
-};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::mismatch;
+use crate::reading::options::ReadOptions;
+use crate::recording::{Columns, Header, Order, Recording, Warning};
+use crate::value::Value;
 
 /// Reads a log. O(n) in its length.
 pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {
@@ -147,7 +150,7 @@ fn from_forms(forms: Vec<Form>, kind: Kind, start: usize) -> Result<(Event, Colu
     if event.f == Function::Cas && event.is_of_client() {
         match kind {
             Kind::Ok => event.swapped = Some(true),
-            Kind::Fail => edn::refuse(&mut event),
+            Kind::Fail => mismatch::refuse(&mut event),
             Kind::Invoke | Kind::Info => {}
         }
     }

@@ -10,8 +10,8 @@
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::Model;
 use crate::models::row::Contents;
+use crate::models::table::Model;
 
 /// What is known of each process while a history is put together.
 #[derive(Clone, Debug, Default)]

@@ -7,7 +7,7 @@
 //! events comes before another; what one process does is kept in order by a link
 //! ([`Operation::after`](crate::Operation::after)).
 
-use crate::Position;
+use crate::history::Position;
 
 /// Operations in the making, to which ranks are given. Operations are numbered in the order of
 /// their calls.

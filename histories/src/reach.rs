@@ -3,7 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
-use crate::{Event, Value};
+use crate::event::Event;
+use crate::value::Value;
 
 /// A number that grows with every change of the system, such as a revision, told with an answer.
 /// It says who was behind; no verdict depends on it.
@@ -123,13 +124,12 @@ impl fmt::Display for Reach {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{ReadOptions, read};
+    use crate::event::{Kind, Process};
 
     fn told(json: &str) -> Option<Reach> {
-        let event = format!(r#"{{"process":0,"type":"ok","f":"read","reach":{json}}}"#);
-        let file = format!("{{\"testimony\":1}}\n{event}\n");
-        let recording = read(file.as_bytes(), &ReadOptions::default()).unwrap();
-        Reach::of(&recording.events[0])
+        let mut event = Event::new(Process::Client(0), Kind::Ok, "read".into());
+        event.extra = Some([("reach".into(), Value::parse(json).unwrap())].into());
+        Reach::of(&event)
     }
 
     #[test]

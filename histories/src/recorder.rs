@@ -10,7 +10,10 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::{Answer, Call, Event, Header, Kind, Process, Value, jsonl};
+use crate::event::{Answer, Call, Event, Kind, Process};
+use crate::jsonl;
+use crate::recording::Header;
+use crate::value::Value;
 
 /// With no flush for so long (in bytes), recording an event writes out the buffer itself.
 const BUFFER_MAX: usize = 4 << 20;

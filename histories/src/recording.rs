@@ -3,8 +3,10 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::event::{Event, Process};
+use crate::models::table::Model;
 use crate::place::Place;
-use crate::{Event, Model, Process, Value};
+use crate::value::Value;
 
 /// The first line of a history file: what was recorded, and how. Every field may be absent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -51,6 +53,17 @@ pub struct Columns {
     pub value: u32,
     /// Its result.
     pub result: u32,
+}
+
+/// An event, and where it stands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlacedEvent {
+    /// The event. One without an index has been given its number among the events.
+    pub event: Event,
+    /// Its line, from 1.
+    pub line: u32,
+    /// Where its parts stand in the line.
+    pub columns: Columns,
 }
 
 /// A history file, parsed.

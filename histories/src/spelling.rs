@@ -3,7 +3,10 @@
 
 use std::collections::HashSet;
 
-use crate::{Answer, Call, Function, Operation, Outcome, RecordedHistory, Value};
+use crate::event::{Answer, Call};
+use crate::history::{Operation, Outcome, RecordedHistory};
+use crate::models::function::Function;
+use crate::value::Value;
 
 /// The history with every number as its text; `None` if no number is written as some text of it is,
 /// so that nothing would change.

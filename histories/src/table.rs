@@ -8,8 +8,11 @@ use std::io;
 
 use rustc_hash::FxHashMap;
 
+use crate::event::{Event, Kind, Process};
+use crate::models::function::Function;
+use crate::recording::Recording;
 use crate::records::is_plain;
-use crate::{Event, Function, Kind, Process, Recording, Value};
+use crate::value::Value;
 
 /// The names of the columns.
 pub(crate) const COLUMNS: &str = "index,process,f,key,value,old,new,answer,actual,outcome,call_time_ns,\

@@ -1,9 +1,11 @@
 //! Values that clients write and read back: JSON, with exact equality.
 
+pub(crate) mod json;
+
 use std::fmt;
 use std::sync::Arc;
 
-use crate::{ReadError, decimal, jsonl};
+use crate::decimal;
 
 /// A value as a history carries it. Equality is that of what is written, so that a file is kept as
 /// it is: here `1` and `1.0` differ. To ask whether two values are equal to a client, compare their
@@ -32,14 +34,6 @@ pub enum Value {
 pub(crate) const DEPTH_MAX: usize = 128;
 
 impl Value {
-    /// The value that a JSON text says.
-    ///
-    /// # Errors
-    /// Names the place of the first byte that is no JSON.
-    pub fn parse(json: &str) -> Result<Self, ReadError> {
-        jsonl::parse_value(json)
-    }
-
     /// A string value.
     pub fn str(text: &str) -> Self {
         Value::Str(Arc::from(text))
@@ -123,7 +117,7 @@ impl From<&str> for Value {
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut json = Vec::new();
-        jsonl::value(&mut json, self);
+        json::value(&mut json, self);
         f.write_str(std::str::from_utf8(&json).map_err(|_| fmt::Error)?)
     }
 }

@@ -5,14 +5,30 @@
 
 mod misplaced;
 
+use crate::event::{Answer, Call, Event};
+use crate::models::function::Function;
 use crate::models::row::{Shape, Takes, Tells};
+use crate::models::table::Model;
+use crate::pairing::errors::HistoryProblem;
 use crate::recording::Columns;
-use crate::{Answer, Call, Event, Function, HistoryProblem, Model, Value};
+use crate::value::Value;
 
 pub(crate) use misplaced::misplaced;
 
 /// What is wrong, and with which part of the event.
 pub(crate) type Complaint = (fn(&Columns) -> u32, HistoryProblem);
+
+/// What a completion must fit.
+pub(crate) struct Invocation<'a> {
+    /// The word that called.
+    pub(crate) f: &'a Function,
+    /// The call that it made.
+    pub(crate) call: &'a Call,
+    /// A value that the invocation has though the function takes none.
+    pub(crate) unused: Option<&'a Value>,
+    /// Where it stands.
+    pub(crate) line: u32,
+}
 
 const AT_F: fn(&Columns) -> u32 = |columns| columns.f;
 const AT_VALUE: fn(&Columns) -> u32 = |columns| columns.value;

@@ -1,6 +1,6 @@
 //! Where the events of a history stood in its file, and when they were.
 
-use crate::Origin;
+use crate::history::Origin;
 use crate::runs::Runs;
 
 /// The [`Origin`]s of the calls and ends of operations.

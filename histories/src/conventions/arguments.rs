@@ -5,8 +5,12 @@ use std::collections::VecDeque;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::calls::Calls;
+use crate::event::{Event, Kind};
+use crate::models::function::Function;
 use crate::models::row::{Contents, Shape, Takes};
-use crate::{Event, Function, Kind, Model, Recording, Value, Warning};
+use crate::models::table::Model;
+use crate::recording::{Recording, Warning};
+use crate::value::Value;
 
 /// Stands for a value that nobody learnt, and that nobody saw.
 const NOT_TOLD: &str = "(not told)";

@@ -4,7 +4,11 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::{Event, Function, Kind, Model, Process, Recording, Value, Warning};
+use crate::event::{Event, Kind, Process};
+use crate::models::function::Function;
+use crate::models::table::Model;
+use crate::recording::{Recording, Warning};
+use crate::value::Value;
 
 /// The key under which an event keeps the name of its client.
 const PROCESS_RECORDED: &str = "process_recorded";

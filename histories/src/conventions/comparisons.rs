@@ -6,8 +6,12 @@
 //! where the value that was found is told.
 
 use super::calls::Calls;
-use crate::format::FailedCas;
-use crate::{Event, Function, Kind, Recording, Value, Warning, edn};
+use crate::event::{Event, Kind};
+use crate::models::function::Function;
+use crate::reading::mismatch;
+use crate::reading::options::FailedCas;
+use crate::recording::{Recording, Warning};
+use crate::value::Value;
 
 /// Makes answers of failed comparisons, where they are some. O(n).
 pub(super) fn read(recording: &mut Recording, calls: &Calls, failed_cas: FailedCas) {
@@ -62,7 +66,7 @@ fn says_mismatch(event: &Event, expected: &Value, failed_cas: FailedCas) -> bool
         FailedCas::Detect => match found(event) {
             // The value was right, so something else was compared.
             Some(found) => found.canonical() != *expected,
-            None => word(event).is_some_and(|word| edn::NAMES_THE_VALUE.contains(&word)),
+            None => word(event).is_some_and(|word| mismatch::NAMES_THE_VALUE.contains(&word)),
         },
     }
 }
@@ -84,7 +88,7 @@ fn found(event: &Event) -> Option<Value> {
 
 /// Whether an error has the look of a comparison that did not match.
 fn names_comparison(event: &Event) -> bool {
-    word(event).is_some_and(|word| edn::MISMATCHES.contains(&word))
+    word(event).is_some_and(|word| mismatch::MISMATCHES.contains(&word))
 }
 
 /// The word of an error: the error itself, or the keyword before what is said about it.
@@ -102,10 +106,10 @@ fn word(event: &Event) -> Option<&str> {
 /// A comparison that did not match is an answer.
 fn refuse(event: &mut Event) {
     event.actual = found(event);
-    edn::refuse(event);
+    mismatch::refuse(event);
     event.value = None;
     // Our own format says that with a field.
     event
         .error
-        .take_if(|error| *error == Value::str(edn::NO_MATCH));
+        .take_if(|error| *error == Value::str(mismatch::NO_MATCH));
 }

@@ -2,8 +2,12 @@
 //! event.
 
 use super::transactions;
+use crate::event::Kind;
+use crate::models::function::Function;
 use crate::models::row::Contents;
-use crate::{Function, Kind, Model, Recording, Value};
+use crate::models::table::Model;
+use crate::recording::Recording;
+use crate::value::Value;
 
 /// Which rules have something to do.
 #[derive(Debug, Default)]

@@ -6,9 +6,13 @@
 
 use super::Pairs;
 use super::calls::Calls;
-use crate::format::Keyed;
+use crate::event::{Event, Kind};
+use crate::models::function::Function;
 use crate::place::excerpt;
-use crate::{Event, Function, Kind, ReadError, ReadProblem, Recording, Value, Warning};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::Keyed;
+use crate::recording::{Recording, Warning};
+use crate::value::Value;
 
 /// Takes the keys out of the values, if they are there. O(n).
 pub(super) fn split(

@@ -1,7 +1,10 @@
 //! Other words for what clients call.
 
 use super::calls::Calls;
-use crate::{Function, Kind, Recording, Value};
+use crate::event::Kind;
+use crate::models::function::Function;
+use crate::recording::Recording;
+use crate::value::Value;
 
 /// Calls everything by the name that the models know. O(n).
 pub(super) fn resolve(recording: &mut Recording) {

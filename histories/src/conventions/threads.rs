@@ -3,7 +3,8 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::{Kind, Process, Recording};
+use crate::event::{Kind, Process};
+use crate::recording::Recording;
 
 /// More processes than these are left as they are.
 const MOST: usize = 10_000;

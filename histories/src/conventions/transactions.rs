@@ -1,7 +1,11 @@
 //! Histories of transactions are named as such: to judge `[[:r 1 nil] [:w 2 3]]` as what a register
 //! holds would accuse every database.
 
-use crate::{Event, Function, Kind, ReadError, ReadProblem, Recording, Value};
+use crate::event::{Event, Kind};
+use crate::models::function::Function;
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::recording::Recording;
+use crate::value::Value;
 
 /// An error at the first transaction, if there is one.
 pub(super) fn refuse(recording: &Recording, first: Option<usize>) -> Result<(), ReadError> {

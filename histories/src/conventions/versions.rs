@@ -2,7 +2,10 @@
 //! and `[3 5]` when it has become version 3.
 
 use super::calls::Calls;
-use crate::{Event, Function, Kind, Recording, Value};
+use crate::event::{Event, Kind};
+use crate::models::function::Function;
+use crate::recording::Recording;
+use crate::value::Value;
 
 /// Takes the versions away, if reads ask for `[nil nil]` and all else is `[nil v]`. No model knows
 /// them. O(n).

@@ -5,9 +5,12 @@ use std::sync::Arc;
 use super::syntax::{Form, Parsed, SyntaxError, What};
 use crate::conventions::{Pairs, is_transaction};
 use crate::entries::Entries;
-use crate::format::ReadProblem;
+use crate::event::{Event, Kind, Process};
+use crate::models::function::Function;
 use crate::place::excerpt;
-use crate::{Event, Function, Kind, Process, Value};
+use crate::reading::errors::ReadProblem;
+use crate::reading::mismatch::NO_MATCH;
+use crate::value::Value;
 
 /// An event as it stands in a file, before keys are told from values.
 #[derive(Debug)]
@@ -213,7 +216,7 @@ fn says_no_match(error: &Form) -> bool {
 }
 
 fn is_no_match(error: &Form) -> bool {
-    matches!(&error.what, What::Keyword(word) if &**word == super::NO_MATCH)
+    matches!(&error.what, What::Keyword(word) if &**word == NO_MATCH)
 }
 
 /// An error for people: a keyword without its colon.

@@ -21,28 +21,11 @@ mod syntax;
 mod writer;
 
 pub(crate) use events::{error_value, function, process};
-pub(crate) use reader::{forms, read, refuse};
+pub(crate) use reader::{forms, read};
 pub(crate) use syntax::{Form, SyntaxError, What};
 pub(crate) use writer::write;
 
-/// The errors (as keywords, or first in a vector) with which a failed compare-and-set says that a
-/// comparison did not match. The list is closed: to take a refused connection for "not equal" would
-/// manufacture violations. What was compared may be a version: see [`NAMES_THE_VALUE`].
-pub const MISMATCHES: [&str; 7] = [
-    NO_MATCH,
-    "mismatch",
-    "cas-mismatch",
-    "value-mismatch",
-    "not-equal",
-    "compare-failed",
-    "precondition-failed",
-];
-
-/// Those of them that say so of the value. The others count where the value that was found is told.
-pub const NAMES_THE_VALUE: [&str; 3] = [NO_MATCH, "value-mismatch", "not-equal"];
-
-/// The one of them that we write ourselves.
-pub(crate) const NO_MATCH: &str = "no-match";
+pub use crate::reading::mismatch::{MISMATCHES, NAMES_THE_VALUE};
 
 /// What comes before the header in our own EDN: the beginning of a comment.
 const HEADER: &str = ";; testimony ";

@@ -4,11 +4,17 @@ use super::events::{self, Draft, Offsets};
 use super::syntax::{Form, Parsed, Syntax, SyntaxError};
 use super::{EQUAL_TIMES, HEADER};
 use crate::conventions::{Pairs, Raw};
-use crate::format::{Keyed, ReadProblem};
+use crate::event::{Event, Kind};
 use crate::gather::Gather;
+use crate::jsonl;
+use crate::models::function::Function;
 use crate::place::{Place, ordinal};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::mismatch::refuse;
+use crate::reading::options::{Keyed, ReadOptions};
+use crate::recording::{Columns, Header, Order};
 use crate::strings::Strings;
-use crate::{Columns, Event, Function, Header, Kind, Order, ReadError, ReadOptions, Value, jsonl};
+use crate::value::Value;
 
 /// Reads a history. O(n) in its length.
 pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Raw, ReadError> {
@@ -180,12 +186,6 @@ fn settled(draft: Draft) -> Event {
         }
     }
     event
-}
-
-/// A comparison that did not match is an answer.
-pub(crate) fn refuse(event: &mut Event) {
-    event.kind = Kind::Ok;
-    event.swapped = Some(false);
 }
 
 /// The places of offsets that grow, each byte looked at once.

@@ -4,11 +4,10 @@ mod atoms;
 
 use std::sync::Arc;
 
-use crate::Value;
 use crate::entries::Entries;
-use crate::format::ReadProblem;
 use crate::place::excerpt;
-use crate::value::DEPTH_MAX;
+use crate::reading::errors::ReadProblem;
+use crate::value::{DEPTH_MAX, Value};
 
 /// What is wrong with a text, and at which byte of it.
 #[derive(Debug)]

@@ -5,8 +5,13 @@
 
 use std::io;
 
-use super::{EQUAL_TIMES, HEADER, NO_MATCH};
-use crate::{Event, Function, Kind, Order, Process, Recording, Value, jsonl};
+use super::{EQUAL_TIMES, HEADER};
+use crate::event::{Event, Kind, Process};
+use crate::jsonl;
+use crate::models::function::Function;
+use crate::reading::mismatch::NO_MATCH;
+use crate::recording::{Order, Recording};
+use crate::value::{Value, json};
 
 /// Writes a recording.
 pub(crate) fn write(recording: &Recording, out: &mut impl io::Write) -> io::Result<()> {
@@ -157,9 +162,9 @@ fn value(out: &mut Vec<u8>, given: &Value) {
 
 /// EDN's strings have the escapes of JSON's.
 fn string(out: &mut Vec<u8>, text: &str) {
-    jsonl::string(out, text);
+    json::string(out, text);
 }
 
 fn number(out: &mut Vec<u8>, given: impl std::fmt::Display) {
-    jsonl::number(out, given);
+    json::number(out, given);
 }

@@ -11,8 +11,8 @@ use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use super::CompactError;
 use super::blocks::Blocks;
 use super::journal::Journal;
-use super::row::Batch;
 use super::scanner::Scanner;
+use crate::intake::row::Batch;
 
 /// Takes all further blocks into the journal, with so many threads, the calling one included.
 pub(crate) fn take_all<R: Read + Send>(

@@ -9,23 +9,28 @@ mod certain;
 use rustc_hash::FxHashMap;
 
 use super::page::Page;
-use super::row::{Batch, BatchEnd, Row, Who, Word};
 use super::rules::Rules;
-use super::words::Words;
-use crate::compact::{self, Fate, NEVER};
+use crate::compact::{self, CompactHistory, Fate, NEVER};
+use crate::event::{Event, Kind, Process};
 use crate::gather::{Backwards, Latest};
+use crate::history::{Origin, Position};
+use crate::intake::row::{Batch, BatchEnd, Row, Who};
+use crate::intake::words::Words;
 use crate::jsonl::{event, placed};
+use crate::models::function::Function;
+use crate::models::table::Model;
+use crate::models::word::Word;
 use crate::pairing::drains::Drains;
-use crate::pairing::{Invocation, Oddities, return_without_call, same_call, two_open_calls};
+use crate::pairing::errors::HistoryError;
+use crate::pairing::{Oddities, return_without_call, same_call, two_open_calls};
 use crate::place::{Place, index32};
 use crate::processes::Processes;
 use crate::ranks::{Ranked, Ranks, Step};
+use crate::reading::errors::ReadError;
+use crate::recording::Warning;
 use crate::strings::Strings;
-use crate::vocabulary::{self, Complaint};
-use crate::{
-    CompactHistory, Event, Function, HistoryError, Kind, Model, Origin, Position, Process,
-    ReadError, Value, Warning,
-};
+use crate::value::Value;
+use crate::vocabulary::{self, Complaint, Invocation};
 use compact::ValueId;
 
 /// A history in the making.

@@ -1,10 +1,10 @@
 //! A batch while it is paired: its values get the numbers that they have in the history.
 
-use super::row::{Batch, Datum, Row};
-use crate::HistoryError;
 use crate::compact::{ValueId, Values};
+use crate::intake::row::{Batch, Datum, Row};
 use crate::jsonl::{EventLine, event};
 use crate::models::row::Shape;
+use crate::pairing::errors::HistoryError;
 use crate::place::Place;
 use crate::strings::Strings;
 use crate::vocabulary::Complaint;

@@ -1,7 +1,10 @@
 //! What the lines of a block of JSON lines say, in rows of equal size.
 
+use crate::event::{Event, Kind};
+use crate::intake::words::Words;
 use crate::jsonl::LineError;
-use crate::{Event, Function, Kind, Value};
+use crate::models::word::Word;
+use crate::value::Value;
 
 /// The lines of a block, scanned.
 #[derive(Debug, Default)]
@@ -105,6 +108,15 @@ impl Datum {
 }
 
 impl Batch {
+    /// The words that its clients call.
+    pub(crate) fn words(&self) -> Words {
+        let mut words = Words::default();
+        for row in self.rows.iter().filter(|row| row.who != Who::Named) {
+            words.insert(row.word);
+        }
+        words
+    }
+
     /// The line of a row, without its newline.
     pub(crate) fn line(&self, row: &Row) -> &[u8] {
         let rest = &self.text[row.start..];
@@ -132,110 +144,5 @@ impl Batch {
             Value::List(items) => <[Value; 2]>::try_from(items.to_vec()).ok(),
             _ => None,
         }
-    }
-}
-
-/// The functions that some model knows, in its own words or in those of others.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
-pub(crate) enum Word {
-    Read,
-    Write,
-    Cas,
-    Contains,
-    Remove,
-    Append,
-    Add,
-    Increment,
-    Decrement,
-    Enqueue,
-    Dequeue,
-    Drain,
-    Acquire,
-    Release,
-    Get,
-    Set,
-    Put,
-    Delete,
-    /// Any other.
-    Other,
-}
-
-impl Word {
-    pub(crate) const ALL: [Word; 19] = [
-        Word::Read,
-        Word::Write,
-        Word::Cas,
-        Word::Contains,
-        Word::Remove,
-        Word::Append,
-        Word::Add,
-        Word::Increment,
-        Word::Decrement,
-        Word::Enqueue,
-        Word::Dequeue,
-        Word::Drain,
-        Word::Acquire,
-        Word::Release,
-        Word::Get,
-        Word::Set,
-        Word::Put,
-        Word::Delete,
-        Word::Other,
-    ];
-
-    /// The word as it is written.
-    fn text(self) -> &'static str {
-        match self {
-            Word::Read => "read",
-            Word::Write => "write",
-            Word::Cas => "cas",
-            Word::Contains => "contains",
-            Word::Remove => "remove",
-            Word::Append => "append",
-            Word::Add => "add",
-            Word::Increment => "increment",
-            Word::Decrement => "decrement",
-            Word::Enqueue => "enqueue",
-            Word::Dequeue => "dequeue",
-            Word::Drain => "drain",
-            Word::Acquire => "acquire",
-            Word::Release => "release",
-            Word::Get => "get",
-            Word::Set => "set",
-            Word::Put => "put",
-            Word::Delete => "delete",
-            Word::Other => "",
-        }
-    }
-
-    /// The word of that text.
-    pub(crate) fn from_text(text: &[u8]) -> Self {
-        match text {
-            b"read" => Word::Read,
-            b"write" => Word::Write,
-            b"cas" => Word::Cas,
-            b"contains" => Word::Contains,
-            b"remove" => Word::Remove,
-            b"append" => Word::Append,
-            b"add" => Word::Add,
-            b"increment" => Word::Increment,
-            b"decrement" => Word::Decrement,
-            b"enqueue" => Word::Enqueue,
-            b"dequeue" => Word::Dequeue,
-            b"drain" => Word::Drain,
-            b"acquire" => Word::Acquire,
-            b"release" => Word::Release,
-            b"get" => Word::Get,
-            b"set" => Word::Set,
-            b"put" => Word::Put,
-            b"delete" => Word::Delete,
-            _ => Word::Other,
-        }
-    }
-
-    /// The function that it names; [`Word::Other`] names none that a model has.
-    pub(crate) fn function(self) -> Function {
-        Function::from_name(self.text())
     }
 }

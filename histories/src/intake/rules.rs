@@ -1,9 +1,10 @@
 //! What the vocabulary says about a model, asked once.
 
-use super::row::Word;
 use crate::compact::Action;
 use crate::models::row::{Takes, Tells};
-use crate::{Model, vocabulary};
+use crate::models::table::Model;
+use crate::models::word::Word;
+use crate::vocabulary;
 
 /// The rules of a model, by word and by action.
 pub(super) struct Rules {

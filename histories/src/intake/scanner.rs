@@ -11,11 +11,13 @@ use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 
-use super::row::{Batch, BatchEnd, Datum, Row, Who, Word};
+use crate::event::{Kind, Process};
+use crate::intake::row::{Batch, BatchEnd, Datum, Row, Who};
 use crate::jsonl::{EventLine, event, is_blank, is_torn};
+use crate::models::word::Word;
 use crate::place::index32;
 use crate::strings::Strings;
-use crate::{Kind, Process, Value};
+use crate::value::Value;
 
 /// Reads blocks of lines.
 #[derive(Default)]

@@ -1,8 +1,9 @@
 //! Which functions the clients of a history called, and which model that suggests.
 
-use super::row::{Row, Who, Word};
+use crate::event::{Event, Process};
 use crate::models::row::Guess;
-use crate::{Event, Model, Process};
+use crate::models::table::Model;
+use crate::models::word::Word;
 
 /// A set of words.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -16,15 +17,6 @@ impl Words {
             if let Process::Client(_) = event.process {
                 words.insert(Word::from_text(event.f.name().as_bytes()));
             }
-        }
-        words
-    }
-
-    /// The words that clients say in these rows.
-    pub(crate) fn in_rows(rows: &[Row]) -> Self {
-        let mut words = Words::default();
-        for row in rows.iter().filter(|row| row.who != Who::Named) {
-            words.insert(row.word);
         }
         words
     }

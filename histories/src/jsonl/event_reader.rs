@@ -3,11 +3,11 @@
 use super::line::{self, EventLine};
 use super::reader::{is_blank, is_torn, placed};
 use crate::encoding::BYTE_ORDER_MARK;
-use crate::format::ReadProblem;
 use crate::gather::Latest;
 use crate::place::Place;
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::recording::{Header, PlacedEvent, Warning};
 use crate::strings::Strings;
-use crate::{Columns, Event, Header, ReadError, Warning};
 
 /// Reads JSON lines as they come. It holds the bytes that were fed and not yet read, and the short
 /// strings that recur; what it makes of a line, and what it refuses, is the same as for
@@ -33,17 +33,6 @@ struct Lines {
     header: Option<Header>,
     times: Latest,
     strings: Strings,
-}
-
-/// An event, and where it stands.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PlacedEvent {
-    /// The event. One without an index has been given its number among the events.
-    pub event: Event,
-    /// Its line, from 1.
-    pub line: u32,
-    /// Where its parts stand in the line.
-    pub columns: Columns,
 }
 
 impl EventReader {

@@ -5,10 +5,14 @@ use std::sync::Arc;
 
 use super::syntax::{LineError, Parsed, Syntax, duplicate};
 use crate::entries::Entries;
-use crate::format::ReadProblem;
+use crate::event::{Event, Kind, Process};
+use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::place::{excerpt, ordinal};
+use crate::reading::errors::ReadProblem;
+use crate::recording::{Columns, Header};
 use crate::strings::Strings;
-use crate::{Columns, Event, Function, Header, Kind, Model, Process, Value};
+use crate::value::Value;
 
 /// An event and where its parts stand.
 pub(crate) struct EventLine {

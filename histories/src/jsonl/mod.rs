@@ -6,8 +6,8 @@ mod reader;
 mod syntax;
 mod writer;
 
-pub use event_reader::{EventReader, PlacedEvent};
+pub use event_reader::EventReader;
 pub(crate) use line::{EventLine, event, header, is_field};
 pub(crate) use reader::{is_blank, is_torn, placed, read};
-pub(crate) use syntax::{LineError, Syntax, duplicate, parse_value};
-pub(crate) use writer::{number, string, value, write, write_event, write_header};
+pub(crate) use syntax::{LineError, Syntax, duplicate};
+pub(crate) use writer::{write, write_event, write_header};

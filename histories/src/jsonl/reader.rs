@@ -3,11 +3,12 @@
 use super::line::{self, EventLine};
 use super::syntax::{LineError, Parsed};
 use crate::encoding::BYTE_ORDER_MARK;
-use crate::format::ReadProblem;
 use crate::gather::Gather;
 use crate::place::{Place, ordinal};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::ReadOptions;
+use crate::recording::{Header, Order, Recording, Warning};
 use crate::strings::Strings;
-use crate::{Header, Order, ReadError, ReadOptions, Recording, Warning};
 
 /// Reads a history. O(n) in its length.
 pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {

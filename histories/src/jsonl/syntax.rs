@@ -4,11 +4,10 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::entries::Entries;
-use crate::format::ReadProblem;
 use crate::place::excerpt;
+use crate::reading::errors::{ReadError, ReadProblem};
 use crate::strings::Strings;
-use crate::value::DEPTH_MAX;
-use crate::{ReadError, Value};
+use crate::value::{DEPTH_MAX, Value};
 
 /// What is wrong with a line, and at which byte of it.
 #[derive(Debug)]
@@ -375,15 +374,20 @@ fn whole(digits: &str) -> Value {
         .map_or_else(|_| Value::Number(Arc::from(digits)), Value::Int)
 }
 
-/// Reads a value from JSON text.
-pub(crate) fn parse_value(text: &str) -> Result<Value, ReadError> {
-    let mut strings = Strings::default();
-    let mut syntax = Syntax::new(text, &mut strings);
-    let value = syntax
-        .value()
-        .and_then(|value| syntax.end().map(|()| value));
-    value.map_err(|error| ReadError {
-        place: crate::Place::of(text.as_bytes(), error.at),
-        problem: error.problem,
-    })
+impl Value {
+    /// The value that a JSON text says.
+    ///
+    /// # Errors
+    /// Names the place of the first byte that is no JSON.
+    pub fn parse(text: &str) -> Result<Self, ReadError> {
+        let mut strings = Strings::default();
+        let mut syntax = Syntax::new(text, &mut strings);
+        let value = syntax
+            .value()
+            .and_then(|value| syntax.end().map(|()| value));
+        value.map_err(|error| ReadError {
+            place: crate::place::Place::of(text.as_bytes(), error.at),
+            problem: error.problem,
+        })
+    }
 }

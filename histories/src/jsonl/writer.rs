@@ -1,10 +1,13 @@
 //! Events to JSON lines, keys in one canonical order.
 
-use std::io::{self, Write as _};
+use std::io;
 use std::sync::Arc;
 
+use crate::event::{Event, Process};
 use crate::order::Raise;
-use crate::{Event, Header, Order, Process, Recording, Value};
+use crate::recording::{Header, Order, Recording};
+use crate::value::Value;
+use crate::value::json::{list, number, string, value};
 
 /// Writes a whole recording.
 pub(crate) fn write(recording: &Recording, out: &mut impl io::Write) -> io::Result<()> {
@@ -84,75 +87,6 @@ pub(crate) fn write_event(out: &mut Vec<u8>, event: &Event) {
     out.extend_from_slice(b"}\n");
 }
 
-/// Appends a value as compact JSON.
-pub(crate) fn value(out: &mut Vec<u8>, given: &Value) {
-    match given {
-        Value::Null => out.extend_from_slice(b"null"),
-        Value::Bool(true) => out.extend_from_slice(b"true"),
-        Value::Bool(false) => out.extend_from_slice(b"false"),
-        Value::Int(int) => number(out, int),
-        Value::Number(digits) => out.extend_from_slice(digits.as_bytes()),
-        Value::Str(text) => string(out, text),
-        Value::List(items) => list(out, items, value),
-        Value::Map(entries) => {
-            out.push(b'{');
-            for (i, (key, item)) in entries.iter().enumerate() {
-                if i > 0 {
-                    out.push(b',');
-                }
-                string(out, key);
-                out.push(b':');
-                value(out, item);
-            }
-            out.push(b'}');
-        }
-    }
-}
-
-/// Appends a quoted string.
-pub(crate) fn string(out: &mut Vec<u8>, text: &str) {
-    out.push(b'"');
-    let mut rest = text.as_bytes();
-    while let Some(at) = rest
-        .iter()
-        .position(|byte| matches!(byte, b'"' | b'\\' | ..0x20))
-    {
-        out.extend_from_slice(&rest[..at]);
-        escape(out, rest[at]);
-        rest = &rest[at + 1..];
-    }
-    out.extend_from_slice(rest);
-    out.push(b'"');
-}
-
-fn escape(out: &mut Vec<u8>, byte: u8) {
-    let short = match byte {
-        b'"' => b'"',
-        b'\\' => b'\\',
-        b'\n' => b'n',
-        b'\r' => b'r',
-        b'\t' => b't',
-        0x08 => b'b',
-        0x0c => b'f',
-        other => {
-            append(out, format_args!("\\u{other:04x}"));
-            return;
-        }
-    };
-    out.extend_from_slice(&[b'\\', short]);
-}
-
-fn list<T>(out: &mut Vec<u8>, items: &[T], mut write: impl FnMut(&mut Vec<u8>, &T)) {
-    out.push(b'[');
-    for (i, item) in items.iter().enumerate() {
-        if i > 0 {
-            out.push(b',');
-        }
-        write(out, item);
-    }
-    out.push(b']');
-}
-
 fn key_of(out: &mut Vec<u8>, key: &str) {
     out.push(b',');
     string(out, key);
@@ -180,13 +114,4 @@ fn extra_fields(out: &mut Vec<u8>, extra: &[(Arc<str>, Value)]) {
     for (key, given) in extra {
         value_field(out, key, Some(given));
     }
-}
-
-/// Appends a number.
-pub(crate) fn number(out: &mut Vec<u8>, given: impl std::fmt::Display) {
-    append(out, format_args!("{given}"));
-}
-
-fn append(out: &mut Vec<u8>, text: std::fmt::Arguments<'_>) {
-    out.write_fmt(text).expect("a vector takes every byte");
 }

@@ -113,6 +113,17 @@ impl fmt::Display for Model {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::models::word::Word;
+
+    #[test]
+    fn the_scanner_knows_every_word_of_the_table() {
+        for model in Model::all() {
+            let synonyms = model.row().synonyms.iter().map(|(word, _)| *word);
+            for word in model.words().chain(synonyms) {
+                assert_ne!(Word::from_text(word.as_bytes()), Word::Other, "{word}");
+            }
+        }
+    }
 
     #[test]
     fn every_row_has_a_name_of_its_own_and_each_function_once() {

@@ -8,7 +8,7 @@ pub(crate) struct Row {
     pub(crate) contents: Contents,
     /// Each function with its argument and its answer, in the order in which errors list them.
     pub(crate) functions: &'static [(Function, Takes, Tells)],
-    /// Other words for functions.
+    /// Other words for functions; the scanner must know each as a `Word`.
     pub(crate) synonyms: &'static [(&'static str, Function)],
     /// Whether every call must name a key.
     pub(crate) needs_key: bool,

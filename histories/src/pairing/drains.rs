@@ -16,11 +16,12 @@
 
 use rustc_hash::FxHashMap;
 
+use crate::compact::CompactHistory;
+use crate::event::{Answer, Call};
+use crate::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::models::function::Function;
 use crate::place::index32;
-use crate::{
-    Answer, Call, CompactHistory, Function, Operation, Origin, Outcome, Position, RecordedHistory,
-    Value,
-};
+use crate::value::Value;
 
 type Op = Operation<Call, Answer>;
 

@@ -1,8 +1,10 @@
 //! Times as people write them: numbers in one unit for the whole file, or dates.
 
-use crate::format::ReadProblem;
+use crate::date;
 use crate::place::{Place, excerpt};
-use crate::{ReadError, Value, Warning, date};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::recording::Warning;
+use crate::value::Value;
 
 /// What a number counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

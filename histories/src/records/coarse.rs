@@ -5,7 +5,8 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::{Event, Kind, Process, Warning};
+use crate::event::{Event, Kind, Process};
+use crate::recording::Warning;
 
 /// A warning if the times of most operations tell no order. `clients` is how many the file names.
 /// O(n).

@@ -11,13 +11,15 @@ use super::part::Part;
 use super::record::{Record, is_read};
 use super::sequences::{Sequences, Span};
 use crate::conventions::Conventions;
+use crate::event::{Event, Kind};
 use crate::gather::Gather;
 use crate::jsonl::is_field;
+use crate::models::function::Function;
 use crate::place::{Place, excerpt};
-use crate::{
-    Columns, Event, Function, Header, Kind, Order, ReadError, ReadOptions, ReadProblem, Recording,
-    Value, Warning,
-};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::ReadOptions;
+use crate::recording::{Columns, Header, Order, Recording, Warning};
+use crate::value::Value;
 
 /// What the word for the type of an event says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -8,8 +8,9 @@ use super::part::Part;
 use super::record::Record;
 use crate::jsonl::{LineError, Syntax, duplicate};
 use crate::place::{Place, excerpt, ordinal};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::recording::Warning;
 use crate::strings::Strings;
-use crate::{ReadError, ReadProblem, Warning};
 
 /// Under which names an object keeps the records of a run.
 const LISTS: [&str; 8] = [

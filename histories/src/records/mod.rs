@@ -20,8 +20,13 @@ mod unfold;
 use std::sync::Arc;
 
 use crate::conventions::{Conventions, Raw};
+use crate::event::{Event, Kind};
+use crate::models::table::Model;
 use crate::place::Place;
-use crate::{Event, Header, Kind, Model, ReadError, ReadOptions, ReadProblem, Value, Warning};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::ReadOptions;
+use crate::recording::{Header, Warning};
+use crate::value::Value;
 use event::{Events, is_event};
 use operation::Operations;
 use part::{Names, Part};

@@ -7,12 +7,15 @@ use super::part::Part;
 use super::record::Record;
 use super::sequences::{NAMELESS, Sequences, Span, Step};
 use crate::conventions::Conventions;
+use crate::event::{Event, Kind, Process};
 use crate::gather::Gather;
+use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::place::Place;
-use crate::{
-    Columns, Event, Function, Header, Kind, Model, Order, Process, ReadError, ReadOptions,
-    ReadProblem, Recording, Value, Warning,
-};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::ReadOptions;
+use crate::recording::{Columns, Header, Order, Recording, Warning};
+use crate::value::Value;
 
 /// An operation as it stands in a file.
 struct Operation {

@@ -3,7 +3,10 @@
 
 use super::part::Part;
 use super::record::{Record, is_read};
-use crate::{Event, Function, Kind, Value, Warning};
+use crate::event::{Event, Kind};
+use crate::models::function::Function;
+use crate::recording::Warning;
+use crate::value::Value;
 
 /// What a record says of its operation's success.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 
 use super::clock::Unit;
-use crate::Conventions;
+use crate::conventions::Conventions;
 
 /// A part of a record: of an event, or of a whole operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

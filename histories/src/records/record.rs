@@ -5,8 +5,12 @@ use std::sync::Arc;
 use super::part::{Named, PARTS, Part};
 use crate::conventions::known;
 use crate::entries::Entries;
+use crate::event::Process;
+use crate::models::function::Function;
 use crate::place::{Place, excerpt};
-use crate::{Columns, Function, Process, ReadError, ReadProblem, Value};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::recording::Columns;
+use crate::value::Value;
 
 /// What stands under one name.
 #[derive(Clone, Debug)]

@@ -10,8 +10,11 @@ use std::collections::BinaryHeap;
 use rustc_hash::FxHashMap;
 
 use crate::conventions::Conventions;
+use crate::event::{Event, Process};
+use crate::models::function::Function;
 use crate::place::{Place, index32};
-use crate::{Event, Function, Process, ReadError, ReadProblem, Warning};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::recording::Warning;
 
 /// The client of operations that name none: it is as many processes as they need.
 pub(super) const NAMELESS: u64 = u64::MAX;

@@ -13,8 +13,10 @@ use super::record::Record;
 use super::{Collector, Shape};
 use crate::conventions::Conventions;
 use crate::place::{Place, excerpt, ordinal};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::recording::Warning;
 use crate::table::{COLUMNS, unmarked};
-use crate::{ReadError, ReadProblem, Value, Warning};
+use crate::value::Value;
 
 const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::part::{Named, Names, Part};
 use super::record::Record;
-use crate::Value;
+use crate::value::Value;
 
 /// Takes what is inside the parts of an operation to its places.
 #[derive(Default)]

@@ -7,9 +7,13 @@
 use std::sync::Arc;
 
 use super::{AT_RESULT, AT_VALUE, Complaint, excerpt, steps, told};
+use crate::event::{Event, Process};
+use crate::models::function::Function;
 use crate::models::row::{Shape, Tells};
-use crate::pairing::Invocation;
-use crate::{Event, Function, HistoryProblem, Model, Process, Value};
+use crate::models::table::Model;
+use crate::pairing::errors::HistoryProblem;
+use crate::value::Value;
+use crate::vocabulary::Invocation;
 
 /// What an `ok` completion tells in the wrong place, if it does.
 pub(crate) fn misplaced(

@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use super::{Form, What};
-use crate::{Value, date, jsonl};
+use crate::date;
+use crate::value::Value;
 
 /// A number: `12`, `-1.5E-3`, `12N`, `1.5M`, `1/3`, `0xff`.
 pub(super) fn number(token: &str) -> Option<What> {
@@ -26,7 +27,7 @@ pub(super) fn number(token: &str) -> Option<What> {
         None if token.ends_with('.') => format!("{token}0"),
         None => token.strip_suffix('N').unwrap_or(token).to_owned(),
     };
-    match jsonl::parse_value(&json) {
+    match Value::parse(&json) {
         Ok(number @ (Value::Int(_) | Value::Number(_))) => Some(What::Number(number)),
         _ => None,
     }

@@ -1,11 +1,12 @@
 //! What a row says for certain, so that it need not be read again as a whole event.
 
 use super::Journal;
-use crate::Kind;
 use crate::compact::{self, Action, Fate, Placement, ValueId};
+use crate::event::Kind;
 use crate::intake::page::Page;
-use crate::intake::row::{Datum, Row, Word};
+use crate::intake::row::{Datum, Row};
 use crate::models::row::{Shape, Takes, Tells};
+use crate::models::word::Word;
 
 impl Journal {
     /// The call that a row makes, if it certainly makes one.

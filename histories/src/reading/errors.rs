@@ -1,0 +1,196 @@
+//! Why a file cannot be read.
+
+use crate::models::function::Function;
+use crate::place::Place;
+
+/// Why a file cannot be read, and where.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{place}: {problem}")]
+pub struct ReadError {
+    /// The offending byte.
+    pub place: Place,
+    /// What is wrong with it.
+    pub problem: ReadProblem,
+}
+
+/// What is wrong with a file.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ReadProblem {
+    /// There is nothing to read.
+    #[error("the file is empty; a history starts with a header such as {{\"testimony\":1}}")]
+    Empty,
+    /// The first line is no header.
+    #[error("no header; a history starts with a line such as {{\"testimony\":1}}")]
+    NoHeader,
+    /// The header is of a later version of the format.
+    #[error("version {0} of the history format is not known; this program reads version 1")]
+    Version(Box<str>),
+    /// A byte that is not UTF-8.
+    #[error("not UTF-8")]
+    NotUtf8,
+    /// The text ends in the middle of something.
+    #[error("{0} breaks off here")]
+    Unfinished(&'static str),
+    /// Something opens here and never closes.
+    #[error("{0} starts here and does not end")]
+    Unclosed(&'static str),
+    /// A map with a key too many.
+    #[error("a map with a key that has no value")]
+    OddMap,
+    /// Something else was due.
+    #[error("expected {expected}, found {found}")]
+    Expected {
+        /// What should stand here.
+        expected: &'static str,
+        /// What does.
+        found: Box<str>,
+    },
+    /// Text after the end of the event.
+    #[error("text after the end of the object")]
+    Trailing,
+    /// Lists in lists in lists.
+    #[error("nesting deeper than 128")]
+    TooDeep,
+    /// A key that stands twice in one map.
+    #[error("the key {0:?} stands here for the second time")]
+    DuplicateKey(Box<str>),
+    /// Several reads and writes as one.
+    #[error(
+        "this is a history of transactions, which are not judged here; Elle judges them \
+         (to judge it as something else all the same, rename the function)"
+    )]
+    Transactions,
+    /// A call without a key, where others have one.
+    #[error(
+        "the value of this {f} ({found}) has no key, but line {line} has a value with one; either \
+         all are pairs [key value], or the pairs are values themselves"
+    )]
+    KeyMissing {
+        /// What was called.
+        f: Function,
+        /// The value.
+        found: Box<str>,
+        /// The line of a call that has one.
+        line: u32,
+    },
+    /// Answers to `acquire` that are 0 or 1.
+    #[error(
+        "0 and 1 may be false and true here, or fencing tokens; write false and true, or tokens \
+         that begin above 1"
+    )]
+    TruthOrToken,
+    /// An operation, or a row of a table, lacks something.
+    #[error("an operation needs {0:?}, under that name or another usual one")]
+    MissingPart(&'static str),
+    /// A duration beside dates, which may count anything.
+    #[error("nothing tells the unit of this duration; put it into the name, such as latency_ms")]
+    DurationWithoutUnit,
+    /// A mandatory key that is absent.
+    #[error("an event needs {0:?}")]
+    MissingKey(&'static str),
+    /// A value of the wrong type.
+    #[error("{key:?} must be {expected}, found {found}")]
+    WrongType {
+        /// The key.
+        key: &'static str,
+        /// What its value must be.
+        expected: &'static str,
+        /// What it is.
+        found: Box<str>,
+    },
+    /// A time before the one of an earlier line.
+    #[error("time {time} is before {earlier} on line {line}: times must not go backwards")]
+    TimeBackwards {
+        /// The time here.
+        time: u64,
+        /// The latest time so far.
+        earlier: u64,
+        /// Where that stands.
+        line: u32,
+    },
+    /// A file that looks like none of the formats.
+    #[error(
+        "this looks like {0}, not like a history; one starts with a line such as {{\"testimony\":1}}, \
+         or has columns such as client,op,key,value,start,end,output,ok (--columns start=t0,end=t1 \
+         names others)"
+    )]
+    NoHistory(Box<str>),
+    /// JSON in which nothing is an event or an operation.
+    #[error(
+        "no header such as {{\"testimony\":1}}, and no operation; one looks like \
+         {{\"client\":0,\"op\":\"put\",\"key\":\"x\",\"value\":1,\"start\":10,\"end\":20,\"ok\":true}}"
+    )]
+    NoRecord,
+    /// A table whose columns are not those of a history.
+    #[error(
+        "no names of columns such as client,op,key,value,start,end,output,ok, found {0:?}; others are \
+         named with --columns start=t0,end=t1"
+    )]
+    NoColumns(Box<str>),
+    /// A row with more cells than there are columns.
+    #[error("a row of {cells} cells under {columns} columns; one with a separator needs quotes")]
+    RowTooLong {
+        /// How many cells it has.
+        cells: usize,
+        /// How many columns there are.
+        columns: usize,
+    },
+    /// A column that was named, and is not there.
+    #[error("no column or key has the name {0:?}")]
+    MissingColumn(Box<str>),
+    /// A column that was named for something that operations do not have.
+    #[error(
+        "no part of an operation is called {0:?}; there are client, f, key, value, old, new, output, \
+         start, end, duration, time, type, status, error and node"
+    )]
+    UnknownPart(Box<str>),
+    /// Times of which some are in another unit, or dates.
+    #[error("a time in another unit than the one on line {line}")]
+    TimesOfTwoUnits {
+        /// Where the other one stands.
+        line: u32,
+    },
+    /// Times that are to be widened by an error in seconds, and do not say what they count.
+    #[error(
+        "nothing tells the unit of these times; for a clock error it has to be known: name the columns \
+         start_ms and end_ms, or say --columns start_ms=start,end_ms=end"
+    )]
+    TimesWithoutUnit,
+    /// An operation whose end is before its start.
+    #[error("the operation ends before it starts")]
+    EndsBeforeItStarts,
+    /// A client that does several things at a time, and holds a lock.
+    #[error(
+        "the client does another thing at the same time, so that it is not known who holds the lock; \
+         give each thread a name of its own"
+    )]
+    HoldersOverlap,
+    /// A value that should be a pair of key and value.
+    #[error("a keyed value must be a pair [key value], found {0}")]
+    NotKeyed(Box<str>),
+}
+
+impl ReadError {
+    /// What the user can do about it, if there is something.
+    pub fn hint(&self) -> Option<&'static str> {
+        match self.problem {
+            ReadProblem::TimeBackwards { .. } => Some("testimony convert --sort-by-time IN OUT"),
+            ReadProblem::MissingPart(_) => {
+                Some("if it has a name of its own: --columns start=t0,end=t1")
+            }
+            ReadProblem::NotKeyed(_) => Some("--keyed no"),
+            ReadProblem::KeyMissing { .. } => {
+                Some("--keyed yes (and mend this line), or --keyed no")
+            }
+            // So begins what Windows saves as "Unicode", and what its shell writes with `>`.
+            ReadProblem::NotUtf8 if self.place == (Place { line: 1, column: 1 }) => {
+                Some("if the file is UTF-16: iconv -f UTF-16 -t UTF-8 IN > OUT")
+            }
+            ReadProblem::NotUtf8 => Some(
+                "if it was saved by an editor on Windows: iconv -f WINDOWS-1252 -t UTF-8 IN > OUT",
+            ),
+            _ => None,
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! The formats, and the options for reading them.
+
+/// A way to write a history down. Later versions may know more.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Format {
+    /// History format version 1: a header and events, one JSON object a line.
+    JsonLines,
+    /// Jepsen's and Knossos' EDN: maps, bare or in a vector or list.
+    Edn,
+    /// Lines such as `INFO  jepsen.util - 3 :invoke :write 2`, from Porcupine's test data.
+    PorcupineLog,
+    /// Lines such as `{:process 0, :type :invoke, :f :append, :key "0", :value "x"}`, from
+    /// Porcupine's test data; each key starts as the empty string.
+    PorcupineKv,
+    /// Jepsen's `history.txt`: process, type, function, value and error, with tabs between them.
+    JepsenText,
+    /// Jepsen's `jepsen.log`, which has such events among other lines.
+    JepsenLog,
+    /// JSON as own recorders write it: an object for each event, or for each operation with its
+    /// start and its end, in a list or one after the other.
+    Records,
+    /// The same as rows of a table, CSV.
+    Table,
+}
+
+/// What a failed compare-and-set says in a recording of somebody else's format. May gain variants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum FailedCas {
+    /// Only that it did not happen.
+    Silent,
+    /// That the comparison did not match.
+    Mismatch,
+    /// That the comparison did not match, where it tells the value that was found, or its error is
+    /// one of [`NAMES_THE_VALUE`](crate::edn::NAMES_THE_VALUE); else only that it did not happen.
+    #[default]
+    Detect,
+}
+
+/// Whether the values in EDN are pairs of a key and a value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Keyed {
+    /// They are if reads ask for `[k nil]`; where there are no reads, if a value is tagged as a
+    /// tuple, or every call's value is a pair and that of every cas `[k [old new]]`.
+    #[default]
+    Detect,
+    /// They are; anything else is an error.
+    Yes,
+    /// They are not.
+    No,
+}
+
+/// How to read a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ReadOptions {
+    /// The format; `None` looks at the content.
+    pub format: Option<Format>,
+    /// What a failed compare-and-set in EDN says.
+    pub failed_cas: FailedCas,
+    /// Whether values in EDN are pairs of a key and a value.
+    pub keyed: Keyed,
+    /// Sort events by time instead of refusing times that go backwards.
+    pub sort_by_time: bool,
+}
+
+impl Format {
+    /// Every format, in the order of the documentation.
+    pub const ALL: [Format; 8] = [
+        Format::JsonLines,
+        Format::Edn,
+        Format::PorcupineLog,
+        Format::PorcupineKv,
+        Format::JepsenText,
+        Format::JepsenLog,
+        Format::Records,
+        Format::Table,
+    ];
+
+    /// The word on the command line.
+    pub fn name(self) -> &'static str {
+        match self {
+            Format::JsonLines => "jsonl",
+            Format::Edn => "edn",
+            Format::PorcupineLog => "porcupine-log",
+            Format::PorcupineKv => "porcupine-kv",
+            Format::JepsenText => "jepsen-txt",
+            Format::JepsenLog => "jepsen-log",
+            Format::Records => "json-records",
+            Format::Table => "csv",
+        }
+    }
+
+    /// The format of that name, or of the program that writes it, if there is one.
+    pub fn from_name(word: &str) -> Option<Self> {
+        match word {
+            "json" | "json-lines" | "testimony" => Some(Format::JsonLines),
+            "jepsen" | "knossos" => Some(Format::Edn),
+            "porcupine-etcd" => Some(Format::PorcupineLog),
+            _ => Format::ALL.into_iter().find(|format| format.name() == word),
+        }
+    }
+}
