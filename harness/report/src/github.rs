@@ -11,9 +11,11 @@ use testimony_checker::examination::Examination;
 use crate::consistency::{Kept, Promise, not_examined, promises, staleness};
 use crate::errors::HEADS;
 use crate::markdown::{block, code, plain};
+use crate::outcome::RunOutcome;
+use crate::run_report::RunReport;
 use crate::scene::{Scene, Shown};
 use crate::text::shrunk;
-use crate::{RunOutcome, RunReport, advice, phrase};
+use crate::{advice, phrase};
 
 pub use annotations::{Annotations, annotations, warning};
 pub use page::Page;

@@ -5,12 +5,17 @@ use serde_json::value::Value as Json;
 use testimony_checker::examination::Examination;
 use testimony_checker::{Counterexample, CycleEdge, Judgement, Note, Verdict};
 use testimony_engine::RunSummary;
-use testimony_history::{Event, Recording, Value};
+use testimony_history::{Event, Recording};
 
+use crate::check_report::{CheckReport, Timings};
 use crate::consistency::Consistency;
+use crate::denied;
 use crate::errors::Errors;
-use crate::understanding::Understood;
-use crate::{CheckReport, RunOutcome, RunReport, StoppedEarly, Tally, Timings, denied};
+use crate::outcome::RunOutcome;
+use crate::phrase::json;
+use crate::run_report::RunReport;
+use crate::stopped_early::StoppedEarly;
+use crate::understanding::{Tally, Understood};
 
 /// What is said of a verdict, in the order in which it is written.
 #[derive(Debug, Serialize)]
@@ -310,10 +315,4 @@ fn relaxed(note: &Note) -> Relaxed<'_> {
         operation: note.operation,
         text: &note.text,
     }
-}
-
-/// The value as JSON.
-pub(crate) fn json(value: &Value) -> Json {
-    let text = value.to_string();
-    serde_json::from_str(&text).unwrap_or(Json::String(text))
 }

@@ -3,7 +3,9 @@
 use std::fmt::Write as _;
 use std::io;
 
-use crate::{CheckReport, RunOutcome, RunReport};
+use crate::check_report::CheckReport;
+use crate::outcome::RunOutcome;
+use crate::run_report::RunReport;
 
 /// One test case: one run, or one checked file.
 #[derive(Clone, Debug)]

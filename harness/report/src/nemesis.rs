@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use testimony_history::{Event, Kind, Process, Recording, Value};
 
 use crate::phrase::{self, Instants};
-use crate::plot::frame::Band;
+use crate::scene::band::Band;
 use words::Word;
 
 /// Characters of what a fault was done to.

@@ -209,6 +209,12 @@ impl Instants {
     }
 }
 
+/// The value as JSON.
+pub(crate) fn json(value: &Value) -> serde_json::Value {
+    let text = value.to_string();
+    serde_json::from_str(&text).unwrap_or(serde_json::Value::String(text))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,13 +8,15 @@ use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
     RunSummary, Shortcoming, StatusSample, Trouble,
 };
-use testimony_history::Recording;
+use testimony_history::{Event, Recording};
 
+use crate::check_report::Timings;
 use crate::errors::Errors;
-use crate::plot::frame::Band;
-use crate::plot::samples::last_time;
+use crate::outcome::RunOutcome;
 use crate::scene::Scene;
-use crate::{RunOutcome, StoppedEarly, Timings, advice, phrase};
+use crate::scene::band::Band;
+use crate::stopped_early::StoppedEarly;
+use crate::{advice, phrase};
 
 /// Faults of the plan said at most.
 const SCHEDULE_MAX: usize = 60;
@@ -401,4 +403,13 @@ fn trouble_in_words(group: &[&InjectionTrouble]) -> String {
         if group.len() == 1 { "was" } else { "were" },
         phrase::printable(&group[0].reason)
     )
+}
+
+/// The last time in the recording, in nanoseconds; 0 if there is none.
+fn last_time(events: &[Event]) -> u64 {
+    events
+        .iter()
+        .filter_map(|event| event.time)
+        .max()
+        .unwrap_or(0)
 }

@@ -1,6 +1,7 @@
 //! What a person is shown of a counterexample: its operations in order, numbered, and the faults
 //! around them. Text, Markdown and HTML all show the same scene.
 
+pub(crate) mod band;
 mod records;
 pub(crate) mod surroundings;
 
@@ -12,7 +13,7 @@ use testimony_history::{
 };
 
 use crate::phrase::{self, Instants};
-use crate::plot::frame::Band;
+use crate::scene::band::Band;
 use records::Records;
 pub(crate) use records::node;
 

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 
 use testimony_engine::{Happening, Moment};
 
-use crate::RunReport;
 use crate::phrase::{self, Instants};
+use crate::run_report::RunReport;
 
 pub(crate) use cast::Cast;
 

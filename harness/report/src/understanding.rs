@@ -8,7 +8,9 @@ use serde_json::value::Value as Json;
 use testimony_history::compact::{Action, Fate};
 use testimony_history::{CompactHistory, Contents, Recording, Warning};
 
-use crate::{CheckReport, RunOutcome, json, phrase};
+use crate::check_report::CheckReport;
+use crate::outcome::RunOutcome;
+use crate::phrase;
 
 /// How many operations of a history came to what.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -191,7 +193,7 @@ impl<'a> Understood<'a> {
         Understood {
             model: report.model.name(),
             keys: report.judgement.partitions,
-            initial: report.initial.map(json::json),
+            initial: report.initial.map(phrase::json),
             tally,
         }
     }

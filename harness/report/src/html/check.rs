@@ -3,11 +3,13 @@
 use maud::html;
 use testimony_checker::Verdict;
 
+use crate::check_report::CheckReport;
 use crate::html::consistency::consistency;
 use crate::html::contradiction::contradiction;
 use crate::html::page::{Banner, command, page, section, tiles};
+use crate::outcome::RunOutcome;
 use crate::text::{judged, shrunk, took};
-use crate::{CheckReport, RunOutcome, advice, evidence, phrase};
+use crate::{advice, evidence, phrase};
 
 /// The page, one self-contained file.
 pub fn check(report: &CheckReport<'_>) -> String {

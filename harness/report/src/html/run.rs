@@ -8,14 +8,18 @@ use crate::errors::HEADS;
 use crate::html::consistency::consistency;
 use crate::html::contradiction::contradiction;
 use crate::html::page::{Banner, command, legend, page, section, tiles};
+use crate::outcome::RunOutcome;
+use crate::plot::faults::faults;
 use crate::plot::frame::Frame;
+use crate::plot::latency::latency;
+use crate::plot::roles::roles;
 use crate::plot::samples::samples;
 use crate::plot::sheet::Sheet;
-use crate::plot::{
-    faults::faults, latency::latency, roles::roles, space_time::space_time, throughput::throughput,
-};
+use crate::plot::space_time::space_time;
+use crate::plot::throughput::throughput;
+use crate::run_report::RunReport;
 use crate::text::{judged, shrunk, took};
-use crate::{RunOutcome, RunReport, advice, evidence, phrase, story};
+use crate::{advice, evidence, phrase, story};
 
 /// Injections listed at most.
 const INJECTIONS_MAX: usize = 400;

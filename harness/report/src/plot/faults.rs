@@ -2,9 +2,10 @@
 
 use maud::{Markup, html};
 
-use crate::plot::frame::{Band, Frame};
+use crate::plot::frame::Frame;
 use crate::plot::label::{Px, width};
 use crate::plot::lanes;
+use crate::scene::band::Band;
 
 const ROW: f64 = 21.0;
 const TOP: f64 = 4.0;

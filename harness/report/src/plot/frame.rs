@@ -7,24 +7,10 @@ use crate::phrase;
 use crate::plot::axis::Linear;
 use crate::plot::label::Px;
 use crate::plot::sheet::Sheet;
+use crate::scene::band::Band;
 
 /// Where the plot begins: room for the labels of the other axis.
 pub(crate) const LEFT: f64 = 76.0;
-
-/// A stretch of time shaded behind a plot.
-#[derive(Clone, Debug)]
-pub(crate) struct Band {
-    /// When it began, in nanoseconds.
-    pub(crate) from: u64,
-    /// When it ended.
-    pub(crate) to: u64,
-    /// What a person reads on it.
-    pub(crate) label: String,
-    /// Whether it was seen to take effect.
-    pub(crate) verified: bool,
-    /// What a person reads when pointing at it.
-    pub(crate) title: String,
-}
 
 /// The time axis of a run, with its faults.
 #[derive(Clone, Debug)]

@@ -76,12 +76,3 @@ pub(crate) fn samples(events: &[Event]) -> Vec<Sample> {
     }
     samples
 }
-
-/// The last time in the recording, in nanoseconds; 0 if there is none.
-pub(crate) fn last_time(events: &[Event]) -> u64 {
-    events
-        .iter()
-        .filter_map(|event| event.time)
-        .max()
-        .unwrap_or(0)
-}

@@ -9,9 +9,10 @@ mod extract;
 
 use maud::{Markup, html};
 
+use crate::phrase;
 use crate::plot::label::{Px, Taken, width};
 use crate::plot::sheet::Sheet;
-use crate::{RunReport, phrase};
+use crate::run_report::RunReport;
 use axis::{Axis, LEFT};
 use extract::{Arrow, Bar, Extract, Sign};
 

@@ -7,10 +7,10 @@ use maud::{Markup, html};
 
 use crate::phrase;
 use crate::plot::elastic::{self, Bounds, Room};
-use crate::plot::frame::Band;
 use crate::plot::label::{Px, width};
 use crate::plot::lanes;
 use crate::plot::sheet::Sheet;
+use crate::scene::band::Band;
 use crate::scene::{Scene, Shown};
 
 const LEFT: f64 = 64.0;

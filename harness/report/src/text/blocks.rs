@@ -1,10 +1,9 @@
 //! The blocks of text that runs and checks have in common.
 
 use crate::paint::Paint;
-use crate::phrase;
 use crate::scene::{Scene, Shown};
-use crate::table;
 use crate::text::Layout;
+use crate::{phrase, table};
 
 /// Width of sentences.
 const WIDTH: usize = 92;

@@ -2,10 +2,13 @@
 
 use testimony_checker::{Counterexample, Judgement, Verdict};
 
+use crate::check_report::{CheckReport, Timings};
+use crate::outcome::RunOutcome;
 use crate::text::Layout;
 use crate::text::blocks::{Page, contradiction};
 use crate::text::consistency::consistency;
-use crate::{CheckReport, RunOutcome, Tally, Timings, advice, phrase, understanding};
+use crate::understanding::{self, Tally};
+use crate::{advice, phrase};
 
 /// The end of a check, as a terminal shows it.
 pub fn check(report: &CheckReport<'_>, colour: bool) -> String {

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 
 use testimony_engine::{Happening, Moment};
 
-use crate::plot::frame::Band;
+use crate::phrase;
+use crate::run_report::RunReport;
+use crate::scene::band::Band;
 use crate::story::Cast;
-use crate::{RunReport, phrase};
 
 /// Messages drawn at most.
 const ARROWS_MAX: usize = 240;
