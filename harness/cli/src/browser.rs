@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use crate::run_folder::PAGE;
 use crate::terminal;
-use crate::verdict_of_run::PAGE;
 
 const OPENER: &str = if cfg!(target_os = "macos") {
     "open"

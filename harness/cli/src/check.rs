@@ -7,27 +7,15 @@ use std::path::Path;
 use anyhow::Context;
 use testimony_checker::Verdict;
 use testimony_report::junit::Case;
-use testimony_report::{CheckReport, RunOutcome, Tally, evidence, html, json, junit};
+use testimony_report::{RunOutcome, evidence, html, json, junit};
 
-use crate::args::{CheckArguments, Limits, Reading};
+use crate::args::{CheckArguments, Limits};
+use crate::checked::Checked;
 use crate::failure::Failure;
 use crate::files::write_to;
-use crate::history_file::HistoryFile;
-use crate::judging::Judged;
-use crate::reading::Beginning;
 use crate::run_folder::RunFolder;
 use crate::verdict_of_run::JudgedRun;
-use crate::{browser, doubts, judging, terminal};
-
-/// One file that has been judged.
-pub(crate) struct Checked {
-    pub(crate) file: HistoryFile,
-    pub(crate) judged: Judged,
-    tally: Tally,
-    /// What the verdict is about.
-    subject: String,
-    command: String,
-}
+use crate::{browser, terminal};
 
 /// Judges every file; the worst outcome counts. One that cannot be read takes nothing from what is
 /// said of the others, and hides no violation.
@@ -50,7 +38,9 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         }
     }
     let outcome = answers.close(arguments);
-    unread.map_or(Ok(outcome), |failure| failure.unless_violation(outcome))
+    unread.map_or(Ok(outcome), |failure| {
+        terminal::unless_violation(failure, outcome)
+    })
 }
 
 /// What is said of the files that were judged.
@@ -116,85 +106,6 @@ impl Answers {
         }
         self.outcome.unwrap_or(RunOutcome::Pass)
     }
-}
-
-impl Checked {
-    /// Reads a file and judges it, or one key of it.
-    pub(crate) fn load(
-        path: &Path,
-        reading: &Reading,
-        key: Option<&str>,
-        limits: &Limits,
-    ) -> Result<Self, Failure> {
-        let mut file = HistoryFile::load(path, reading)?;
-        if let Some(key) = key {
-            file.keep_key(key)?;
-        }
-        Checked::of(file, limits)
-    }
-
-    /// Judges a file.
-    ///
-    /// # Errors
-    /// Where a violation would rest on what cannot be judged as it was recorded.
-    pub(crate) fn of(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
-        let tally = Tally::of(&file.history);
-        let judged = doubts::judge(&mut file, limits)?;
-        let command = command(&file, limits);
-        let subject = match &file.key {
-            Some(key) => format!("key {key} of {}", file.name),
-            None => file.name.clone(),
-        };
-        Ok(Checked {
-            subject,
-            file,
-            judged,
-            tally,
-            command,
-        })
-    }
-
-    /// The report, as a terminal shows it.
-    pub(crate) fn text(&self) -> String {
-        terminal::layout().check(&self.report(), &self.tally)
-    }
-
-    pub(crate) fn report(&self) -> CheckReport<'_> {
-        CheckReport {
-            file: &self.subject,
-            model: self.file.model(),
-            initial: self.file.initial.as_ref(),
-            recording: &self.file.recording,
-            completed: self.file.completed,
-            judgement: &self.judged.judgement,
-            examination: self.judged.examination.as_ref().map(judging::known),
-            timings: Some(self.judged.timings(&self.file)),
-            command: &self.command,
-        }
-    }
-}
-
-/// The command that judges the file again, whatever its header says.
-fn command(file: &HistoryFile, limits: &Limits) -> String {
-    let mut words = vec![
-        "testimony check".to_owned(),
-        testimony_lab::quoted(&file.name),
-    ];
-    words.push(format!("--model {}", file.model()));
-    if file.beginning == Beginning::Any {
-        words.push("--initial unknown".to_owned());
-    } else if let Some(initial) = &file.initial {
-        words.push(format!(
-            "--initial {}",
-            testimony_lab::quoted(&initial.to_string())
-        ));
-    }
-    words.extend(file.typed.iter().cloned());
-    words.extend(limits.as_typed());
-    if file.name == "-" {
-        words.push("< HISTORY".to_owned());
-    }
-    words.join(" ")
 }
 
 fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {

@@ -8,12 +8,11 @@ use testimony_history::{Format, Recording, write, write_csv};
 use testimony_report::{RunOutcome, counted};
 
 use crate::args::ConvertArguments;
-use crate::compression;
 use crate::failure::Failure;
 use crate::files::write_to;
 use crate::history_file::read_recording;
 use crate::reading::{format_named, initial, model_named};
-use crate::terminal;
+use crate::{compression, terminal};
 
 /// What is written.
 #[derive(Clone, Copy)]

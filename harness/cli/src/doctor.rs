@@ -11,7 +11,8 @@ use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, own, target, targets};
 
 use crate::failure::Failure;
-use crate::{simulation, terminal};
+use crate::run_folder::SIMULATED_LAB;
+use crate::terminal;
 
 /// One thing that is there, or what to do about it.
 struct Finding {
@@ -124,9 +125,9 @@ fn netns_lab() -> Examined {
 
 fn simulated_lab() -> Examined {
     Examined {
-        name: simulation::LAB,
+        name: SIMULATED_LAB,
         findings: Vec::new(),
-        faults: possible(simulation::LAB).collect(),
+        faults: possible(SIMULATED_LAB).collect(),
         works: true,
     }
 }
@@ -141,7 +142,7 @@ fn systems() -> Vec<Finding> {
     let foreign = |info: &TargetInfo| {
         let labs = &info.labs;
         let runs_in = |name: &str| labs.iter().any(|lab| lab == name);
-        info.name != own::NAME && runs_in(netns::LAB) && !runs_in(simulation::LAB)
+        info.name != own::NAME && runs_in(netns::LAB) && !runs_in(SIMULATED_LAB)
     };
     let infos = targets().into_iter().filter(foreign);
     infos.map(|info| system(info.name)).collect()

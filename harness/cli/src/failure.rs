@@ -4,9 +4,6 @@ use std::fmt;
 
 use anyhow::anyhow;
 use testimony_engine::PlanError;
-use testimony_report::RunOutcome;
-
-use crate::terminal;
 
 /// How a command ended when it did not end with an outcome.
 #[derive(Debug)]
@@ -35,15 +32,6 @@ impl Failure {
             error: error.into(),
             hint: hint.map(str::to_owned),
         }
-    }
-
-    /// Ends a command that had come to `outcome` until then. No failure hides a violation.
-    pub(crate) fn unless_violation(self, outcome: RunOutcome) -> Result<RunOutcome, Failure> {
-        if outcome != RunOutcome::Violation {
-            return Err(self);
-        }
-        terminal::tell(&self.to_string());
-        Ok(outcome)
     }
 
     pub(crate) fn exit_code(&self) -> u8 {

@@ -1,7 +1,7 @@
 //! `testimony check --follow`: judges a history while it is still being written.
 
 mod piped;
-mod tail;
+pub(crate) mod tail;
 
 use std::path::Path;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
@@ -15,15 +15,16 @@ use testimony_report::RunOutcome;
 use testimony_report::check_report::tests_nothing;
 
 use crate::args::CheckArguments;
-use crate::check::{Answers, Checked};
+use crate::check::Answers;
+use crate::checked::Checked;
 use crate::failure::Failure;
+use crate::follow::piped::Piped;
+use crate::follow::tail::Tail;
 use crate::history_file::{HistoryFile, history_in};
-use crate::live::{Live, LiveEnd, not_followed};
+use crate::live::{Live, LiveEnd, described, key_of, not_followed};
 use crate::reading::format_named;
 use crate::source::Source;
 use crate::terminal;
-use piped::Piped;
-pub(crate) use tail::Tail;
 
 /// How often a file is looked at.
 const POLL: Duration = Duration::from_millis(50);
@@ -33,9 +34,6 @@ const QUIET: Duration = Duration::from_secs(1);
 
 /// What is said before the full check of what could not be judged while it was written.
 const GAVE_UP: &str = "following it left it undecided; it is checked as a whole";
-
-/// How many bytes are read at a time.
-const CHUNK: usize = 1 << 16;
 
 /// Follows one history until it is illegal, or over.
 pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
@@ -296,29 +294,6 @@ impl Followed {
             }
         }
         object
-    }
-}
-
-/// The event that made the history illegal, in words.
-pub(crate) fn described(violation: &Violation) -> String {
-    let key = match &violation.key {
-        Some(key) => format!(" on key {key}"),
-        None => String::new(),
-    };
-    format!(
-        "line {}: no order explains what happened{key} up to this event (index {})",
-        violation.event.line, violation.event.index
-    )
-}
-
-/// The key of a violation as JSON.
-pub(crate) fn key_of(violation: &Violation) -> Json {
-    match &violation.key {
-        None => Json::Null,
-        Some(key) => {
-            let text = key.to_string();
-            serde_json::from_str(&text).unwrap_or(Json::String(text))
-        }
     }
 }
 

@@ -18,7 +18,7 @@ use testimony_report::{Timings, behind, evidence, neighbours};
 use crate::args::Limits;
 use crate::deadline::Deadline;
 use crate::history_file::HistoryFile;
-use crate::keys;
+use crate::plainest;
 use crate::stopwatch::Stopwatch;
 
 /// A judgement, and what it took.
@@ -68,7 +68,7 @@ pub(crate) fn judge(
     if let Verdict::Illegal(found) = &mut judgement.verdict {
         if judgement.partitions > 1 && is_certain(file) {
             let (budget, _deadline) = limits.with_what_is_left(watch.seconds());
-            also = keys::prefer_easiest(found, &file.history, file.initial.as_ref(), &budget);
+            also = plainest::prefer_easiest(found, &file.history, file.initial.as_ref(), &budget);
         }
         denied = Denied::of(found, &file.history, file.initial.as_ref());
         let updates = denied.iter().flat_map(|denied| &denied.updates);

@@ -2,6 +2,7 @@
 //! far is legal.
 
 use anyhow::anyhow;
+use serde_json::Value as Json;
 use testimony_checker::stream::Tickets;
 use testimony_checker::{Stream, StreamLimits, StreamVerdict, Violation};
 use testimony_history::{
@@ -178,4 +179,27 @@ fn no_model(name: &str) -> Failure {
     Failure::usage(anyhow!(
         "{name}: the header does not say what it is a history of; give --model"
     ))
+}
+
+/// The event that made the history illegal, in words.
+pub(crate) fn described(violation: &Violation) -> String {
+    let key = match &violation.key {
+        Some(key) => format!(" on key {key}"),
+        None => String::new(),
+    };
+    format!(
+        "line {}: no order explains what happened{key} up to this event (index {})",
+        violation.event.line, violation.event.index
+    )
+}
+
+/// The key of a violation as JSON.
+pub(crate) fn key_of(violation: &Violation) -> Json {
+    match &violation.key {
+        None => Json::Null,
+        Some(key) => {
+            let text = key.to_string();
+            serde_json::from_str(&text).unwrap_or(Json::String(text))
+        }
+    }
 }

@@ -16,8 +16,8 @@ use testimony_report::StoppedEarly;
 use tokio::sync::mpsc::UnboundedSender;
 
 use crate::failure::Failure;
-use crate::follow::{Tail, described, key_of};
-use crate::live::Live;
+use crate::follow::tail::Tail;
+use crate::live::{Live, described, key_of};
 use crate::terminal;
 use crate::verdict_of_run::as_recorded;
 

@@ -5,11 +5,13 @@ mod browser;
 mod campaign;
 mod chance;
 mod check;
+mod checked;
 mod compression;
 mod convert;
 mod deadline;
 mod doctor;
 mod doubts;
+mod explain;
 mod failure;
 mod files;
 mod follow;
@@ -26,6 +28,8 @@ mod merge;
 mod node;
 mod outlet;
 mod performer;
+mod plainest;
+mod planning;
 mod progress;
 mod reading;
 mod replay;
@@ -99,8 +103,8 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         Command::Check(arguments) if arguments.follow => follow::run(arguments),
         Command::Check(arguments) => check::run(arguments),
         Command::Replay(arguments) => replay::run(arguments),
-        Command::Shrink(arguments) => shrink::shrink(arguments),
-        Command::Explain(arguments) => shrink::explain(arguments),
+        Command::Shrink(arguments) => shrink::run(arguments),
+        Command::Explain(arguments) => explain::run(arguments),
         Command::Report(arguments) => report::run(arguments),
         Command::Convert(arguments) => convert::run(arguments),
         Command::Targets(arguments) => targets::run(arguments),

@@ -12,11 +12,11 @@ use testimony_systems::own::OwnTarget;
 use crate::args::Limits;
 use crate::failure::Failure;
 use crate::files::write_to;
-use crate::run_folder::RunFolder;
+use crate::run_folder::{RunFolder, SIMULATED_LAB};
 use crate::runs::{Hold, Runs};
-use crate::session::Setting;
+use crate::session::{self, Setting};
 use crate::verdict_of_run::JudgedRun;
-use crate::{chance, session, simulation, terminal};
+use crate::{chance, simulation, terminal};
 
 /// What all runs of one command have in common.
 pub(crate) struct Performer<'a> {
@@ -92,7 +92,7 @@ impl<'a> Performer<'a> {
 /// What is started for a plan; nothing if it is simulated.
 fn setting(plan: &Plan) -> Result<Option<Setting>, Failure> {
     Ok(match plan.lab.as_str() {
-        simulation::LAB => None,
+        SIMULATED_LAB => None,
         maelstrom::LAB => Some(Setting::Maelstrom),
         external::LAB => Some(Setting::External(target_of(plan)?)),
         _ => Some(Setting::Processes(target_of(plan)?)),

@@ -14,6 +14,12 @@ use crate::failure::{Failure, placed};
 use crate::files::write_to;
 use crate::terminal;
 
+/// The report in a run's folder.
+pub(crate) const PAGE: &str = "report.html";
+
+/// The lab's name in plans and on the command line.
+pub(crate) const SIMULATED_LAB: &str = "sim";
+
 /// How the name of a run's folder begins.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 

@@ -13,7 +13,8 @@ use testimony_lab::maelstrom;
 
 use crate::args::RunArguments;
 use crate::failure::Failure;
-use crate::{simulation, terminal};
+use crate::run_folder::SIMULATED_LAB;
+use crate::terminal;
 
 /// The file that `testimony init` writes and `testimony run` looks for.
 const USUAL: &str = "scenario.toml";
@@ -62,7 +63,7 @@ pub(crate) fn names_a_system(draft: &Draft) -> bool {
 pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> {
     let (draft, was_simulated) = as_written(path, typed)?;
     match draft.lab.clone() {
-        Some(lab) if was_simulated && lab != simulation::LAB => Ok(outside(draft, &lab)),
+        Some(lab) if was_simulated && lab != SIMULATED_LAB => Ok(outside(draft, &lab)),
         _ => Ok(draft),
     }
 }
@@ -82,7 +83,7 @@ pub(crate) fn as_written(path: Option<&Path>, typed: Draft) -> Result<(Draft, bo
              writes one to start from"
         )));
     }
-    let simulated = scenario.lab.as_deref() == Some(simulation::LAB);
+    let simulated = scenario.lab.as_deref() == Some(SIMULATED_LAB);
     Ok((scenario.overlay(typed), simulated))
 }
 

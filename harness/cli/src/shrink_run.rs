@@ -17,12 +17,12 @@ use testimony_report::{RunOutcome, counted, story};
 use crate::args::{Limits, ShrinkArguments};
 use crate::failure::Failure;
 use crate::performer::Performer;
-use crate::run_folder::RunFolder;
+use crate::run_folder::{RunFolder, SIMULATED_LAB};
 use crate::runs::Runs;
 use crate::simulate::verdict;
 use crate::stopwatch::Stopwatch;
+use crate::terminal;
 use crate::verdict_of_run::JudgedRun;
-use crate::{simulation, terminal};
 
 /// Seeds tried with a plan that has few operations, and with any other.
 const SEEDS_OF_SMALL: u64 = 8;
@@ -49,7 +49,7 @@ pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
     arguments.output.is_none()
         && arguments.key.is_none()
         && arguments.input.is_dir()
-        && lab().as_deref() == Some(simulation::LAB)
+        && lab().as_deref() == Some(SIMULATED_LAB)
 }
 
 /// Makes the plan smaller, carries the result out, and says what is left and what happens in it.

@@ -23,9 +23,10 @@ use crate::args::{Limits, Shard, SimulateArguments};
 use crate::campaign::{Campaign, Found, Part};
 use crate::failure::Failure;
 use crate::performer::Performer;
+use crate::run_folder::SIMULATED_LAB;
 use crate::runs::Runs;
 use crate::stopwatch::Stopwatch;
-use crate::{limits, run, scenario, simulation, terminal};
+use crate::{limits, planning, scenario, terminal};
 
 /// The most that judging one run may cost where nobody said otherwise; the same on every machine.
 const STEPS: u64 = 200_000_000;
@@ -41,7 +42,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     if !is_named {
         terminal::tell(scenario::BUNDLED);
     }
-    let name = run::target_name(&draft);
+    let name = planning::target_name(&draft);
     let info = simulated(&name)?;
     // What is wrong with the plan is wrong with that of every seed: say it once, before the start.
     let scenario = arguments.scenario.as_deref();
@@ -70,14 +71,14 @@ fn plan(
         seed: Some(seed),
         ..draft.clone()
     };
-    run::resolved(draft, info, scenario)
+    planning::resolved(draft, info, scenario)
 }
 
 /// A target that can be simulated.
 fn simulated(name: &str) -> Result<TargetInfo, Failure> {
     let mut all = targets();
     all.push(testimony_lab::maelstrom::info());
-    let can = |info: &TargetInfo| info.labs.iter().any(|lab| lab == simulation::LAB);
+    let can = |info: &TargetInfo| info.labs.iter().any(|lab| lab == SIMULATED_LAB);
     match all.iter().find(|info| info.name == name) {
         Some(info) if can(info) => Ok(info.clone()),
         Some(_) => {
@@ -293,7 +294,7 @@ fn sum(arguments: &SimulateArguments, draft: &Draft, trials: &[Trial]) -> Campai
         target: draft
             .target
             .clone()
-            .unwrap_or_else(|| run::target_name(draft)),
+            .unwrap_or_else(|| planning::target_name(draft)),
         bug: draft.bug.clone(),
         with: typed_words(arguments),
         parts: vec![part(arguments)],
@@ -408,7 +409,7 @@ fn typed(arguments: &SimulateArguments) -> Result<Draft, Failure> {
     Ok(Draft {
         target: arguments.target.clone(),
         bug: arguments.bug.clone(),
-        lab: Some(simulation::LAB.to_owned()),
+        lab: Some(SIMULATED_LAB.to_owned()),
         nodes: arguments.nodes,
         clients: arguments.clients,
         rate: arguments.rate,
@@ -416,9 +417,9 @@ fn typed(arguments: &SimulateArguments) -> Result<Draft, Failure> {
         workload: arguments
             .workload
             .as_deref()
-            .map(run::workload)
+            .map(planning::workload)
             .transpose()?,
-        nemesis: run::nemesis(arguments.nemesis.as_ref())?,
+        nemesis: planning::nemesis(arguments.nemesis.as_ref())?,
         ..Draft::default()
     })
 }

@@ -7,9 +7,6 @@ use crate::failure::Failure;
 use crate::run_folder::{Closing, RunFolder};
 use crate::terminal;
 
-/// The lab's name in plans and on the command line.
-pub(crate) const LAB: &str = "sim";
-
 /// Carries the plan out in virtual time, and leaves in `folder` what any run leaves, and the story
 /// of what went on inside.
 pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<Closing, Failure> {

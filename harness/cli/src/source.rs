@@ -12,6 +12,9 @@ use testimony_history::{Event, Format, Origin, ReadOptions, read};
 use crate::compression;
 use crate::reading::Understood;
 
+/// How many bytes are read at a time.
+pub(crate) const CHUNK: usize = 1 << 16;
+
 /// The bytes of a history, as often as they are wanted.
 #[derive(Clone, Debug)]
 pub(crate) enum Source {

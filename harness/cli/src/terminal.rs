@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 use anyhow::Context;
 use clap::ColorChoice;
 use indicatif::{ProgressBar, ProgressStyle};
+use testimony_report::RunOutcome;
 use testimony_report::text::Layout;
 
 use crate::args::Manners;
@@ -103,4 +104,16 @@ pub(crate) fn detail(line: &str) {
 /// One line on stderr. That nobody reads it is no failure.
 pub(crate) fn tell(line: &str) {
     let _ = writeln!(io::stderr().lock(), "{line}");
+}
+
+/// Ends a command that had come to `outcome` until then. No failure hides a violation.
+pub(crate) fn unless_violation(
+    failure: Failure,
+    outcome: RunOutcome,
+) -> Result<RunOutcome, Failure> {
+    if outcome != RunOutcome::Violation {
+        return Err(failure);
+    }
+    tell(&failure.to_string());
+    Ok(outcome)
 }

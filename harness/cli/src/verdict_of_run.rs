@@ -15,11 +15,8 @@ use crate::failure::Failure;
 use crate::files::write_to;
 use crate::history_file::HistoryFile;
 use crate::judging::{self, Judged};
-use crate::run_folder::{Closing, Leftovers, RunFolder};
-use crate::{simulation, terminal};
-
-/// The report in a run's folder.
-pub(crate) const PAGE: &str = "report.html";
+use crate::run_folder::{Closing, Leftovers, PAGE, RunFolder, SIMULATED_LAB};
+use crate::terminal;
 
 /// A run that has been judged.
 pub(crate) struct JudgedRun {
@@ -269,7 +266,7 @@ pub(crate) fn as_recorded(plan: &Plan) -> Reading {
 }
 
 fn is_simulated(plan: &Plan) -> bool {
-    plan.lab == simulation::LAB
+    plan.lab == SIMULATED_LAB
 }
 
 fn invariant(found: &Finding) -> String {

@@ -8,14 +8,14 @@ use testimony_lab::netns;
 
 use crate::args::{Command, EnterArguments, FirstArguments};
 use crate::failure::Failure;
-use crate::run;
+use crate::planning;
 use crate::run_folder::RunFolder;
 
 /// Whether the command's lab is in namespaces of its own. A command that cannot be carried out is
 /// here, where that is told.
 pub(crate) fn is_elsewhere(command: &Command) -> bool {
     let lab = match command {
-        Command::Run(arguments) => run::lab(arguments),
+        Command::Run(arguments) => planning::lab(arguments),
         Command::Replay(arguments) => RunFolder::open(&arguments.run)
             .and_then(|folder| folder.leftovers())
             .ok()

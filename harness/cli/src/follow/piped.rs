@@ -13,9 +13,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 
-use super::CHUNK;
 use crate::failure::Failure;
-use crate::source::DiskCopy;
+use crate::source::{CHUNK, DiskCopy};
 use crate::terminal;
 
 /// How many chunks are read ahead of the verdict.
@@ -25,14 +24,14 @@ const AHEAD: usize = 16;
 const LEVEL: i32 = 1;
 
 /// Standard input, read by a thread of its own, so that nobody has to wait for more of it.
-pub(super) struct Piped {
+pub(crate) struct Piped {
     chunks: Receiver<io::Result<Vec<u8>>>,
     copy: Option<zstd::Encoder<'static, File>>,
     is_over: bool,
 }
 
 impl Piped {
-    pub(super) fn open() -> Self {
+    pub(crate) fn open() -> Self {
         let (sender, chunks) = sync_channel(AHEAD);
         thread::spawn(move || hand_on(io::stdin().lock(), &sender));
         let copy = tempfile::tempfile().and_then(|file| zstd::Encoder::new(file, LEVEL));
@@ -45,7 +44,7 @@ impl Piped {
 
     /// Hands on some of what there is, until `take` says that it is enough; waits for the first.
     /// Whether there was anything.
-    pub(super) fn read(
+    pub(crate) fn read(
         &mut self,
         mut patience: Duration,
         mut take: impl FnMut(&[u8]) -> Result<bool, Failure>,
@@ -70,7 +69,7 @@ impl Piped {
     }
 
     /// Whether there will be no more.
-    pub(super) fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.is_over
     }
 
@@ -84,7 +83,7 @@ impl Piped {
     }
 
     /// What was handed on, if there was room for it.
-    pub(super) fn into_copy(self) -> Option<DiskCopy> {
+    pub(crate) fn into_copy(self) -> Option<DiskCopy> {
         let file = self.copy?.finish();
         let file = file.map_err(|error| warn_of_no_copy(&error)).ok()?;
         Some(DiskCopy::of(file))

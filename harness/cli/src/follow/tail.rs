@@ -6,9 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 
-use super::CHUNK;
 use crate::failure::Failure;
-use crate::source::Source;
+use crate::source::{CHUNK, Source};
 
 /// A file that grows.
 pub(crate) struct Tail {
@@ -54,7 +53,7 @@ impl Tail {
     }
 
     /// What is read, from its beginning.
-    pub(super) fn into_source(self) -> Source {
+    pub(crate) fn into_source(self) -> Source {
         Source::File(self.path)
     }
 
