@@ -9,15 +9,16 @@
 
 pub(crate) mod origins;
 mod row;
+pub(crate) mod runs;
 mod values;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::event::{Answer, Call};
-use crate::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::events::event::{Answer, Call};
+use crate::events::place::index32;
 use crate::models::function::Function;
 use crate::models::table::Model;
-use crate::place::index32;
+use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
 use crate::value::Value;
 use origins::Origins;
 pub use row::Row;

@@ -23,12 +23,12 @@ mod versions;
 
 use std::sync::Arc;
 
-use crate::intake::words::Words;
+use crate::events::recording::Recording;
+use crate::events::words::Words;
 use crate::models::row::Contents;
 use crate::models::table::Model;
 use crate::reading::errors::ReadError;
 use crate::reading::options::ReadOptions;
-use crate::recording::Recording;
 use calls::Calls;
 use glance::Glance;
 pub(crate) use synonyms::known;

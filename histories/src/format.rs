@@ -1,12 +1,18 @@
 //! The file formats, and reading and writing in any of them.
 
+pub(crate) mod detection;
+pub mod edn;
+pub(crate) mod jepsen;
+pub(crate) mod jsonl;
+pub(crate) mod porcupine;
+pub(crate) mod records;
+
 use std::borrow::Cow;
 use std::io;
 
 use crate::conventions::{self, Conventions, Raw};
-use crate::encoding::{self, LOOKED_AT, Saved, Zeros};
-use crate::recording::{Recording, Warning};
-use crate::{detection, edn, jepsen, jsonl, porcupine, records};
+use crate::events::recording::{Recording, Warning};
+use crate::reading::encoding::{self, LOOKED_AT, Saved, Zeros};
 
 pub use crate::reading::errors::{ReadError, ReadProblem};
 pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};

@@ -5,34 +5,33 @@
 //! but those of processes with names, such as the nemesis. Memory is that of the columns and of a
 //! few blocks, whatever the length of the file.
 
+mod batch;
 mod blocks;
-mod crew;
-mod journal;
-mod page;
+mod pairing;
 mod repeats;
 mod row;
 mod rules;
 mod scanner;
-pub(crate) mod words;
+mod threads;
 
 use std::io::{self, Read};
 
 use crate::compact::CompactHistory;
 use crate::conventions::Conventions;
-use crate::encoding::{BYTE_ORDER_MARK, LOOKED_AT, Saved};
-use crate::event::{Event, Process};
-use crate::intake::words::Words;
-use crate::jsonl::{header, is_blank, placed};
+use crate::events::event::{Event, Process};
+use crate::events::place::Place;
+use crate::events::recording::{Header, Recording, Warning};
+use crate::events::words::Words;
+use crate::format::jsonl::{header, is_blank, placed};
+use crate::format::{self, detection};
 use crate::models::table::Model;
 use crate::pairing::errors::HistoryError;
-use crate::place::Place;
+use crate::reading::encoding::{BYTE_ORDER_MARK, LOOKED_AT, Saved};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::{Format, ReadOptions};
-use crate::recording::{Header, Recording, Warning};
-use crate::strings::Strings;
-use crate::{detection, format};
+use crate::reading::strings::Strings;
 use blocks::Blocks;
-use journal::Journal;
+use pairing::Pairing;
 use scanner::Scanner;
 
 /// How to read a large history.
@@ -318,9 +317,9 @@ impl<R: Read + Send> JsonLines<R> {
         let guess = || suggested.or_else(|| first.words().suggested_model());
         let model = told.map(|(model, _)| model).or_else(guess);
         let model = model.unwrap_or(Model::Register);
-        let mut journal = Journal::new(model, self.header.initial.clone(), self.line);
-        journal.take(first)?;
-        let closed = crew::take_all(self.blocks, journal, options.threads)?.close();
+        let mut pairing = Pairing::new(model, self.header.initial.clone(), self.line);
+        pairing.take(first)?;
+        let closed = threads::take_all(self.blocks, pairing, options.threads)?.close();
         let model_from = match told {
             Some((_, from)) => from,
             None => match closed.called.suggested_model() {

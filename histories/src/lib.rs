@@ -38,65 +38,45 @@
 //! Who makes histories in a test of their own uses [`History::builder`]; who records a run, a
 //! [`Recorder`].
 
-pub mod builder;
 pub mod compact;
 pub mod conventions;
-mod date;
-mod decimal;
-mod detection;
-pub mod edn;
-mod encoding;
-mod entries;
-pub mod event;
+mod events;
 pub mod format;
-mod gather;
-pub mod history;
 pub mod intake;
-mod jepsen;
-mod jsonl;
 mod models;
-mod naming;
-pub mod online;
-mod order;
+mod operations;
 pub mod pairing;
-pub mod place;
-mod porcupine;
-mod processes;
-mod ranks;
-pub mod reach;
 mod reading;
 pub mod recorder;
-pub mod recording;
-mod records;
-mod runs;
-mod spelling;
-mod strings;
-mod table;
 pub mod value;
-mod vocabulary;
 
-pub use builder::{Builder, OpId};
+pub use events::{event, place, reach, recording};
+pub use format::edn;
+pub use operations::{builder, history};
+pub use pairing::online;
+
 pub use compact::CompactHistory;
 pub use conventions::Conventions;
-pub use event::{Answer, Call, Event, Kind, Process};
+pub use events::event::{Answer, Call, Event, Kind, Process};
+pub use events::place::Place;
+pub use events::reach::Reach;
+pub use events::recording::{Columns, Header, Order, PlacedEvent, Recording, Warning};
+pub use format::jsonl::EventReader;
+pub use format::records::table::writer::write_csv;
 pub use format::{
     FailedCas, Format, Keyed, ReadError, ReadOptions, ReadProblem, read, read_by, write,
 };
-pub use history::{History, Operation, Origin, Outcome, Position, RecordedHistory};
 pub use intake::{
     CompactError, CompactOptions, CompactRecording, ModelFrom, read_compact, read_compact_by,
 };
-pub use jsonl::EventReader;
 pub use models::function::Function;
 pub use models::row::Contents;
 pub use models::table::Model;
-pub use naming::Naming;
-pub use online::{OnlinePairing, Paired};
+pub use operations::builder::{Builder, OpId};
+pub use operations::history::{History, Operation, Origin, Outcome, Position, RecordedHistory};
+pub use operations::naming::Naming;
+pub use operations::spelling::spelled_alike;
+pub use pairing::online::{OnlinePairing, Paired};
 pub use pairing::{HistoryError, HistoryProblem};
-pub use place::Place;
-pub use reach::Reach;
 pub use recorder::{Ending, InjectionState, Recorder, Reply, Stamp};
-pub use recording::{Columns, Header, Order, PlacedEvent, Recording, Warning};
-pub use spelling::spelled_alike;
-pub use table::write_csv;
 pub use value::Value;

@@ -3,19 +3,22 @@
 
 pub(crate) mod drains;
 pub(crate) mod errors;
+pub mod online;
+pub(crate) mod ranks;
+pub(crate) mod vocabulary;
 
 use std::sync::Arc;
 
 use drains::Drains;
 
-use crate::event::{Answer, Call, Event, Kind, Process};
-use crate::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::events::event::{Answer, Call, Event, Kind, Process};
+use crate::events::place::{excerpt, index32};
+use crate::events::recording::{Columns, Order, Recording, Warning};
 use crate::models::table::Model;
-use crate::place::{excerpt, index32};
-use crate::processes::Processes;
-use crate::ranks::{Ranked, Ranks, Step};
-use crate::recording::{Columns, Order, Recording, Warning};
-use crate::vocabulary::{self, Complaint, Invocation};
+use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::operations::processes::Processes;
+use crate::pairing::ranks::{Ranked, Ranks, Step};
+use crate::pairing::vocabulary::{Complaint, Invocation};
 
 pub use crate::pairing::errors::{HistoryError, HistoryProblem};
 

@@ -10,9 +10,9 @@ use std::fmt;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::event::{Answer, Call, Event, Kind, Process};
-use crate::jsonl;
-use crate::recording::Header;
+use crate::events::event::{Answer, Call, Event, Kind, Process};
+use crate::events::recording::Header;
+use crate::format::jsonl;
 use crate::value::Value;
 
 /// With no flush for so long (in bytes), recording an event writes out the buffer itself.

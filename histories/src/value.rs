@@ -1,11 +1,10 @@
 //! Values that clients write and read back: JSON, with exact equality.
 
+pub(crate) mod decimal;
 pub(crate) mod json;
 
 use std::fmt;
 use std::sync::Arc;
-
-use crate::decimal;
 
 /// A value as a history carries it. Equality is that of what is written, so that a file is kept as
 /// it is: here `1` and `1.0` differ. To ask whether two values are equal to a client, compare their

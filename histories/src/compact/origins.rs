@@ -1,7 +1,7 @@
 //! Where the events of a history stood in its file, and when they were.
 
-use crate::history::Origin;
-use crate::runs::Runs;
+use crate::compact::runs::Runs;
+use crate::operations::history::Origin;
 
 /// The [`Origin`]s of the calls and ends of operations.
 ///

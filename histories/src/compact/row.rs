@@ -1,7 +1,7 @@
 //! One operation in numbers.
 
 use super::{Action, Fate, NEVER, Placement, ValueId};
-use crate::history::Position;
+use crate::operations::history::Position;
 
 /// What a history in columns says of one operation, in half a cache line: whoever looks at an
 /// operation mostly wants to know all of it.

@@ -5,7 +5,7 @@ use std::hash::BuildHasher;
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 
-use crate::place::index32;
+use crate::events::place::index32;
 use crate::value::Value;
 
 /// The number of a value in its history.

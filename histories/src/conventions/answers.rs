@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use super::calls::Calls;
-use crate::event::{Event, Kind};
+use crate::events::event::{Event, Kind};
+use crate::events::recording::Recording;
 use crate::models::function::Function;
 use crate::models::row::{Contents, Shape, Tells};
 use crate::models::table::Model;
 use crate::reading::errors::{ReadError, ReadProblem};
-use crate::recording::Recording;
 use crate::value::Value;
 
 /// Puts every answer where our format has it. O(n).

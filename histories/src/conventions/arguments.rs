@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::calls::Calls;
-use crate::event::{Event, Kind};
+use crate::events::event::{Event, Kind};
+use crate::events::recording::{Recording, Warning};
 use crate::models::function::Function;
 use crate::models::row::{Contents, Shape, Takes};
 use crate::models::table::Model;
-use crate::recording::{Recording, Warning};
 use crate::value::Value;
 
 /// Stands for a value that nobody learnt, and that nobody saw.

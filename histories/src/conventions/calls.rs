@@ -2,9 +2,9 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::event::{Kind, Process};
-use crate::place::index32;
-use crate::recording::Recording;
+use crate::events::event::{Kind, Process};
+use crate::events::place::index32;
+use crate::events::recording::Recording;
 
 /// The call of each completion, and the completion of each call. A completion without a call, or a
 /// second call before the first has returned, is found where events are paired into operations.

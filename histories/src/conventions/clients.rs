@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::event::{Event, Kind, Process};
+use crate::events::event::{Event, Kind, Process};
+use crate::events::recording::{Recording, Warning};
 use crate::models::function::Function;
 use crate::models::table::Model;
-use crate::recording::{Recording, Warning};
 use crate::value::Value;
 
 /// The key under which an event keeps the name of its client.

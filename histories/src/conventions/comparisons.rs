@@ -6,11 +6,11 @@
 //! where the value that was found is told.
 
 use super::calls::Calls;
-use crate::event::{Event, Kind};
+use crate::events::event::{Event, Kind};
+use crate::events::recording::{Recording, Warning};
 use crate::models::function::Function;
 use crate::reading::mismatch;
 use crate::reading::options::FailedCas;
-use crate::recording::{Recording, Warning};
 use crate::value::Value;
 
 /// Makes answers of failed comparisons, where they are some. O(n).

@@ -2,11 +2,11 @@
 //! event.
 
 use super::transactions;
-use crate::event::Kind;
+use crate::events::event::Kind;
+use crate::events::recording::Recording;
 use crate::models::function::Function;
 use crate::models::row::Contents;
 use crate::models::table::Model;
-use crate::recording::Recording;
 use crate::value::Value;
 
 /// Which rules have something to do.

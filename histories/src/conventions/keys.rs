@@ -6,12 +6,12 @@
 
 use super::Pairs;
 use super::calls::Calls;
-use crate::event::{Event, Kind};
+use crate::events::event::{Event, Kind};
+use crate::events::place::excerpt;
+use crate::events::recording::{Recording, Warning};
 use crate::models::function::Function;
-use crate::place::excerpt;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::Keyed;
-use crate::recording::{Recording, Warning};
 use crate::value::Value;
 
 /// Takes the keys out of the values, if they are there. O(n).

@@ -1,9 +1,9 @@
 //! Other words for what clients call.
 
 use super::calls::Calls;
-use crate::event::Kind;
+use crate::events::event::Kind;
+use crate::events::recording::Recording;
 use crate::models::function::Function;
-use crate::recording::Recording;
 use crate::value::Value;
 
 /// Calls everything by the name that the models know. O(n).

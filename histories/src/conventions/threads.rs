@@ -3,8 +3,8 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::event::{Kind, Process};
-use crate::recording::Recording;
+use crate::events::event::{Kind, Process};
+use crate::events::recording::Recording;
 
 /// More processes than these are left as they are.
 const MOST: usize = 10_000;

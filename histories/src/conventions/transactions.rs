@@ -1,10 +1,10 @@
 //! Histories of transactions are named as such: to judge `[[:r 1 nil] [:w 2 3]]` as what a register
 //! holds would accuse every database.
 
-use crate::event::{Event, Kind};
+use crate::events::event::{Event, Kind};
+use crate::events::recording::Recording;
 use crate::models::function::Function;
 use crate::reading::errors::{ReadError, ReadProblem};
-use crate::recording::Recording;
 use crate::value::Value;
 
 /// An error at the first transaction, if there is one.

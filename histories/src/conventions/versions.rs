@@ -2,9 +2,9 @@
 //! and `[3 5]` when it has become version 3.
 
 use super::calls::Calls;
-use crate::event::{Event, Kind};
+use crate::events::event::{Event, Kind};
+use crate::events::recording::Recording;
 use crate::models::function::Function;
-use crate::recording::Recording;
 use crate::value::Value;
 
 /// Takes the versions away, if reads ask for `[nil nil]` and all else is `[nil v]`. No model knows

@@ -1,8 +1,8 @@
 //! What the lines of a block of JSON lines say, in rows of equal size.
 
-use crate::event::{Event, Kind};
-use crate::intake::words::Words;
-use crate::jsonl::LineError;
+use crate::events::event::{Event, Kind};
+use crate::events::words::Words;
+use crate::format::jsonl::LineError;
 use crate::models::word::Word;
 use crate::value::Value;
 

@@ -4,7 +4,7 @@ use crate::compact::Action;
 use crate::models::row::{Takes, Tells};
 use crate::models::table::Model;
 use crate::models::word::Word;
-use crate::vocabulary;
+use crate::pairing::vocabulary;
 
 /// The rules of a model, by word and by action.
 pub(super) struct Rules {

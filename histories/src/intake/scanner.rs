@@ -11,12 +11,12 @@ use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 
-use crate::event::{Kind, Process};
+use crate::events::event::{Kind, Process};
+use crate::events::place::index32;
+use crate::format::jsonl::{EventLine, event, is_blank, is_torn};
 use crate::intake::row::{Batch, BatchEnd, Datum, Row, Who};
-use crate::jsonl::{EventLine, event, is_blank, is_torn};
 use crate::models::word::Word;
-use crate::place::index32;
-use crate::strings::Strings;
+use crate::reading::strings::Strings;
 use crate::value::Value;
 
 /// Reads blocks of lines.

@@ -17,10 +17,10 @@
 use rustc_hash::FxHashMap;
 
 use crate::compact::CompactHistory;
-use crate::event::{Answer, Call};
-use crate::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::events::event::{Answer, Call};
+use crate::events::place::index32;
 use crate::models::function::Function;
-use crate::place::index32;
+use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
 use crate::value::Value;
 
 type Op = Operation<Call, Answer>;

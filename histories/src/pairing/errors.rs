@@ -1,8 +1,8 @@
 //! Why the events of a recording make no history.
 
+use crate::events::place::Place;
 use crate::models::function::Function;
 use crate::models::table::Model;
-use crate::place::Place;
 
 /// Why the events of a recording make no history of a model, and where.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

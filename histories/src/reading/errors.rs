@@ -1,7 +1,7 @@
 //! Why a file cannot be read.
 
+use crate::events::place::Place;
 use crate::models::function::Function;
-use crate::place::Place;
 
 /// Why a file cannot be read, and where.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -1,6 +1,6 @@
 //! How files say that a compare-and-set found another value.
 
-use crate::event::{Event, Kind};
+use crate::events::event::{Event, Kind};
 
 /// The errors (as keywords, or first in a vector) with which a failed compare-and-set says that a
 /// comparison did not match. The list is closed: to take a refused connection for "not equal" would

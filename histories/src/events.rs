@@ -1,0 +1,8 @@
+//! A recording: a header and events, as a file has them.
+
+pub mod event;
+pub(crate) mod order;
+pub mod place;
+pub mod reach;
+pub mod recording;
+pub(crate) mod words;

@@ -1,0 +1,380 @@
+//! A history file as it was read: a header and events, not yet paired into operations.
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::events::event::{Event, Process};
+use crate::events::place::Place;
+use crate::models::table::Model;
+use crate::value::Value;
+
+/// The first line of a history file: what was recorded, and how. Every field may be absent.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Header {
+    /// The object that the clients used.
+    pub model: Option<Model>,
+    /// The value that each object starts with; absent means empty.
+    pub initial: Option<Value>,
+    /// When the run started, in RFC 3339.
+    pub started: Option<Arc<str>>,
+    /// The run's name.
+    pub run: Option<Arc<str>>,
+    /// The seed of the run.
+    pub seed: Option<u64>,
+    /// The nodes of the system.
+    pub nodes: Vec<Arc<str>>,
+    /// Keys that the format does not know; they survive a round trip.
+    pub extra: Vec<(Arc<str>, Value)>,
+}
+
+/// Which order the events of a recording have.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Order {
+    /// The order of the lines, but events of different processes with the same time are concurrent.
+    #[default]
+    Time,
+    /// The order of the lines alone; times are for display.
+    Lines,
+}
+
+/// The columns at which the parts of an event stand in its line, counted in bytes from 1; 0 for a
+/// part that is absent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Columns {
+    /// The event itself.
+    pub event: u32,
+    /// Its process.
+    pub process: u32,
+    /// Its function.
+    pub f: u32,
+    /// Its key.
+    pub key: u32,
+    /// Its value.
+    pub value: u32,
+    /// Its result.
+    pub result: u32,
+}
+
+/// An event, and where it stands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlacedEvent {
+    /// The event. One without an index has been given its number among the events.
+    pub event: Event,
+    /// Its line, from 1.
+    pub line: u32,
+    /// Where its parts stand in the line.
+    pub columns: Columns,
+}
+
+/// A history file, parsed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Recording {
+    /// What was recorded.
+    pub header: Header,
+    /// What happened, in the order of the file.
+    pub events: Vec<Event>,
+    /// The line of each event, from 1; empty if there was no file.
+    pub lines: Vec<u32>,
+    /// The columns of each event; empty if there was no file.
+    pub columns: Vec<Columns>,
+    /// What counts as order between events.
+    pub order: Order,
+    /// What the reader had to pass over.
+    pub warnings: Vec<Warning>,
+}
+
+/// Something odd in a file that does not keep it from being judged.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Warning {
+    /// The last line breaks off in the middle; it was dropped.
+    TornLastLine {
+        /// Its number, from 1.
+        line: u32,
+    },
+    /// The last line is complete but has no final newline; it was read.
+    NoFinalNewline {
+        /// Its number, from 1.
+        line: u32,
+    },
+    /// Two events have the same `index`; all events were numbered anew.
+    IndicesRepeat {
+        /// The line of the first repetition.
+        line: u32,
+    },
+    /// A process went on after an unknown outcome; from there on it counts as a fresh process.
+    FreshProcess {
+        /// The process in the file.
+        process: u64,
+        /// The line of the first such invocation.
+        line: u32,
+        /// How many such invocations the history has, of any process.
+        times: u64,
+    },
+    /// Something with a name called operations, as clients do; only numbered processes are judged.
+    NamedCaller {
+        /// Its name.
+        name: Arc<str>,
+        /// The line of the first such invocation.
+        line: u32,
+        /// How many such invocations the history has, of any name.
+        times: u64,
+    },
+    /// Clients with names were given numbers.
+    NamedClients {
+        /// Each name, and its number.
+        clients: Vec<(Arc<str>, u64)>,
+    },
+    /// Calls without an argument never told which the client chose, and may have taken effect: with
+    /// any value. They were given one that was seen, so that no order is missed that explains
+    /// everything; but where none does, another value may.
+    UnlearntArguments {
+        /// The line of the first of them.
+        line: u32,
+        /// The `index` of each invocation.
+        calls: Vec<u64>,
+    },
+    /// Compare-and-sets failed with an error that may, or may not, say that the value was another.
+    SilentCas {
+        /// The line of the first of them.
+        line: u32,
+        /// How many there are.
+        times: u64,
+    },
+    /// Completions name a value other than their invocation's; the invocation's counts.
+    ValueDiffers {
+        /// The line of the first such completion.
+        line: u32,
+        /// How many there are.
+        times: u64,
+    },
+    /// Lines of a log that are no events.
+    LinesSkipped {
+        /// The first of them.
+        line: u32,
+        /// How many there are.
+        times: u64,
+    },
+    /// The values of EDN were read as pairs of key and value.
+    KeyedValues,
+    /// The format itself says that each key starts as the empty string.
+    StartsAsEmptyString,
+    /// The file is no UTF-8 and was read as Windows-1252.
+    CodePage {
+        /// The line of the first byte that shows it.
+        line: u32,
+    },
+    /// Operations without an explicit success: updates count as unknown, reads are left out.
+    NoSuccess {
+        /// The line of the first.
+        line: u32,
+        /// How many there are.
+        times: u64,
+    },
+    /// No record says that its operation succeeded; those that ended without an error count as
+    /// completed.
+    SuccessUntold {
+        /// The line of the first.
+        line: u32,
+    },
+    /// Records have names that are no parts of an operation.
+    NamesUnread {
+        /// The first few.
+        names: Vec<Arc<str>>,
+    },
+    /// No completed operation was told anything, so that any order explains the history.
+    NothingTold,
+    /// Times were made smaller after reading, so that people see them from the first event.
+    TimesCountedFrom {
+        /// What was taken off each, in nanoseconds.
+        zero: u64,
+    },
+    /// Nothing tells what the times count. No verdict depends on it.
+    TimesWithoutUnit {
+        /// The line of the first.
+        line: u32,
+        /// What they were taken for.
+        unit: &'static str,
+    },
+    /// A client does several things at a time; each counts as done by a process of its own.
+    CallsOverlap {
+        /// The first such client.
+        client: Arc<str>,
+        /// The line of the first such operation.
+        line: u32,
+        /// How many there are, of any client.
+        times: u64,
+    },
+    /// The clock is so coarse that most operations seem to be concurrent: whatever is found legal
+    /// was hardly tested.
+    MostlyConcurrent {
+        /// How many completed operations have no order for want of a finer clock.
+        concurrent: u64,
+        /// How many completed.
+        operations: u64,
+    },
+}
+
+impl Recording {
+    /// A recording of events that come from no file.
+    pub fn from_events(header: Header, events: Vec<Event>) -> Self {
+        Recording {
+            header,
+            events,
+            ..Recording::default()
+        }
+    }
+
+    /// The events of everything that is no client, in order.
+    pub fn nemesis(&self) -> impl Iterator<Item = &Event> {
+        self.events
+            .iter()
+            .filter(|event| matches!(event.process, Process::Named(_)))
+    }
+
+    /// The line of an event; 0 if it comes from no file.
+    pub(crate) fn line(&self, event: usize) -> u32 {
+        self.lines.get(event).copied().unwrap_or(0)
+    }
+
+    /// The place of a part of an event, or of the event where that part is absent.
+    pub(crate) fn place(&self, event: usize, part: impl Fn(&Columns) -> u32) -> Place {
+        let columns = self.columns.get(event).copied().unwrap_or_default();
+        let column = match part(&columns) {
+            0 => columns.event,
+            column => column,
+        };
+        Place {
+            line: self.line(event),
+            column,
+        }
+    }
+}
+
+impl fmt::Display for Warning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Warning::TornLastLine { line } => {
+                write!(f, "line {line}: the last line breaks off; it was dropped")
+            }
+            Warning::NoFinalNewline { line } => {
+                write!(
+                    f,
+                    "line {line}: no newline at the end; the line is complete and was read"
+                )
+            }
+            Warning::IndicesRepeat { line } => write!(
+                f,
+                "line {line}: an index repeats; all events were numbered anew"
+            ),
+            Warning::FreshProcess {
+                process,
+                line,
+                times,
+            } => write!(
+                f,
+                "line {line}: process {process} goes on after an unknown outcome; it counts as a \
+                 fresh process, whose number ends in the same digits ({times} such invocations)"
+            ),
+            Warning::NamedCaller { name, line, times } => write!(
+                f,
+                "line {line}: process {name:?} calls, but has a name, and only processes with \
+                 numbers are judged ({times} such invocations passed over)"
+            ),
+            Warning::NamedClients { clients } => {
+                f.write_str("clients with names: ")?;
+                for (place, (name, number)) in clients.iter().enumerate() {
+                    let comma = if place == 0 { "" } else { ", " };
+                    write!(f, "{comma}{name} is p{number}")?;
+                }
+                f.write_str(" (--not-client NAME leaves one out)")
+            }
+            Warning::UnlearntArguments { line, calls } => write!(
+                f,
+                "line {line}: nobody learnt the value of this call, which may have taken effect ({} \
+                 such); record what a client sends in the value of its call",
+                calls.len()
+            ),
+            Warning::SilentCas { line, times } => write!(
+                f,
+                "line {line}: a failed cas was taken to say only that it did not happen ({times} \
+                 such); if its error means that the value was another one: --failed-cas mismatch"
+            ),
+            Warning::ValueDiffers { line, times } => write!(
+                f,
+                "line {line}: the completion's value is not its invocation's, which counts \
+                 ({times} such completions)"
+            ),
+            Warning::KeyedValues => f.write_str(
+                "values were read as pairs [key value] (--keyed no reads them as they are)",
+            ),
+            Warning::StartsAsEmptyString
+            | Warning::LinesSkipped { .. }
+            | Warning::CodePage { .. }
+            | Warning::NoSuccess { .. }
+            | Warning::SuccessUntold { .. }
+            | Warning::NamesUnread { .. }
+            | Warning::NothingTold
+            | Warning::TimesCountedFrom { .. }
+            | Warning::TimesWithoutUnit { .. }
+            | Warning::CallsOverlap { .. }
+            | Warning::MostlyConcurrent { .. } => self.tell_of_records(f),
+        }
+    }
+}
+
+impl Warning {
+    /// What is odd in the records of others.
+    fn tell_of_records(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Warning::StartsAsEmptyString => {
+                f.write_str("in this format each key starts as the empty string")
+            }
+            Warning::LinesSkipped { line, times } => {
+                write!(f, "line {line}: no event; skipped ({times} such lines)")
+            }
+            Warning::CodePage { line } => write!(
+                f,
+                "line {line}: not UTF-8; the file was read as Windows-1252 (if its names look wrong: \
+                 iconv -f CODEPAGE -t UTF-8)"
+            ),
+            Warning::NoSuccess { line, times } => write!(
+                f,
+                "line {line}: the operation is not said to have succeeded; an update counts as unknown, \
+                 and a read is left out ({times} such operations)"
+            ),
+            Warning::SuccessUntold { line } => write!(
+                f,
+                "line {line}: nothing says which operations succeeded; those that ended without an \
+                 error count as completed"
+            ),
+            Warning::NamesUnread { names } => write!(f, "not read: {}", names.join(", ")),
+            Warning::TimesCountedFrom { zero } => {
+                write!(f, "times are shown from the first event, at {zero} ns")
+            }
+            Warning::NothingTold => f.write_str("no answer was recorded that tells anything"),
+            Warning::TimesWithoutUnit { line, unit } => write!(
+                f,
+                "line {line}: nothing tells the unit of the times; they are shown as {unit}"
+            ),
+            Warning::CallsOverlap {
+                client,
+                line,
+                times,
+            } => write!(
+                f,
+                "line {line}: client {client} does several things at a time; each counts as done by a \
+                 process of its own ({times} such operations)"
+            ),
+            Warning::MostlyConcurrent {
+                concurrent,
+                operations,
+            } => write!(
+                f,
+                "the times are too coarse: of {operations} completed operations, {concurrent} seem to be \
+                 concurrent, so that hardly any order was tested"
+            ),
+            other => write!(f, "{other:?}"),
+        }
+    }
+}

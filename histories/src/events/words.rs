@@ -1,0 +1,49 @@
+//! Which functions the clients of a history called, and which model that suggests.
+
+use crate::events::event::{Event, Process};
+use crate::models::row::Guess;
+use crate::models::table::Model;
+use crate::models::word::Word;
+
+/// A set of words.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Words(u32);
+
+impl Words {
+    /// The words that clients say in these events.
+    pub(crate) fn of(events: &[Event]) -> Self {
+        let mut words = Words::default();
+        for event in events {
+            if let Process::Client(_) = event.process {
+                words.insert(Word::from_text(event.f.name().as_bytes()));
+            }
+        }
+        words
+    }
+
+    pub(crate) fn insert(&mut self, word: Word) {
+        self.0 |= 1 << word as u32;
+    }
+
+    /// The first model of the table that these words suggest.
+    pub(crate) fn suggested_model(self) -> Option<Model> {
+        if self == Words::default() {
+            return None;
+        }
+        let has_one = |names: &&[&str]| self.0 & Words::named(names.iter().copied()).0 != 0;
+        let fits = |model: &Model| match model.row().guess {
+            Guess::Never => false,
+            Guess::OnlyItsFunctions => self.0 & !Words::named(model.words()).0 == 0,
+            Guess::OneOfEach(lists) => lists.iter().all(has_one),
+        };
+        Model::all().iter().copied().find(fits)
+    }
+
+    fn named<'a>(names: impl Iterator<Item = &'a str>) -> Self {
+        let mut words = Words::default();
+        for name in names {
+            words.insert(Word::from_text(name.as_bytes()));
+        }
+        words
+    }
+}

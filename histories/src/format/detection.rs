@@ -1,0 +1,92 @@
+//! Which format a file has, by its beginning.
+
+use crate::conventions::Conventions;
+use crate::events::place::{Place, excerpt};
+use crate::format::{jepsen, records};
+use crate::reading::encoding::{self, LOOKED_AT};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::Format;
+
+/// A file from its first character on that is no white space.
+pub(crate) fn content(bytes: &[u8]) -> &[u8] {
+    let plain = bytes.strip_prefix(encoding::BYTE_ORDER_MARK);
+    plain.unwrap_or(bytes).trim_ascii_start()
+}
+
+/// The format that the content of a file has the look of, if it looks like any.
+pub(crate) fn detect(bytes: &[u8], conventions: &Conventions) -> Option<Format> {
+    let bytes = content(bytes);
+    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(LOOKED_AT)]);
+    let line = start.lines().next().unwrap_or("");
+    let blank = |next: char| next.is_whitespace() || matches!(next, '[' | '(' | '{' | ',');
+    let inside = start.trim_start_matches(blank);
+    match bytes {
+        [] => Some(Format::JsonLines),
+        [b'{', ..] if line.starts_with("{:process ") && is_porcupine_kv(line) => {
+            Some(Format::PorcupineKv)
+        }
+        [b'{', ..] if inside.starts_with([':', ';', '#']) => Some(Format::Edn),
+        [b'{', ..] if is_header(bytes) => Some(Format::JsonLines),
+        [b'{', ..] => Some(Format::Records),
+        [b'[', ..] if inside.starts_with('"') => Some(Format::Records),
+        [b'[' | b'(' | b';', ..] => Some(Format::Edn),
+        [b'#', next, ..] if !next.is_ascii_whitespace() => Some(Format::Edn),
+        _ if jepsen::is_event(line) => Some(Format::JepsenText),
+        _ if jepsen::is_log(&start) => Some(Format::JepsenLog),
+        [b'A'..=b'Z', ..] if line.contains("jepsen.") => Some(Format::PorcupineLog),
+        _ if records::has_columns(&start, conventions) => Some(Format::Table),
+        _ => None,
+    }
+}
+
+/// Whether the first line has the one key that every header has.
+fn is_header(bytes: &[u8]) -> bool {
+    const KEY: &[u8] = b"\"testimony\"";
+    let end = memchr::memchr(b'\n', bytes).unwrap_or(bytes.len());
+    let mut keys = memchr::memmem::find_iter(&bytes[..end], KEY);
+    keys.any(|at| bytes[at + KEY.len()..].trim_ascii_start().starts_with(b":"))
+}
+
+/// Whether a line of EDN has just the keys that Porcupine's map has.
+fn is_porcupine_kv(line: &str) -> bool {
+    let words = [
+        ":f :get, :key \"",
+        ":f :put, :key \"",
+        ":f :append, :key \"",
+    ];
+    words.iter().any(|word| line.contains(word))
+        && ![":index", ":time", ":node"]
+            .iter()
+            .any(|key| line.contains(key))
+}
+
+/// The error about a file that is no history: what it looks like, and how one begins.
+pub(crate) fn no_history(bytes: &[u8]) -> ReadError {
+    let found = match bytes {
+        [b'P', b'K', 3, 4, ..] => "a spreadsheet or a ZIP archive (save it as CSV, or unpack it)",
+        [0xfd, b'7', b'z', b'X', b'Z', ..] => "a file packed with xz (unpack it with xz -d)",
+        [b'B', b'Z', b'h', ..] => "a file packed with bzip2 (unpack it with bzip2 -d)",
+        [0x04, 0x22, 0x4d, 0x18, ..] => "a file packed with lz4 (unpack it with lz4 -d)",
+        [b'P', b'A', b'R', b'1', ..] => "a Parquet file (write it as CSV)",
+        [b'S', b'Q', b'L', b'i', b't', b'e', ..] => "a SQLite database (write the table as CSV)",
+        [b'J', b'E', b'P', b'S', b'E', b'N', ..] => {
+            "Jepsen's test.jepsen (history.edn stands beside it)"
+        }
+        _ if bytes[..bytes.len().min(LOOKED_AT)].contains(&0) => "binary data",
+        _ if content(bytes).starts_with(b"<") => "a page of HTML or XML",
+        _ => "",
+    };
+    let start = content(bytes);
+    let found = match found {
+        "" => {
+            let text = String::from_utf8_lossy(&start[..start.len().min(LOOKED_AT)]);
+            let line = text.lines().next().unwrap_or("").trim_end();
+            format!("text that begins with {:?}", excerpt(line)).into()
+        }
+        found => found.into(),
+    };
+    ReadError {
+        place: Place::of(bytes, bytes.len() - start.len()),
+        problem: ReadProblem::NoHistory(found),
+    }
+}

@@ -1,0 +1,110 @@
+//! Numbers, characters and dates. What Clojure reads as one value has one spelling here, that which
+//! it prints: whoever writes EDN by hand may choose another.
+
+use std::sync::Arc;
+
+use super::{Form, What};
+use crate::reading::date;
+use crate::value::Value;
+
+/// A number: `12`, `-1.5E-3`, `12N`, `1.5M`, `1/3`, `0xff`.
+pub(super) fn number(token: &str) -> Option<What> {
+    let token = token.strip_prefix('+').unwrap_or(token);
+    if let Some((over, under)) = token.split_once('/') {
+        return ratio(over, under);
+    }
+    if let Some(digits) = token
+        .strip_prefix("0x")
+        .or_else(|| token.strip_prefix("0X"))
+    {
+        return u64::from_str_radix(digits, 16)
+            .ok()
+            .map(|number| What::Number(number.into()));
+    }
+    let json = match token.strip_suffix('M') {
+        Some(decimal) if decimal.contains(['.', 'e', 'E']) => decimal.to_owned(),
+        Some(whole) => format!("{whole}.0"),
+        None if token.ends_with('.') => format!("{token}0"),
+        None => token.strip_suffix('N').unwrap_or(token).to_owned(),
+    };
+    match Value::parse(&json) {
+        Ok(number @ (Value::Int(_) | Value::Number(_))) => Some(What::Number(number)),
+        _ => None,
+    }
+}
+
+/// A ratio in lowest terms, which is a number if nothing is left to divide by.
+fn ratio(over: &str, under: &str) -> Option<What> {
+    let whole = |part: &str| matches!(Value::parse(part), Ok(Value::Int(_) | Value::Number(_)));
+    if !whole(over) || !whole(under) {
+        return None;
+    }
+    let (Ok(over), Ok(under)) = (over.parse::<i64>(), under.parse::<i64>()) else {
+        // Larger than anybody writes by hand.
+        return Some(What::Str(format!("{over}/{under}").into()));
+    };
+    let (over, under) = (i128::from(over), i128::from(under));
+    let divisor = common_divisor(over.abs(), under.abs()) * under.signum();
+    if divisor == 0 {
+        return None;
+    }
+    match (over / divisor, under / divisor) {
+        (whole, 1) => number(&whole.to_string()),
+        (over, under) => Some(What::Str(format!("{over}/{under}").into())),
+    }
+}
+
+fn common_divisor(mut one: i128, mut other: i128) -> i128 {
+    while other > 0 {
+        (one, other) = (other, one % other);
+    }
+    one
+}
+
+/// The characters that have names.
+const NAMED: [(char, &str); 6] = [
+    ('\n', "newline"),
+    (' ', "space"),
+    ('\t', "tab"),
+    ('\r', "return"),
+    ('\u{8}', "backspace"),
+    ('\u{c}', "formfeed"),
+];
+
+/// A character with its backslash: `\a`, `\newline`, `\(`, and `\a` for `\u0061` and `\o141`.
+pub(super) fn character(token: &str) -> Arc<str> {
+    let coded = match token.as_bytes() {
+        [b'\\', b'u', digits @ ..] if digits.len() == 4 => u32::from_str_radix(&token[2..], 16),
+        [b'\\', b'o', _, ..] => u32::from_str_radix(&token[2..], 8),
+        _ => return Arc::from(token),
+    };
+    // Half of a pair of surrogates is no character, and stays as it is written.
+    let Some(character) = coded.ok().and_then(char::from_u32) else {
+        return Arc::from(token);
+    };
+    match NAMED.iter().find(|(named, _)| *named == character) {
+        Some((_, name)) => format!("\\{name}").into(),
+        None => format!("\\{character}").into(),
+    }
+}
+
+/// What follows `#inst`: a date, of which Clojure lets everything behind the year be left out.
+pub(super) fn instant(form: Form) -> Form {
+    const WHOLE: &str = "0000-01-01T00:00:00";
+    let What::Str(text) = &form.what else {
+        return form;
+    };
+    let (local, zone) = match text.get(11..).and_then(|time| time.find(['+', '-', 'Z'])) {
+        Some(at) => text.split_at(at + 11),
+        None => (&**text, ""),
+    };
+    let rest = WHOLE.get(local.len()..).unwrap_or("");
+    let nanoseconds = date::nanoseconds(&format!("{local}{rest}{zone}"));
+    match nanoseconds.and_then(date::as_clojure_prints) {
+        Some(text) => Form {
+            at: form.at,
+            what: What::Str(text.into()),
+        },
+        None => form,
+    }
+}

@@ -1,0 +1,232 @@
+//! What Jepsen writes beside `history.edn`, for people: `history.txt`, and events in `jepsen.log`.
+//!
+//! An event is a line of words with tabs between them: process, type, function, value, and perhaps
+//! an error, which may be free text. The order of lines alone counts.
+
+use crate::conventions::Raw;
+use crate::events::event::{Event, Kind};
+use crate::events::place::{Place, excerpt, ordinal};
+use crate::events::recording::{Columns, Header, Order, Warning};
+use crate::format::edn::{self, Form, SyntaxError};
+use crate::reading::encoding::lines;
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::gather::Gather;
+use crate::reading::options::ReadOptions;
+use crate::value::Value;
+
+/// The logger that writes events into the log.
+const LOGGER: &str = "jepsen.util";
+
+/// Whether a line of a text may be an event of `history.txt`.
+pub(crate) fn is_event(line: &str) -> bool {
+    Words::of(line, 0).is_some()
+}
+
+/// Whether a text begins as `jepsen.log` does.
+pub(crate) fn is_log(text: &str) -> bool {
+    let mut lines = text.lines().filter(|line| !line.trim().is_empty());
+    let dated = |line: &str| line.starts_with("INFO [") || line.starts_with(char::is_numeric);
+    lines
+        .next()
+        .is_some_and(|line| dated(line) && line.contains("jepsen"))
+}
+
+/// Reads `history.txt`. O(n) in its length.
+pub(crate) fn read_text(text: &str, options: &ReadOptions) -> Result<Raw, ReadError> {
+    let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
+    let mut events = Events::new(options);
+    for (number, line, whole) in lines(text) {
+        match Words::of(line, 0) {
+            Some(words) => events.take(words, number, whole)?,
+            None if !whole => events.gather.warn(Warning::TornLastLine { line: number }),
+            None => return Err(unexpected(expected, number, line)),
+        }
+    }
+    events.finish(text, expected)
+}
+
+/// Reads the events of `jepsen.log`; its other lines say nothing that is judged. O(n) in its
+/// length.
+pub(crate) fn read_log(text: &str, options: &ReadOptions) -> Result<Raw, ReadError> {
+    let mut events = Events::new(options);
+    for (number, line, whole) in lines(text) {
+        if let Some(words) = logged(line).and_then(|start| Words::of(&line[start..], start)) {
+            events.take(words, number, whole)?;
+        }
+    }
+    let expected = "a line with an event, such as ... jepsen.util: 0 :invoke :write 1";
+    events.finish(text, expected)
+}
+
+/// Where the message starts in a line such as `... INFO [jepsen worker 0] jepsen.util: 0 :ok ...`.
+fn logged(line: &str) -> Option<usize> {
+    let behind = line.find(LOGGER)? + LOGGER.len();
+    let rest = line[behind..].trim_start();
+    let rest = rest.strip_prefix([':', '-']).unwrap_or(rest);
+    Some(line.len() - rest.len())
+}
+
+struct Events {
+    gather: Gather,
+    count: u64,
+}
+
+impl Events {
+    fn new(options: &ReadOptions) -> Self {
+        Events {
+            gather: Gather::new(Header::default(), Order::Lines, options.sort_by_time),
+            count: 0,
+        }
+    }
+
+    fn take(&mut self, words: Words<'_>, line: u32, whole: bool) -> Result<(), ReadError> {
+        let (event, columns) = match words.event() {
+            Ok(event) => event,
+            Err(_) if !whole => {
+                self.gather.warn(Warning::TornLastLine { line });
+                return Ok(());
+            }
+            Err(SyntaxError { at, problem }) => {
+                let column = ordinal(at);
+                let place = Place { line, column };
+                return Err(ReadError { place, problem });
+            }
+        };
+        if !whole {
+            self.gather.warn(Warning::NoFinalNewline { line });
+        }
+        self.count += 1;
+        let column = columns.event;
+        let time = Place { line, column };
+        self.gather.push(event, false, line, columns, time)
+    }
+
+    fn finish(self, text: &str, expected: &'static str) -> Result<Raw, ReadError> {
+        match lines(text).next() {
+            Some((number, line, _)) if self.count == 0 => Err(unexpected(expected, number, line)),
+            _ => self.gather.finish().map(Raw::open),
+        }
+    }
+}
+
+fn unexpected(expected: &'static str, line: u32, found: &str) -> ReadError {
+    let found = excerpt(found);
+    ReadError {
+        place: Place { line, column: 1 },
+        problem: ReadProblem::Expected { expected, found },
+    }
+}
+
+/// A part of a line, and where it starts.
+#[derive(Clone, Copy)]
+struct Word<'a> {
+    at: usize,
+    text: &'a str,
+}
+
+/// An event in words.
+struct Words<'a> {
+    process: Word<'a>,
+    kind: Kind,
+    f: Word<'a>,
+    value: Word<'a>,
+    error: Word<'a>,
+}
+
+impl<'a> Word<'a> {
+    /// What stands before the first white space, and what follows it.
+    fn split(self) -> (Self, Self) {
+        let trimmed = self.text.trim_start();
+        let at = self.at + self.text.len() - trimmed.len();
+        let end = trimmed.find(char::is_whitespace).unwrap_or(trimmed.len());
+        Word { at, text: trimmed }.split_at(end)
+    }
+
+    fn split_at(self, end: usize) -> (Self, Self) {
+        let (text, rest) = self.text.split_at(end);
+        let at = self.at + end;
+        (Word { text, ..self }, Word { at, text: rest })
+    }
+
+    /// The one form of EDN that it is.
+    fn form(self) -> Result<Form, SyntaxError> {
+        let forms = edn::forms(self.text).map_err(|error| SyntaxError {
+            at: self.at + error.at,
+            ..error
+        })?;
+        let mut forms = forms.into_iter();
+        match (forms.next(), forms.next()) {
+            (Some(form), None) => Ok(form),
+            (first, _) => Err(SyntaxError {
+                at: self.at,
+                problem: match first {
+                    None => ReadProblem::Unfinished("an event"),
+                    Some(_) => ReadProblem::Expected {
+                        expected: "one value of EDN",
+                        found: excerpt(self.text),
+                    },
+                },
+            }),
+        }
+    }
+
+    /// Value and error: with a tab between them, or else where the first form ends.
+    fn value_and_error(self) -> (Self, Self) {
+        let trimmed = self.text.trim_start();
+        let at = self.at + self.text.len() - trimmed.len();
+        let rest = Word { at, text: trimmed };
+        let second = || edn::forms(trimmed).ok()?.get(1).map(|form| form.at);
+        let end = trimmed.find('\t').or_else(second);
+        let (value, error) = rest.split_at(end.unwrap_or(trimmed.len()));
+        let error = Word {
+            text: error.text.trim(),
+            ..error
+        };
+        (value, error)
+    }
+}
+
+impl<'a> Words<'a> {
+    /// The event in a text that starts at a byte of its line, if it has the look of one.
+    fn of(text: &'a str, at: usize) -> Option<Self> {
+        let (process, rest) = Word { at, text }.split();
+        let (kind, rest) = rest.split();
+        let kind = kind.text.strip_prefix(':').and_then(Kind::from_name)?;
+        let (f, rest) = rest.split();
+        let (value, error) = rest.value_and_error();
+        Some(Words {
+            process,
+            kind,
+            f,
+            value,
+            error,
+        })
+    }
+
+    fn event(self) -> Result<(Event, Columns), SyntaxError> {
+        let columns = Columns {
+            event: ordinal(self.process.at),
+            process: ordinal(self.process.at),
+            f: ordinal(self.f.at),
+            value: ordinal(self.value.at),
+            ..Columns::default()
+        };
+        let process = edn::process(self.process.form()?)?;
+        let f = edn::function(self.f.form()?)?;
+        let mut event = Event::new(process, self.kind, f);
+        event.value = match self.value.form() {
+            Ok(form) => Some(form.value()?),
+            // What went wrong may stand there in plain words, and does not count.
+            Err(_) if matches!(self.kind, Kind::Fail | Kind::Info) => {
+                Some(Value::str(self.value.text))
+            }
+            Err(error) => return Err(error),
+        };
+        event.error = match self.error.form() {
+            _ if self.error.text.is_empty() => None,
+            Ok(form) => Some(edn::error_value(form)?),
+            Err(_) => Some(Value::str(self.error.text)),
+        };
+        Ok((event, columns))
+    }
+}

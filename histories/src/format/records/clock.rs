@@ -1,0 +1,356 @@
+//! Times as people write them: numbers in one unit for the whole file, or dates.
+
+use crate::events::place::{Place, excerpt};
+use crate::events::recording::Warning;
+use crate::reading::date;
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::value::Value;
+
+/// What a number counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Unit {
+    Nanoseconds,
+    Microseconds,
+    Milliseconds,
+    Seconds,
+}
+
+impl Unit {
+    const ALL: [Unit; 4] = [
+        Unit::Nanoseconds,
+        Unit::Microseconds,
+        Unit::Milliseconds,
+        Unit::Seconds,
+    ];
+
+    /// The unit that a word at the end of a name tells.
+    pub(super) fn named(word: &str) -> Option<Self> {
+        Some(match word {
+            "ns" | "nanos" | "nanoseconds" | "nsec" => Unit::Nanoseconds,
+            "us" | "µs" | "μs" | "micros" | "microseconds" | "usec" => Unit::Microseconds,
+            "ms" | "millis" | "milliseconds" | "msec" => Unit::Milliseconds,
+            "s" | "sec" | "secs" | "seconds" => Unit::Seconds,
+            _ => return None,
+        })
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Unit::Nanoseconds => "nanoseconds",
+            Unit::Microseconds => "microseconds",
+            Unit::Milliseconds => "milliseconds",
+            Unit::Seconds => "seconds",
+        }
+    }
+
+    fn nanoseconds(self) -> i128 {
+        match self {
+            Unit::Nanoseconds => 1,
+            Unit::Microseconds => 1_000,
+            Unit::Milliseconds => 1_000_000,
+            Unit::Seconds => 1_000_000_000,
+        }
+    }
+
+    /// The unit in which a number is a date of our days; none if it is no date.
+    fn of_date(number: Fine) -> Option<Self> {
+        // From 2015 to 2040, so that what counts from a machine's start is seldom taken for one.
+        let days = 1_420_070_400..2_208_988_800;
+        let seconds = |unit: &Unit| number / FINE * unit.nanoseconds() / 1_000_000_000;
+        Unit::ALL
+            .into_iter()
+            .find(|unit| days.contains(&seconds(unit)))
+    }
+}
+
+/// A number in steps of a billionth.
+type Fine = i128;
+
+const FINE: Fine = 1_000_000_000;
+
+/// A time as it stands in the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Moment {
+    /// In nanoseconds: a date, or a number whose name tells the unit.
+    Known(i128),
+    /// In the unit of the file.
+    Counted(Fine),
+}
+
+impl Moment {
+    /// The time that a value says; `Ok(None)` if it says that there is none.
+    pub(super) fn of(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
+        let number = match value {
+            Value::Null => return Ok(None),
+            // What some programs write for the end of a call that never returned.
+            Value::Int(i64::MAX) => return Ok(None),
+            Value::Int(number) => Some(Fine::from(*number) * FINE),
+            Value::Number(digits) => fine(digits),
+            Value::Str(text) if text.trim().is_empty() => return Ok(None),
+            Value::Str(text) => match fine(text.trim()) {
+                // Go's year 1 is no time.
+                None if text.starts_with("0001-01-01") => return Ok(None),
+                None => {
+                    let date = date::nanoseconds(text.trim()).ok_or_else(|| no_time(text));
+                    return date.map(|date| Some(Moment::Known(date)));
+                }
+                number => number,
+            },
+            _ => None,
+        };
+        let number = number.ok_or_else(|| no_time(&value.to_string()))?;
+        Ok(Some(match unit {
+            Some(unit) => Moment::Known(number.saturating_mul(unit.nanoseconds()) / FINE),
+            None => Moment::Counted(number),
+        }))
+    }
+
+    /// Whether it is in the unit of the file, whatever that is.
+    pub(super) fn is_counted(self) -> bool {
+        matches!(self, Moment::Counted(_))
+    }
+
+    /// Whether it is a date of our days, so that its unit is known.
+    pub(super) fn is_date(self) -> bool {
+        match self {
+            Moment::Known(_) => true,
+            Moment::Counted(number) => Unit::of_date(number).is_some(),
+        }
+    }
+
+    /// The time so much later.
+    pub(super) fn after(self, duration: Moment) -> Option<Self> {
+        match (self, duration) {
+            (Moment::Known(start), Moment::Known(took)) => {
+                Some(Moment::Known(start.saturating_add(took)))
+            }
+            (Moment::Counted(start), Moment::Counted(took)) => {
+                Some(Moment::Counted(start.saturating_add(took)))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether it lies before the clock began: Jepsen's word for "unknown" is -1.
+    pub(super) fn is_negative(self) -> bool {
+        matches!(self, Moment::Known(..0) | Moment::Counted(..0))
+    }
+
+    /// Whether an operation that starts then has not ended at this time: 0 and -1 stand for
+    /// "never".
+    pub(super) fn is_never(self, start: Moment) -> bool {
+        match (self, start) {
+            (Moment::Known(end), Moment::Known(start)) => end <= 0 && end < start,
+            (Moment::Counted(end), Moment::Counted(start)) => end <= 0 && end < start,
+            _ => false,
+        }
+    }
+}
+
+fn no_time(found: &str) -> ReadProblem {
+    ReadProblem::Expected {
+        expected: "a time: a number, or a date such as 2026-01-31T12:00:00.000Z",
+        found: excerpt(found),
+    }
+}
+
+/// A decimal number; more than nine digits behind the point are cut off.
+fn fine(text: &str) -> Option<Fine> {
+    if let Some(text) = text.strip_prefix('-') {
+        return fine_from_0(text).map(|number| -number);
+    }
+    fine_from_0(text)
+}
+
+fn fine_from_0(text: &str) -> Option<Fine> {
+    let (digits, exponent) = match text.split_once(['e', 'E']) {
+        None => (text, 0),
+        Some((digits, exponent)) => (digits, exponent.parse::<i32>().ok()?),
+    };
+    let (whole, part) = digits.split_once('.').unwrap_or((digits, ""));
+    if whole.is_empty()
+        || ![whole, part]
+            .iter()
+            .all(|it| it.bytes().all(|b| b.is_ascii_digit()))
+    {
+        return None;
+    }
+    let number: Fine = format!("{whole}{part}").parse().ok()?;
+    let shift = i64::from(exponent) - i64::try_from(part.len()).ok()? + 9;
+    let power = u32::try_from(shift.unsigned_abs()).ok();
+    let power = power.and_then(|shift| 10_i128.checked_pow(shift));
+    match shift {
+        0.. => number.checked_mul(power?),
+        _ => Some(power.map_or(0, |power| number / power)),
+    }
+}
+
+/// What the times of a file have in common.
+#[derive(Default)]
+pub(super) struct Clock {
+    /// The least and the greatest number without a unit, and where they stand.
+    counted: Option<[(Fine, Place); 2]>,
+    /// The earliest time whose unit is known.
+    known: Option<(i128, Place)>,
+    has_fractions: bool,
+}
+
+/// How the numbers of a file become nanoseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Scale {
+    unit: Unit,
+    /// From which time on they are counted.
+    start: i128,
+    /// Whether nothing tells the unit, so that it is a guess.
+    is_guessed: bool,
+}
+
+impl Clock {
+    /// Takes note of a time.
+    pub(super) fn see(&mut self, moment: Moment, place: Place) {
+        match moment {
+            Moment::Known(time) => {
+                let earliest = self.known.get_or_insert((time, place));
+                earliest.0 = earliest.0.min(time);
+            }
+            Moment::Counted(number) => {
+                let [least, most] = self.counted.get_or_insert([(number, place); 2]);
+                if number < least.0 {
+                    *least = (number, place);
+                }
+                if number > most.0 {
+                    *most = (number, place);
+                }
+                self.has_fractions |= number % FINE != 0;
+            }
+        }
+    }
+
+    /// The one unit of all times. Where they are neither dates nor named for their unit, `usual`
+    /// says what is meant.
+    pub(super) fn scale(&self, usual: Option<Unit>) -> Result<Scale, ReadError> {
+        let Some([least, most]) = self.counted else {
+            let start = self.known.map_or(0, |(earliest, _)| earliest);
+            return Ok(Scale {
+                unit: Unit::Nanoseconds,
+                start: if Unit::of_date(start.saturating_mul(FINE)).is_some() {
+                    start
+                } else {
+                    0
+                },
+                is_guessed: false,
+            });
+        };
+        let units = [least, most].map(|(number, _)| Unit::of_date(number));
+        if units[0] != units[1] || self.known.is_some() {
+            let other = self.known.map_or(least.1, |(_, place)| place);
+            return Err(ReadError {
+                place: most.1,
+                problem: ReadProblem::TimesOfTwoUnits { line: other.line },
+            });
+        }
+        let told = units[0].or(usual);
+        let guessed = match self.has_fractions {
+            true => Unit::Seconds,
+            false => Unit::Nanoseconds,
+        };
+        let unit = told.unwrap_or(guessed);
+        Ok(Scale {
+            unit,
+            start: units[0].map_or(0, |unit| least.0.saturating_mul(unit.nanoseconds()) / FINE),
+            is_guessed: told.is_none(),
+        })
+    }
+}
+
+impl Scale {
+    /// What to say if the unit is a guess: no verdict depends on it, unless clocks are wrong by so
+    /// many nanoseconds.
+    pub(super) fn doubt(
+        self,
+        first: Place,
+        clock_error: u64,
+    ) -> Result<Option<Warning>, ReadError> {
+        if self.is_guessed && clock_error > 0 {
+            let problem = ReadProblem::TimesWithoutUnit;
+            return Err(ReadError {
+                place: first,
+                problem,
+            });
+        }
+        let line = first.line;
+        let unit = self.unit.name();
+        Ok(self
+            .is_guessed
+            .then_some(Warning::TimesWithoutUnit { line, unit }))
+    }
+
+    /// Nanoseconds since the first time of a file of dates, or on the clock of any other.
+    pub(super) fn nanoseconds(self, moment: Moment) -> u64 {
+        let time = match moment {
+            Moment::Known(time) => time,
+            Moment::Counted(number) => number.saturating_mul(self.unit.nanoseconds()) / FINE,
+        };
+        u64::try_from(time.saturating_sub(self.start).max(0)).unwrap_or(u64::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_stands_for_no_time_is_none() {
+        for text in [
+            "null",
+            "\"\"",
+            "9223372036854775807",
+            "\"0001-01-01T00:00:00Z\"",
+        ] {
+            assert_eq!(
+                Moment::of(&Value::parse(text).unwrap(), None),
+                Ok(None),
+                "{text}"
+            );
+        }
+        for text in ["\"01/02/2026\"", "true", "\"soon\""] {
+            assert!(
+                Moment::of(&Value::parse(text).unwrap(), None).is_err(),
+                "{text}"
+            );
+        }
+    }
+
+    fn scaled(numbers: &[&str]) -> Result<Vec<u64>, ()> {
+        let moments = numbers.iter().map(|number| {
+            let number = Value::parse(number).unwrap();
+            Moment::of(&number, None).unwrap().unwrap()
+        });
+        let moments: Vec<Moment> = moments.collect();
+        let mut clock = Clock::default();
+        moments
+            .iter()
+            .for_each(|moment| clock.see(*moment, Place::default()));
+        let scale = clock.scale(None).map_err(|_| ())?;
+        Ok(moments
+            .into_iter()
+            .map(|moment| scale.nanoseconds(moment))
+            .collect())
+    }
+
+    #[test]
+    fn dates_in_every_unit_are_told_by_their_magnitude() {
+        let half = Ok(vec![0, 500_000_000]);
+        assert_eq!(scaled(&["1769860800", "1769860800.5"]), half);
+        assert_eq!(scaled(&["1769860800000", "1769860800500"]), half);
+        assert_eq!(scaled(&["1769860800000000", "1769860800500000"]), half);
+        assert_eq!(
+            scaled(&["1769860800000000000", "1769860800500000000"]),
+            half
+        );
+        assert_eq!(scaled(&["1.7698608e9", "17698608005e-1"]), half);
+        assert_eq!(scaled(&["1769860800", "1769860800500"]), Err(()));
+        assert_eq!(scaled(&["10", "20"]), Ok(vec![10, 20]));
+        assert_eq!(scaled(&["0.5", "1"]), Ok(vec![500_000_000, 1_000_000_000]));
+    }
+}

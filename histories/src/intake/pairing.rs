@@ -1,0 +1,414 @@
+//! Rows to operations: what must be done in the order of the file.
+//!
+//! The rules are those of `vocabulary.rs` and `pairing.rs`. They are asked about a model once, not
+//! about each event: a row that certainly fits is taken at once. Any other is read again as a whole
+//! event and put before the rules themselves, which find the error, its words and its place.
+
+mod certain;
+
+use rustc_hash::FxHashMap;
+
+use super::batch::NumberedBatch;
+use super::rules::Rules;
+use crate::compact::{self, CompactHistory, Fate, NEVER};
+use crate::events::event::{Event, Kind, Process};
+use crate::events::place::{Place, index32};
+use crate::events::recording::Warning;
+use crate::events::words::Words;
+use crate::format::jsonl::{event, placed};
+use crate::intake::row::{Batch, BatchEnd, Row, Who};
+use crate::models::function::Function;
+use crate::models::table::Model;
+use crate::models::word::Word;
+use crate::operations::history::{Origin, Position};
+use crate::operations::processes::Processes;
+use crate::pairing::drains::Drains;
+use crate::pairing::errors::HistoryError;
+use crate::pairing::ranks::{Ranked, Ranks, Step};
+use crate::pairing::vocabulary::{self, Complaint, Invocation};
+use crate::pairing::{Oddities, return_without_call, same_call, two_open_calls};
+use crate::reading::errors::ReadError;
+use crate::reading::gather::{Backwards, Latest};
+use crate::reading::strings::Strings;
+use crate::value::Value;
+use compact::ValueId;
+
+/// A history in the making.
+pub(crate) struct Pairing {
+    model: Model,
+    rules: Rules,
+    history: CompactHistory,
+    processes: Processes,
+    /// What each life of a process called last, by its code.
+    words: Vec<Word>,
+    /// Values that came with open calls of functions that take none, by the same code.
+    unused: FxHashMap<u32, Value>,
+    drains: Drains,
+    /// What every object begins as.
+    initial: Option<Value>,
+    ranks: Ranks,
+    oddities: Oddities,
+    /// How many lines lie behind.
+    lines: u32,
+    /// How many events.
+    events: u32,
+    latest: Latest,
+    /// The highest index so far, unless one was not above all before it.
+    rising: Option<Option<u64>>,
+    /// The first event that makes no history. Nothing is paired behind it, but the file is read to
+    /// its end, for a line that cannot be read counts more.
+    fault: Option<HistoryError>,
+    called: Words,
+    nemesis: Vec<(u32, u32, Event)>,
+    completed: u64,
+    warnings: Vec<Warning>,
+}
+
+/// What a pairing comes to.
+pub(crate) struct Closed {
+    pub(crate) history: Result<CompactHistory, HistoryError>,
+    /// The functions that clients called.
+    pub(crate) called: Words,
+    /// The events of processes with names, and their lines.
+    pub(crate) nemesis: Vec<(u32, Event)>,
+    /// How many events there are.
+    pub(crate) events: u32,
+    /// How many operations completed.
+    pub(crate) completed: u64,
+    pub(crate) warnings: Vec<Warning>,
+}
+
+impl Pairing {
+    /// A pairing of a model's history whose objects begin as `initial`, behind the header on line
+    /// `lines`.
+    pub(crate) fn new(model: Model, initial: Option<Value>, lines: u32) -> Self {
+        Pairing {
+            model,
+            rules: Rules::of(model),
+            history: CompactHistory::new(model),
+            processes: Processes::of(model),
+            words: Vec::new(),
+            unused: FxHashMap::default(),
+            drains: Drains::default(),
+            initial,
+            ranks: Ranks::default(),
+            oddities: Oddities::default(),
+            lines,
+            events: 0,
+            latest: Latest::default(),
+            rising: Some(None),
+            fault: None,
+            called: Words::default(),
+            nemesis: Vec::new(),
+            completed: 0,
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Takes the next batch of the file. O(n) in the number of its events.
+    pub(crate) fn take(&mut self, mut batch: Batch) -> Result<(), ReadError> {
+        let mut named = std::mem::take(&mut batch.named).into_iter();
+        let mut numbered = NumberedBatch {
+            scanned: &batch,
+            ids: vec![ValueId::ABSENT; batch.held.len()],
+        };
+        for row in &batch.rows {
+            self.row(row, &mut numbered, &mut named)?;
+        }
+        let line = |line: u32| self.lines.saturating_add(line).saturating_add(1);
+        match batch.end {
+            BatchEnd::Whole => {}
+            BatchEnd::NoNewline { line: at } => {
+                let line = line(at);
+                self.warnings.push(Warning::NoFinalNewline { line });
+            }
+            BatchEnd::Torn { line: at } => {
+                let line = line(at);
+                self.warnings.push(Warning::TornLastLine { line });
+            }
+            BatchEnd::Bad { line: at, error } => return Err(placed(line(at), error)),
+        }
+        self.lines = self.lines.saturating_add(batch.lines);
+        Ok(())
+    }
+
+    /// The whole file has been taken.
+    pub(crate) fn close(mut self) -> Closed {
+        self.ranks.finish(&mut self.history);
+        if self.rising.is_none() {
+            self.renumber_repeated();
+        }
+        self.history.processes = self.processes.numbers();
+        if !self.drains.is_empty() && self.fault.is_none() {
+            let initial = self.initial.as_ref();
+            self.history = self
+                .drains
+                .unfold_columns(&self.history, initial, self.events);
+            let rows = self.history.rows().iter();
+            self.completed = rows.filter(|row| row.fate.happened()).count() as u64;
+        }
+        let nemesis = self
+            .nemesis
+            .into_iter()
+            .map(|(_, line, event)| (line, event));
+        let mut warnings = self.warnings;
+        let history = match self.fault {
+            Some(fault) => Err(fault),
+            None => {
+                warnings.extend(self.oddities.warnings());
+                Ok(self.history)
+            }
+        };
+        Closed {
+            history,
+            called: self.called,
+            nemesis: nemesis.collect(),
+            events: self.events,
+            completed: self.completed,
+            warnings,
+        }
+    }
+
+    fn row(
+        &mut self,
+        row: &Row,
+        batch: &mut NumberedBatch<'_>,
+        named: &mut impl Iterator<Item = Event>,
+    ) -> Result<(), ReadError> {
+        let line = self.lines.saturating_add(row.line).saturating_add(1);
+        if let Some(time) = row.time {
+            let watched = self.latest.watch(time, line);
+            watched.map_err(|backwards| backwards_error(backwards, row, batch.scanned, line))?;
+            self.ranks.time(time, &mut self.history);
+        }
+        let number = self.events;
+        self.events = number
+            .checked_add(1)
+            .expect("a history holds at most 2^32 events");
+        let origin = Origin {
+            index: row.index.unwrap_or(u64::from(number)),
+            time: row.time,
+            line,
+        };
+        self.rising = match self.rising {
+            Some(highest) if highest < Some(origin.index) => Some(Some(origin.index)),
+            _ => None,
+        };
+        self.history.origins.event(number, origin);
+        match row.who {
+            Who::Client(process) => {
+                self.called.insert(row.word);
+                if self.fault.is_none() {
+                    let paired = self.pair(row, batch, process, number, origin);
+                    self.fault = paired.err();
+                }
+            }
+            Who::Named => {
+                if let Some(mut event) = named.next() {
+                    if let Process::Named(name) = &event.process {
+                        self.oddities.named(name, event.kind, line);
+                    }
+                    event.index = origin.index;
+                    self.nemesis.push((number, line, event));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn pair(
+        &mut self,
+        row: &Row,
+        batch: &mut NumberedBatch<'_>,
+        process: u64,
+        number: u32,
+        origin: Origin,
+    ) -> Result<(), HistoryError> {
+        let step = match row.kind {
+            Kind::Invoke => {
+                let step = self.call(row, batch, process, origin.line)?;
+                self.history.origins.call(number, origin.time);
+                Some(step)
+            }
+            Kind::Ok | Kind::Fail | Kind::Info => self.end(row, batch, process, number, origin)?,
+        };
+        if let Some(step) = step {
+            let timed = row.time.is_some();
+            self.ranks.take(step, timed, &mut self.history);
+        }
+        Ok(())
+    }
+
+    fn call(
+        &mut self,
+        row: &Row,
+        batch: &mut NumberedBatch<'_>,
+        process: u64,
+        line: u32,
+    ) -> Result<Step, HistoryError> {
+        let state = self.processes.state(process);
+        if let Some(open) = state.open {
+            let open = self.history.origins.line(open as usize);
+            return Err(batch.complaint(row, line, two_open_calls(process, open)));
+        }
+        let operation = index32(self.history.len());
+        let placement = match self.certain_call(row, batch) {
+            Some(placement) => placement,
+            None => {
+                let event = batch.event(row).event;
+                let call = vocabulary::call(self.model, &event);
+                let mut call = call.map_err(|complaint| batch.complaint(row, line, complaint))?;
+                if row.word == Word::Drain {
+                    self.drains.note(operation);
+                    call.f = Function::Dequeue;
+                }
+                self.history.place(&call)
+            }
+        };
+        let caller = self.processes.call(process, operation);
+        if caller.later {
+            self.oddities.fresh_process(process, line);
+        }
+        match self.words.get_mut(caller.code as usize) {
+            Some(word) => *word = row.word,
+            None => self.words.push(row.word),
+        }
+        match row.value.told() {
+            Some(value) if placement.argument == ValueId::ABSENT => {
+                self.unused.insert(caller.code, batch.scanned.value(value));
+            }
+            _ if self.unused.is_empty() => {}
+            _ => drop(self.unused.remove(&caller.code)),
+        }
+        self.history
+            .rows
+            .push(compact::Row::begun(placement, caller.code));
+        Ok(Step::Call {
+            operation,
+            completed: state.completed,
+        })
+    }
+
+    /// Ends an operation, which returns unless nobody knows what became of it.
+    fn end(
+        &mut self,
+        row: &Row,
+        batch: &mut NumberedBatch<'_>,
+        process: u64,
+        number: u32,
+        origin: Origin,
+    ) -> Result<Option<Step>, HistoryError> {
+        let state = self.processes.state(process);
+        let Some(operation) = state.open else {
+            return Err(batch.complaint(row, origin.line, return_without_call(process)));
+        };
+        let open = operation as usize;
+        if !self.certainly_same(row, batch, open, self.words[state.code as usize]) {
+            self.ask(
+                (row, origin.line),
+                batch,
+                (open, state.code),
+                |event, call| same_call(self.model, event, process, call),
+            )?;
+        }
+        self.history.origins.end(open, number, origin.time);
+        let (fate, answer) = match row.kind {
+            Kind::Invoke | Kind::Info => {
+                self.processes.lose(process);
+                return Ok(None);
+            }
+            Kind::Fail => (Fate::Failed, ValueId::ABSENT),
+            Kind::Ok => self.answer((row, origin.line), batch, (open, state.code))?,
+        };
+        self.processes.end(process, row.kind == Kind::Ok);
+        self.completed += u64::from(row.kind == Kind::Ok);
+        let ended = &mut self.history.rows[open];
+        (ended.fate, ended.answer) = (fate, answer);
+        Ok(Some(Step::Return { operation }))
+    }
+
+    /// Puts a completion (and its line) before the rules themselves, with the call that it ends
+    /// (and the code of who made it).
+    fn ask<T>(
+        &self,
+        (row, line): (&Row, u32),
+        batch: &NumberedBatch<'_>,
+        (open, code): (usize, u32),
+        rule: impl FnOnce(&Event, &Invocation<'_>) -> Result<T, Complaint>,
+    ) -> Result<T, HistoryError> {
+        let f = self.words[code as usize].function();
+        let mut call = self.history.call(open);
+        if f.is_drain() {
+            call.f.clone_from(&f);
+        }
+        let invocation = Invocation {
+            f: &f,
+            call: &call,
+            unused: self.unused.get(&code),
+            line: self.history.origins.line(open),
+        };
+        rule(&batch.event(row).event, &invocation)
+            .map_err(|complaint| batch.complaint(row, line, complaint))
+    }
+
+    fn answer(
+        &mut self,
+        (row, line): (&Row, u32),
+        batch: &mut NumberedBatch<'_>,
+        (open, code): (usize, u32),
+    ) -> Result<(Fate, ValueId), HistoryError> {
+        if !self.repeats(row, batch, open) {
+            self.oddities.value_differs(line);
+        }
+        if row.word != Word::Drain
+            && let Some(certain) = self.certain_answer(row, batch, open)
+        {
+            return Ok(certain);
+        }
+        let answer = self.ask((row, line), batch, (open, code), |event, invocation| {
+            let misplaced = vocabulary::misplaced(self.model, invocation, event);
+            misplaced.map_or(Ok(()), Err)?;
+            vocabulary::answer(self.model, invocation.call, event)
+        })?;
+        let (fate, told) = compact::completed(&answer);
+        Ok((fate, self.history.values.intern_some(told)))
+    }
+
+    /// Evidence names events by their index, so no two may share one.
+    fn renumber_repeated(&mut self) {
+        let runs = self.history.origins.index_runs(self.events);
+        let Some(repeated) = super::repeats::first_repeated(runs) else {
+            return;
+        };
+        let line = self.history.origins.line_of(repeated);
+        self.warnings.push(Warning::IndicesRepeat { line });
+        self.history.origins.renumber();
+        for (number, _, event) in &mut self.nemesis {
+            event.index = u64::from(*number);
+        }
+    }
+}
+
+fn backwards_error(backwards: Backwards, row: &Row, batch: &Batch, line: u32) -> ReadError {
+    let known = event(batch.line(row), &mut Strings::default());
+    let column = known.map_or(1, |known| known.time);
+    backwards.at(Place { line, column })
+}
+
+impl Ranked for CompactHistory {
+    fn set_called(&mut self, operation: u32, position: Position) {
+        self.rows[operation as usize].called = position;
+    }
+
+    fn set_returned(&mut self, operation: u32, position: Position) {
+        self.rows[operation as usize].returned = position;
+    }
+
+    fn has_returned(&self, operation: u32) -> bool {
+        self.rows[operation as usize].returned != NEVER
+    }
+
+    fn link(&mut self, operation: u32, earlier: u32) {
+        self.after.push((operation, earlier));
+    }
+}

@@ -1,0 +1,180 @@
+//! Processes that go on after an unknown outcome are counted as new ones.
+//!
+//! A process calls one operation at a time. After an unknown outcome its operation stays open to
+//! the end, so whatever goes on under its number must be another process. Fresh numbers lie above
+//! all that the history uses, which is known only at its end; until then each life of a process
+//! goes by a code.
+//!
+//! Of a mutex they are the same: whose `acquire` timed out may hold it, and is right to release it.
+//! To take that for a release by somebody else would blame a correct lock.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::models::row::Contents;
+use crate::models::table::Model;
+
+/// What is known of each process while a history is put together.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Processes {
+    /// Whether who goes on after an unknown outcome is still the same.
+    lasting: bool,
+    /// The present life of each process that has called.
+    present: FxHashMap<u64, u32>,
+    /// Every life, by its code: in the order of first calls.
+    lives: Vec<Life>,
+}
+
+/// A process between two unknown outcomes.
+#[derive(Clone, Copy, Debug)]
+struct Life {
+    /// The process in the file.
+    process: u64,
+    /// Whether it is another process than the one before it.
+    later: bool,
+    /// Whether it ended in one.
+    lost: bool,
+    state: State,
+}
+
+/// One process, in its present life.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct State {
+    /// The code of its life, once it has called.
+    pub(crate) code: u32,
+    /// Its open operation.
+    pub(crate) open: Option<u32>,
+    /// Its last operation that happened.
+    pub(crate) completed: Option<u32>,
+}
+
+/// Who called.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Caller {
+    /// The code of the process's life: dense from 0.
+    pub(crate) code: u32,
+    /// Whether it is a new process, since an unknown outcome lies behind it.
+    pub(crate) later: bool,
+}
+
+impl Processes {
+    /// The processes of a history of this model.
+    pub(crate) fn of(model: Model) -> Self {
+        match are_lasting(model) {
+            true => Processes::lasting(),
+            false => Processes::default(),
+        }
+    }
+
+    /// Processes that go on after an unknown outcome as the same.
+    pub(crate) fn lasting() -> Self {
+        Processes {
+            lasting: true,
+            ..Processes::default()
+        }
+    }
+
+    /// The state of a process before its next event.
+    pub(crate) fn state(&self, process: u64) -> State {
+        let life = self.present.get(&process).map(|&code| self.life(code));
+        life.map_or_else(State::default, |life| match life.lost {
+            // It goes on as another, but still after what it completed before.
+            true => State {
+                open: None,
+                ..life.state
+            },
+            false => life.state,
+        })
+    }
+
+    /// A process calls an operation.
+    pub(crate) fn call(&mut self, process: u64, operation: u32) -> Caller {
+        let code = match self.present.get(&process) {
+            Some(&code) if !self.life(code).lost => code,
+            earlier => {
+                let completed = earlier.and_then(|&code| self.life(code).state.completed);
+                self.begin(process, earlier.is_some() && !self.lasting, completed)
+            }
+        };
+        let life = &mut self.lives[code as usize];
+        life.state.open = Some(operation);
+        Caller {
+            code,
+            later: life.later,
+        }
+    }
+
+    /// The open operation of a process ends; `happened` if it is known to have taken effect.
+    pub(crate) fn end(&mut self, process: u64, happened: bool) {
+        if let Some(life) = self.present_life(process) {
+            let operation = life.state.open.take();
+            if happened {
+                life.state.completed = operation;
+            }
+        }
+    }
+
+    /// The open operation of a process ends, and nobody knows how.
+    pub(crate) fn lose(&mut self, process: u64) {
+        if let Some(life) = self.present_life(process) {
+            life.lost = true;
+        }
+    }
+
+    /// The number of each life, by its code: that of the file for the first. A later one has a
+    /// number above all that the file uses, and its last digits are those of the process in the
+    /// file: after process 7 come 17, 27 and so on, or 107 and 207 where there are more than ten.
+    pub(crate) fn numbers(self) -> Vec<u64> {
+        let used: FxHashSet<u64> = self.present.keys().copied().collect();
+        let highest = used.iter().max().copied().unwrap_or(0);
+        let mut rounds = (1..=19).map(|digits| 10_u64.pow(digits));
+        let round = rounds.find(|round| *round > highest);
+        let mut last: FxHashMap<u64, u64> = FxHashMap::default();
+        let mut free = (0..).filter(|number| !used.contains(number));
+        let number = |life: Life| {
+            if !life.later {
+                return life.process;
+            }
+            let last = last.entry(life.process).or_insert(life.process);
+            let next = round.and_then(|round| last.checked_add(round));
+            match next {
+                Some(next) => {
+                    *last = next;
+                    next
+                }
+                // Numbers are that high: any that is free has to do.
+                None => free.next().unwrap_or_default(),
+            }
+        };
+        self.lives.into_iter().map(number).collect()
+    }
+
+    fn begin(&mut self, process: u64, later: bool, completed: Option<u32>) -> u32 {
+        let code = crate::events::place::index32(self.lives.len());
+        self.present.insert(process, code);
+        self.lives.push(Life {
+            process,
+            later,
+            lost: false,
+            state: State {
+                code,
+                open: None,
+                completed,
+            },
+        });
+        code
+    }
+
+    fn life(&self, code: u32) -> Life {
+        self.lives[code as usize]
+    }
+
+    fn present_life(&mut self, process: u64) -> Option<&mut Life> {
+        let code = *self.present.get(&process)?;
+        self.lives.get_mut(code as usize)
+    }
+}
+
+/// Whether a process that goes on after an unknown outcome is still the same to an object.
+pub(crate) fn are_lasting(model: Model) -> bool {
+    model.contents() == Contents::Holder
+}

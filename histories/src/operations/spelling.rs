@@ -1,0 +1,90 @@
+//! Numbers and texts that are written alike: `523` was written, and `"523"` is what a store such as
+//! Redis gives back.
+
+use std::collections::HashSet;
+
+use crate::events::event::{Answer, Call};
+use crate::models::function::Function;
+use crate::operations::history::{Operation, Outcome, RecordedHistory};
+use crate::value::Value;
+
+/// The history with every number as its text; `None` if no number is written as some text of it is,
+/// so that nothing would change.
+///
+/// ```
+/// use testimony_history::{Model, ReadOptions, read, spelled_alike};
+///
+/// let recording = read(br#"{"testimony":1,"model":"register"}
+/// {"process":0,"type":"invoke","f":"write","value":5}
+/// {"process":0,"type":"ok","f":"write"}
+/// {"process":0,"type":"invoke","f":"read"}
+/// {"process":0,"type":"ok","f":"read","value":"5"}
+/// "#, &ReadOptions::default())?;
+/// let (history, _) = recording.history(Model::Register)?;
+/// let alike = spelled_alike(&history).expect("5 and \"5\" are written alike");
+/// assert_eq!(alike.operations()[0].input.value, Some("5".into()));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
+    let mut spellings = Spellings::default();
+    for operation in history.operations() {
+        let answer = match &operation.outcome {
+            Outcome::Completed(answer) => Some(answer),
+            Outcome::Failed | Outcome::Unknown => None,
+        };
+        let told = answer.map(|answer| [&answer.value, &answer.actual, &answer.result]);
+        let told = told.into_iter().flatten().flatten();
+        operation
+            .input
+            .value
+            .iter()
+            .chain(told)
+            .for_each(|value| spellings.note(value));
+    }
+    // The offsets of a log are numbers, and no values.
+    let by_offset =
+        |op: &Operation<Call, Answer>| op.input.f == Function::Read && op.input.value.is_some();
+    let has_offsets = history.operations().iter().any(by_offset);
+    if has_offsets || spellings.numbers.is_disjoint(&spellings.texts) {
+        return None;
+    }
+    let call = |call: Call| Call {
+        value: call.value.map(|value| text_of(&value)),
+        ..call
+    };
+    let answer = |answer: Answer| Answer {
+        value: answer.value.map(|value| text_of(&value)),
+        actual: answer.actual.map(|value| text_of(&value)),
+        ..answer
+    };
+    Some(history.clone().map(call, answer))
+}
+
+#[derive(Default)]
+struct Spellings {
+    numbers: HashSet<String>,
+    texts: HashSet<String>,
+}
+
+impl Spellings {
+    fn note(&mut self, value: &Value) {
+        match value {
+            Value::Int(_) | Value::Number(_) => {
+                self.numbers.insert(value.canonical().to_string());
+            }
+            Value::Str(text) => {
+                self.texts.insert(text.to_string());
+            }
+            Value::List(parts) => parts.iter().for_each(|part| self.note(part)),
+            _ => {}
+        }
+    }
+}
+
+fn text_of(value: &Value) -> Value {
+    match value {
+        Value::Int(_) | Value::Number(_) => Value::str(&value.canonical().to_string()),
+        Value::List(parts) => Value::list(parts.iter().map(text_of)),
+        other => other.clone(),
+    }
+}

@@ -1,0 +1,100 @@
+//! Answers that stand where the format has something else.
+//!
+//! People write what `contains` answered under `value`, as what was read is. To pass that over is
+//! to call a broken system right: nothing contradicts an answer that nobody took note of.
+//! Our own format says where each answer belongs, so it is not guessed at.
+
+use std::sync::Arc;
+
+use super::{AT_RESULT, AT_VALUE, Complaint, excerpt, steps, told};
+use crate::events::event::{Event, Process};
+use crate::models::function::Function;
+use crate::models::row::{Shape, Tells};
+use crate::models::table::Model;
+use crate::pairing::errors::HistoryProblem;
+use crate::pairing::vocabulary::Invocation;
+use crate::value::Value;
+
+/// What an `ok` completion tells in the wrong place, if it does.
+pub(crate) fn misplaced(
+    model: Model,
+    invocation: &Invocation<'_>,
+    event: &Event,
+) -> Option<Complaint> {
+    let call = invocation.call;
+    let result = || told(event.result.as_ref());
+    let unasked = || {
+        let value = told(event.value.as_ref());
+        value.filter(|value| !repeats(invocation, event, value))
+    };
+    let (place, field, answer, shape) = match model.tells(&call.f, call.value.is_some()) {
+        // An explicit null was read: there was nothing.
+        Tells::Value(shape) if event.value.is_none() => (AT_RESULT, "value", result()?, shape),
+        Tells::Element if event.result.is_none() => (AT_VALUE, "result", unasked()?, Shape::Any),
+        Tells::Result(shape) if is_untold(event.result.as_ref()) => {
+            (AT_VALUE, "result", unasked()?, shape)
+        }
+        Tells::Comparison if event.swapped.is_none() => match (&event.value, &event.result) {
+            (Some(truth @ Value::Bool(_)), _) => (AT_VALUE, "swapped", truth.clone(), Shape::Truth),
+            (_, Some(truth @ Value::Bool(_))) => {
+                (AT_RESULT, "swapped", truth.clone(), Shape::Truth)
+            }
+            _ => return None,
+        },
+        _ => return None,
+    };
+    let problem = HistoryProblem::MisplacedAnswer {
+        f: model.function(&event.f).unwrap_or_else(|| call.f.clone()),
+        field,
+        expected: shape.expected(),
+        right: right(invocation, event, field, &shape.like(answer)),
+    };
+    Some((place, problem))
+}
+
+fn is_untold(value: Option<&Value>) -> bool {
+    value.is_none_or(|value| *value == Value::Null)
+}
+
+/// Whether the value of a completion may be the argument of its call once more.
+fn repeats(invocation: &Invocation<'_>, event: &Event, value: &Value) -> bool {
+    let call = invocation.call;
+    call.value.as_ref() == Some(value)
+        || invocation.unused.map(Value::canonical).as_ref() == Some(value)
+        || (event.f == Function::Decrement && call.value == steps(value, -1))
+}
+
+/// The completion as it should be, as far as it is judged.
+fn right(invocation: &Invocation<'_>, event: &Event, field: &str, answer: &Value) -> Box<str> {
+    let process = match &event.process {
+        Process::Client(number) => Value::from(*number),
+        Process::Named(name) => Value::Str(Arc::clone(name)),
+    };
+    let argument = match (&event.f, &invocation.call.value) {
+        (Function::Increment, Some(Value::Int(1)))
+        | (Function::Decrement, Some(Value::Int(-1))) => None,
+        (Function::Decrement, Some(sum)) => steps(sum, -1),
+        (_, argument) => argument.clone(),
+    };
+    let argument = argument.filter(|_| field != "value");
+    let parts = [
+        ("process", Some(process)),
+        ("type", Some(event.kind.name().into())),
+        ("f", Some(event.f.name().into())),
+        ("key", event.key.as_ref().map(short)),
+        ("value", argument.as_ref().map(short)),
+        (field, Some(short(answer))),
+    ];
+    let parts = parts.into_iter();
+    let entries = parts.filter_map(|(name, value)| Some((Arc::from(name), value?)));
+    Value::Map(entries.collect()).to_string().into()
+}
+
+/// A value that is short enough for a message. Still a value: people copy what they are shown.
+fn short(value: &Value) -> Value {
+    let text = value.to_string();
+    match excerpt(value) {
+        whole if *whole == *text => value.clone(),
+        beginning => Value::Str(beginning.into()),
+    }
+}
