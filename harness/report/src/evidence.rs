@@ -103,7 +103,7 @@ fn events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
     let (mut lines, mut unknown) = lines(found, operations, &originals);
     lines.sort_by_key(|line| (line.position, line.is_return()));
     // Evidence has the times of the file, not those that people are shown.
-    let zero = crate::understanding::time_zero(recording).unwrap_or(0);
+    let zero = crate::findings::understanding::time_zero(recording).unwrap_or(0);
     for event in lines
         .iter_mut()
         .map(|line| &mut line.event)

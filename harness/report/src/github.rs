@@ -1,6 +1,7 @@
 //! What GitHub Actions shows: annotations on standard output, and a step summary in Markdown.
 
 mod annotations;
+pub(crate) mod markdown;
 mod page;
 
 use std::fmt::Write as _;
@@ -8,14 +9,14 @@ use std::fmt::Write as _;
 use testimony_checker::Verdict;
 use testimony_checker::examination::Examination;
 
-use crate::consistency::{Kept, Promise, not_examined, promises, staleness};
-use crate::errors::HEADS;
-use crate::markdown::{block, code, plain};
-use crate::outcome::RunOutcome;
-use crate::run_report::RunReport;
+use crate::findings::consistency::{Kept, Promise, not_examined, promises, staleness};
+use crate::findings::errors::HEADS;
+use crate::findings::outcome::RunOutcome;
+use crate::findings::run_report::RunReport;
+use crate::github::markdown::{block, code, plain};
 use crate::scene::{Scene, Shown};
 use crate::text::shrunk;
-use crate::{advice, phrase};
+use crate::words::{advice, phrase};
 
 pub use annotations::{Annotations, annotations, warning};
 pub use page::Page;

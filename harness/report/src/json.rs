@@ -7,15 +7,15 @@ use testimony_checker::{Counterexample, CycleEdge, Judgement, Note, Verdict};
 use testimony_engine::RunSummary;
 use testimony_history::{Event, Recording};
 
-use crate::check_report::{CheckReport, Timings};
-use crate::consistency::Consistency;
-use crate::denied;
-use crate::errors::Errors;
-use crate::outcome::RunOutcome;
-use crate::phrase::json;
-use crate::run_report::RunReport;
-use crate::stopped_early::StoppedEarly;
-use crate::understanding::{Tally, Understood};
+use crate::blame::denied;
+use crate::findings::check_report::{CheckReport, Timings};
+use crate::findings::consistency::Consistency;
+use crate::findings::errors::Errors;
+use crate::findings::outcome::RunOutcome;
+use crate::findings::run_report::RunReport;
+use crate::findings::stopped_early::StoppedEarly;
+use crate::findings::understanding::{Tally, Understood};
+use crate::words::phrase::json;
 
 /// What is said of a verdict, in the order in which it is written.
 #[derive(Debug, Serialize)]

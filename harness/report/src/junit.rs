@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::io;
 
-use crate::check_report::CheckReport;
-use crate::outcome::RunOutcome;
-use crate::run_report::RunReport;
+use crate::findings::check_report::CheckReport;
+use crate::findings::outcome::RunOutcome;
+use crate::findings::run_report::RunReport;
 
 /// One test case: one run, or one checked file.
 #[derive(Clone, Debug)]

@@ -5,37 +5,26 @@
 //! Everything here is a function from data to text or to an [`std::io::Write`]. There is no clock,
 //! no file and no network in this crate; the same data gives the same bytes.
 
-pub mod behind;
-pub mod check_report;
-pub mod denied;
+mod blame;
 pub mod evidence;
+mod findings;
 pub mod github;
 pub mod html;
 pub mod json;
 pub mod junit;
-pub mod order;
-pub mod outcome;
-pub mod run_report;
-pub mod stopped_early;
-pub mod story;
 pub mod text;
-pub mod understanding;
+mod words;
 
-mod advice;
-mod consistency;
-mod errors;
-mod markdown;
-mod nemesis;
-mod paint;
-mod phrase;
 mod plot;
 mod scene;
-mod table;
 
-pub use check_report::{CheckReport, Timings};
-pub use outcome::RunOutcome;
-pub use phrase::counted;
-pub use run_report::RunReport;
+pub use blame::{behind, denied};
+pub use findings::{check_report, order, outcome, run_report, stopped_early, story, understanding};
+
+pub use findings::check_report::{CheckReport, Timings};
+pub use findings::outcome::RunOutcome;
+pub use findings::run_report::RunReport;
+pub use findings::stopped_early::StoppedEarly;
+pub use findings::understanding::Tally;
 pub use scene::surroundings::neighbours;
-pub use stopped_early::StoppedEarly;
-pub use understanding::Tally;
+pub use words::phrase::counted;

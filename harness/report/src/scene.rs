@@ -2,6 +2,7 @@
 //! around them. Text, Markdown and HTML all show the same scene.
 
 pub(crate) mod band;
+pub(crate) mod nemesis;
 mod records;
 pub(crate) mod surroundings;
 
@@ -12,8 +13,8 @@ use testimony_history::{
     Answer, Call, Function, Model, Naming, Operation, Origin, Outcome, Position, Recording, Value,
 };
 
-use crate::phrase::{self, Instants};
 use crate::scene::band::Band;
+use crate::words::phrase::{self, Instants};
 use records::Records;
 pub(crate) use records::node;
 

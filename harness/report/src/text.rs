@@ -6,6 +6,7 @@ mod check;
 mod consistency;
 mod layout;
 mod order;
+pub(crate) mod paint;
 mod run;
 
 pub use check::{check, check_understood};

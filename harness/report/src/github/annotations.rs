@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::outcome::RunOutcome;
-use crate::run_report::RunReport;
+use crate::findings::outcome::RunOutcome;
+use crate::findings::run_report::RunReport;
 
 /// Errors of a step that GitHub shows; it only logs the later ones (`_maxCountPerIssueType` in
 /// actions/runner, `ExecutionContext.cs`).

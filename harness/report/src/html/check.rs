@@ -3,13 +3,14 @@
 use maud::html;
 use testimony_checker::Verdict;
 
-use crate::check_report::CheckReport;
+use crate::evidence;
+use crate::findings::check_report::CheckReport;
+use crate::findings::outcome::RunOutcome;
 use crate::html::consistency::consistency;
 use crate::html::contradiction::contradiction;
 use crate::html::page::{Banner, command, page, section, tiles};
-use crate::outcome::RunOutcome;
 use crate::text::{judged, shrunk, took};
-use crate::{advice, evidence, phrase};
+use crate::words::{advice, phrase};
 
 /// The page, one self-contained file.
 pub fn check(report: &CheckReport<'_>) -> String {

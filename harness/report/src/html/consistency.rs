@@ -3,11 +3,11 @@
 use maud::{Markup, html};
 use testimony_checker::examination::Examination;
 
-use crate::consistency::{Kept, Promise, delta, not_examined, promises, staleness};
+use crate::findings::consistency::{Kept, Promise, delta, not_examined, promises, staleness};
 use crate::html::page::section;
-use crate::phrase;
-use crate::plot::sheet::Sheet;
+use crate::plot::canvas::sheet::Sheet;
 use crate::plot::staleness::staleness as drawn;
+use crate::words::phrase;
 
 const TITLE: &str = "How bad it is, and what still holds";
 

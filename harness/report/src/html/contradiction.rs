@@ -3,10 +3,10 @@
 use maud::{Markup, html};
 
 use crate::html::page::legend;
-use crate::phrase;
-use crate::plot::sheet::Sheet;
+use crate::plot::canvas::sheet::Sheet;
 use crate::plot::timeline::timeline;
 use crate::scene::{Scene, Shown};
+use crate::words::phrase;
 
 /// How many bytes of raw lines a page carries at most.
 const RAW_MAX: usize = 200_000;

@@ -2,7 +2,7 @@
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use crate::outcome::RunOutcome;
+use crate::findings::outcome::RunOutcome;
 
 /// What a browser may load for the page: nothing but what is in it.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
@@ -56,7 +56,7 @@ pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
 /// characters, and marks that turn the direction of writing. Whatever text they came with.
 fn harmless(page: &str) -> String {
     page.split('\n')
-        .map(crate::phrase::printable)
+        .map(crate::words::phrase::printable)
         .collect::<Vec<_>>()
         .join("\n")
 }

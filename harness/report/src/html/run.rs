@@ -4,22 +4,24 @@ use maud::{Markup, html};
 use testimony_checker::Verdict;
 use testimony_engine::InjectionRecord;
 
-use crate::errors::HEADS;
+use crate::evidence;
+use crate::findings::errors::HEADS;
+use crate::findings::outcome::RunOutcome;
+use crate::findings::run_report::RunReport;
+use crate::findings::story;
 use crate::html::consistency::consistency;
 use crate::html::contradiction::contradiction;
 use crate::html::page::{Banner, command, legend, page, section, tiles};
-use crate::outcome::RunOutcome;
+use crate::plot::canvas::frame::Frame;
+use crate::plot::canvas::sheet::Sheet;
 use crate::plot::faults::faults;
-use crate::plot::frame::Frame;
 use crate::plot::latency::latency;
 use crate::plot::roles::roles;
 use crate::plot::samples::samples;
-use crate::plot::sheet::Sheet;
 use crate::plot::space_time::space_time;
 use crate::plot::throughput::throughput;
-use crate::run_report::RunReport;
 use crate::text::{judged, shrunk, took};
-use crate::{advice, evidence, phrase, story};
+use crate::words::{advice, phrase};
 
 /// Injections listed at most.
 const INJECTIONS_MAX: usize = 400;

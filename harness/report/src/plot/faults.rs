@@ -2,9 +2,9 @@
 
 use maud::{Markup, html};
 
-use crate::plot::frame::Frame;
-use crate::plot::label::{Px, width};
-use crate::plot::lanes;
+use crate::plot::canvas::frame::Frame;
+use crate::plot::canvas::label::{Px, width};
+use crate::plot::canvas::lanes;
 use crate::scene::band::Band;
 
 const ROW: f64 = 21.0;

@@ -9,9 +9,9 @@ use std::fmt::Write as _;
 
 use maud::{Markup, html};
 
-use crate::plot::axis::{Log, bin};
-use crate::plot::frame::{Frame, LEFT, duration_tick};
-use crate::plot::label::Px;
+use crate::plot::canvas::axis::{Log, bin};
+use crate::plot::canvas::frame::{Frame, LEFT, duration_tick};
+use crate::plot::canvas::label::Px;
 use crate::plot::samples::{Ending, Sample};
 
 /// Height of a function's row.

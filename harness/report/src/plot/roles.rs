@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use maud::{Markup, html};
 use testimony_engine::{NodeName, NodeStatus, Role, StatusSample};
 
-use crate::phrase::Instants;
-use crate::plot::frame::{Frame, LEFT};
-use crate::plot::label::{Px, width};
+use crate::plot::canvas::frame::{Frame, LEFT};
+use crate::plot::canvas::label::{Px, width};
+use crate::words::phrase::Instants;
 
 const ROW: f64 = 24.0;
 const TOP: f64 = 4.0;
@@ -47,7 +47,7 @@ pub(crate) fn roles(frame: &Frame, samples: &[StatusSample]) -> Option<Markup> {
         @for (number, (node, stretches)) in lanes.iter().enumerate() {
             @let middle = TOP + (number as f64 + 0.5) * ROW;
             text class="tick" x=(Px(LEFT - 8.0)) y=(Px(middle + 4.0)) text-anchor="end" {
-                (crate::phrase::shorten(&crate::phrase::printable(node.as_str()), 9))
+                (crate::words::phrase::shorten(&crate::words::phrase::printable(node.as_str()), 9))
             }
             @for stretch in stretches { (drawn(frame, node, stretch, middle)) }
         }
@@ -157,7 +157,7 @@ mod tests {
     use testimony_engine::Nanos;
 
     use super::*;
-    use crate::plot::sheet::Sheet;
+    use crate::plot::canvas::sheet::Sheet;
 
     fn sample(seconds: u64, role: Role, alive: bool) -> StatusSample {
         let status = NodeStatus {

@@ -9,10 +9,10 @@ mod extract;
 
 use maud::{Markup, html};
 
-use crate::phrase;
-use crate::plot::label::{Px, Taken, width};
-use crate::plot::sheet::Sheet;
-use crate::run_report::RunReport;
+use crate::findings::run_report::RunReport;
+use crate::plot::canvas::label::{Px, Taken, width};
+use crate::plot::canvas::sheet::Sheet;
+use crate::words::phrase;
 use axis::{Axis, LEFT};
 use extract::{Arrow, Bar, Extract, Sign};
 

@@ -3,11 +3,11 @@
 use maud::{Markup, html};
 use testimony_checker::examination::{Bucket, Unit};
 
-use crate::phrase;
-use crate::plot::axis::Linear;
-use crate::plot::frame::{LEFT, duration_tick, tick};
-use crate::plot::label::{self, Px};
-use crate::plot::sheet::Sheet;
+use crate::plot::canvas::axis::Linear;
+use crate::plot::canvas::frame::{LEFT, duration_tick, tick};
+use crate::plot::canvas::label::{self, Px};
+use crate::plot::canvas::sheet::Sheet;
+use crate::words::phrase;
 
 const TOP: f64 = 10.0;
 const BOTTOM: f64 = 150.0;

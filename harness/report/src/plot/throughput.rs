@@ -4,9 +4,9 @@ use std::fmt::Write as _;
 
 use maud::{Markup, html};
 
-use crate::plot::axis::{Linear, bin};
-use crate::plot::frame::{Frame, LEFT, tick};
-use crate::plot::label::Px;
+use crate::plot::canvas::axis::{Linear, bin};
+use crate::plot::canvas::frame::{Frame, LEFT, tick};
+use crate::plot::canvas::label::Px;
 use crate::plot::samples::{Ending, Sample};
 
 const TOP: f64 = 10.0;

@@ -5,13 +5,13 @@
 
 use maud::{Markup, html};
 
-use crate::phrase;
-use crate::plot::elastic::{self, Bounds, Room};
-use crate::plot::label::{Px, width};
-use crate::plot::lanes;
-use crate::plot::sheet::Sheet;
+use crate::plot::canvas::elastic::{self, Bounds, Room};
+use crate::plot::canvas::label::{Px, width};
+use crate::plot::canvas::lanes;
+use crate::plot::canvas::sheet::Sheet;
 use crate::scene::band::Band;
 use crate::scene::{Scene, Shown};
+use crate::words::phrase;
 
 const LEFT: f64 = 64.0;
 const ROW: f64 = 46.0;

@@ -12,7 +12,8 @@ use testimony_history::{
 };
 
 use super::Recorded;
-use crate::{denied, phrase};
+use crate::blame::denied;
+use crate::words::phrase;
 
 /// What a counterexample notes of other operations, which nobody sees by looking at this one.
 const OF_OTHERS: [&str; 3] = [

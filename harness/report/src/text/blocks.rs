@@ -1,9 +1,9 @@
 //! The blocks of text that runs and checks have in common.
 
-use crate::paint::Paint;
 use crate::scene::{Scene, Shown};
 use crate::text::Layout;
-use crate::{phrase, table};
+use crate::text::paint::Paint;
+use crate::words::{phrase, table};
 
 /// Width of sentences.
 const WIDTH: usize = 92;

@@ -2,13 +2,13 @@
 
 use testimony_checker::{Counterexample, Judgement, Verdict};
 
-use crate::check_report::{CheckReport, Timings};
-use crate::outcome::RunOutcome;
+use crate::findings::check_report::{CheckReport, Timings};
+use crate::findings::outcome::RunOutcome;
+use crate::findings::understanding::{self, Tally};
 use crate::text::Layout;
 use crate::text::blocks::{Page, contradiction};
 use crate::text::consistency::consistency;
-use crate::understanding::{self, Tally};
-use crate::{advice, phrase};
+use crate::words::{advice, phrase};
 
 /// The end of a check, as a terminal shows it.
 pub fn check(report: &CheckReport<'_>, colour: bool) -> String {

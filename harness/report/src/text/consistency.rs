@@ -2,7 +2,7 @@
 
 use testimony_checker::examination::Examination;
 
-use crate::consistency::{
+use crate::findings::consistency::{
     Kept, UNTESTED, delta, delta_tells_more, not_examined, promises, staleness,
 };
 use crate::text::blocks::Page;

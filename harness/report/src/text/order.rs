@@ -2,10 +2,10 @@
 
 use testimony_history::Event;
 
-use crate::order::Order;
-use crate::phrase;
+use crate::findings::order::Order;
 use crate::text::Layout;
 use crate::text::blocks::{Page, lines};
+use crate::words::phrase;
 
 /// The order, to stand behind a verdict; nothing if nothing happened. `events` are at least those
 /// of the order's [operations](Order::operations).

@@ -3,14 +3,14 @@
 use testimony_checker::{Counterexample, Verdict};
 use testimony_engine::{RunSummary, Shortcoming};
 
-use crate::errors::HEADS;
-use crate::outcome::RunOutcome;
-use crate::run_report::RunReport;
+use crate::findings::errors::HEADS;
+use crate::findings::outcome::RunOutcome;
+use crate::findings::run_report::RunReport;
 use crate::scene::Scene;
 use crate::text::blocks::{Page, contradiction};
 use crate::text::consistency::consistency;
 use crate::text::{Layout, judged, shrunk, took};
-use crate::{advice, phrase, table};
+use crate::words::{advice, phrase, table};
 
 /// Reasons told of why faults had no effect.
 const TROUBLES_MAX: usize = 3;

@@ -1,9 +1,9 @@
 //! The elastic axis of a space-time diagram.
 
 use super::extract::Extract;
-use crate::plot::elastic::{self, Bounds, Room};
-use crate::plot::label::width;
-use crate::plot::sheet::Sheet;
+use crate::plot::canvas::elastic::{self, Bounds, Room};
+use crate::plot::canvas::label::width;
+use crate::plot::canvas::sheet::Sheet;
 
 /// Where the first event stands: room for the names of the rows.
 pub(super) const LEFT: f64 = 64.0;

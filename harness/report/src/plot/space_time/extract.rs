@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use testimony_engine::{Happening, Moment};
 
-use crate::phrase;
-use crate::run_report::RunReport;
+use crate::findings::run_report::RunReport;
+use crate::findings::story::Cast;
 use crate::scene::band::Band;
-use crate::story::Cast;
+use crate::words::phrase;
 
 /// Messages drawn at most.
 const ARROWS_MAX: usize = 240;

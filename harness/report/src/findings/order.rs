@@ -12,8 +12,8 @@ use testimony_checker::{PartitionWitness, Witness};
 use testimony_history::compact::Fate;
 use testimony_history::{Answer, Call, CompactHistory, Event, Operation, Outcome, Value};
 
-use crate::phrase;
 use crate::scene::{Scene, Shown};
+use crate::words::phrase;
 use object::Object;
 
 /// Operations told at most, over all keys.

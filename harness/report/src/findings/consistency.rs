@@ -8,7 +8,7 @@ use testimony_checker::examination::{
 };
 use testimony_history::{Answer as Told, Call, Function, Operation};
 
-use crate::phrase::{self, json};
+use crate::words::phrase::{self, json};
 
 /// Stale answers listed at most, the worst of them.
 const READS_MAX: usize = 1_000;

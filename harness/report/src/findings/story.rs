@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 
 use testimony_engine::{Happening, Moment};
 
-use crate::phrase::{self, Instants};
-use crate::run_report::RunReport;
+use crate::findings::run_report::RunReport;
+use crate::words::phrase::{self, Instants};
 
 pub(crate) use cast::Cast;
 

@@ -10,13 +10,13 @@ use testimony_engine::{
 };
 use testimony_history::{Event, Recording};
 
-use crate::check_report::Timings;
-use crate::errors::Errors;
-use crate::outcome::RunOutcome;
+use crate::findings::check_report::Timings;
+use crate::findings::errors::Errors;
+use crate::findings::outcome::RunOutcome;
+use crate::findings::stopped_early::StoppedEarly;
 use crate::scene::Scene;
 use crate::scene::band::Band;
-use crate::stopped_early::StoppedEarly;
-use crate::{advice, phrase};
+use crate::words::{advice, phrase};
 
 /// Faults of the plan said at most.
 const SCHEDULE_MAX: usize = 60;

@@ -8,9 +8,9 @@ use serde_json::value::Value as Json;
 use testimony_history::compact::{Action, Fate};
 use testimony_history::{CompactHistory, Contents, Recording, Warning};
 
-use crate::check_report::CheckReport;
-use crate::outcome::RunOutcome;
-use crate::phrase;
+use crate::findings::check_report::CheckReport;
+use crate::findings::outcome::RunOutcome;
+use crate::words::phrase;
 
 /// How many operations of a history came to what.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]

@@ -3,7 +3,7 @@
 /// Text that shows as it is, whatever it holds.
 pub(crate) fn plain(raw: &str) -> String {
     let mut out = String::with_capacity(raw.len());
-    for c in crate::phrase::printable(raw).chars() {
+    for c in crate::words::phrase::printable(raw).chars() {
         match c {
             '<' => out.push_str("&lt;"),
             '>' => out.push_str("&gt;"),
@@ -19,7 +19,7 @@ pub(crate) fn plain(raw: &str) -> String {
 
 /// Text in a code span, safe inside a table.
 pub(crate) fn code(raw: &str) -> String {
-    let text = crate::phrase::printable(raw).replace('|', "\\|");
+    let text = crate::words::phrase::printable(raw).replace('|', "\\|");
     let fence = "`".repeat(longest_run(&text) + 1);
     let pad = if text.starts_with('`') || text.ends_with('`') || text.is_empty() {
         " "

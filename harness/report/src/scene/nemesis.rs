@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 
 use testimony_history::{Event, Kind, Process, Recording, Value};
 
-use crate::phrase::{self, Instants};
 use crate::scene::band::Band;
+use crate::words::phrase::{self, Instants};
 use words::Word;
 
 /// Characters of what a fault was done to.

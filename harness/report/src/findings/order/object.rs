@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 use testimony_history::compact::Action;
 use testimony_history::{Answer, Call, Contents, Function, Model, Operation, Outcome, Value};
 
-use crate::phrase;
+use crate::words::phrase;
 
 /// Elements named at most; more are counted.
 const ELEMENTS_MAX: usize = 8;

@@ -17,7 +17,7 @@ use testimony_history::{
     Process, Recording, Value,
 };
 
-use crate::phrase::{self, Instants};
+use crate::words::phrase::{self, Instants};
 use makers::{Sight, Updates};
 
 /// Updates named at most; the others are counted.

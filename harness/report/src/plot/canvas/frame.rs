@@ -3,11 +3,11 @@
 
 use maud::{Markup, html};
 
-use crate::phrase;
-use crate::plot::axis::Linear;
-use crate::plot::label::Px;
-use crate::plot::sheet::Sheet;
+use crate::plot::canvas::axis::Linear;
+use crate::plot::canvas::label::Px;
+use crate::plot::canvas::sheet::Sheet;
 use crate::scene::band::Band;
+use crate::words::phrase;
 
 /// Where the plot begins: room for the labels of the other axis.
 pub(crate) const LEFT: f64 = 76.0;

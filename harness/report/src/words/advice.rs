@@ -2,7 +2,7 @@
 
 use testimony_checker::{Difficulty, Exhausted, Reason};
 
-use crate::phrase;
+use crate::words::phrase;
 
 /// What to do about a broken run.
 pub(crate) const AFTER_BROKEN: &str = "Nothing can be concluded about the system from this run. Look at \

@@ -4,9 +4,9 @@ use testimony_checker::examination::Examination;
 use testimony_checker::{Judgement, Verdict};
 use testimony_history::{Model, Recording, Value, Warning};
 
-use crate::outcome::RunOutcome;
-use crate::scene::Scene;
-use crate::{advice, nemesis, phrase};
+use crate::findings::outcome::RunOutcome;
+use crate::scene::{Scene, nemesis};
+use crate::words::{advice, phrase};
 
 /// How long the parts of a check took, in seconds. Not known where nothing may depend on a clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use testimony_engine::{Happening, Moment};
 
-use crate::run_report::RunReport;
+use crate::findings::run_report::RunReport;
 
 /// So many operations are few.
 const FEW: usize = 24;

@@ -4,7 +4,7 @@
 
 use maud::{Markup, html};
 
-use crate::plot::label::{Px, width};
+use crate::plot::canvas::label::{Px, width};
 
 /// The kind of window that a drawing is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use serde::Serialize;
 use testimony_engine::own::{RAW_ANSWER, is_misread};
 use testimony_history::{Event, Kind, Process, Value};
 
-use crate::nemesis::further;
-use crate::phrase;
+use crate::scene::nemesis::further;
+use crate::words::phrase;
 
 /// Kinds that are told apart; a system that puts a key or a time into its errors has thousands.
 const KINDS_MAX: usize = 8;

@@ -1,6 +1,6 @@
 //! Colour for a terminal, where it is wanted.
 
-use crate::outcome::RunOutcome;
+use crate::findings::outcome::RunOutcome;
 
 /// Paints, or leaves text as it is.
 #[derive(Clone, Copy, Debug)]

@@ -1,0 +1,4 @@
+//! Finds a likely cause of a contradiction in what else the recording says.
+
+pub mod behind;
+pub mod denied;

@@ -1,0 +1,11 @@
+//! The results of a check or a run, before a format lays them out.
+
+pub mod check_report;
+pub(crate) mod consistency;
+pub(crate) mod errors;
+pub mod order;
+pub mod outcome;
+pub mod run_report;
+pub mod stopped_early;
+pub mod story;
+pub mod understanding;

@@ -1,0 +1,5 @@
+//! The wording that all reports share: phrases, advice, plain tables.
+
+pub(crate) mod advice;
+pub(crate) mod phrase;
+pub(crate) mod table;
