@@ -1,54 +1,10 @@
 //! The `testimony` program: one arm for each command, one exit code for each outcome.
 
-mod args;
-mod browser;
-mod campaign;
-mod chance;
-mod check;
-mod checked;
-mod compression;
-mod convert;
-mod deadline;
-mod doctor;
-mod doubts;
-mod explain;
-mod failure;
+mod commands;
 mod files;
-mod follow;
-mod history_file;
-mod init;
-mod judging;
-mod keys;
-mod limits;
-mod live;
-mod lookout;
-mod manual;
-mod memory;
-mod merge;
-mod node;
-mod outlet;
-mod performer;
-mod plainest;
-mod planning;
-mod progress;
-mod reading;
-mod replay;
-mod report;
-mod run;
-mod run_folder;
-mod runs;
-mod scenario;
-mod session;
-mod shrink;
-mod shrink_run;
-mod simulate;
-mod simulation;
-mod source;
-mod stopwatch;
-mod targets;
-mod terminal;
-mod verdict_of_run;
-mod whereabouts;
+mod judge;
+mod running;
+mod shell;
 
 use std::process::ExitCode;
 
@@ -58,8 +14,14 @@ use testimony_report::RunOutcome;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::prelude::*;
 
-use crate::args::{Arguments, Command, ExecArguments, ReplayArguments, RunArguments};
-use crate::failure::Failure;
+use crate::commands::clusters::{merge, node, replay, report, run, simulate};
+use crate::commands::histories::{check, convert, explain, follow, shrink};
+use crate::commands::{doctor, init, manual, targets};
+use crate::files::browser;
+use crate::running::namespaces;
+use crate::shell::args::{Arguments, Command, ExecArguments, ReplayArguments, RunArguments};
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
@@ -87,10 +49,10 @@ fn main() -> ExitCode {
 fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
     match &arguments.command {
         Command::Exec(arguments) => exec(arguments),
-        Command::Enter(arguments) => whereabouts::cross(arguments),
-        Command::First(arguments) => whereabouts::be_first(arguments),
+        Command::Enter(arguments) => namespaces::cross(arguments),
+        Command::First(arguments) => namespaces::be_first(arguments),
         Command::Try if arguments.inside => doctor::try_out(),
-        command if !arguments.inside && whereabouts::is_elsewhere(command) => whereabouts::enter(),
+        command if !arguments.inside && namespaces::is_elsewhere(command) => namespaces::enter(),
         command => carry_out(command).map(RunOutcome::exit_code),
     }
 }

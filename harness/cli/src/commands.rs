@@ -1,0 +1,8 @@
+//! One module for each command.
+
+pub(crate) mod clusters;
+pub(crate) mod doctor;
+pub(crate) mod histories;
+pub(crate) mod init;
+pub(crate) mod manual;
+pub(crate) mod targets;

@@ -1,0 +1,9 @@
+//! The commands that run clusters or work on their runs.
+
+pub(crate) mod merge;
+pub(crate) mod node;
+pub(crate) mod replay;
+pub(crate) mod report;
+pub(crate) mod run;
+pub(crate) mod shrink_run;
+pub(crate) mod simulate;

@@ -1,0 +1,121 @@
+//! `testimony node`: one server of a bundled cluster, in this very process.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use anyhow::{Context, anyhow, bail};
+use testimony_consensus::NodeId;
+use testimony_consensus::bug::Bug;
+use testimony_consensus::protocols::{self, Task};
+use testimony_consensus::replica::Servable;
+use testimony_engine::BoxFuture;
+use testimony_node::{NodeError, NodeOptions, PeerAddress, serve};
+use testimony_report::RunOutcome;
+use testimony_systems::{TargetOptions, target};
+
+use crate::shell::args::NodeArguments;
+use crate::shell::failure::Failure;
+
+/// Serves until SIGTERM.
+pub(crate) fn run(arguments: &NodeArguments) -> Result<RunOutcome, Failure> {
+    let options = options(arguments).map_err(Failure::usage)?;
+    let unknown = anyhow!("no protocol is called {:?}", options.protocol);
+    let served = server(options).ok_or(unknown).map_err(Failure::usage)?;
+    let runtime = tokio::runtime::Builder::new_multi_thread()
+        // The core has a thread of its own; a second one for sockets mostly wakes the first.
+        .worker_threads(1)
+        .enable_all()
+        .build()
+        .context("the runtime cannot be started")
+        .map_err(Failure::Broken)?;
+    let served = runtime.block_on(served);
+    served.map_err(|error| Failure::Broken(error.into()))?;
+    Ok(RunOutcome::Pass)
+}
+
+/// A server that runs until SIGTERM.
+type Server = BoxFuture<'static, Result<(), NodeError>>;
+
+/// The server that `options` describe; `None` if no protocol is called so.
+fn server(options: NodeOptions) -> Option<Server> {
+    #[cfg(feature = "systems")]
+    if options.protocol == "openraft" {
+        let served = testimony_node::serve_openraft(options, std::future::pending());
+        return Some(Box::pin(served));
+    }
+    protocols::with(&options.protocol.clone(), Serve(options))
+}
+
+/// Runs a node of whichever bundled protocol it is.
+struct Serve(NodeOptions);
+
+impl Task for Serve {
+    type Outcome = Server;
+
+    fn carry_out<R: Servable>(self) -> Self::Outcome {
+        Box::pin(serve::<R>(self.0, std::future::pending()))
+    }
+}
+
+fn options(arguments: &NodeArguments) -> anyhow::Result<NodeOptions> {
+    let (protocol, mode) = match arguments.protocol.split_once(':') {
+        Some((protocol, mode)) => (protocol, Some(mode.to_owned())),
+        None => (arguments.protocol.as_str(), None),
+    };
+    // What a run of the protocol would refuse, a server refuses too: a setting with a misspelt
+    // name would change nothing.
+    let chosen = TargetOptions {
+        program: PathBuf::new(),
+        mode,
+        bug: arguments.bug.clone(),
+        settings: settings(&arguments.settings)?,
+    };
+    target(protocol, chosen.clone())?;
+    let id = node_id(&arguments.id)?;
+    let (peer, http) = (arguments.peer_listen, arguments.http_listen);
+    let members = arguments.members.iter().map(|member| node_id(member));
+    Ok(NodeOptions {
+        peers: peers(&arguments.peers)?,
+        nodes: members.collect::<Result<_, _>>()?,
+        mode: chosen.mode,
+        settings: chosen.settings,
+        bug: chosen.bug.as_deref().and_then(Bug::from_name),
+        ..NodeOptions::new(protocol, id, &arguments.data, peer, http)
+    })
+}
+
+fn node_id(text: &str) -> anyhow::Result<NodeId> {
+    text.parse()
+        .map_err(|_| anyhow!("{text:?} is no node; nodes are called n1, n2, ..."))
+}
+
+fn peers(texts: &[String]) -> anyhow::Result<BTreeMap<NodeId, PeerAddress>> {
+    texts
+        .iter()
+        .map(|text| peer(text).with_context(|| format!("--peer {text}")))
+        .collect()
+}
+
+fn peer(text: &str) -> anyhow::Result<(NodeId, PeerAddress)> {
+    let (id, addresses) = text
+        .split_once('=')
+        .context("write ID=PEER_ADDRESS/HTTP_ADDRESS")?;
+    let (peer, http) = addresses
+        .split_once('/')
+        .context("write ID=PEER_ADDRESS/HTTP_ADDRESS")?;
+    Ok((
+        node_id(id)?,
+        PeerAddress {
+            peer: peer.parse()?,
+            http: http.parse()?,
+        },
+    ))
+}
+
+fn settings(texts: &[String]) -> anyhow::Result<BTreeMap<String, String>> {
+    let setting = |text: &String| match text.split_once('=') {
+        Some((name, value)) => Ok((name.to_owned(), value.to_owned())),
+        None => bail!("--set {text}: write NAME=VALUE"),
+    };
+    texts.iter().map(setting).collect()
+}

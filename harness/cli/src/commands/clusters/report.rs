@@ -1,0 +1,21 @@
+//! `testimony report`: a run's verdict and page again, from its recording.
+
+use testimony_report::RunOutcome;
+
+use crate::files::browser;
+use crate::files::run_folder::RunFolder;
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::args::ReportArguments;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// Judges the recording again and writes everything that follows from it.
+pub(crate) fn run(arguments: &ReportArguments) -> Result<RunOutcome, Failure> {
+    let mut judged = JudgedRun::of(RunFolder::open(&arguments.run)?, &arguments.limits)?;
+    judged.write();
+    terminal::verdict(&judged.text());
+    if let Some(page) = judged.page().filter(|_| arguments.open) {
+        browser::open(page.as_ref());
+    }
+    Ok(judged.outcome)
+}

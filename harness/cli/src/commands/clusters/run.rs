@@ -1,0 +1,94 @@
+//! `testimony run`: a plan, a cluster under faults, a recording, a verdict.
+
+use std::path::Path;
+
+use testimony_engine::Draft;
+use testimony_report::{RunOutcome, counted};
+
+use crate::files::run_folder::RunFolder;
+use crate::files::runs::Runs;
+use crate::judge::judged_run::JudgedRun;
+use crate::running::output::Output;
+use crate::running::performer::Performer;
+use crate::running::planning::{info, resolved, typed};
+use crate::running::scenario;
+use crate::shell::args::RunArguments;
+use crate::shell::failure::Failure;
+use crate::shell::{chance, terminal};
+
+/// Said after a single pass.
+const ONE_SEED: &str =
+    "one pass says little, rare bugs need more seeds: --seeds 20 (`testimony manual ci` says why)";
+
+/// One run, or one for each seed.
+pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
+    let mut output = Output::new(arguments);
+    let scenario = scenario::of(arguments);
+    let draft = scenario::over(scenario.as_deref(), typed(arguments)?);
+    let is_named = draft.as_ref().map_or(true, scenario::names_a_system);
+    if !is_named {
+        terminal::tell(scenario::BUNDLED);
+    }
+    if let Some(remark) = scenario::remark(arguments) {
+        terminal::tell(remark);
+    }
+    let draft = draft?;
+    let seeds = match &arguments.seeds {
+        Some(seeds) => seeds.start..=seeds.end - 1,
+        None => {
+            let seed = draft.seed.unwrap_or_else(chance::seed);
+            seed..=seed
+        }
+    };
+    let mut performer = Performer {
+        to_the_end: arguments.to_the_end,
+        require_recovery: arguments.require_recovery,
+        ..Performer::new(Runs::new(&arguments.keeping), &arguments.limits)
+    };
+    let mut outcome = RunOutcome::Pass;
+    for seed in seeds.clone() {
+        let draft = Draft {
+            seed: Some(seed),
+            ..draft.clone()
+        };
+        let judged = match run_once(draft, scenario.as_deref(), &mut performer) {
+            Err(failure @ Failure::Broken(_)) => {
+                output.lose(seed, &failure);
+                return terminal::unless_violation(failure, outcome);
+            }
+            judged => judged?,
+        };
+        output.show(&judged);
+        outcome = outcome.worse(judged.outcome);
+        let left = seeds.end() - seed;
+        if judged.is_interrupted() && left > 0 {
+            output.leave_out(&format!("{} left out", counted(left, "seed")));
+            outcome = outcome.worse(RunOutcome::Broken);
+            break;
+        }
+        if judged.outcome != RunOutcome::Pass && !arguments.keep_going {
+            break;
+        }
+    }
+    output.close();
+    if outcome == RunOutcome::Pass && arguments.seeds.is_none() {
+        terminal::progress(ONE_SEED);
+    }
+    if !is_named {
+        output.warn(scenario::BUNDLED);
+    }
+    Ok(outcome)
+}
+
+fn run_once(
+    draft: Draft,
+    scenario: Option<&Path>,
+    performer: &mut Performer<'_>,
+) -> Result<JudgedRun, Failure> {
+    let info = info(&draft)?;
+    let plan = resolved(draft, &info, scenario)?;
+    match scenario.and_then(|path| RunFolder::open(path.parent()?).ok()) {
+        Some(earlier) => performer.repeat(&plan, &earlier),
+        None => performer.perform(&plan),
+    }
+}

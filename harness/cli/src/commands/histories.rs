@@ -1,0 +1,7 @@
+//! The commands that read a history.
+
+pub(crate) mod check;
+pub(crate) mod convert;
+pub(crate) mod explain;
+pub(crate) mod follow;
+pub(crate) mod shrink;

@@ -1,0 +1,189 @@
+//! `testimony check`: judges recorded histories, each for itself.
+
+use std::fs;
+use std::io::Write;
+use std::path::Path;
+
+use anyhow::Context;
+use testimony_checker::Verdict;
+use testimony_report::junit::Case;
+use testimony_report::{RunOutcome, evidence, html, json, junit};
+
+use crate::files::browser;
+use crate::files::disk::write_to;
+use crate::files::run_folder::RunFolder;
+use crate::judge::checked::Checked;
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::args::{CheckArguments, Limits};
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// Judges every file; the worst outcome counts. One that cannot be read takes nothing from what is
+/// said of the others, and hides no violation.
+pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
+    let mut answers = Answers::default();
+    let mut unread = None;
+    for path in &arguments.files {
+        match Checked::load(
+            path,
+            &arguments.reading,
+            arguments.key.as_deref(),
+            &arguments.limits,
+        ) {
+            Ok(checked) => {
+                answers.take(&checked, arguments);
+                answers.heed_the_run(path, checked, &arguments.limits);
+            }
+            Err(failure) if unread.is_none() => unread = Some(failure),
+            Err(failure) => terminal::tell(&failure.to_string()),
+        }
+    }
+    let outcome = answers.close(arguments);
+    unread.map_or(Ok(outcome), |failure| {
+        terminal::unless_violation(failure, outcome)
+    })
+}
+
+/// What is said of the files that were judged.
+#[derive(Default)]
+pub(crate) struct Answers {
+    outcome: Option<RunOutcome>,
+    objects: Vec<String>,
+    cases: Vec<Case>,
+}
+
+impl Answers {
+    /// Says what was found in a file, and leaves the evidence.
+    pub(crate) fn take(&mut self, checked: &Checked, arguments: &CheckArguments) {
+        let report = checked.report();
+        self.count(report.outcome());
+        self.cases.push(Case::of_check(&report));
+        if arguments.json {
+            self.objects
+                .push(json::check_understood(&report, &checked.tally));
+        } else {
+            terminal::verdict(&checked.text());
+        }
+        leave_evidence(checked, arguments);
+    }
+
+    fn count(&mut self, outcome: RunOutcome) {
+        self.outcome = Some(self.outcome.map_or(outcome, |worst| worst.worse(outcome)));
+    }
+
+    /// Of a run's folder the history may be fine and the run not: it tested nothing, or found
+    /// something else. Then that counts.
+    fn heed_the_run(&mut self, path: &Path, checked: Checked, limits: &Limits) {
+        let passes = checked.report().outcome() == RunOutcome::Pass;
+        if !passes || checked.file.key.is_some() || !path.join("plan.toml").exists() {
+            return;
+        }
+        let Checked { file, judged, .. } = checked;
+        let run = RunFolder::open(path)
+            .and_then(|folder| JudgedRun::of_judged(folder, file, judged, limits));
+        let (outcome, why) = match run {
+            Ok(run) => (run.outcome, run.report().in_a_sentence()),
+            Err(failure) => (RunOutcome::Broken, failure.to_string()),
+        };
+        self.count(outcome);
+        if outcome != RunOutcome::Pass {
+            let path = path.display();
+            terminal::tell(&format!(
+                "{path}: its history passes, but the run does not: {why} To see why: testimony \
+                 explain {path}"
+            ));
+        }
+    }
+
+    /// Says what is said of all of them.
+    pub(crate) fn close(self, arguments: &CheckArguments) -> RunOutcome {
+        if arguments.json && !self.objects.is_empty() {
+            terminal::verdict(&one_or_all(&self.objects));
+        }
+        if let Some(path) = &arguments.junit {
+            terminal::survive(write_to(path, |out| {
+                junit::write("testimony check", &self.cases, out)
+            }));
+        }
+        self.outcome.unwrap_or(RunOutcome::Pass)
+    }
+}
+
+fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {
+    let many = arguments.files.len() > 1;
+    if let Some(folder) = &arguments.evidence {
+        let folder = if many {
+            folder.join(folder_name(&checked.file.name))
+        } else {
+            folder.clone()
+        };
+        if terminal::survive(write_evidence(checked, &folder)) {
+            terminal::progress(&format!("  evidence   {}", folder.display()));
+        }
+    }
+    if let Some(path) = &arguments.html {
+        let (path, page) = (
+            numbered(path, checked, many),
+            html::check(&checked.report()),
+        );
+        if terminal::survive(write_to(&path, |out| out.write_all(page.as_bytes()))) {
+            terminal::progress(&format!("  report     {}", path.display()));
+            if arguments.open {
+                browser::open(&path);
+            }
+        }
+    }
+}
+
+/// With several files, each has a page of its own beside the one named.
+fn numbered(path: &Path, checked: &Checked, many: bool) -> std::path::PathBuf {
+    if !many {
+        return path.to_path_buf();
+    }
+    path.with_file_name(format!("{}.html", folder_name(&checked.file.name)))
+}
+
+fn folder_name(name: &str) -> String {
+    name.chars()
+        .map(|c| {
+            if c.is_ascii_alphanumeric() || "-_.".contains(c) {
+                c
+            } else {
+                '_'
+            }
+        })
+        .collect()
+}
+
+/// `verdict.json`, and the witness or the counterexample that a simpler program can check.
+fn write_evidence(checked: &Checked, folder: &Path) -> Result<(), Failure> {
+    fs::create_dir_all(folder)
+        .with_context(|| format!("{} cannot be made", folder.display()))
+        .map_err(Failure::Broken)?;
+    let report = checked.report();
+    match &checked.judged.judgement.verdict {
+        Verdict::Linearizable(witness) => write_to(&folder.join("witness.jsonl"), |out| {
+            evidence::write_witness(witness, out)
+        })?,
+        Verdict::Illegal(found) => write_to(&folder.join("counterexample.jsonl"), |out| {
+            evidence::write_counterexample(
+                found,
+                report.recording,
+                report.model,
+                report.initial,
+                out,
+            )
+        })?,
+        Verdict::Undecided(_) => {}
+    }
+    write_to(&folder.join("verdict.json"), |out| {
+        writeln!(out, "{}", json::check_understood(&report, &checked.tally))
+    })
+}
+
+fn one_or_all(objects: &[String]) -> String {
+    match objects {
+        [one] => format!("{one}\n"),
+        many => format!("[{}]\n", many.join(",")),
+    }
+}

@@ -1,0 +1,61 @@
+//! Files that this program writes, and the room that they take.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use anyhow::Context;
+
+use crate::shell::failure::Failure;
+
+/// Writes a whole file; an error names it.
+pub(crate) fn write_to(
+    path: &Path,
+    write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
+) -> Result<(), Failure> {
+    let written = File::create(path).and_then(|file| {
+        let mut out = BufWriter::new(file);
+        write(&mut out)?;
+        out.flush()
+    });
+    written
+        .with_context(|| format!("{} cannot be written", path.display()))
+        .map_err(Failure::Broken)
+}
+
+/// The bytes of the disk that a file or folder takes, as far as it can be read. Links are not
+/// followed.
+pub(crate) fn size(path: &Path) -> u64 {
+    let Ok(about) = fs::symlink_metadata(path) else {
+        return 0;
+    };
+    let inside = about
+        .is_dir()
+        .then(|| entries(path).map(|entry| size(&entry)).sum());
+    about.blocks() * 512 + inside.unwrap_or(0)
+}
+
+/// What is in a folder; nothing if it cannot be read.
+pub(crate) fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.path())
+}
+
+/// The bytes that are free on the disk of a folder, if it tells.
+pub(crate) fn free(folder: &Path) -> Option<u64> {
+    let disk = rustix::fs::statvfs(folder)
+        .ok()
+        .filter(|disk| disk.f_blocks > 0)?;
+    Some(disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Removes a folder with all in it; an error names it.
+pub(crate) fn remove(folder: &Path) -> Result<(), Failure> {
+    fs::remove_dir_all(folder)
+        .with_context(|| format!("{} cannot be removed", folder.display()))
+        .map_err(Failure::Broken)
+}

@@ -1,0 +1,305 @@
+//! A history as it is loaded from a path: a file in any format, or a run's folder.
+
+use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow};
+use testimony_history::compact::{Action, Fate, ValueId};
+use testimony_history::{
+    Answer, Call, CompactError, CompactHistory, CompactOptions, CompactRecording, Conventions,
+    Event, Format, Model, Operation, Origin, ReadError, RecordedHistory, Recording, Value, Warning,
+    read_by, read_compact_by, spelled_alike,
+};
+use testimony_report::check_report::MANY;
+
+use crate::files::keys;
+use crate::files::reading::{Beginning, Understood, initial, model_named};
+use crate::files::source::Source;
+use crate::shell::args::Reading;
+use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
+use crate::shell::{limits, terminal};
+
+/// A first event later than this, in nanoseconds, is by a clock that did not start with the test.
+const LATE: u64 = 60_000_000_000;
+
+/// A history that can be judged.
+pub(crate) struct HistoryFile {
+    /// The path, as it was typed.
+    pub(crate) name: String,
+    /// The header, the warnings, and the events that a report needs: those of the nemesis, and
+    /// after [`recall`](HistoryFile::recall) those of a counterexample.
+    pub(crate) recording: Recording,
+    pub(crate) history: CompactHistory,
+    pub(crate) initial: Option<Value>,
+    /// Whether that is known.
+    pub(crate) beginning: Beginning,
+    /// What else was typed of how to read it.
+    pub(crate) typed: Vec<String>,
+    /// Whether what returned has succeeded, though nothing says so.
+    pub(crate) all_succeeded: bool,
+    /// Whether values that are written alike count as the same.
+    pub(crate) compares_text: bool,
+    /// Whether its order is that of clocks, which may be apart.
+    pub(crate) is_by_clocks: bool,
+    /// How many operations completed.
+    pub(crate) completed: u64,
+    /// Seconds spent on reading and pairing.
+    pub(crate) seconds: f64,
+    /// The only key that is judged, if one was typed.
+    pub(crate) key: Option<Value>,
+    /// What is taken off every time.
+    zero: u64,
+    source: Source,
+    understood: Understood,
+}
+
+impl HistoryFile {
+    /// Reads `path`; warnings about it go to stderr.
+    pub(crate) fn load(path: &Path, reading: &Reading) -> Result<Self, Failure> {
+        let watch = Stopwatch::start();
+        let path = history_in(path);
+        let name = path.display().to_string();
+        let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
+        HistoryFile::of(name, source.map_err(Failure::usage)?, reading, &watch)
+    }
+
+    /// Reads the JSON lines that somebody followed.
+    pub(crate) fn load_followed(
+        name: String,
+        source: Source,
+        reading: &Reading,
+    ) -> Result<Self, Failure> {
+        let as_lines = Reading {
+            format: Some(Format::JsonLines.name().to_owned()),
+            ..reading.clone()
+        };
+        let file = HistoryFile::of(name, source, &as_lines, &Stopwatch::start())?;
+        Ok(HistoryFile {
+            typed: reading.as_typed(),
+            ..file
+        })
+    }
+
+    fn of(
+        name: String,
+        source: Source,
+        reading: &Reading,
+        watch: &Stopwatch,
+    ) -> Result<Self, Failure> {
+        let understood = Understood::of(reading, false)?;
+        let options = CompactOptions {
+            read: understood.options,
+            model: model_named(reading.model.as_deref())?,
+            threads: limits::cores(),
+            ..CompactOptions::default()
+        };
+        let intake = read_compact_by(|| source.open(), &options, &understood.conventions)
+            .map_err(|error| unread(&name, error))?;
+        let (read, tells_initial) = (intake.recording, intake.tells_initial);
+        warn_of(&name, &read);
+        let alike = reading
+            .as_text
+            .then(|| spelled_alike(&read.history.expand()));
+        let history = match alike.flatten() {
+            Some(alike) => CompactHistory::of(read.history.model(), &alike),
+            None => read.history,
+        };
+        let mut warnings = read.warnings;
+        warnings.extend(nothing_told(&history));
+        let (lines, events) = read.nemesis.into_iter().unzip();
+        let mut file = HistoryFile {
+            key: None,
+            zero: 0,
+            initial: initial(&read.header, reading)?,
+            beginning: Beginning::of(reading, tells_initial),
+            typed: reading.as_typed(),
+            all_succeeded: reading.all_succeeded,
+            compares_text: reading.as_text,
+            is_by_clocks: intake.is_by_clocks,
+            completed: read.completed,
+            recording: Recording {
+                header: read.header,
+                events,
+                lines,
+                warnings,
+                ..Recording::default()
+            },
+            history,
+            seconds: watch.seconds(),
+            name,
+            source,
+            understood,
+        };
+        file.count_time_from_the_first_event();
+        Ok(file)
+    }
+
+    /// `1952.356834 s` of a monotonic clock tells a person less than `0.002 s`. Our own runs count
+    /// from their start, and their other files do so too.
+    fn count_time_from_the_first_event(&mut self) {
+        if self.recording.header.run.is_some() {
+            return;
+        }
+        let of_nemesis = self.recording.events.iter().filter_map(|event| event.time);
+        let zero = of_nemesis.fold(self.history.earliest(), u64::min);
+        if zero >= LATE {
+            self.zero = zero;
+            self.history.count_time_from(zero);
+            count_time_from(zero, &mut self.recording.events);
+            self.recording
+                .warnings
+                .push(Warning::TimesCountedFrom { zero });
+        }
+    }
+
+    /// Forgets the operations on all keys but the one that was typed.
+    pub(crate) fn keep_key(&mut self, typed: &str) -> Result<(), Failure> {
+        let key = keys::named(&self.history, typed).context(self.name.clone());
+        self.key = Some(key.map_err(Failure::usage)?);
+        self.history = keys::only(&self.history, self.key.as_ref());
+        self.completed = self
+            .history
+            .rows()
+            .iter()
+            .filter(|row| row.fate.happened())
+            .count() as u64;
+        self.recording.warnings.extend(nothing_told(&self.history));
+        self.typed
+            .push(format!("--key={}", testimony_lab::quoted(typed)));
+        Ok(())
+    }
+
+    /// The model that it is judged against.
+    pub(crate) fn model(&self) -> Model {
+        self.history.model()
+    }
+
+    /// The history as it would be if more were known of the file.
+    pub(crate) fn read_by(
+        &self,
+        more: impl FnOnce(Conventions) -> Conventions,
+    ) -> Option<RecordedHistory> {
+        let conventions = more(self.understood.conventions.clone().model(self.model()));
+        let bytes = self.source.bytes().ok()?;
+        let recording = read_by(&bytes, &self.understood.options, &conventions).ok()?;
+        let (history, _) = recording.history(self.model()).ok()?;
+        let alike = self
+            .compares_text
+            .then(|| spelled_alike(&history))
+            .flatten();
+        let history = alike.unwrap_or(history);
+        Some(match &self.key {
+            Some(key) => {
+                keys::only(&CompactHistory::of(self.model(), &history), Some(key)).expand()
+            }
+            None => history,
+        })
+    }
+
+    /// Reads the whole recording again, for who needs every event.
+    pub(crate) fn recall_all(&mut self) -> Result<(), Failure> {
+        let bytes = self.source.bytes().context("it cannot be read again");
+        let recording = self.understood.read(&bytes.map_err(Failure::Broken)?);
+        let recording = recording.map_err(|error| refused(&self.name, error))?;
+        self.recording.events = recording.events;
+        self.recording.lines = recording.lines;
+        count_time_from(self.zero, &mut self.recording.events);
+        Ok(())
+    }
+
+    /// Reads the events of some operations again, for what columns do not keep: which node was
+    /// asked, what the error was. A report can do without, so that a file which has gone is no
+    /// failure.
+    pub(crate) fn recall<'a>(
+        &mut self,
+        operations: impl IntoIterator<Item = &'a Operation<Call, Answer>>,
+    ) {
+        let operations = operations.into_iter();
+        let origins = operations.flat_map(|op| [Some(op.call), op.end]).flatten();
+        let origins: Vec<Origin> = origins.collect();
+        let lines: HashMap<u64, u32> = origins.iter().map(|it| (it.index, it.line)).collect();
+        if let Ok(mut events) = self.source.events(origins, &self.understood) {
+            count_time_from(self.zero, &mut events);
+            self.recording
+                .lines
+                .extend(events.iter().map(|event| lines[&event.index]));
+            self.recording.events.extend(events);
+        }
+    }
+}
+
+fn count_time_from(zero: u64, events: &mut [Event]) {
+    for time in events.iter_mut().filter_map(|event| event.time.as_mut()) {
+        *time = time.saturating_sub(zero);
+    }
+}
+
+fn nothing_told(history: &CompactHistory) -> Option<Warning> {
+    (history.len() as u64 >= MANY && !tells_anything(history)).then_some(Warning::NothingTold)
+}
+
+/// Whether any order could contradict an answer. To have got a lock is one.
+fn tells_anything(history: &CompactHistory) -> bool {
+    history.rows().iter().any(|row| match row.fate {
+        Fate::Swapped | Fate::NotSwapped => true,
+        Fate::Completed => row.answer != ValueId::ABSENT || row.action == Action::Acquire,
+        Fate::Failed | Fate::Unknown => false,
+    })
+}
+
+fn warn_of(name: &str, read: &CompactRecording) {
+    let unsaid = |warning: &&Warning| !testimony_report::understanding::is_said(warning);
+    for warning in read.warnings.iter().filter(unsaid) {
+        warn(&format!("{name}: {warning}"));
+    }
+}
+
+fn unread(name: &str, error: CompactError) -> Failure {
+    match error {
+        CompactError::Io(error) => {
+            Failure::usage(anyhow!(error).context(format!("{name} cannot be read")))
+        }
+        CompactError::Read(error) => refused(name, error),
+        CompactError::History(error) => Failure::usage(anyhow!(error).context(name.to_owned())),
+        CompactError::NoModel => Failure::usage(anyhow!("{name}: {error}; give --model")),
+    }
+}
+
+fn refused(name: &str, error: ReadError) -> Failure {
+    let hint = error.hint();
+    Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint)
+}
+
+/// Reads a file, or the history in a run's folder, without pairing it.
+pub(crate) fn read_recording(
+    path: &Path,
+    reading: &Reading,
+    sort_by_time: bool,
+) -> Result<(String, Recording), Failure> {
+    let path = history_in(path);
+    let name = path.display().to_string();
+    let bytes = Source::of(&path).and_then(|source| source.bytes());
+    let bytes = bytes.with_context(|| format!("{name} cannot be read"));
+    let understood = Understood::of(reading, sort_by_time)?;
+    let recording = understood.read(&bytes.map_err(Failure::usage)?);
+    let recording = recording.map_err(|error| refused(&name, error))?;
+    Ok((name, recording))
+}
+
+/// What a folder calls its history: ours, and those of a Jepsen run, the most exact one first.
+const HISTORIES: [&str; 4] = ["history.jsonl", "history.edn", "history.txt", "jepsen.log"];
+
+/// The history in a run's folder, or the file itself.
+pub(crate) fn history_in(path: &Path) -> PathBuf {
+    if !path.is_dir() {
+        return path.to_path_buf();
+    }
+    let mut known = HISTORIES.iter().map(|name| path.join(name));
+    let found = known.find(|file| file.exists());
+    found.unwrap_or_else(|| path.join(HISTORIES[0]))
+}
+
+fn warn(line: &str) {
+    terminal::tell(&format!("warning: {line}"));
+}

@@ -1,0 +1,119 @@
+//! Standard input while it is judged, and what it said, to be read again.
+//!
+//! A violation is explained from the whole history, and what is too hard to follow is checked as a
+//! whole; but a pipe says everything once. So a packed copy goes to the folder for temporary files
+//! (`TMPDIR`), a tenth of the length or less. Nobody else sees it, and it is gone with the program,
+//! however that ends.
+
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
+use std::thread;
+use std::time::Duration;
+
+use anyhow::Context;
+
+use crate::files::source::{CHUNK, DiskCopy};
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// How many chunks are read ahead of the verdict.
+const AHEAD: usize = 16;
+
+/// Packing has to keep up with who writes the history.
+const LEVEL: i32 = 1;
+
+/// Standard input, read by a thread of its own, so that nobody has to wait for more of it.
+pub(crate) struct Piped {
+    chunks: Receiver<io::Result<Vec<u8>>>,
+    copy: Option<zstd::Encoder<'static, File>>,
+    is_over: bool,
+}
+
+impl Piped {
+    pub(crate) fn open() -> Self {
+        let (sender, chunks) = sync_channel(AHEAD);
+        thread::spawn(move || hand_on(io::stdin().lock(), &sender));
+        let copy = tempfile::tempfile().and_then(|file| zstd::Encoder::new(file, LEVEL));
+        Piped {
+            chunks,
+            copy: copy.map_err(|error| warn_of_no_copy(&error)).ok(),
+            is_over: false,
+        }
+    }
+
+    /// Hands on some of what there is, until `take` says that it is enough; waits for the first.
+    /// Whether there was anything.
+    pub(crate) fn read(
+        &mut self,
+        mut patience: Duration,
+        mut take: impl FnMut(&[u8]) -> Result<bool, Failure>,
+    ) -> Result<bool, Failure> {
+        // Whoever writes without a pause would keep others from being heard.
+        for number in 0..AHEAD {
+            let chunk = match self.chunks.recv_timeout(patience) {
+                Ok(chunk) => chunk.context("standard input cannot be read"),
+                Err(none) => {
+                    self.is_over = none == RecvTimeoutError::Disconnected;
+                    return Ok(number > 0);
+                }
+            };
+            let chunk = chunk.map_err(Failure::usage)?;
+            self.keep(&chunk);
+            if take(&chunk)? {
+                break;
+            }
+            patience = Duration::ZERO;
+        }
+        Ok(true)
+    }
+
+    /// Whether there will be no more.
+    pub(crate) fn is_over(&self) -> bool {
+        self.is_over
+    }
+
+    fn keep(&mut self, chunk: &[u8]) {
+        if let Some(copy) = &mut self.copy
+            && let Err(error) = copy.write_all(chunk)
+        {
+            self.copy = None;
+            warn_of_no_copy(&error);
+        }
+    }
+
+    /// What was handed on, if there was room for it.
+    pub(crate) fn into_copy(self) -> Option<DiskCopy> {
+        let file = self.copy?.finish();
+        let file = file.map_err(|error| warn_of_no_copy(&error)).ok()?;
+        Some(DiskCopy::of(file))
+    }
+}
+
+/// Reads until the end, or until nobody listens.
+fn hand_on(mut input: impl Read, chunks: &SyncSender<io::Result<Vec<u8>>>) {
+    loop {
+        let mut chunk = vec![0; CHUNK];
+        let read = match input.read(&mut chunk) {
+            Ok(0) => return,
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
+            read => read,
+        };
+        let is_error = read.is_err();
+        let sent = chunks.send(read.map(|read| {
+            chunk.truncate(read);
+            chunk
+        }));
+        if is_error || sent.is_err() {
+            return;
+        }
+    }
+}
+
+fn warn_of_no_copy(error: &io::Error) {
+    terminal::tell(&format!(
+        "warning: no copy of standard input can be kept in {} ({error}); without one a violation is \
+         not explained. TMPDIR names another folder",
+        std::env::temp_dir().display()
+    ));
+}

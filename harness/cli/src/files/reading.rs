@@ -1,0 +1,160 @@
+//! How a file is to be read, from what a person typed.
+
+use anyhow::{Context, anyhow};
+use testimony_history::{
+    Conventions, FailedCas, Format, Header, Keyed, Model, ReadError, ReadOptions, Recording, Value,
+    read_by,
+};
+
+use crate::shell::args::{Answer, FailedCas as FailedCasArgument, Reading};
+use crate::shell::failure::Failure;
+
+/// What was typed, as the reader wants it.
+#[derive(Clone, Debug)]
+pub(crate) struct Understood {
+    pub(crate) options: ReadOptions,
+    pub(crate) conventions: Conventions,
+}
+
+impl Understood {
+    pub(crate) fn of(reading: &Reading, sort_by_time: bool) -> Result<Self, Failure> {
+        Ok(Understood {
+            options: options(reading, sort_by_time)?,
+            conventions: conventions(reading)?,
+        })
+    }
+
+    /// Reads a whole file.
+    pub(crate) fn read(&self, bytes: &[u8]) -> Result<Recording, ReadError> {
+        read_by(bytes, &self.options, &self.conventions)
+    }
+}
+
+impl Reading {
+    /// What a person types for all but the model and the initial value.
+    pub(crate) fn as_typed(&self) -> Vec<String> {
+        let mut words = Vec::new();
+        let mut option = |name: &str, value: &str| {
+            words.push(format!("--{name} {}", testimony_lab::quoted(value)));
+        };
+        if let Some(format) = &self.format {
+            option("format", format);
+        }
+        match self.failed_cas {
+            FailedCasArgument::Detect => {}
+            FailedCasArgument::Silent => option("failed-cas", "silent"),
+            FailedCasArgument::Mismatch => option("failed-cas", "mismatch"),
+        }
+        match self.keyed {
+            None => {}
+            Some(Answer::Yes) => option("keyed", "yes"),
+            Some(Answer::No) => option("keyed", "no"),
+        }
+        for name in &self.not_client {
+            option("not-client", name);
+        }
+        for (part, name) in &self.columns {
+            option("columns", &format!("{part}={name}"));
+        }
+        if let Some(error) = self.clock_error {
+            let error = humantime::format_duration(error).to_string();
+            option("clock-error", &error.replace(' ', ""));
+        }
+        words.extend(self.as_text.then(|| "--as-text".to_owned()));
+        let succeeded = self.all_succeeded;
+        words.extend(succeeded.then(|| "--all-succeeded".to_owned()));
+        words
+    }
+}
+
+fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
+    let mut conventions = Conventions::new();
+    if let Some(model) = model_named(reading.model.as_deref())? {
+        conventions = conventions.model(model);
+    }
+    for name in &reading.not_client {
+        conventions = conventions.not_client(name);
+    }
+    for (part, name) in &reading.columns {
+        conventions = conventions.column(part, name);
+    }
+    if let Some(error) = reading.clock_error {
+        conventions = conventions.clock_error(u64::try_from(error.as_nanos()).unwrap_or(u64::MAX));
+    }
+    Ok(conventions)
+}
+
+fn options(reading: &Reading, sort_by_time: bool) -> Result<ReadOptions, Failure> {
+    let format = match reading.format.as_deref() {
+        None => None,
+        Some(word) => Some(format_named(word)?),
+    };
+    let failed_cas = match reading.failed_cas {
+        FailedCasArgument::Detect => FailedCas::Detect,
+        FailedCasArgument::Silent => FailedCas::Silent,
+        FailedCasArgument::Mismatch => FailedCas::Mismatch,
+    };
+    let keyed = match reading.keyed {
+        None => Keyed::Detect,
+        Some(Answer::Yes) => Keyed::Yes,
+        Some(Answer::No) => Keyed::No,
+    };
+    Ok(ReadOptions {
+        format,
+        failed_cas,
+        keyed,
+        sort_by_time,
+    })
+}
+
+/// The format of that name.
+pub(crate) fn format_named(word: &str) -> Result<Format, Failure> {
+    let known = Format::ALL.map(Format::name).join(", ");
+    Format::from_name(word)
+        .ok_or_else(|| Failure::usage(anyhow!("no format is called {word:?}; there are {known}")))
+}
+
+/// What is known of the value that each object started with.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Beginning {
+    /// It was typed, or the format says what it is.
+    Known,
+    /// The format has no place for it, and nobody typed it.
+    Unstated,
+    /// Whatever explains the history.
+    Any,
+}
+
+/// What is typed for [`Beginning::Any`].
+const UNKNOWN: &str = "unknown";
+
+impl Beginning {
+    /// What was typed, or else whether the format tells it.
+    pub(crate) fn of(reading: &Reading, is_told: bool) -> Self {
+        match reading.initial.as_deref() {
+            Some(UNKNOWN) => Beginning::Any,
+            None if !is_told => Beginning::Unstated,
+            Some(_) | None => Beginning::Known,
+        }
+    }
+}
+
+/// The value that each object starts with: what was typed, else what the header says.
+pub(crate) fn initial(header: &Header, reading: &Reading) -> Result<Option<Value>, Failure> {
+    match &reading.initial {
+        None => Ok(header.initial.clone()),
+        Some(word) if word == UNKNOWN => Ok(None),
+        Some(json) => {
+            let value = Value::parse(json).context("--initial is no JSON value");
+            value.map(Some).map_err(Failure::usage)
+        }
+    }
+}
+
+/// The model of that name.
+pub(crate) fn model_named(word: Option<&str>) -> Result<Option<Model>, Failure> {
+    let Some(word) = word else { return Ok(None) };
+    let known = Model::choices();
+    let unknown = || Failure::usage(anyhow!("no model is called {word:?}; use {known}"));
+    Model::from_name(word).map(Some).ok_or_else(unknown)
+}

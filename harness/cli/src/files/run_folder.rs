@@ -1,0 +1,232 @@
+//! The folder that a run leaves: where it is made, and how it is read back.
+
+use std::fs;
+use std::io::{self, BufRead, BufReader, Write};
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, ensure};
+use serde::{Deserialize, Serialize};
+use testimony_engine::{InjectionRecord, Moment, Plan, RunSummary, StatusSample};
+use testimony_lab::sim::{Costs, Finding};
+use testimony_report::StoppedEarly;
+
+use crate::files::disk::write_to;
+use crate::shell::failure::{Failure, placed};
+use crate::shell::terminal;
+
+/// The report in a run's folder.
+pub(crate) const PAGE: &str = "report.html";
+
+/// The lab's name in plans and on the command line.
+pub(crate) const SIMULATED_LAB: &str = "sim";
+
+/// How the name of a run's folder begins.
+const TIME: &str = "%Y%m%dT%H%M%SZ";
+
+/// A run's folder.
+#[derive(Clone, Debug)]
+pub(crate) struct RunFolder {
+    path: PathBuf,
+}
+
+/// What the harness knows of a run that is over, kept in `summary.json`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Closing {
+    /// What it amounted to. That of a run which did not come to its end says so.
+    pub(crate) summary: RunSummary,
+    /// Nodes that ended by themselves, with the end of what they had to say, and whatever else
+    /// makes the run worthless.
+    pub(crate) deaths: Vec<String>,
+    /// The violation that ended it before its time.
+    #[serde(default)]
+    pub(crate) stopped_early: Option<StoppedEarly>,
+    /// What must hold across all nodes and did not, where a simulation looked inside.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) breach: Option<Finding>,
+    /// What it took, where a simulation counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) costs: Option<Costs>,
+    /// The folder that relative commands of the plan were meant for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) called_in: Option<String>,
+}
+
+/// What a run left, but for its history.
+#[derive(Debug)]
+pub(crate) struct Leftovers {
+    pub(crate) plan: Plan,
+    pub(crate) closing: Closing,
+    pub(crate) injections: Vec<InjectionRecord>,
+    pub(crate) status: Vec<StatusSample>,
+    /// What went on inside, where a simulation looked.
+    pub(crate) story: Vec<Moment>,
+}
+
+impl RunFolder {
+    /// Makes `OUT/<utc time>-<target>-<seed>`, writes the plan into it, and points `OUT/latest` at
+    /// it.
+    pub(crate) fn make(out: &Path, plan: &Plan) -> Result<Self, Failure> {
+        let name = format!("{}-{}-{}", utc_now(), plan.target, plan.seed);
+        let folder = make_fresh(out, &name)
+            .with_context(|| format!("no run folder can be made in {}", out.display()))
+            .map_err(Failure::usage)?;
+        folder.write("plan.toml", plan.to_toml().as_bytes())?;
+        folder.point_latest_here(out);
+        Ok(folder)
+    }
+
+    /// Whether a folder's name begins as those do that are made here.
+    pub(crate) fn is_name(name: &str) -> bool {
+        chrono::NaiveDateTime::parse_and_remainder(name, TIME).is_ok()
+    }
+
+    /// The folder of a run that is over.
+    pub(crate) fn open(path: &Path) -> Result<Self, Failure> {
+        let is_run = path.join("plan.toml").is_file();
+        let described = || format!("{} is no run's folder: it has no plan.toml", path.display());
+        // `latest` moves on with the next run, and a command that names it would mean that one.
+        let linked = fs::read_link(path.components().as_path());
+        if is_run {
+            Ok(RunFolder {
+                path: linked.map_or_else(|_| path.to_owned(), |to| path.with_file_name(to)),
+            })
+        } else {
+            Err(no_run(described()))
+        }
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// A file in the folder.
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
+        self.path.join(name)
+    }
+
+    /// Writes a small file whole.
+    pub(crate) fn write(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
+        write_to(&self.file(name), |out| out.write_all(content))
+    }
+
+    /// Reads back what the run left. A harness that was killed left no summary.
+    pub(crate) fn leftovers(&self) -> Result<Leftovers, Failure> {
+        self.leftovers_with(None)
+    }
+
+    /// The same of a run whose summary is at hand, and need not have reached the disk.
+    pub(crate) fn leftovers_with(&self, closing: Option<Closing>) -> Result<Leftovers, Failure> {
+        let read = || -> anyhow::Result<Leftovers> {
+            let name = "plan.toml";
+            let text = fs::read_to_string(self.file(name)).context(name)?;
+            Ok(Leftovers {
+                plan: Plan::from_toml(&text).map_err(|error| placed(error, name, &text))?,
+                closing: closing.map_or_else(|| self.closing(), Ok)?,
+                injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
+                status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
+                story: self.lines("story.jsonl", Moment::from_line)?,
+            })
+        };
+        read()
+            .with_context(|| self.path.display().to_string())
+            .map_err(Failure::usage)
+    }
+
+    /// A run of this folder's plan broke off: names the folder that its commands were meant for,
+    /// if this is another.
+    pub(crate) fn excuse(&self, failure: Failure) -> Failure {
+        let called_in = self.closing().ok().and_then(|closing| closing.called_in);
+        match (failure, called_in) {
+            (Failure::Broken(error), Some(then)) if Some(&then) != here().as_ref() => {
+                Failure::Broken(anyhow::anyhow!(
+                    "{error:#}\nhint: this plan was run in {then}; relative paths in its commands are \
+                 meant from there"
+                ))
+            }
+            (failure, _) => failure,
+        }
+    }
+
+    fn closing(&self) -> anyhow::Result<Closing> {
+        match fs::read(self.file("summary.json")) {
+            Ok(bytes) => serde_json::from_slice(&bytes).context("summary.json"),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Closing::default()),
+            Err(error) => Err(error).context("summary.json"),
+        }
+    }
+
+    /// One object a line; a last line that a crash tore is left out.
+    fn lines<T>(
+        &self,
+        name: &str,
+        parse: fn(&[u8]) -> serde_json::Result<T>,
+    ) -> anyhow::Result<Vec<T>> {
+        let file = match fs::File::open(self.file(name)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+            opened => opened.context(name.to_owned())?,
+        };
+        let mut parsed = Vec::new();
+        let mut lines = BufReader::new(file).split(b'\n').enumerate().peekable();
+        while let Some((number, line)) = lines.next() {
+            match parse(&line?) {
+                Ok(value) => parsed.push(value),
+                Err(_) if lines.peek().is_none() => break,
+                Err(error) => {
+                    return Err(error).with_context(|| format!("{name}, line {}", number + 1));
+                }
+            }
+        }
+        Ok(parsed)
+    }
+
+    /// That `latest` cannot be moved harms nobody.
+    #[cfg(unix)]
+    fn point_latest_here(&self, out: &Path) {
+        let (link, fresh) = (out.join("latest"), out.join(".latest"));
+        let Some(name) = self.path.file_name() else {
+            return;
+        };
+        let _ = fs::remove_file(&fresh);
+        let moved = std::os::unix::fs::symlink(name, &fresh).and_then(|()| fs::rename(fresh, link));
+        if let Err(error) = moved {
+            terminal::tell(&format!(
+                "warning: {}/latest was not moved: {error}",
+                out.display()
+            ));
+        }
+    }
+}
+
+/// The folder in which this program was called.
+pub(crate) fn here() -> Option<String> {
+    Some(std::env::current_dir().ok()?.display().to_string())
+}
+
+/// Two runs of one second, and of one seed, get folders of their own.
+fn make_fresh(out: &Path, name: &str) -> anyhow::Result<RunFolder> {
+    fs::create_dir_all(out)?;
+    for suffix in std::iter::once(String::new()).chain((2..1000).map(|n| format!("-{n}"))) {
+        let path = out.join(format!("{name}{suffix}"));
+        match fs::create_dir(&path) {
+            Ok(()) => return Ok(RunFolder { path }),
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+    ensure!(false, "there are a thousand folders called {name}");
+    Ok(RunFolder {
+        path: out.join(name),
+    })
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a run folder is named after the time it is made"
+)]
+fn utc_now() -> String {
+    chrono::Utc::now().format(TIME).to_string()
+}
+
+fn no_run(why: String) -> Failure {
+    Failure::usage(anyhow::anyhow!(why))
+}

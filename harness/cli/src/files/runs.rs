@@ -1,0 +1,230 @@
+//! The folder that holds run folders, and what is kept in it: it never fills a disk.
+//!
+//! Only a folder with a [`MARK`] is ever removed. So nothing of a person's own goes, nor a run that
+//! was stored when there was no limit. The mark is locked while its run is in use.
+
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+use indicatif::DecimalBytes;
+use testimony_engine::Plan;
+use testimony_report::{RunOutcome, counted};
+
+use crate::files::disk;
+use crate::files::run_folder::RunFolder;
+use crate::shell::args::Keeping;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// The file that allows a run's folder to be removed. It has the outcome, once there is one.
+const MARK: &str = ".removable";
+/// Bytes of all runs, unless a limit is typed.
+const LIMIT: u64 = 5_000_000_000;
+/// Bytes of the data of one run's nodes.
+const DATA_MAX: u64 = 1_000_000_000;
+
+/// Where runs are recorded.
+pub(crate) struct Runs {
+    out: PathBuf,
+    /// `None` where every run is to stay.
+    limit: Option<u64>,
+    keeps_data: bool,
+    /// Bytes of the marked runs at the last look, and of ours since: a thousand seeds do not look
+    /// at all folders a thousand times.
+    taken: Option<u64>,
+}
+
+/// Keeps a run's folder from being removed, also by other processes.
+pub(crate) struct Hold {
+    _mark: Option<File>,
+}
+
+/// What goes, in this order; of each the oldest first.
+#[derive(Clone, Copy, PartialEq)]
+enum Sacrifice {
+    Passes,
+    Data,
+    Others,
+}
+
+impl Hold {
+    pub(crate) fn on(folder: &Path) -> Self {
+        let mark = File::open(folder.join(MARK)).ok();
+        Hold {
+            _mark: mark.filter(|mark| mark.lock_shared().is_ok()),
+        }
+    }
+}
+
+impl Runs {
+    pub(crate) fn new(keeping: &Keeping) -> Self {
+        Runs {
+            limit: keeping.out_limit.or(Some(LIMIT)),
+            keeps_data: keeping.keep_data,
+            ..Runs::unlimited(&keeping.out)
+        }
+    }
+
+    /// With the usual limit.
+    pub(crate) fn usual(out: &Path) -> Self {
+        Runs {
+            limit: Some(LIMIT),
+            ..Runs::unlimited(out)
+        }
+    }
+
+    /// For runs of which a person has asked to keep every one.
+    pub(crate) fn unlimited(out: &Path) -> Self {
+        Runs {
+            out: out.to_owned(),
+            limit: None,
+            keeps_data: false,
+            taken: None,
+        }
+    }
+
+    /// The folder of a new run.
+    pub(crate) fn begin(&self, plan: &Plan) -> Result<(RunFolder, Hold), Failure> {
+        let folder = RunFolder::make(&self.out, plan)?;
+        if self.limit.is_some() {
+            folder.write(MARK, b"")?;
+        }
+        let hold = Hold::on(folder.path());
+        Ok((folder, hold))
+    }
+
+    /// A run is over: its nodes' data stay or go, and older runs make room for it.
+    pub(crate) fn end(&mut self, folder: &RunFolder, outcome: RunOutcome) {
+        if !self.keeps_data {
+            thin(folder.path(), outcome, DATA_MAX);
+        }
+        let Some(limit) = self.limit else { return };
+        // Without its outcome a run counts as no pass, and only stays longer.
+        let _ = folder.write(MARK, outcome.name().as_bytes());
+        let taken = match self.taken {
+            Some(taken) => taken + disk::size(folder.path()),
+            None => size(&self.marked()),
+        };
+        let room = disk::free(&self.out).map_or(limit, |free| free.saturating_add(taken) / 2);
+        let is_full = taken > limit.min(room);
+        self.taken = Some(if is_full {
+            self.prune(folder.path(), limit, room)
+        } else {
+            taken
+        });
+    }
+
+    /// The runs that may be removed, the oldest first: their names begin with the time.
+    fn marked(&self) -> Vec<PathBuf> {
+        let is_marked = |path: &PathBuf| {
+            let name = path.file_name().unwrap_or_default().to_string_lossy();
+            RunFolder::is_name(&name) && !path.is_symlink() && path.join(MARK).is_file()
+        };
+        let mut marked: Vec<PathBuf> = disk::entries(&self.out).filter(is_marked).collect();
+        marked.sort();
+        marked
+    }
+
+    /// Removes runs until a tenth of the limit is free; says how many bytes are left. For `room` on
+    /// a disk that other things fill, no finding's recording is given up.
+    fn prune(&self, newest: &Path, limit: u64, room: u64) -> u64 {
+        let mut runs = self.marked();
+        let mut taken = size(&runs);
+        runs.retain(|run| run != newest);
+        for sacrifice in [Sacrifice::Passes, Sacrifice::Data, Sacrifice::Others] {
+            let limit = if sacrifice == Sacrifice::Others {
+                limit
+            } else {
+                limit.min(room)
+            };
+            if taken <= limit {
+                break;
+            }
+            let mut count = 0;
+            for run in &runs {
+                if taken <= limit - limit / 10 {
+                    break;
+                }
+                let freed = sacrifice.take(run);
+                taken = taken.saturating_sub(freed);
+                count += u64::from(freed > 0);
+            }
+            if count > 0 {
+                let (out, what, limit) = (
+                    self.out.display(),
+                    sacrifice.in_words(count),
+                    DecimalBytes(limit),
+                );
+                terminal::tell(&format!(
+                    "{out}: removed {what}, to stay below {limit} (--out-limit)"
+                ));
+            }
+        }
+        taken
+    }
+}
+
+impl Sacrifice {
+    /// Removes that of a run, unless the run is in use; says how many bytes that freed.
+    fn take(self, run: &Path) -> u64 {
+        let mark = run.join(MARK);
+        let Some(_locked) = File::open(&mark)
+            .ok()
+            .filter(|mark| mark.try_lock().is_ok())
+        else {
+            return 0;
+        };
+        let passed = fs::read(mark).is_ok_and(|word| word == RunOutcome::Pass.name().as_bytes());
+        match self {
+            Sacrifice::Passes if !passed => 0,
+            Sacrifice::Passes | Sacrifice::Others => remove(&[run.to_owned()]),
+            Sacrifice::Data => remove(&data(run)),
+        }
+    }
+
+    fn in_words(self, count: u64) -> String {
+        let runs = counted(count, "old run");
+        match self {
+            Sacrifice::Passes => format!("{runs} that passed"),
+            Sacrifice::Data => format!("the nodes' data of {runs}"),
+            Sacrifice::Others => format!("{runs} that did not pass"),
+        }
+    }
+}
+
+/// Removes the nodes' data where they explain nothing, or take more than so many bytes.
+fn thin(run: &Path, outcome: RunOutcome, most: u64) {
+    let data = data(run);
+    if outcome == RunOutcome::Pass {
+        remove(&data);
+    } else if size(&data) > most {
+        let size = DecimalBytes(remove(&data));
+        terminal::tell(&format!(
+            "the nodes' data took {size} and were removed; --keep-data keeps them"
+        ));
+    }
+}
+
+fn data(run: &Path) -> Vec<PathBuf> {
+    let nodes = disk::entries(&run.join("nodes"));
+    nodes
+        .map(|node| node.join("data"))
+        .filter(|data| data.is_dir())
+        .collect()
+}
+
+fn size(folders: &[PathBuf]) -> u64 {
+    folders.iter().map(|folder| disk::size(folder)).sum()
+}
+
+/// Says how many bytes that freed.
+fn remove(folders: &[PathBuf]) -> u64 {
+    let before = size(folders);
+    for folder in folders {
+        terminal::survive(disk::remove(folder));
+    }
+    before.saturating_sub(size(folders))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,168 @@
+//! Where a history is read from: a file, which can be opened again, or standard input, which is
+//! kept.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Cursor, Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use testimony_history::{Event, Format, Origin, ReadOptions, read};
+
+use crate::files::compression;
+use crate::files::reading::Understood;
+
+/// How many bytes are read at a time.
+pub(crate) const CHUNK: usize = 1 << 16;
+
+/// The bytes of a history, as often as they are wanted.
+#[derive(Clone, Debug)]
+pub(crate) enum Source {
+    File(PathBuf),
+    /// What standard input gave.
+    Kept(Kept),
+    /// What it gave to somebody who followed it.
+    Copied(DiskCopy),
+    /// So many lines of another source, which may be growing.
+    Start(Box<Source>, u64),
+}
+
+/// A packed copy without a name. Each clone that was not read from begins at its beginning.
+#[derive(Clone, Debug)]
+pub(crate) struct DiskCopy {
+    file: Arc<Mutex<File>>,
+    at: u64,
+}
+
+impl DiskCopy {
+    pub(crate) fn of(file: File) -> Self {
+        DiskCopy {
+            file: Arc::new(Mutex::new(file)),
+            at: 0,
+        }
+    }
+}
+
+impl Read for DiskCopy {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let mut file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
+        file.seek(SeekFrom::Start(self.at))?;
+        let read = file.read(buffer)?;
+        self.at += read as u64;
+        Ok(read)
+    }
+}
+
+/// So many lines of something longer.
+struct FirstLines<R> {
+    whole: R,
+    left: u64,
+}
+
+impl<R: Read> Read for FirstLines<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.left == 0 {
+            return Ok(0);
+        }
+        let read = self.whole.read(buffer)?;
+        for place in memchr::memchr_iter(b'\n', &buffer[..read]) {
+            self.left -= 1;
+            if self.left == 0 {
+                return Ok(place + 1);
+            }
+        }
+        Ok(read)
+    }
+}
+
+/// Bytes that several read, without copies: they may be gigabytes.
+#[derive(Clone, Debug)]
+pub(crate) struct Kept(Arc<Vec<u8>>);
+
+impl AsRef<[u8]> for Kept {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
+}
+
+impl Source {
+    /// The source of that name; `-` is standard input, which is read to its end.
+    pub(crate) fn of(path: &Path) -> io::Result<Self> {
+        if path.as_os_str() != "-" {
+            return Ok(Source::File(path.to_path_buf()));
+        }
+        let mut bytes = Vec::new();
+        io::stdin().lock().read_to_end(&mut bytes)?;
+        Ok(Source::Kept(Kept(Arc::new(bytes))))
+    }
+
+    /// The bytes from the beginning, unpacked.
+    pub(crate) fn open(&self) -> io::Result<Box<dyn Read + Send>> {
+        match self {
+            Source::File(path) => compression::unpacked(File::open(path)?),
+            Source::Kept(bytes) => compression::unpacked(Cursor::new(bytes.clone())),
+            Source::Copied(copy) => compression::unpacked(copy.clone()),
+            Source::Start(whole, lines) => Ok(Box::new(FirstLines {
+                whole: whole.open()?,
+                left: *lines,
+            })),
+        }
+    }
+
+    /// All bytes, unpacked.
+    pub(crate) fn bytes(&self) -> io::Result<Vec<u8>> {
+        let mut bytes = Vec::new();
+        self.open()?.read_to_end(&mut bytes)?;
+        Ok(bytes)
+    }
+
+    /// Certain events, by where they stand. Of JSON lines only their lines are read closely.
+    pub(crate) fn events(
+        &self,
+        mut origins: Vec<Origin>,
+        understood: &Understood,
+    ) -> io::Result<Vec<Event>> {
+        origins.sort_by_key(|origin| (origin.line, origin.index));
+        origins.dedup();
+        let mut start = Vec::new();
+        self.open()?.take(4096).read_to_end(&mut start)?;
+        let format = understood.options.format;
+        let format = format.unwrap_or_else(|| Format::detect(&start));
+        // Lines are told apart by `\n`, which a file in UTF-16 has elsewhere.
+        if format == Format::JsonLines
+            && let Ok(events) = self.lines(&origins)
+            && events.len() == origins.len()
+        {
+            return Ok(events);
+        }
+        let recording = understood.read(&self.bytes()?).map_err(io::Error::other)?;
+        let indices: BTreeSet<u64> = origins.iter().map(|origin| origin.index).collect();
+        let wanted = |event: &Event| indices.contains(&event.index);
+        Ok(recording.events.into_iter().filter(wanted).collect())
+    }
+
+    /// The events on certain lines, which rise.
+    fn lines(&self, origins: &[Origin]) -> io::Result<Vec<Event>> {
+        let mut file = BufReader::with_capacity(1 << 20, self.open()?);
+        let mut lines = b"{\"testimony\":1}\n".to_vec();
+        let mut number = 0;
+        for origin in origins {
+            while number + 1 < origin.line {
+                number += 1;
+                file.skip_until(b'\n')?;
+            }
+            number += 1;
+            file.read_until(b'\n', &mut lines)?;
+        }
+        let options = ReadOptions {
+            format: Some(Format::JsonLines),
+            ..ReadOptions::default()
+        };
+        let mut events = read(&lines, &options).map_err(io::Error::other)?.events;
+        for (event, origin) in events.iter_mut().zip(origins) {
+            // Without an index of its own an event is numbered by its place, which was another.
+            event.index = origin.index;
+        }
+        Ok(events)
+    }
+}

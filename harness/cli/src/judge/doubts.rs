@@ -1,0 +1,233 @@
+//! Whether a violation stands.
+//!
+//! A file of somebody else's format can leave open what an object started as, or whether 523 and
+//! `"523"` are the same. How it is read does not depend on the verdict; but where one of these
+//! readings explains everything, the history accuses nobody, and a person has to say which is
+//! right.
+
+mod balances;
+mod callers;
+mod clocks;
+mod columns;
+mod successes;
+mod unlearnt;
+
+use std::iter;
+
+use testimony_checker::beginning::{AnyBeginning, check_from_any};
+use testimony_checker::{Exhausted, Judgement, Reason, Verdict, decide_recorded};
+use testimony_history::compact::Fate;
+use testimony_history::{RecordedHistory, Value, spelled_alike};
+
+use crate::files::history_file::HistoryFile;
+use crate::files::keys;
+use crate::files::reading::Beginning;
+use crate::judge::judging::{self, Judged};
+use crate::shell::args::Limits;
+use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
+
+/// Judges a history, and doubts a violation.
+///
+/// # Errors
+/// Where the violation would rest on what was recorded in a way that cannot be judged.
+pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
+    // Only the contradiction that is told is doubted, so no other key is accused beside it.
+    let judged = judging::judge(file, limits, |file| {
+        !is_open(file) && !callers::are_named(file)
+    });
+    let Verdict::Illegal(found) = &judged.judgement.verdict else {
+        return Ok(judged);
+    };
+    callers::heed(file, found)?;
+    if !is_open(file) {
+        return Ok(judged);
+    }
+    let whole = file.history.expand();
+    balances::heed(file, &whole, limits)?;
+    let watch = Stopwatch::start();
+    let mut judged = weigh(file, &whole, judged, limits);
+    let excusable = clocks::may_excuse(judged.examination.as_ref());
+    if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
+        let said = excusable.then(|| clocks::explain(file, limits)).flatten();
+        found.explanation.sentences.extend(said);
+    }
+    Ok(Judged {
+        explain_seconds: judged.explain_seconds + watch.seconds(),
+        ..judged
+    })
+}
+
+/// Whether the file leaves anything open. Most do not, and a long one takes several times its
+/// memory to be looked at operation by operation.
+fn is_open(file: &HistoryFile) -> bool {
+    file.beginning != Beginning::Known
+        || (!file.compares_text && file.history.values().spells_alike())
+        || balances::are_told(file)
+        || successes::are_untold(file)
+        || unlearnt::calls(file).is_some()
+        || file.is_by_clocks
+}
+
+/// The verdict after other readings were tried.
+fn weigh(
+    file: &mut HistoryFile,
+    whole: &RecordedHistory,
+    judged: Judged,
+    limits: &Limits,
+) -> Judged {
+    if file.beginning == Beginning::Known {
+        let mut others = other_readings(file, whole);
+        let explains = others.find(|(history, _)| is_linearizable(file, history, limits));
+        return match explains {
+            Some((_, how)) => undecided(judged, format!("linearizable if {how}")),
+            None => unlearnt::heed(file, judged, |history| {
+                is_linearizable(file, history, limits)
+            }),
+        };
+    }
+    let from_any = |history: &RecordedHistory| {
+        let (budget, _deadline) = limits.start();
+        check_from_any(file.model(), history, &budget)
+    };
+    let any = from_any(whole);
+    match any.judgement.verdict {
+        Verdict::Linearizable(_) if file.beginning == Beginning::Any => {
+            return Judged {
+                judgement: any.judgement,
+                examination: None,
+                ..judged
+            };
+        }
+        Verdict::Linearizable(_) => {
+            let how = started(&any) + denied(file, &any);
+            return undecided(judged, format!("linearizable if {how}"));
+        }
+        Verdict::Undecided(_) => return with(judged, any.judgement.verdict),
+        Verdict::Illegal(_) => {}
+    }
+    for (history, how) in other_readings(file, whole) {
+        let found = from_any(&history);
+        if let Verdict::Linearizable(_) = found.judgement.verdict {
+            let beginning = match found.beginnings[..] {
+                [] => String::new(),
+                _ => format!("{}, and ", started(&found)),
+            };
+            return undecided(judged, format!("linearizable if {beginning}{how}"));
+        }
+    }
+    let judged = judge_key(file, &any, judged, limits);
+    let file = &*file;
+    unlearnt::heed(file, judged, |history| {
+        is_linearizable(file, history, limits)
+    })
+}
+
+/// What else the history may be, and in which case. Each is made when it is asked for: some take
+/// reading the file again.
+fn other_readings(
+    file: &HistoryFile,
+    whole: &RecordedHistory,
+) -> impl Iterator<Item = (RecordedHistory, String)> {
+    let alike = || {
+        let alike = (!file.compares_text)
+            .then(|| spelled_alike(whole))
+            .flatten()?;
+        let how = "523 and \"523\" are the same: `--as-text`";
+        Some((alike, how.to_owned()))
+    };
+    let in_doubt = || {
+        let how = "updates failed of which nothing says that they succeeded (if all did: \
+                   `--all-succeeded`)";
+        Some((successes::in_doubt(file, whole)?, how.to_owned()))
+    };
+    let alike = iter::once_with(alike).flatten();
+    let in_doubt = iter::once_with(in_doubt).flatten();
+    alike.chain(columns::keyed(file)).chain(in_doubt)
+}
+
+/// What objects have to have started as, and the option that says so.
+fn started(any: &AnyBeginning) -> String {
+    match any.common() {
+        Some(value) => {
+            let typed = testimony_lab::quoted(&value.to_string());
+            format!("it started as {value}: `--initial {typed}`")
+        }
+        None => "each key started as another value: `--initial unknown`".to_owned(),
+    }
+}
+
+/// A value that an update wanted to make which was recorded as failed need not have been there.
+fn denied(file: &HistoryFile, any: &AnyBeginning) -> &'static str {
+    let values = file.history.values();
+    let failed = |value: &Value| {
+        let id = values.find(value);
+        let mut rows = file.history.rows().iter();
+        rows.any(|row| row.fate == Fate::Failed && Some(row.argument) == id)
+    };
+    if any.beginnings.iter().any(|(_, value)| failed(value)) {
+        "; or if a write that was recorded as failed was done (of a time-out record `info`)"
+    } else {
+        ""
+    }
+}
+
+fn is_linearizable(file: &HistoryFile, history: &RecordedHistory, limits: &Limits) -> bool {
+    let (budget, _deadline) = limits.start();
+    let decision = decide_recorded(file.model(), file.initial.as_ref(), history, &budget);
+    !decision.is_illegal() && !decision.is_undecided()
+}
+
+/// Judges the key that is illegal whatever it started as, from the value that explains most: or
+/// else the words would blame what may have been there at first.
+fn judge_key(
+    file: &mut HistoryFile,
+    any: &AnyBeginning,
+    judged: Judged,
+    limits: &Limits,
+) -> Judged {
+    let Verdict::Illegal(found) = &any.judgement.verdict else {
+        return judged;
+    };
+    let beginning = any.beginnings.iter().find(|(key, _)| *key == found.key);
+    let is_same =
+        matches!(&judged.judgement.verdict, Verdict::Illegal(first) if first.key == found.key);
+    if beginning.is_none() && is_same {
+        return judged;
+    }
+    file.history = keys::only(&file.history, found.key.as_ref());
+    file.initial = beginning.map(|(_, value)| value.clone());
+    let mut again = judging::judge(file, limits, |_| false);
+    let whole = &judged.judgement;
+    (again.judgement.operations, again.judgement.partitions) = (whole.operations, whole.partitions);
+    Judged {
+        check_seconds: judged.check_seconds,
+        ..again
+    }
+}
+
+fn undecided(judged: Judged, how: String) -> Judged {
+    with(
+        judged,
+        Verdict::Undecided(Exhausted::because(Reason::Reading(how))),
+    )
+}
+
+fn with(judged: Judged, verdict: Verdict) -> Judged {
+    Judged {
+        judgement: Judgement {
+            verdict,
+            ..judged.judgement
+        },
+        examination: None,
+        ..judged
+    }
+}
+
+/// The values that are in others, and those that are in none.
+fn parts(value: &Value) -> &[Value] {
+    match value {
+        Value::List(parts) => parts,
+        other => std::slice::from_ref(other),
+    }
+}

@@ -1,0 +1,60 @@
+//! Additions that were answered with the balance before them, as `fetch_add` does.
+
+use anyhow::anyhow;
+use testimony_history::compact::{Action, Row, ValueId};
+use testimony_history::{
+    Answer, Call, Contents, Function, Operation, Outcome, RecordedHistory, Value,
+};
+
+use super::is_linearizable;
+use crate::files::history_file::HistoryFile;
+use crate::shell::args::Limits;
+use crate::shell::failure::Failure;
+
+/// Whether additions were answered with numbers.
+pub(super) fn are_told(file: &HistoryFile) -> bool {
+    let is_told = |row: &Row| row.action == Action::Add && row.answer != ValueId::ABSENT;
+    file.model().contents() == Contents::Number && file.history.rows().iter().any(is_told)
+}
+
+/// An error if a counter is illegal only because its answers are the balances before.
+pub(super) fn heed(
+    file: &HistoryFile,
+    history: &RecordedHistory,
+    limits: &Limits,
+) -> Result<(), Failure> {
+    let after = are_told(file).then(|| after_additions(history)).flatten();
+    if !after.is_some_and(|after| is_linearizable(file, &after, limits)) {
+        return Ok(());
+    }
+    Err(Failure::usage(anyhow!(
+        "{}: its additions were answered with the balance before each of them; record the new one \
+         (what was answered plus what was added)",
+        file.name
+    )))
+}
+
+/// The history with the new balances, if they fit 64 bits.
+fn after_additions(history: &RecordedHistory) -> Option<RecordedHistory> {
+    let mut operations = history.operations().to_vec();
+    for operation in &mut operations {
+        let Some(added) = added(operation) else {
+            continue;
+        };
+        if let Outcome::Completed(Answer {
+            result: Some(Value::Int(balance)),
+            ..
+        }) = &mut operation.outcome
+        {
+            *balance = balance.checked_add(added)?;
+        }
+    }
+    Some(RecordedHistory::from_operations(operations))
+}
+
+fn added<O>(operation: &Operation<Call, O>) -> Option<i64> {
+    match (&operation.input.f, &operation.input.value) {
+        (Function::Add, Some(Value::Int(number))) => Some(*number),
+        _ => None,
+    }
+}

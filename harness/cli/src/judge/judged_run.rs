@@ -1,0 +1,338 @@
+//! Judges what a run left, and writes down the evidence first, the report after it.
+
+use std::io::Write;
+use std::path::Path;
+use std::time::Duration;
+
+use testimony_checker::examination::Examination;
+use testimony_checker::{Judgement, Verdict};
+use testimony_engine::{Nanos, Plan, Recovery, RunSummary};
+use testimony_lab::sim::{Costs, Finding};
+use testimony_report::{RunOutcome, RunReport, Timings, counted, evidence, html, json};
+
+use crate::files::disk::write_to;
+use crate::files::history_file::HistoryFile;
+use crate::files::run_folder::{Closing, Leftovers, PAGE, RunFolder, SIMULATED_LAB};
+use crate::judge::judging::{self, Judged};
+use crate::shell::args::{Limits, Reading};
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// A run that has been judged.
+pub(crate) struct JudgedRun {
+    folder: RunFolder,
+    leftovers: Leftovers,
+    file: HistoryFile,
+    judgement: Judgement,
+    examination: Option<Result<Examination, String>>,
+    timings: Option<Timings>,
+    unavailable: Option<String>,
+    /// The limits within which it was judged, as they are typed.
+    limits: Vec<String>,
+    has_page: bool,
+    pub(crate) outcome: RunOutcome,
+}
+
+impl JudgedRun {
+    /// Reads the recording back from the disk and judges it: what counts is what was written down.
+    pub(crate) fn of(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
+        let leftovers = folder.leftovers()?;
+        JudgedRun::of_leftovers(folder, leftovers, limits, None)
+    }
+
+    /// The same, where all but the history has been read.
+    pub(crate) fn of_leftovers(
+        folder: RunFolder,
+        leftovers: Leftovers,
+        limits: &Limits,
+        require_recovery: Option<Duration>,
+    ) -> Result<Self, Failure> {
+        let mut file = HistoryFile::load(folder.path(), &as_recorded(&leftovers.plan))?;
+        let judged = judging::judge(&mut file, limits, |_| true);
+        JudgedRun::with((folder, leftovers), file, judged, limits, require_recovery)
+    }
+
+    /// The same, of a recording that has just been judged.
+    pub(crate) fn of_judged(
+        folder: RunFolder,
+        file: HistoryFile,
+        judged: Judged,
+        limits: &Limits,
+    ) -> Result<Self, Failure> {
+        let leftovers = folder.leftovers()?;
+        JudgedRun::with((folder, leftovers), file, judged, limits, None)
+    }
+
+    fn with(
+        (folder, mut leftovers): (RunFolder, Leftovers),
+        mut file: HistoryFile,
+        mut judged: Judged,
+        limits: &Limits,
+        require_recovery: Option<Duration>,
+    ) -> Result<Self, Failure> {
+        file.recall_all()?;
+        if leftovers.closing.summary == RunSummary::default() {
+            leftovers.closing.summary = recounted(&leftovers, &file);
+        }
+        let unlike = unlike(&leftovers.closing, file.completed);
+        leftovers.closing.deaths.extend(unlike);
+        if let Some(stopped) = &leftovers.closing.stopped_early
+            && let Verdict::Linearizable(_) = judged.judgement.verdict
+        {
+            // One of the two is wrong, so nobody knows.
+            judged.judgement.verdict = judging::disagrees(None, &stopped.to_string());
+        }
+        // No file of a simulated run depends on a clock.
+        let timings = (!is_simulated(&leftovers.plan)).then(|| judged.timings(&file));
+        // In virtual time nothing else can have held the cluster up.
+        let simulated = is_simulated(&leftovers.plan).then_some(leftovers.plan.recovery);
+        let required = require_recovery.or(simulated);
+        let unavailable = unavailable(&leftovers.closing.summary.recovery, required);
+        let outcome = outcome(&judged.judgement, &leftovers.closing, unavailable.is_some());
+        let judgement = judged.judgement;
+        let required = require_recovery.map(|limit| {
+            format!(
+                "--require-recovery {}",
+                testimony_lab::quoted(&humantime::format_duration(limit).to_string())
+            )
+        });
+        Ok(JudgedRun {
+            has_page: folder.file(PAGE).is_file(),
+            folder,
+            leftovers,
+            file,
+            judgement,
+            examination: judged.examination,
+            timings,
+            unavailable,
+            limits: limits.as_typed().into_iter().chain(required).collect(),
+            outcome,
+        })
+    }
+
+    pub(crate) fn report(&self) -> RunReport<'_> {
+        RunReport {
+            plan: &self.leftovers.plan,
+            summary: &self.leftovers.closing.summary,
+            judgement: Some(&self.judgement),
+            examination: self.examination.as_ref().map(judging::known),
+            outcome: self.outcome,
+            events: &self.file.recording,
+            injections: &self.leftovers.injections,
+            status: &self.leftovers.status,
+            story: &self.leftovers.story,
+            timings: self.timings,
+            deaths: &self.leftovers.closing.deaths,
+            unavailable: self.unavailable.clone(),
+            stopped_early: self.leftovers.closing.stopped_early.as_ref(),
+            invariant: self.leftovers.closing.breach.as_ref().map(invariant),
+            costs: self
+                .leftovers
+                .closing
+                .costs
+                .as_ref()
+                .map(|costs| self.costs(costs)),
+            folder: self.folder_as_told(),
+            command: self.command(),
+        }
+    }
+
+    /// The same for who reads it on this machine, now: with the folder as it is called here.
+    pub(crate) fn report_here(&self) -> RunReport<'_> {
+        RunReport {
+            folder: self.folder.path().display().to_string(),
+            command: self.command_here(),
+            ..self.report()
+        }
+    }
+
+    /// The report, as a terminal shows it.
+    pub(crate) fn text(&self) -> String {
+        terminal::layout().run(&self.report_here(), self.page().as_deref())
+    }
+
+    /// The path of the report for a browser, if there is one.
+    pub(crate) fn page(&self) -> Option<String> {
+        self.has_page
+            .then(|| self.folder.file(PAGE).display().to_string())
+    }
+
+    /// Whether a person ended it, and not its first violation.
+    pub(crate) fn is_interrupted(&self) -> bool {
+        let closing = &self.leftovers.closing;
+        closing.summary.interrupted && closing.stopped_early.is_none()
+    }
+
+    /// The folder on this machine.
+    pub(crate) fn folder(&self) -> &Path {
+        self.folder.path()
+    }
+
+    /// Where the recording is. A simulated run is the same wherever it lies.
+    fn folder_as_told(&self) -> String {
+        match is_simulated(&self.leftovers.plan) {
+            true => format!(
+                "{}-{}",
+                self.leftovers.plan.target, self.leftovers.plan.seed
+            ),
+            false => self.folder.path().display().to_string(),
+        }
+    }
+
+    fn command(&self) -> String {
+        match is_simulated(&self.leftovers.plan) {
+            true => "testimony run plan.toml   (in this folder: the same bytes again)".to_owned(),
+            false => self.command_here(),
+        }
+    }
+
+    /// What a person types to see it again. On real processes one more run need not be red.
+    fn command_here(&self) -> String {
+        let quoted = |path: &Path| testimony_lab::quoted(&path.display().to_string());
+        let needs_luck =
+            self.outcome == RunOutcome::Violation && !is_simulated(&self.leftovers.plan);
+        let command = match needs_luck {
+            true => format!(
+                "testimony replay {} --until-violation 5",
+                quoted(self.folder())
+            ),
+            false => format!("testimony run {}", quoted(&self.folder.file("plan.toml"))),
+        };
+        [&[command], &self.limits[..]].concat().join(" ")
+    }
+
+    fn costs(&self, costs: &Costs) -> String {
+        let completed = self.leftovers.closing.summary.completed().max(1);
+        let tenths = |number: u64, of: u64| {
+            let tenths = number * 10 / of;
+            format!("{}.{}", tenths / 10, tenths % 10)
+        };
+        // A round is a message to every other node, and its answer.
+        let round = 2 * u64::from(self.leftovers.plan.nodes.max(2) - 1);
+        format!(
+            "{} messages ({} rounds) and {} per completed operation; {}, {}, {} without any; at \
+             most {} in a log; half of the operations took {} at most, 99 of 100 {}",
+            tenths(costs.all_messages(), completed),
+            tenths(costs.all_messages(), completed * round),
+            counted(costs.all_bytes() / completed, "byte"),
+            counted(costs.elections, "election"),
+            counted(costs.leaders, "leader"),
+            costs.leaderless,
+            match costs.log_max {
+                1 => "1 entry".to_owned(),
+                many => format!("{many} entries"),
+            },
+            milliseconds(costs.latency_median),
+            milliseconds(costs.latency_p99),
+        )
+    }
+
+    pub(crate) fn seconds(&self) -> f64 {
+        self.leftovers.closing.summary.worked.as_secs_f64()
+    }
+
+    /// Evidence, verdict, report, in this order: a full disk or a crash costs the least of them.
+    pub(crate) fn write(&mut self) {
+        let report = self.report();
+        terminal::survive(self.write_evidence());
+        let verdict = format!("{}\n", json::run(&report));
+        terminal::survive(self.folder.write("verdict.json", verdict.as_bytes()));
+        self.has_page = terminal::survive(self.folder.write(PAGE, html::run(&report).as_bytes()));
+    }
+
+    fn write_evidence(&self) -> Result<(), Failure> {
+        let file = &self.file;
+        match &self.judgement.verdict {
+            Verdict::Linearizable(witness) => write_to(&self.folder.file("witness.jsonl"), |out| {
+                evidence::write_witness(witness, out)?;
+                out.flush()
+            }),
+            Verdict::Illegal(found) => write_to(&self.folder.file("counterexample.jsonl"), |out| {
+                let initial = file.initial.as_ref();
+                evidence::write_counterexample(found, &file.recording, file.model(), initial, out)
+            }),
+            Verdict::Undecided(_) => Ok(()),
+        }
+    }
+}
+
+/// A recording says itself what it is; the plan says it where the header was lost.
+pub(crate) fn as_recorded(plan: &Plan) -> Reading {
+    Reading {
+        model: Some(plan.model().name().to_owned()),
+        format: Some("jsonl".to_owned()),
+        ..Reading::default()
+    }
+}
+
+fn is_simulated(plan: &Plan) -> bool {
+    plan.lab == SIMULATED_LAB
+}
+
+fn invariant(found: &Finding) -> String {
+    let Finding {
+        time,
+        invariant,
+        seen,
+    } = found;
+    format!("{invariant} did not hold at {time}: {seen}.")
+}
+
+fn outcome(judgement: &Judgement, closing: &Closing, unavailable: bool) -> RunOutcome {
+    let broken = !closing.deaths.is_empty() || !closing.summary.shortcomings().is_empty();
+    match judgement.verdict {
+        Verdict::Illegal(_) => RunOutcome::Violation,
+        _ if closing.breach.is_some() => RunOutcome::Violation,
+        _ if unavailable => RunOutcome::Violation,
+        Verdict::Undecided(_) => RunOutcome::Undecided,
+        Verdict::Linearizable(_) if broken => RunOutcome::Broken,
+        Verdict::Linearizable(_) => RunOutcome::Pass,
+    }
+}
+
+/// The summary that a harness which was killed did not write.
+fn recounted(leftovers: &Leftovers, file: &HistoryFile) -> RunSummary {
+    let Leftovers {
+        plan, injections, ..
+    } = leftovers;
+    RunSummary::recounted(plan, &file.recording.events, injections)
+}
+
+/// That the recording is not the one that the run counted, so that what it says is not judged.
+fn unlike(closing: &Closing, completed: u64) -> Option<String> {
+    let operations = closing.summary.operations.values();
+    let counted: u64 = operations.map(|counts| counts.completed).sum();
+    (closing.summary.finished && counted != completed).then(|| {
+        format!(
+            "The recording has {completed} completed operations, but the run counted {counted}: it \
+             was changed or cut."
+        )
+    })
+}
+
+/// That the cluster did not recover within the limit, where one was given and recovery was awaited.
+fn unavailable(recovery: &Recovery, limit: Option<Duration>) -> Option<String> {
+    let limit = limit?;
+    let within = testimony_engine::span::format(limit);
+    match recovery {
+        Recovery::Recovered { after } if *after > limit => {
+            let after = testimony_engine::span::format(*after);
+            Some(format!(
+                "Every node served {after} after the last heal only, not within {within}."
+            ))
+        }
+        Recovery::NotRecovered { silent } => {
+            let silent = silent.join(", ");
+            Some(format!(
+                "{silent} did not serve within {within} of the last heal."
+            ))
+        }
+        Recovery::NotReached | Recovery::NotAsked | Recovery::Recovered { .. } => None,
+    }
+}
+
+/// To a tenth of one: `0.4 ms`.
+fn milliseconds(span: Nanos) -> String {
+    let tenths = span.0 / 100_000;
+    format!("{}.{} ms", tenths / 10, tenths % 10)
+}

@@ -1,0 +1,205 @@
+//! A history that is judged while it is still being written: bytes in, and whether what they say so
+//! far is legal.
+
+use anyhow::anyhow;
+use serde_json::Value as Json;
+use testimony_checker::stream::Tickets;
+use testimony_checker::{Stream, StreamLimits, StreamVerdict, Violation};
+use testimony_history::{
+    EventReader, Format, Header, Model, OnlinePairing, Paired, PlacedEvent, Value,
+};
+
+use crate::files::compression;
+use crate::files::reading::{initial, model_named};
+use crate::shell::args::Reading;
+use crate::shell::failure::Failure;
+
+/// A history in JSON lines, as far as it has been written.
+pub(crate) struct Live {
+    /// As a person knows it.
+    name: String,
+    reading: Reading,
+    reader: EventReader,
+    /// What there is from the header on.
+    judge: Option<Judge>,
+    /// Operations that completed.
+    pub(crate) completed: u64,
+}
+
+struct Judge {
+    model: Model,
+    pairing: OnlinePairing,
+    stream: Stream,
+    /// The operations that are open or have just ended.
+    tickets: Tickets,
+    paired: Vec<Paired>,
+}
+
+/// What became of it.
+pub(crate) struct LiveEnd {
+    pub(crate) verdict: StreamVerdict,
+    pub(crate) model: Model,
+    pub(crate) operations: u64,
+    pub(crate) completed: u64,
+    pub(crate) keys: usize,
+    /// What the reader had to pass over.
+    pub(crate) warning: Option<String>,
+}
+
+impl Live {
+    /// Nothing yet of the history with this name.
+    pub(crate) fn new(name: String, reading: &Reading) -> Self {
+        Live {
+            name,
+            reading: reading.clone(),
+            reader: EventReader::new(),
+            judge: None,
+            completed: 0,
+        }
+    }
+
+    /// Takes the next bytes.
+    pub(crate) fn feed(&mut self, bytes: &[u8]) -> Result<(), Failure> {
+        if self.reader.header().is_none() && compression::is_packed(bytes) {
+            return Err(Failure::usage(anyhow!(
+                "{}: compressed data cannot be followed; unpack it, and follow `-`",
+                self.name
+            )));
+        }
+        self.reader.feed(bytes);
+        while let Some(event) = self.next_event(bytes)? {
+            let judge = self.judge()?;
+            let pushed = judge.pairing.push(event, &mut judge.paired);
+            self.tell(pushed)?;
+        }
+        Ok(())
+    }
+
+    /// The next event. `bytes` were fed last: if not even the header can be read, what they look
+    /// like says more than the place.
+    fn next_event(&mut self, bytes: &[u8]) -> Result<Option<PlacedEvent>, Failure> {
+        self.reader.next_event().map_err(|error| {
+            match (self.reader.header(), Format::detect(bytes)) {
+                (Some(_), _) | (None, Format::JsonLines | Format::Records) => self.in_file(error),
+                (None, other) => not_followed(&format!("{}, which looks like", self.name), other),
+            }
+        })
+    }
+
+    /// Decides what was read so far. `quiet` if nothing more of the same time is expected.
+    pub(crate) fn catch_up(&mut self, quiet: bool) -> Result<(), Failure> {
+        if self.reader.header().is_none() {
+            return Ok(());
+        }
+        let judge = self.judge()?;
+        if quiet {
+            let flushed = judge.pairing.flush(&mut judge.paired);
+            self.tell(flushed)?;
+        }
+        self.judge()?.stream.catch_up();
+        Ok(())
+    }
+
+    /// The first violation, if one was found.
+    pub(crate) fn violation(&self) -> Option<&Violation> {
+        self.judge.as_ref()?.stream.violation()
+    }
+
+    /// The verdict on all that was fed.
+    pub(crate) fn finish(mut self) -> Result<LiveEnd, Failure> {
+        let (last, warning) = self.reader.finish().map_err(|error| self.in_file(error))?;
+        let judge = self.judge()?;
+        let pushed = match last {
+            Some(event) => judge.pairing.push(event, &mut judge.paired),
+            None => Ok(()),
+        };
+        let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
+        self.tell(flushed)?;
+        let name = self.name.clone();
+        let completed = self.completed;
+        self.judge()?;
+        let judge = self.judge.ok_or_else(|| no_model(&name))?;
+        Ok(LiveEnd {
+            model: judge.model,
+            operations: judge.pairing.operations(),
+            completed,
+            keys: judge.stream.size().keys,
+            verdict: judge.stream.finish(),
+            warning: warning.map(|warning| format!("{name}: {warning}")),
+        })
+    }
+
+    /// Tells the stream what was paired, also what came before an error.
+    fn tell(&mut self, paired: Result<(), testimony_history::HistoryError>) -> Result<(), Failure> {
+        if let Some(judge) = &mut self.judge {
+            self.completed += judge.tickets.tell(&mut judge.stream, &mut judge.paired);
+        }
+        paired.map_err(|error| self.in_file(error))
+    }
+
+    /// The judge, who comes when the header is there.
+    fn judge(&mut self) -> Result<&mut Judge, Failure> {
+        if self.judge.is_none() {
+            let header = self.reader.header().ok_or_else(|| no_model(&self.name))?;
+            self.judge = Some(Judge::of(header, &self.reading, &self.name)?);
+        }
+        self.judge.as_mut().ok_or_else(|| no_model(&self.name))
+    }
+
+    fn in_file(&self, error: impl Into<anyhow::Error>) -> Failure {
+        Failure::usage(error.into().context(self.name.clone()))
+    }
+}
+
+/// Why a history in another format is not followed.
+pub(crate) fn not_followed(what: &str, format: Format) -> Failure {
+    let name = format.name();
+    Failure::usage(anyhow!(
+        "only JSON lines can be followed, not {what} {name}"
+    ))
+}
+
+impl Judge {
+    fn of(header: &Header, reading: &Reading, name: &str) -> Result<Self, Failure> {
+        let model = model_named(reading.model.as_deref())?.or(header.model);
+        let model = model.ok_or_else(|| no_model(name))?;
+        let initial: Option<Value> = initial(header, reading)?;
+        let stream = Stream::new(model, initial.as_ref(), StreamLimits::default());
+        Ok(Judge {
+            model,
+            pairing: OnlinePairing::new(model),
+            stream: stream.map_err(|problem| Failure::usage(anyhow!(problem)))?,
+            tickets: Tickets::default(),
+            paired: Vec::new(),
+        })
+    }
+}
+
+fn no_model(name: &str) -> Failure {
+    Failure::usage(anyhow!(
+        "{name}: the header does not say what it is a history of; give --model"
+    ))
+}
+
+/// The event that made the history illegal, in words.
+pub(crate) fn described(violation: &Violation) -> String {
+    let key = match &violation.key {
+        Some(key) => format!(" on key {key}"),
+        None => String::new(),
+    };
+    format!(
+        "line {}: no order explains what happened{key} up to this event (index {})",
+        violation.event.line, violation.event.index
+    )
+}
+
+/// The key of a violation as JSON.
+pub(crate) fn key_of(violation: &Violation) -> Json {
+    match &violation.key {
+        None => Json::Null,
+        Some(key) => {
+            let text = key.to_string();
+            serde_json::from_str(&text).unwrap_or(Json::String(text))
+        }
+    }
+}

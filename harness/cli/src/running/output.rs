@@ -1,0 +1,177 @@
+//! What `testimony run` shows of its runs: text or JSON on stdout, JUnit, GitHub's annotations.
+
+use std::fs::OpenOptions;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+use testimony_report::github::{self, Annotations, Page};
+use testimony_report::junit::{self, Case};
+use testimony_report::{RunOutcome, json};
+
+use crate::files::disk::write_to;
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::args::RunArguments;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// Collects what can only be written at the end.
+pub(crate) struct Output {
+    json: bool,
+    junit: Option<PathBuf>,
+    objects: Vec<String>,
+    cases: Vec<Case>,
+    /// Where GitHub runs this.
+    step: Option<Step>,
+}
+
+impl Output {
+    pub(crate) fn new(arguments: &RunArguments) -> Self {
+        let output = Output {
+            json: arguments.json,
+            junit: arguments.junit.clone(),
+            objects: Vec::new(),
+            cases: Vec::new(),
+            step: Step::here(),
+        };
+        let tried = output.write_junit_so_far();
+        // Its folder may be that of the runs, which the first of them makes.
+        let folder = output.junit.as_deref().and_then(Path::parent);
+        if !folder
+            .is_some_and(|folder| !folder.exists() && arguments.keeping.out.starts_with(folder))
+        {
+            terminal::survive(tried);
+        }
+        output
+    }
+
+    /// Shows one run as soon as it is judged.
+    pub(crate) fn show(&mut self, run: &JudgedRun) {
+        let report = run.report_here();
+        if self.json {
+            self.objects.push(json::run(&run.report()));
+        } else {
+            terminal::verdict(&run.text());
+        }
+        self.cases.push(Case::of_run(&report, run.seconds()));
+        if let Some(step) = &mut self.step {
+            command(&step.annotations.add(&report));
+            step.append(&github::summary(&report));
+        }
+        // If it cannot be written, that was said at the start and is said at the end.
+        let _ = self.write_junit_so_far();
+    }
+
+    /// A run broke off before there was anything to judge: whoever reads files or JSON learns it
+    /// there, too, and not from what an earlier run left.
+    pub(crate) fn lose(&mut self, seed: u64, failure: &Failure) {
+        let (outcome, error) = (RunOutcome::Broken, failure.to_string());
+        if self.json {
+            let object = json!({ "outcome": outcome, "seed": seed, "error": error });
+            self.objects.push(object.to_string());
+        }
+        let properties = vec![("seed".to_owned(), seed.to_string())];
+        self.cases.push(Case {
+            properties,
+            ..broken(&format!("seed {seed}"), &error)
+        });
+        if let Some(step) = &mut self.step {
+            command(&step.annotations.lose(seed, &failure.to_string()));
+            step.append(&github::summary_of_lost(seed, &failure.to_string()));
+        }
+        self.close();
+    }
+
+    /// The user ended the runs before the last: whoever reads files learns that not all passed.
+    pub(crate) fn leave_out(&mut self, what: &str) {
+        terminal::tell(&format!("interrupted: {what}"));
+        self.cases.push(broken(what, "interrupted"));
+    }
+
+    /// Writes what had to wait for the last run.
+    pub(crate) fn close(&mut self) {
+        terminal::survive(self.write_junit(&self.cases));
+        if let Some(step) = &mut self.step {
+            command(&step.annotations.rest());
+        }
+        match self.objects.as_slice() {
+            [] => {}
+            [one] => terminal::verdict(&format!("{one}\n")),
+            many => terminal::verdict(&format!("[{}]\n", many.join(","))),
+        }
+    }
+
+    /// Says on stderr what a reader of the outcome has to know, too.
+    pub(crate) fn warn(&self, what: &str) {
+        match self.step {
+            Some(_) => command(&github::warning(what)),
+            None => terminal::tell(what),
+        }
+    }
+
+    /// A file that is left by who was killed, or refused, does not say that all passed: neither
+    /// what an earlier call has left nor this one's first runs.
+    fn write_junit_so_far(&self) -> Result<(), Failure> {
+        let rest = broken("the rest", "testimony did not come to its end");
+        self.write_junit(&[&self.cases[..], &[rest]].concat())
+    }
+
+    fn write_junit(&self, cases: &[Case]) -> Result<(), Failure> {
+        let Some(path) = &self.junit else {
+            return Ok(());
+        };
+        write_to(path, |out| junit::write("testimony run", cases, out))
+    }
+}
+
+/// A test case of what was not tested.
+fn broken(name: &str, why: &str) -> Case {
+    Case {
+        name: name.to_owned(),
+        seconds: 0.0,
+        outcome: RunOutcome::Broken,
+        message: why.to_owned(),
+        text: why.to_owned(),
+        properties: Vec::new(),
+    }
+}
+
+/// The step of a job on GitHub that this is.
+#[derive(Default)]
+struct Step {
+    annotations: Annotations,
+    page: Page,
+}
+
+impl Step {
+    fn here() -> Option<Self> {
+        let is_one = std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true");
+        is_one.then(Step::default)
+    }
+
+    /// The step's page is a courtesy: that it cannot be written does not change the outcome.
+    fn append(&mut self, section: &str) {
+        let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) else {
+            return;
+        };
+        if let Err(error) = self.write(section, &path) {
+            terminal::tell(&format!("warning: {}: {error}", path.display()));
+        }
+    }
+
+    fn write(&mut self, section: &str, path: &Path) -> io::Result<()> {
+        let mut file = OpenOptions::new().append(true).create(true).open(path)?;
+        let taken = file.metadata()?.len();
+        for part in self.page.add(section, taken) {
+            file.write_all(part.as_bytes())?;
+        }
+        Ok(())
+    }
+}
+
+/// A workflow command, if there is one.
+fn command(line: &str) {
+    if !line.is_empty() {
+        terminal::tell(line.trim_end());
+    }
+}

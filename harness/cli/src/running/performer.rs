@@ -1,0 +1,145 @@
+//! Carries plans out, each in a folder of its own, and judges them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context;
+use testimony_engine::{Plan, Target};
+use testimony_lab::{external, maelstrom};
+use testimony_report::{RunOutcome, counted};
+use testimony_systems::own::OwnTarget;
+
+use crate::files::disk::write_to;
+use crate::files::run_folder::{RunFolder, SIMULATED_LAB};
+use crate::files::runs::{Hold, Runs};
+use crate::judge::judged_run::JudgedRun;
+use crate::running::session::{self, Setting};
+use crate::running::simulation;
+use crate::shell::args::Limits;
+use crate::shell::failure::Failure;
+use crate::shell::{chance, terminal};
+
+/// What all runs of one command have in common.
+pub(crate) struct Performer<'a> {
+    pub(crate) runs: Runs,
+    pub(crate) limits: &'a Limits,
+    /// Whether a run goes on after its first violation.
+    pub(crate) to_the_end: bool,
+    pub(crate) require_recovery: Option<Duration>,
+    /// Whether each plan is told before it begins.
+    pub(crate) announces: bool,
+}
+
+impl<'a> Performer<'a> {
+    pub(crate) fn new(runs: Runs, limits: &'a Limits) -> Self {
+        Performer {
+            runs,
+            limits,
+            to_the_end: false,
+            require_recovery: None,
+            announces: true,
+        }
+    }
+
+    /// From a plan to its report.
+    pub(crate) fn perform(&mut self, plan: &Plan) -> Result<JudgedRun, Failure> {
+        // What this program cannot start is refused before there is anything of it.
+        let setting = setting(plan)?;
+        let (folder, _hold) = self.runs.begin(plan)?;
+        if self.announces {
+            announce(plan, &folder);
+        }
+        let judged = self.carry_out(plan, setting, folder.clone());
+        let outcome = judged
+            .as_ref()
+            .map_or(RunOutcome::Broken, |judged| judged.outcome);
+        self.runs.end(&folder, outcome);
+        judged
+    }
+
+    /// The same with a plan that comes from an earlier run, which does not make room for this one.
+    pub(crate) fn repeat(
+        &mut self,
+        plan: &Plan,
+        earlier: &RunFolder,
+    ) -> Result<JudgedRun, Failure> {
+        let _hold = Hold::on(earlier.path());
+        self.perform(plan)
+            .map_err(|failure| earlier.excuse(failure))
+    }
+
+    /// Without a setting the run is simulated.
+    fn carry_out(
+        &self,
+        plan: &Plan,
+        setting: Option<Setting>,
+        folder: RunFolder,
+    ) -> Result<JudgedRun, Failure> {
+        let closing = match setting {
+            None => simulation::perform(plan, &folder)?,
+            Some(setting) => session::run(plan, setting, folder.path(), self.to_the_end)?,
+        };
+        terminal::survive(write_to(&folder.file("summary.json"), |out| {
+            Ok(serde_json::to_writer_pretty(out, &closing)?)
+        }));
+        let leftovers = folder.leftovers_with(Some(closing))?;
+        let mut judged =
+            JudgedRun::of_leftovers(folder, leftovers, self.limits, self.require_recovery)?;
+        judged.write();
+        Ok(judged)
+    }
+}
+
+/// What is started for a plan; nothing if it is simulated.
+fn setting(plan: &Plan) -> Result<Option<Setting>, Failure> {
+    Ok(match plan.lab.as_str() {
+        SIMULATED_LAB => None,
+        maelstrom::LAB => Some(Setting::Maelstrom),
+        external::LAB => Some(Setting::External(target_of(plan)?)),
+        _ => Some(Setting::Processes(target_of(plan)?)),
+    })
+}
+
+/// The seed and the plan, before anything happens.
+fn announce(plan: &Plan, folder: &RunFolder) {
+    let bug = plan
+        .bug
+        .as_ref()
+        .map(|bug| format!(", planted bug {bug}"))
+        .unwrap_or_default();
+    let place = plan.clients_at.map(|place| format!(" {place}"));
+    terminal::progress(&format!(
+        "seed {}: {}{bug}, {}, {}{}, {}/s, {} in {}",
+        plan.seed,
+        plan.target,
+        counted(plan.nodes.into(), "node"),
+        counted(plan.clients.into(), "client"),
+        place.unwrap_or_default(),
+        counted(plan.rate.into(), "operation"),
+        counted(plan.injections.len() as u64, "fault"),
+        testimony_engine::span::format(plan.time),
+    ));
+    for injection in &plan.injections {
+        let (at, lasts) = (injection.at, injection.duration);
+        let span = testimony_engine::span::format;
+        let lasts = if lasts.is_zero() {
+            String::new()
+        } else {
+            format!(" for {}", span(lasts))
+        };
+        terminal::detail(&format!("  {:>8}  {}{lasts}", span(at), injection.name()));
+    }
+    terminal::progress(&format!("plan: {}", folder.file("plan.toml").display()));
+}
+
+fn target_of(plan: &Plan) -> Result<Arc<dyn Target>, Failure> {
+    let program = std::env::current_exe().context("this program cannot be found on the disk");
+    if let Some(system) = &plan.system {
+        // What an earlier run left in the system is not to be read in this one.
+        let prefix = format!("t{:08x}-", chance::seed() & 0xffff_ffff);
+        let external = plan.external.clone();
+        return Ok(Arc::new(OwnTarget::new(system.clone(), external, &prefix)));
+    }
+    let program = program.map_err(Failure::Broken)?;
+    testimony_systems::target_of(plan, program).map_err(Failure::usage)
+}

@@ -1,0 +1,117 @@
+//! Turns a scenario and the command line into a plan.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, anyhow};
+use testimony_engine::{Draft, NemesisDraft, Plan, TargetInfo, WorkloadDraft, WorkloadKind};
+use testimony_lab::maelstrom;
+use testimony_systems::{own, targets};
+
+use crate::running::scenario;
+use crate::shell::args::RunArguments;
+use crate::shell::failure::{Failure, placed};
+
+/// The plan. A mistake of the scenario is told with its line, and whoever asks for a planted bug of
+/// another target is told which has it.
+pub(crate) fn resolved(
+    draft: Draft,
+    info: &TargetInfo,
+    scenario: Option<&Path>,
+) -> Result<Plan, Failure> {
+    let bug = draft.bug.clone();
+    Plan::resolve(draft, info).map_err(|error| {
+        let missing = bug.filter(|bug| info.bug(bug).is_none());
+        let has_it =
+            |info: &TargetInfo| missing.as_ref().is_some_and(|bug| info.bug(bug).is_some());
+        let other = targets().into_iter().find(has_it);
+        let hint = other.map(|info| format!("{} has that bug: --target {0}", info.name));
+        let scenario = scenario.and_then(|path| Some((path, fs::read_to_string(path).ok()?)));
+        let error = match scenario {
+            Some((path, text)) => placed(error, &path.display().to_string(), &text),
+            None => error.into(),
+        };
+        Failure::usage_with_hint(error, hint.as_deref())
+    })
+}
+
+/// The lab that a call asks for, as far as it is understood: what is not is told when it is
+/// carried out.
+pub(crate) fn lab(arguments: &RunArguments) -> Option<String> {
+    let scenario = scenario::of(arguments);
+    let (draft, _) = scenario::as_written(scenario.as_deref(), typed(arguments).ok()?).ok()?;
+    let name = target_name(&draft);
+    let info = targets().into_iter().find(|info| info.name == name)?;
+    draft.lab.or_else(|| info.labs.first().cloned())
+}
+
+/// What can be tested of the target that a draft is about.
+pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
+    let name = target_name(draft);
+    if name == maelstrom::LAB {
+        return Ok(maelstrom::info());
+    }
+    match &draft.system {
+        Some(system) if name == own::NAME => Ok(own::info(system, draft.external.as_ref())),
+        _ => {
+            let info = targets().into_iter().find(|info| info.name == name);
+            info.ok_or_else(|| Failure::usage(testimony_systems::unknown(&name)))
+        }
+    }
+}
+
+pub(crate) fn target_name(draft: &Draft) -> String {
+    let usual = match &draft.system {
+        Some(_) => own::NAME,
+        None if draft.lab.as_deref() == Some(maelstrom::LAB) => maelstrom::LAB,
+        None => testimony_systems::bundled::raft::NAME,
+    };
+    let target = draft.target.as_deref().unwrap_or(usual);
+    target
+        .split_once(':')
+        .map_or(target, |(name, _)| name)
+        .to_owned()
+}
+
+pub(crate) fn typed(arguments: &RunArguments) -> Result<Draft, Failure> {
+    let nodes = arguments.nodes.map(u32::try_from).transpose();
+    let clients = arguments.clients.map(u32::try_from).transpose();
+    Ok(Draft {
+        seed: arguments.seed,
+        target: arguments.target.clone(),
+        bug: arguments.bug.clone(),
+        lab: arguments.lab.clone(),
+        nodes: nodes
+            .context("--nodes is too large")
+            .map_err(Failure::usage)?,
+        clients: clients
+            .context("--clients is too large")
+            .map_err(Failure::usage)?,
+        clients_at: arguments.clients_at,
+        rate: arguments.rate,
+        time: arguments.time,
+        workload: arguments.workload.as_deref().map(workload).transpose()?,
+        nemesis: nemesis(arguments.nemesis.as_ref())?,
+        program: (!arguments.program.is_empty()).then(|| arguments.program.clone()),
+        ..Draft::default()
+    })
+}
+
+pub(crate) fn workload(word: &str) -> Result<WorkloadDraft, Failure> {
+    let known = WorkloadKind::ALL.map(WorkloadKind::name).join(", ");
+    let unknown = || Failure::usage(anyhow!("no workload is called {word:?}; there are {known}"));
+    let name = WorkloadKind::from_name(word).ok_or_else(unknown)?;
+    Ok(WorkloadDraft {
+        name: Some(name),
+        ..WorkloadDraft::default()
+    })
+}
+
+pub(crate) fn nemesis(words: Option<&Vec<String>>) -> Result<Option<NemesisDraft>, Failure> {
+    let Some(words) = words else {
+        return Ok(None);
+    };
+    NemesisDraft::from_words(&words.join(","))
+        .map(Some)
+        .map_err(Failure::usage)
+}

@@ -1,0 +1,126 @@
+//! Which scenario a call is about, and what was typed over it.
+//!
+//! A run that was meant for a system of one's own and tests another is green for ever. So a
+//! scenario that is here is not passed over, one that says nothing is refused, and where nothing
+//! names a system it is said which one was tested.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow};
+use testimony_engine::Draft;
+use testimony_lab::maelstrom;
+
+use crate::files::run_folder::SIMULATED_LAB;
+use crate::shell::args::RunArguments;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// The file that `testimony init` writes and `testimony run` looks for.
+const USUAL: &str = "scenario.toml";
+
+/// Said first and last where nothing names a system.
+pub(crate) const BUNDLED: &str = "the system under test is the Raft that comes with Testimony, \
+                                  since nothing names another; `testimony init` writes a scenario \
+                                  for yours";
+
+/// The scenario of a run: the one that was typed, or the usual one if it is here and no target, bug
+/// or lab was typed.
+pub(crate) fn of(arguments: &RunArguments) -> Option<PathBuf> {
+    let is_typed = [&arguments.target, &arguments.bug, &arguments.lab]
+        .iter()
+        .any(|word| word.is_some());
+    let usual = || (!is_typed && is_here()).then(|| USUAL.into());
+    arguments.scenario.clone().or_else(usual)
+}
+
+/// What to say of the usual scenario, if it is here and was not typed.
+pub(crate) fn remark(arguments: &RunArguments) -> Option<&'static str> {
+    let is_named = arguments.target.is_some() || arguments.bug.is_some();
+    match of(arguments) {
+        _ if arguments.scenario.is_some() || !is_here() => None,
+        Some(_) => Some("scenario.toml is here, and taken since no target, bug or lab was typed"),
+        None if is_named => None,
+        None => {
+            Some("scenario.toml is here, and left out since a lab was typed: type its name, too")
+        }
+    }
+}
+
+fn is_here() -> bool {
+    Path::new(USUAL).is_file()
+}
+
+/// Whether somebody said what to test. Who asks for a planted bug knows whose it is.
+pub(crate) fn names_a_system(draft: &Draft) -> bool {
+    draft.target.is_some()
+        || draft.bug.is_some()
+        || draft.system.is_some()
+        || draft.lab.as_deref() == Some(maelstrom::LAB)
+}
+
+/// What was typed, over what a scenario says, if there is one.
+pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> {
+    let (draft, was_simulated) = as_written(path, typed)?;
+    match draft.lab.clone() {
+        Some(lab) if was_simulated && lab != SIMULATED_LAB => Ok(outside(draft, &lab)),
+        _ => Ok(draft),
+    }
+}
+
+/// The same as it was written, and whether the scenario is that of a simulation.
+pub(crate) fn as_written(path: Option<&Path>, typed: Draft) -> Result<(Draft, bool), Failure> {
+    let Some(path) = path else {
+        return Ok((typed, false));
+    };
+    let name = path.display().to_string();
+    let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
+    let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
+    let scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
+    if scenario == Draft::default() {
+        return Err(Failure::usage(anyhow!(
+            "{name} says nothing, not even what to test; remove it, and `testimony init {name}` \
+             writes one to start from"
+        )));
+    }
+    let simulated = scenario.lab.as_deref() == Some(SIMULATED_LAB);
+    Ok((scenario.overlay(typed), simulated))
+}
+
+/// What to type for something that is no scenario, if another command takes it.
+fn mistaken(path: &Path) -> Option<anyhow::Error> {
+    const HISTORIES: [&str; 8] = ["jsonl", "json", "edn", "csv", "txt", "log", "zst", "gz"];
+    let name = testimony_lab::quoted(&path.display().to_string());
+    if path.join("plan.toml").is_file() {
+        return Some(anyhow!(
+            "{name} is a run's folder: `testimony replay {name}` runs it again"
+        ));
+    }
+    let is_history = path.is_file() && HISTORIES.contains(&path.extension()?.to_str()?);
+    is_history.then(|| anyhow!("{name} is no scenario: `testimony check {name}` judges a history"))
+}
+
+/// A plan that was found in simulation, for another lab: without what only a simulation can do.
+/// It says so, and that the timing is not fixed there.
+fn outside(mut draft: Draft, lab: &str) -> Draft {
+    terminal::tell(
+        "this plan was made for the simulated lab; here the times of messages, disks and clocks \
+         are what they are, so that the same plan need not show the same",
+    );
+    if draft.site_delays.take().is_some() {
+        terminal::tell("left out: how far the sites are apart: only a simulation knows that");
+    }
+    if let Some(injections) = &mut draft.injections {
+        let (kept, left): (Vec<_>, Vec<_>) = std::mem::take(injections)
+            .into_iter()
+            .partition(|injection| injection.kind.is_possible_in(lab));
+        *injections = kept;
+        for injection in left {
+            terminal::tell(&format!(
+                "left out: injection {}, {}: only a simulation can do that",
+                injection.id, injection.kind
+            ));
+        }
+    }
+    draft
+}

@@ -1,0 +1,10 @@
+//! The program as a process: arguments, standard streams, exit codes, limits, clock and chance.
+
+pub(crate) mod args;
+pub(crate) mod chance;
+pub(crate) mod deadline;
+pub(crate) mod failure;
+pub(crate) mod limits;
+pub(crate) mod memory;
+pub(crate) mod stopwatch;
+pub(crate) mod terminal;

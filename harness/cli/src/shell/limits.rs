@@ -1,0 +1,106 @@
+//! The limits that a person gives, as the budget that the checker keeps.
+
+use std::num::NonZero;
+use std::thread::available_parallelism;
+use std::time::Duration;
+
+use testimony_checker::Budget;
+
+use crate::shell::args::Limits;
+use crate::shell::deadline::Deadline;
+use crate::shell::memory;
+
+/// The time limit of who gives none.
+const USUAL: Duration = Duration::from_secs(60);
+
+/// The least that is allowed for a second look, so that the whole ends within a second of the
+/// limit where that is all it takes.
+const GRACE: Duration = Duration::from_millis(500);
+
+impl Limits {
+    /// Starts the clock. The budget holds until the deadline is dropped.
+    pub(crate) fn start(&self) -> (Budget, Deadline) {
+        self.start_with(self.time_limit)
+    }
+
+    /// How long the reasons of a violation may take that was found after so many seconds. What they
+    /// leave is judged once more.
+    pub(crate) fn for_reasons(&self, found_after: f64) -> Duration {
+        let found_after = seconds(found_after);
+        let left = self.time_limit.saturating_sub(found_after);
+        left - to_judge_again(found_after).min(left / 2)
+    }
+
+    /// The same as [`start`](Limits::start) to judge that, after so many seconds: with the time
+    /// that is left, and with enough in any case, for what was found in time is not to be lost.
+    pub(crate) fn judge_again(&self, after: f64, found_after: f64) -> (Budget, Deadline) {
+        let left = self.time_limit.saturating_sub(seconds(after));
+        self.start_with(left.max(to_judge_again(seconds(found_after))))
+    }
+
+    /// The same for what can be done without, after so many seconds.
+    pub(crate) fn with_what_is_left(&self, after: f64) -> (Budget, Deadline) {
+        self.start_with(self.time_limit.saturating_sub(seconds(after)))
+    }
+
+    fn start_with(&self, time: Duration) -> (Budget, Deadline) {
+        let deadline = Deadline::after(time);
+        let budget = Budget {
+            steps: self.step_limit.unwrap_or(u64::MAX),
+            bytes: self.memory_limit.unwrap_or_else(memory::half_of_free),
+            stop: Some(deadline.flag()),
+            threads: self.threads.unwrap_or_else(cores),
+        };
+        (budget, deadline)
+    }
+
+    /// What a person types for those limits that may change the answer, if they are not the usual
+    /// ones.
+    pub(crate) fn as_typed(&self) -> Vec<String> {
+        let mut words = Vec::new();
+        if self.time_limit != USUAL {
+            let limit = humantime::format_duration(self.time_limit).to_string();
+            words.push(format!("--time-limit {}", testimony_lab::quoted(&limit)));
+        }
+        if let Some(bytes) = self.memory_limit {
+            words.push(format!("--memory-limit {bytes}B"));
+        }
+        if let Some(steps) = self.step_limit {
+            words.push(format!("--step-limit {steps}"));
+        }
+        words
+    }
+}
+
+fn seconds(seconds: f64) -> Duration {
+    Duration::try_from_secs_f64(seconds).unwrap_or_default()
+}
+
+/// What it may take to find again what was found after so long, with one thread busy elsewhere.
+fn to_judge_again(found_after: Duration) -> Duration {
+    found_after * 2 + GRACE
+}
+
+/// How many threads this machine runs at once.
+pub(crate) fn cores() -> usize {
+    available_parallelism().map_or(1, NonZero::get)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reasons_leave_time_to_judge_once_more() {
+        let limits = Limits {
+            time_limit: Duration::from_secs(60),
+            memory_limit: None,
+            step_limit: None,
+            threads: None,
+        };
+        for (found_after, reasons) in [(0.0, 59.5), (1.0, 56.5), (40.0, 10.0), (70.0, 0.0)] {
+            let allowed = limits.for_reasons(found_after).as_secs_f64();
+            assert!((allowed - reasons).abs() < 0.01, "{found_after}: {allowed}");
+        }
+    }
+}
