@@ -1,14 +1,19 @@
 //! The entry points: a history and a model in, a judgement out.
 
+pub mod beginning;
+pub(crate) mod columns;
+pub(crate) mod recorded;
+
 use testimony_history::{Answer, Call, History, Model as Kind, Outcome, RecordedHistory, Value};
 
-use crate::budget::Budget;
-use crate::counterexample;
-use crate::court::{Court, RecordedCourt, Ruled, Ruling, TypedCourt};
-use crate::model::Model;
-use crate::models::{Bundled, decode, for_bundled, verify_recorded_witness};
-use crate::verdict::{Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness};
-use crate::witness::WitnessError;
+use crate::shrink;
+use crate::shrink::judge::{Court, Ruled, Ruling, TypedCourt};
+use crate::spec::budget::Budget;
+use crate::spec::decode::{Bundled, decode, for_bundled, verify_recorded_witness};
+use crate::spec::model::Model;
+use crate::spec::verdict::{Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness};
+use crate::spec::witness::WitnessError;
+use recorded::RecordedCourt;
 
 /// Judges a history against a model. The verdict comes with its evidence, which has been verified;
 /// if it does not hold the verdict is undecided. Time is exponential in the number of operations
@@ -61,7 +66,7 @@ pub(crate) fn conclude_recorded(
     budget: &Budget,
 ) -> Verdict {
     for_bundled!(model, B => match RecordedCourt::<B>::new(model, initial) {
-        Ok(court) => counterexample::find(&court, history, key, furthest, budget),
+        Ok(court) => shrink::find(&court, history, key, furthest, budget),
         Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
     })
 }
@@ -208,7 +213,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
         Ruled::Illegal(key, furthest) => {
             let verdict = Verdict::Undecided(not_concluded(&key, furthest));
             let budget = budget.clone();
-            let conclude = move || counterexample::find(&*court, history, &key, furthest, &budget);
+            let conclude = move || shrink::find(&*court, history, &key, furthest, &budget);
             Decision::illegal(judgement(verdict), conclude)
         }
     }

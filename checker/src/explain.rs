@@ -3,19 +3,14 @@
 //! Every sentence is a true statement about the history that the counterexample is from. "Once",
 //! "nothing else" and "again" are not true of a history because they are of a part of it.
 
-#[cfg(test)]
-mod agrees;
-mod cell;
 pub(crate) mod frontier;
-mod growth;
-pub(crate) mod objects;
-mod order;
-mod recurrence;
+pub(crate) mod scene;
 pub(crate) mod words;
 
 use testimony_history::{Model as Kind, RecordedHistory, Value};
 
-use crate::models::{Bundled, Keyed, decode};
+use crate::spec::decode::{Bundled, decode};
+use crate::spec::keyed::Keyed;
 use words::Words;
 
 /// An answer with no more elements than this is told whole, also with those that play no part.
@@ -129,9 +124,11 @@ pub(crate) fn explain_recorded<B: Bundled>(
 ) -> Explanation {
     let words = Words::of_original(kind, history, original).anchored_at(anchor);
     let known = match kind {
-        Kind::Register | Kind::CasRegister | Kind::Kv => order::explain(initial, history, &words),
+        Kind::Register | Kind::CasRegister | Kind::Kv => {
+            crate::objects::register::explain::explain(initial, history, &words)
+        }
         Kind::Counter | Kind::Set | Kind::Queue | Kind::Mutex | Kind::Log => {
-            objects::explain(kind, initial, history, &words)
+            scene::explain(kind, initial, history, &words)
         }
     };
     let anywhere = known.is_some() && holds_anywhere(kind);

@@ -72,36 +72,18 @@
 //! - [`Stream`]: the same verdicts while the history is still being written.
 //! - [`oracle`]: brute force for a dozen operations, which shares nothing with the search.
 
-#[cfg(test)]
-mod arbitrary;
-mod automaton;
-pub mod beginning;
-pub mod budget;
 pub mod check;
-mod columns;
-mod counterexample;
-mod court;
-mod divisor;
-mod erasure;
-pub mod examination;
-mod excerpt;
-mod expert;
+pub mod consistency;
+mod decide;
 pub mod explain;
-mod folding;
-mod ladder;
-mod late_start;
-mod leap;
-pub mod model;
-pub mod models;
-pub mod oracle;
+mod objects;
+pub mod online;
 mod parallel;
-mod partition;
-mod refutation;
-mod relaxation;
 mod search;
 #[cfg(test)]
 #[path = "../tests/claims/seeds/mod.rs"]
 mod seeds;
+mod shrink;
 #[cfg(test)]
 #[path = "../tests/claims/simulated/mod.rs"]
 #[expect(
@@ -110,24 +92,32 @@ mod seeds;
 )]
 mod simulated;
 mod sorting;
-pub mod stream;
-mod table;
-mod trial;
-mod unheld;
-pub mod verdict;
-pub mod witness;
-mod zones;
+mod spec;
 
-pub use budget::Budget;
+pub use check::beginning;
+pub use check::columns::decide_compact;
 pub use check::{Decision, check, check_recorded, decide, decide_recorded, verify_recorded};
-pub use columns::decide_compact;
-pub use erasure::ELIDED;
 pub use explain::{Accusation, CycleEdge, Explanation, Why};
 pub use model::Model;
-pub use relaxation::GIVEN;
+pub use shrink::erasure::ELIDED;
+pub use shrink::reductions::GIVEN;
+pub use spec::budget::Budget;
+pub use spec::{budget, model, oracle, verdict, witness};
 pub use stream::{Stream, StreamLimits, StreamSize, StreamVerdict, Ticket, Violation};
 pub use verdict::{
     Algorithm, ConfirmedBy, Counterexample, Difficulty, Exhausted, Judgement, Note,
     PartitionWitness, Reason, Verdict, Witness,
 };
 pub use witness::{WitnessError, verify_witness};
+pub use {consistency as examination, online as stream};
+
+/// The bundled models. Each is one object; [`Keyed`](models::Keyed) makes a map of objects of it.
+pub mod models {
+    pub use crate::objects::counter::model::{self as counter, Counter};
+    pub use crate::objects::log::model::{self as log, Log};
+    pub use crate::objects::mutex::model::{self as mutex, Mutex};
+    pub use crate::objects::queue::model::{self as queue, Queue};
+    pub use crate::objects::register::model::{self as cell, Cell};
+    pub use crate::objects::set::model::{self as set, Set};
+    pub use crate::spec::keyed::{self, Keyed, KeyedInput};
+}

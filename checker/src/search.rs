@@ -28,32 +28,35 @@
 //!   has no completion at all; see [`lookahead`].
 //! - *Dominance.* What is dead with some optional operations used is dead with more of them used.
 
+mod automaton;
 mod breadth;
 mod candidates;
 mod configuration;
 mod found;
 mod limits;
 mod lookahead;
+mod priced_unknowns;
 mod prunings;
-mod thrift;
+pub(crate) mod table;
 mod trails;
 mod window;
 mod work;
 
-use crate::automaton::{Automaton, StateId};
-use crate::model::Model;
-use crate::partition::Op;
-use crate::table::DeadTable;
-use crate::verdict::Reason;
+use crate::online::rows::NONE;
+use crate::spec::model::Model;
+use crate::spec::partition::Op;
+use crate::spec::verdict::Reason;
+use automaton::{Automaton, StateId};
 use breadth::Breadth;
 use candidates::Lister;
 use configuration::Configuration;
 pub(crate) use found::{Answer, Found};
 pub(crate) use limits::Limits;
 use lookahead::Lookahead;
+pub(crate) use priced_unknowns::search_thriftily;
 pub(crate) use prunings::Prunings;
-pub(crate) use thrift::search_thriftily;
-use window::{Alike, NONE, Window};
+use table::DeadTable;
+use window::{Alike, Window};
 use work::LOOKS_PER_STEP;
 pub(crate) use work::Work;
 

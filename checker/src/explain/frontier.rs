@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use testimony_history::{History, Operation, Outcome};
 
 use super::Explanation;
-use crate::model::Model;
+use crate::spec::model::Model;
 
 /// The most configurations looked at, and the most work, where one takes the cube of the
 /// operations.

@@ -13,9 +13,8 @@ use testimony_history::{
 use super::NAMED;
 use deeds::{did_to_set, with_result};
 use times::{decimals, seconds};
-pub(crate) use values::plain;
-pub(super) use values::short;
 use values::with_gaps;
+pub(crate) use values::{plain, short};
 
 /// How to speak of the operations of one small history: as they were recorded, also where a
 /// counterexample has relaxed them.

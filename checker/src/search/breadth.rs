@@ -10,17 +10,18 @@
 //! Dominance holds among the configurations of a position as it holds among dead ones: what can be
 //! completed with some optional operations used can be completed with fewer used.
 
-use crate::automaton::{Automaton, StateId};
-use crate::model::Model;
-use crate::table::DeadTable;
-use crate::verdict::Reason;
-
+use super::automaton::{Automaton, StateId};
 use super::candidates::Lister;
 use super::configuration::Configuration;
 use super::lookahead::Lookahead;
+use super::table::DeadTable;
 use super::trails::Trails;
-use super::window::{NONE, Window};
-use super::{Answer, Found, LOOKS_PER_STEP, Limits, Prunings, Work, honest};
+use super::window::Window;
+use super::work::LOOKS_PER_STEP;
+use super::{Answer, Found, Limits, Prunings, Work, honest};
+use crate::online::rows::NONE;
+use crate::spec::model::Model;
+use crate::spec::verdict::Reason;
 
 /// The search for an order in breadth.
 pub(super) struct Breadth<'a, 'm, M: Model> {

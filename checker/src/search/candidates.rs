@@ -1,12 +1,12 @@
 //! What a search tries next from a configuration, and in which order.
 
-use crate::automaton::{Automaton, Label, StateId};
-use crate::budget::Budget;
-use crate::model::Model;
-
 use super::Prunings;
+use super::automaton::{Automaton, Label, StateId};
 use super::configuration::Configuration;
-use super::window::{NONE, Window};
+use super::window::Window;
+use crate::online::rows::NONE;
+use crate::spec::budget::Budget;
+use crate::spec::model::Model;
 
 /// Lists candidates; holds the scratch memory for it.
 pub(super) struct Lister<'w> {

@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use crate::automaton::{Label, StateId};
-
-use super::window::{Class, NONE, Window};
-use crate::partition::narrow;
+use super::automaton::{Label, StateId};
+use super::window::{Class, Window};
+use crate::online::rows::NONE;
+use crate::spec::partition::narrow;
 
 /// A configuration, and what is needed to move to a neighbouring one and back.
 pub(super) struct Configuration<'w> {

@@ -1,7 +1,7 @@
 //! What a search came to.
 
 use super::Work;
-use crate::verdict::Reason;
+use crate::spec::verdict::Reason;
 
 /// What a search found.
 #[derive(Clone, Debug, PartialEq, Eq)]

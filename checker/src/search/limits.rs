@@ -1,7 +1,7 @@
 //! How far a search may go.
 
-use crate::budget::Budget;
-use crate::verdict::Reason;
+use crate::spec::budget::Budget;
+use crate::spec::verdict::Reason;
 
 /// How often memory is looked at, in turns.
 const TURNS_PER_LOOK: u64 = 64;

@@ -9,11 +9,12 @@
 //! says nothing of what comes.
 
 use super::Prunings;
+use super::automaton::Automaton;
 use super::configuration::Configuration;
-use super::window::{NONE, Window};
-use crate::automaton::Automaton;
-use crate::model::Model;
-use crate::partition::narrow;
+use super::window::Window;
+use crate::online::rows::NONE;
+use crate::spec::model::Model;
+use crate::spec::partition::narrow;
 
 /// For each position of a window, what to look ahead to.
 pub(super) struct Lookahead {

@@ -5,13 +5,14 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
-use crate::budget::Budget;
-use crate::court::{Part, RecordedCourt};
-use crate::models::cell::{Cell, CellInput, CellOutput};
-use crate::models::counter::{Counter, CounterInput, CounterOutput};
-use crate::models::{Bundled, for_bundled};
-use crate::oracle;
+use crate::check::recorded::RecordedCourt;
+use crate::objects::counter::model::{Counter, CounterInput, CounterOutput};
+use crate::objects::register::model::{Cell, CellInput, CellOutput};
+use crate::shrink::judge::Part;
 use crate::simulated::{Fault, Schedule, simulate};
+use crate::spec::budget::Budget;
+use crate::spec::decode::{Bundled, for_bundled};
+use crate::spec::oracle;
 
 fn all_prunings() -> impl Iterator<Item = Prunings> {
     (0..32).map(|bits| Prunings {
@@ -263,7 +264,7 @@ fn the_search_in_breadth_finds_its_way_back_through_a_long_history() {
         let read = history.invoke(0, CounterInput::Read);
         history.complete(read, CounterOutput::Value(130 * (round + 1)));
     }
-    let court = crate::court::TypedCourt {
+    let court = crate::shrink::judge::TypedCourt {
         model: &Counter::new(0),
     };
     let parts = court.split(&history.finish());
@@ -307,7 +308,7 @@ fn looking_ahead_saves_most_of_the_steps_where_texts_grow() {
     for wrong in [false, true] {
         let history = appending(5, wrong);
         let model = Cell::default();
-        let court = crate::court::TypedCourt { model: &model };
+        let court = crate::shrink::judge::TypedCourt { model: &model };
         let ops = &court.split(&history)[0].ops;
         let budget = Budget::for_tests();
         let limits = Limits {

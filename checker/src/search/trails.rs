@@ -1,7 +1,7 @@
 //! How each of many configurations was come to.
 
-use super::window::NONE;
-use crate::partition::narrow;
+use crate::online::rows::NONE;
+use crate::spec::partition::narrow;
 
 /// Which operations led to each configuration, as chains that share their beginnings.
 #[derive(Debug, Default)]

@@ -6,11 +6,11 @@
 //! operations have happened. Optional operations never return; each has a bit of its own for good.
 
 use rustc_hash::FxHashMap;
-
-use crate::automaton::{Automaton, Label};
-use crate::model::Model;
-use crate::partition::{Op, narrow};
 use testimony_history::Position;
+
+use super::automaton::{Automaton, Label};
+use crate::spec::model::Model;
+use crate::spec::partition::{Op, narrow};
 
 pub(crate) const NONE: u32 = u32::MAX;
 

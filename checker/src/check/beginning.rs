@@ -1,0 +1,182 @@
+//! Judges histories that do not say what their objects started as.
+//!
+//! A recording of a store that was not empty has reads of what no recorded call wrote. If any first
+//! value explains them, the history is no violation; if none does, it is illegal whatever was
+//! there.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use testimony_history::{CompactHistory, Model, RecordedHistory, Value};
+
+use super::decide_recorded;
+use crate::objects::guesses::Guesses;
+use crate::spec::budget::Budget;
+use crate::spec::verdict::{Counterexample, Exhausted, Judgement, Reason, Verdict, Witness};
+
+/// What a history comes to whose objects may have started as anything.
+#[derive(Clone, Debug)]
+pub struct AnyBeginning {
+    /// Linearizable if each key has a first value that explains it; illegal if a key has none.
+    pub judgement: Judgement,
+    /// The keys that have to start as something, with that value; of an illegal key, the value that
+    /// its counterexample starts with.
+    pub beginnings: Vec<(Option<Value>, Value)>,
+}
+
+impl AnyBeginning {
+    /// The one value that every key which needs one started as.
+    pub fn common(&self) -> Option<&Value> {
+        let mut values = self.beginnings.iter().map(|(_, value)| value);
+        let first = values.next()?;
+        values.all(|value| value == first).then_some(first)
+    }
+}
+
+/// Judges each key of a history from whatever value explains it. Takes as long as
+/// [`check_recorded`](crate::check_recorded) for each value that may have been there at first:
+/// those that were seen before anything was surely changed.
+///
+/// ```
+/// use testimony_checker::{Budget, Verdict, beginning::check_from_any};
+/// use testimony_history::{Model, ReadOptions, Value, read};
+///
+/// let read_zero = br#"{"testimony":1,"model":"register"}
+/// {"process":0,"type":"invoke","f":"read"}
+/// {"process":0,"type":"ok","f":"read","value":0}
+/// "#;
+/// let recording = read(read_zero, &ReadOptions::default())?;
+/// let (history, _) = recording.history(Model::Register)?;
+/// let found = check_from_any(Model::Register, &history, &Budget::for_tests());
+/// assert!(matches!(found.judgement.verdict, Verdict::Linearizable(_)));
+/// assert_eq!(found.common(), Some(&Value::Int(0)));
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
+pub fn check_from_any(model: Model, history: &RecordedHistory, budget: &Budget) -> AnyBeginning {
+    let mut all = AnyBeginning {
+        judgement: nothing_judged(),
+        beginnings: Vec::new(),
+    };
+    let mut witness = Witness::default();
+    let mut undecided: Option<Exhausted> = None;
+    for (key, part) in by_key(model, history) {
+        let (judgement, beginning) = from_any(model, &part, budget);
+        all.beginnings
+            .extend(beginning.map(|value| (key.clone(), value)));
+        match add(&mut all.judgement, judgement) {
+            Verdict::Linearizable(of_key) => witness.partitions.extend(of_key.partitions),
+            Verdict::Undecided(why) => {
+                let partitions = undecided.as_ref().map_or(0, |first| first.partitions) + 1;
+                let first = undecided.get_or_insert(Exhausted { key, ..why });
+                first.partitions = partitions;
+            }
+            illegal @ Verdict::Illegal(_) => {
+                all.judgement.verdict = illegal;
+                return all;
+            }
+        }
+    }
+    all.judgement.verdict = match undecided {
+        Some(why) => Verdict::Undecided(why),
+        None => Verdict::Linearizable(witness),
+    };
+    all
+}
+
+fn nothing_judged() -> Judgement {
+    Judgement {
+        verdict: Verdict::Linearizable(Witness::default()),
+        operations: 0,
+        partitions: 0,
+        steps: 0,
+        stored: 0,
+        algorithms: Vec::new(),
+    }
+}
+
+/// Adds what a key cost to the whole, and gives its verdict.
+fn add(whole: &mut Judgement, part: Judgement) -> Verdict {
+    whole.operations += part.operations;
+    whole.partitions += part.partitions;
+    whole.steps += part.steps;
+    whole.stored += part.stored;
+    let all: BTreeSet<_> = whole
+        .algorithms
+        .iter()
+        .chain(&part.algorithms)
+        .copied()
+        .collect();
+    whole.algorithms = all.into_iter().collect();
+    part.verdict
+}
+
+/// The operations on each key, with what the whole history says about their order.
+fn by_key(
+    model: Model,
+    history: &RecordedHistory,
+) -> impl Iterator<Item = (Option<Value>, RecordedHistory)> {
+    let mut numbers: BTreeMap<Option<Value>, Vec<u32>> = BTreeMap::new();
+    for (number, operation) in (0..).zip(history.operations()) {
+        let key = operation.input.key.clone();
+        numbers.entry(key).or_default().push(number);
+    }
+    let history = CompactHistory::of(model, history);
+    let parts = numbers.into_iter();
+    parts.map(move |(key, numbers)| (key, history.select(&numbers)))
+}
+
+/// Judges one key, and says what it started as if it cannot have started as nothing.
+fn from_any(model: Model, part: &RecordedHistory, budget: &Budget) -> (Judgement, Option<Value>) {
+    let plain = decide_recorded(model, None, part, budget);
+    if !plain.is_illegal() {
+        return (plain.conclude(), None);
+    }
+    let guesses = Guesses::of(model, part);
+    let mut undecided = None;
+    for value in &guesses.values {
+        let decision = decide_recorded(model, Some(value), part, budget);
+        if decision.is_undecided() {
+            undecided.get_or_insert(decision);
+        } else if !decision.is_illegal() {
+            return (decision.conclude(), Some(value.clone()));
+        }
+    }
+    if let Some(decision) = undecided {
+        return (decision.conclude(), None);
+    }
+    if !guesses.are_all {
+        let mut judgement = plain.conclude();
+        judgement.verdict = Verdict::Undecided(Exhausted::because(Reason::Reading(
+            "something may have been there at first that explains it: `--initial JSON` says what \
+             (of a queue, a set or a log `[]` is nothing)"
+                .to_owned(),
+        )));
+        return (judgement, None);
+    }
+    illegal_from_any(model, part, plain.conclude(), &guesses, budget)
+}
+
+/// The contradiction from nothing, if it is one from any beginning; else that from the likeliest.
+/// Or else the words would blame what may have been there at first.
+fn illegal_from_any(
+    model: Model,
+    part: &RecordedHistory,
+    plain: Judgement,
+    guesses: &Guesses,
+    budget: &Budget,
+) -> (Judgement, Option<Value>) {
+    let holds = |found: &Counterexample, value: &Value| {
+        decide_recorded(model, Some(value), &found.operations, budget).is_illegal()
+    };
+    match (&plain.verdict, guesses.values.first()) {
+        (Verdict::Illegal(found), Some(likeliest))
+            if !guesses.was_empty && !guesses.values.iter().all(|value| holds(found, value)) =>
+        {
+            let judgement = decide_recorded(model, Some(likeliest), part, budget).conclude();
+            (judgement, Some(likeliest.clone()))
+        }
+        _ => (plain, None),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,200 @@
+//! Judging histories in columns: what the fast algorithms cover is judged where it lies, and only
+//! the rest is made into operations.
+//!
+//! A register of ten million operations is decided in the time that it takes to look at each of
+//! them a few times, so nothing here makes an object of one. What no fast algorithm covers is
+//! judged as by [`decide_recorded`](crate::decide_recorded).
+
+mod replay;
+mod rest;
+
+use testimony_history::{CompactHistory, Model as Kind, Value};
+
+use super::{Decision, conclude_recorded};
+use crate::decide::keys::Keys;
+use crate::objects::register::columns::Columns;
+use crate::objects::register::zones::{Conflict, Zoned};
+use crate::shrink::judge::Ruled;
+use crate::sorting::Sorting;
+use crate::spec::budget::Budget;
+use crate::spec::decode::canonical;
+use crate::spec::verdict::{
+    Algorithm, Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness,
+};
+use rest::Rest;
+
+/// Decides a history in columns against the model that it is of; the same verdicts as
+/// [`decide_recorded`](crate::decide_recorded), and for registers and maps whose values are written
+/// once each, in linear time and some sixty bytes an operation. Each key is an object of its own,
+/// and starts as `initial`.
+pub fn decide_compact<'a>(
+    initial: Option<&Value>,
+    history: &'a CompactHistory,
+    budget: &Budget,
+) -> Decision<'a> {
+    let docket = Docket {
+        history,
+        keys: Keys::in_history(history, threads_for(history, budget)),
+        initial: initial.cloned(),
+        budget: budget.clone(),
+    };
+    if has_registers(history.model()) && !budget.stopped() {
+        docket.decide_registers()
+    } else {
+        let excused = vec![true; docket.keys.len() as usize];
+        docket.decide_rest(&excused, Vec::new())
+    }
+}
+
+/// A history to be judged.
+struct Docket<'a> {
+    history: &'a CompactHistory,
+    keys: Keys,
+    initial: Option<Value>,
+    budget: Budget,
+}
+
+impl<'a> Docket<'a> {
+    fn decide_registers(self) -> Decision<'a> {
+        let initial = self.initial.as_ref().map(canonical).unwrap_or_default();
+        let initial = self.history.values().find(&initial);
+        let threads = threads_for(self.history, &self.budget);
+        let zones =
+            crate::objects::register::columns::zones(self.history, &self.keys, initial, threads);
+        if zones.excuse_all() {
+            let excused = vec![true; self.keys.len() as usize];
+            return self.decide_rest(&excused, Vec::new());
+        }
+        let Zoned {
+            order,
+            conflicts,
+            excused,
+        } = zones.judge(&Columns(self.history), threads);
+        let smallest = |conflict: &Conflict| {
+            let key = conflict.register;
+            (self.keys.operations(key), key)
+        };
+        if let Some(conflict) = conflicts.into_iter().min_by_key(smallest) {
+            return self.illegal(&excused, conflict);
+        }
+        match crate::objects::register::columns::replay::registers(
+            self.history,
+            &self.keys,
+            initial,
+            &excused,
+            &order,
+        ) {
+            Ok(()) => self.decide_rest(&excused, order),
+            Err(why) => self.gave_up(&excused, Reason::EvidenceFailed(why)),
+        }
+    }
+
+    /// What is known before there is a verdict.
+    fn judgement(&self, excused: &[bool]) -> Judgement {
+        let judged = (0..self.keys.len()).filter(|&key| !excused[key as usize]);
+        let steps: usize = judged.map(|key| self.keys.operations(key)).sum();
+        let by_zones = excused.contains(&false).then_some(Algorithm::Zones);
+        Judgement {
+            verdict: Verdict::Undecided(undecided(Reason::Stopped, steps as u64)),
+            operations: self.history.len(),
+            partitions: self.keys.len() as usize,
+            steps: steps as u64,
+            stored: 0,
+            algorithms: by_zones.into_iter().collect(),
+        }
+    }
+
+    fn gave_up(&self, excused: &[bool], reason: Reason) -> Decision<'a> {
+        let mut judgement = self.judgement(excused);
+        judgement.verdict = Verdict::Undecided(undecided(reason, judgement.steps));
+        Decision::concluded(judgement)
+    }
+
+    fn illegal(self, excused: &[bool], conflict: Conflict) -> Decision<'a> {
+        let judgement = self.judgement(excused);
+        let key = self.keys.value(self.history, conflict.register);
+        let operations = self.keys.operations(conflict.register);
+        let conclude = move || {
+            let (model, initial) = (self.history.model(), self.initial.as_ref());
+            let small = conflict.history(self.history);
+            let verdict = conclude_recorded(model, initial, &small, (&key, None), &self.budget);
+            conflict.note(verdict, self.history, operations)
+        };
+        Decision::illegal(judgement, conclude)
+    }
+
+    /// Decides what no fast algorithm covers, key by key. `order` is that of all the others.
+    fn decide_rest(self, excused: &[bool], order: Vec<Vec<u32>>) -> Decision<'a> {
+        if self.budget.stopped() {
+            return self.gave_up(excused, Reason::Stopped);
+        }
+        let mut judgement = self.judgement(excused);
+        let rest = Rest::of(self.history, &self.keys, excused);
+        let ruling = match rest.rule(self.initial.as_ref(), &self.budget) {
+            Ok(ruling) => ruling,
+            Err(reason) => {
+                judgement.verdict = Verdict::Undecided(Exhausted::because(reason));
+                return Decision::concluded(judgement);
+            }
+        };
+        judgement.steps += ruling.work.steps;
+        judgement.stored += ruling.work.stored;
+        judgement.algorithms.extend(ruling.algorithms);
+        judgement.algorithms.order_by_key(|&algorithm| algorithm);
+        judgement.algorithms.dedup();
+        match ruling.decision {
+            Ruled::Orders(slow) => {
+                Decision::linearizable(judgement, move || self.witness(&order, &slow))
+            }
+            Ruled::Undecided(why) => {
+                judgement.verdict = Verdict::Undecided(why);
+                Decision::concluded(judgement)
+            }
+            Ruled::Illegal(key, furthest) => {
+                let numbers = rest.numbers;
+                Decision::illegal(judgement, move || {
+                    let rest = self.history.select(&numbers);
+                    let (model, initial) = (self.history.model(), self.initial.as_ref());
+                    conclude_recorded(model, initial, &rest, (&key, furthest), &self.budget)
+                })
+            }
+        }
+    }
+
+    /// The orders of all keys: of some in one, of the others each by itself.
+    fn witness(&self, order: &[Vec<u32>], slow: &[(Option<Value>, Vec<u32>)]) -> Witness {
+        let keys = 0..self.keys.len();
+        let mut partitions: Vec<PartitionWitness> = keys
+            .map(|key| PartitionWitness {
+                key: self.keys.value(self.history, key),
+                order: Vec::with_capacity(self.keys.operations(key)),
+            })
+            .collect();
+        let slow = slow.iter().map(|(_, order)| order);
+        for &op in order.iter().chain(slow).flatten() {
+            let key = self.keys.number(self.history.rows()[op as usize].key) as usize;
+            partitions[key].order.push(self.history.index(op as usize));
+        }
+        Witness { partitions }
+    }
+}
+
+/// As many threads as there is work for.
+fn threads_for(history: &CompactHistory, budget: &Budget) -> usize {
+    let worthwhile = history.len() / OPERATIONS_EACH;
+    budget.threads.clamp(1, worthwhile.max(1))
+}
+
+/// What a thread must have to do: to start one takes as long as to judge some thousand operations.
+const OPERATIONS_EACH: usize = 1 << 14;
+
+fn has_registers(model: Kind) -> bool {
+    matches!(model, Kind::Register | Kind::CasRegister | Kind::Kv)
+}
+
+fn undecided(reason: Reason, steps: u64) -> Exhausted {
+    Exhausted {
+        steps,
+        ..Exhausted::because(reason)
+    }
+}

@@ -1,0 +1,134 @@
+//! The keys that no fast algorithm covers, judged each for itself by their operations.
+//!
+//! An operation with all that a report says of it takes some three hundred bytes. Judges look at
+//! less than half of that, so that is all they are given. Whole operations are made once there is
+//! something to be explained.
+
+use testimony_history::Value;
+use testimony_history::compact::{CompactHistory, Fate, NEVER, Row};
+
+use super::replay;
+use crate::check::in_the_file;
+use crate::check::recorded::RecordedCourt;
+use crate::decide::keys::Keys;
+use crate::shrink::judge::{Part, Ruled, Ruling};
+use crate::spec::budget::Budget;
+use crate::spec::decode::{Bundled, decode_row, for_bundled};
+use crate::spec::partition::{Op, Partition, malformed, too_many};
+use crate::spec::verdict::Reason;
+
+/// The operations on some keys of a history.
+pub(super) struct Rest<'a> {
+    history: &'a CompactHistory,
+    keys: &'a Keys,
+    /// Whether a key is among them, by its number.
+    chosen: &'a [bool],
+    /// The operations that may have happened.
+    pub(super) numbers: Vec<u32>,
+}
+
+impl<'a> Rest<'a> {
+    pub(super) fn of(history: &'a CompactHistory, keys: &'a Keys, chosen: &'a [bool]) -> Self {
+        let mut numbers = Vec::new();
+        if chosen.contains(&true) {
+            let is_one =
+                |row: &Row| row.fate != Fate::Failed && chosen[keys.number(row.key) as usize];
+            let rows = (0..).zip(history.rows());
+            numbers.extend(rows.filter_map(|(number, row)| is_one(row).then_some(number)));
+        }
+        Rest {
+            history,
+            keys,
+            chosen,
+            numbers,
+        }
+    }
+
+    /// Decides them. Orders are by number in the history, and have been replayed; an operation that
+    /// nothing gets past is by place in `numbers`.
+    pub(super) fn rule(&self, initial: Option<&Value>, budget: &Budget) -> Result<Ruling, Reason> {
+        for_bundled!(self.history.model(), B => self.rule_by::<B>(initial, budget))
+    }
+
+    fn rule_by<B: Bundled>(
+        &self,
+        initial: Option<&Value>,
+        budget: &Budget,
+    ) -> Result<Ruling, Reason> {
+        let court = RecordedCourt::<B>::new(self.history.model(), initial);
+        let court = court.map_err(Reason::NotCovered)?;
+        let mut ruling = {
+            let parts = self.parts::<B>().map_err(Reason::NotCovered)?;
+            court.rule_on(&parts, budget)
+        };
+        match &mut ruling.decision {
+            Ruled::Orders(orders) => {
+                for place in orders.iter_mut().flat_map(|(_, order)| order) {
+                    *place = self.numbers[*place as usize];
+                }
+                let replayed = replay::objects(court.object(), self.history, &self.numbers, orders);
+                replayed.map_err(|error| Reason::EvidenceFailed(error.to_string()))?;
+            }
+            Ruled::Undecided(why) => {
+                let whole = self.history.select(&self.numbers);
+                *why = in_the_file(why.clone(), &court, &whole);
+            }
+            Ruled::Illegal(..) => {}
+        }
+        Ok(ruling)
+    }
+
+    /// The operations by key, smallest key first, as judges take them.
+    fn parts<B: Bundled>(&self) -> Result<Vec<Part<B>>, String> {
+        self.malformed().map_or(Ok(()), Err)?;
+        let mut parts: Vec<Part<B>> = Vec::new();
+        let mut part_of = vec![0; self.keys.len() as usize];
+        for key in (0..self.keys.len()).filter(|&key| self.chosen[key as usize]) {
+            part_of[key as usize] = parts.len();
+            parts.push(Partition {
+                key: self.keys.value(self.history, key),
+                ops: Vec::with_capacity(self.keys.operations(key)),
+            });
+        }
+        for (source, &number) in (0..).zip(&self.numbers) {
+            let row = &self.history.rows()[number as usize];
+            let (input, seen) = decode_row::<B>(self.history, number as usize)?;
+            let part = &mut parts[part_of[self.keys.number(row.key) as usize]];
+            part.ops.push(Op {
+                source,
+                input,
+                seen,
+                called: row.called,
+                returned: row.fate.happened().then_some(row.returned),
+                after: None,
+            });
+        }
+        if !self.history.links().is_empty() {
+            parts.iter_mut().for_each(|part| self.link(&mut part.ops));
+        }
+        Ok(parts)
+    }
+
+    /// Says which operations come after which although positions do not.
+    fn link<I, O>(&self, ops: &mut [Op<I, O>]) {
+        let numbers = ops.iter().map(|op| self.numbers[op.source as usize]);
+        let numbers: Vec<u32> = numbers.collect();
+        for (at, &number) in numbers.iter().enumerate() {
+            let before = self.history.linked_among(number, &numbers);
+            // An unknown one may take effect late.
+            ops[at].after = before.filter(|&before| ops[before as usize].returned.is_some());
+        }
+    }
+
+    /// What is wrong with the history, if it is one that nobody can judge.
+    fn malformed(&self) -> Option<String> {
+        let rows = self.numbers.iter();
+        let mut rows = rows.map(|&number| &self.history.rows()[number as usize]);
+        let is_odd =
+            |row: &Row| row.fate.happened() && (row.returned == NEVER || row.returned < row.called);
+        too_many(self.numbers.len()).or_else(|| {
+            let odd = rows.any(is_odd);
+            odd.then(|| malformed(&self.history.select(&self.numbers)))?
+        })
+    }
+}

@@ -1,0 +1,233 @@
+//! One key of a log or of a set: an object of which each answer shows some elements there, and
+//! others not there yet.
+//!
+//! An *entry* is an element that is there for good once it is there, and of which it is known who
+//! puts it there: in a log what one append appends, in a set what is never removed. All else is
+//! hidden: answers about it are counted, and nothing is claimed to hold that they could have
+//! broken.
+
+mod behind;
+mod places;
+mod promises;
+
+use super::{Answers, Missing, Span};
+use crate::objects::register::consistency::sessions::acts_of_sessions;
+use crate::objects::register::consistency::staleness::Stale;
+use crate::objects::register::consistency::versions::{Moment, NEVER};
+use crate::spec::partition::narrow;
+
+/// An element that is there for good once it is there.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Entry {
+    /// When the first of those who may have put it there was called.
+    pub(crate) start: Moment,
+    /// When it was surely there: somebody who put it there, or who saw it, had ended. [`NEVER`] if
+    /// nobody knows that.
+    pub(crate) effect: Moment,
+    /// The act whose end that was.
+    pub(crate) effect_by: u32,
+    /// Who put it there, if only one can have.
+    pub(crate) maker: Option<u32>,
+}
+
+/// What an answer shows.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Shown {
+    /// All the entries that are there, in their order if there is one.
+    pub(crate) all: Option<Box<[u32]>>,
+    /// Whether this one is there.
+    pub(crate) one: Option<(u32, bool)>,
+    /// The fewest and the most elements that can be there; of a log only.
+    pub(crate) least: u64,
+    pub(crate) most: u64,
+    /// Whether it says something of hidden elements as well.
+    pub(crate) hides: bool,
+}
+
+/// What an act saw.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Sight {
+    /// Nothing: it has no answer, or one that says nothing.
+    Nothing,
+    /// Something of hidden elements only.
+    Hidden,
+    /// What nobody had asked to put there by then, or what no such object answers; and whether it
+    /// would be wrong at any time.
+    Wrong { ever: bool },
+    /// This.
+    Shown(Shown),
+}
+
+/// An operation that may have happened.
+#[derive(Clone, Debug)]
+pub(crate) struct Act {
+    /// Its number in the history.
+    pub(crate) source: u32,
+    pub(crate) process: u64,
+    pub(crate) start: Moment,
+    /// `None` for an unknown outcome.
+    pub(crate) end: Option<Moment>,
+    /// Whether it puts something there, and the entry if it is none that is hidden.
+    pub(crate) puts: bool,
+    pub(crate) entry: Option<u32>,
+    pub(crate) sight: Sight,
+    /// The entry that it says to be at an offset of the log.
+    pub(crate) place: Option<(u32, u64)>,
+}
+
+/// One key.
+#[derive(Debug)]
+pub(crate) struct Growing {
+    /// In the order of their calls.
+    pub(crate) acts: Vec<Act>,
+    pub(crate) entries: Vec<Entry>,
+    /// Of a log how many elements it starts with. A set has no order.
+    pub(crate) log: Option<u64>,
+    /// Stale answers about elements of a set that are also removed; `None` if nobody looked.
+    pub(crate) toggled: Option<Vec<Stale>>,
+}
+
+impl Act {
+    pub(crate) fn new(source: u32, process: u64, (start, end): Span) -> Self {
+        Act {
+            source,
+            process,
+            start,
+            end,
+            puts: false,
+            entry: None,
+            sight: Sight::Nothing,
+            place: None,
+        }
+    }
+
+    pub(crate) fn shown(&self) -> Option<&Shown> {
+        match &self.sight {
+            Sight::Shown(shown) => Some(shown),
+            Sight::Nothing | Sight::Hidden | Sight::Wrong { .. } => None,
+        }
+    }
+}
+
+impl Shown {
+    pub(crate) fn nothing() -> Self {
+        Shown {
+            most: u64::MAX,
+            ..Shown::default()
+        }
+    }
+
+    /// Whether there is something that it shows not to be there.
+    fn denies(&self) -> bool {
+        self.all.is_some() || self.most < u64::MAX || self.one.is_some_and(|(_, there)| !there)
+    }
+
+    /// The entries that it shows to be there.
+    fn there(&self) -> impl Iterator<Item = u32> {
+        let one = self.one.filter(|(_, there)| *there).map(|(entry, _)| entry);
+        self.all.iter().flatten().copied().chain(one)
+    }
+}
+
+impl Growing {
+    /// How many answers show what.
+    pub(crate) fn answers(&self) -> Answers {
+        let mut answers = Answers::default();
+        for act in &self.acts {
+            let count = match &act.sight {
+                Sight::Nothing => continue,
+                Sight::Hidden if self.toggled.is_some() => &mut answers.asked,
+                Sight::Hidden => &mut answers.ambiguous,
+                Sight::Wrong { .. } => &mut answers.unexplained,
+                Sight::Shown(_) => &mut answers.asked,
+            };
+            *count += 1;
+            answers.all += 1;
+        }
+        answers
+    }
+
+    /// Notes that an act puts an entry there.
+    pub(crate) fn put(&mut self, entry: u32, act: u32) {
+        let (start, end) = (self.acts[act as usize].start, self.acts[act as usize].end);
+        let known = &mut self.entries[entry as usize];
+        if known.start > start {
+            known.start = start;
+        }
+        if let Some(end) = end.filter(|&end| end < known.effect) {
+            (known.effect, known.effect_by) = (end, act);
+        }
+        self.acts[act as usize].entry = Some(entry);
+    }
+
+    /// An entry that only this act can have put there.
+    pub(crate) fn new_entry(&mut self, act: u32) -> u32 {
+        let entry = narrow(self.entries.len());
+        self.entries.push(Entry {
+            start: NEVER,
+            effect: NEVER,
+            effect_by: act,
+            maker: Some(act),
+        });
+        self.put(entry, act);
+        entry
+    }
+
+    /// An entry turns out to be hidden.
+    pub(crate) fn forget(&mut self, entry: u32) {
+        let known = &mut self.entries[entry as usize];
+        (known.start, known.effect) = (NEVER, NEVER);
+        if let Some(maker) = known.maker.take() {
+            self.acts[maker as usize].entry = None;
+        }
+    }
+
+    /// Sights of what had not been called yet are wrong; the others show since when entries are
+    /// there.
+    pub(crate) fn settle(&mut self) {
+        for number in 0..self.acts.len() {
+            let act = &self.acts[number];
+            let (Some(end), Sight::Shown(shown)) = (act.end, &act.sight) else {
+                continue;
+            };
+            let early = |entry: u32| self.entries[entry as usize].start > end;
+            if shown.there().any(early) {
+                self.acts[number].sight = Sight::Wrong { ever: false };
+                continue;
+            }
+            for entry in shown.there() {
+                let entry = &mut self.entries[entry as usize];
+                if end < entry.effect {
+                    (entry.effect, entry.effect_by) = (end, narrow(number));
+                }
+            }
+        }
+    }
+
+    /// What the last read of all entries lacks. O(n).
+    pub(crate) fn missing(&self) -> Missing {
+        let whole = self.acts.iter().filter(|act| act.end.is_some());
+        let whole = whole.filter_map(|act| Some((act.start, act.shown()?.all.as_deref()?)));
+        let Some((called, all)) = whole.max_by_key(|(start, _)| *start) else {
+            return Missing::default();
+        };
+        let mut there = vec![false; self.entries.len()];
+        all.iter().for_each(|&entry| there[entry as usize] = true);
+        let entries = self.entries.iter().zip(there);
+        let before = entries.filter(|(entry, _)| entry.effect < called);
+        before.fold(Missing::default(), |missing, (_, there)| Missing {
+            elements: missing.elements + u64::from(!there),
+            of: missing.of + 1,
+        })
+    }
+
+    fn sessions(&self) -> Vec<Vec<u32>> {
+        let acts = self.acts.iter();
+        acts_of_sessions(acts.map(|act| (act.process, act.end.is_some())))
+    }
+
+    /// Whether an entry was surely there at some time.
+    fn happened(&self, entry: u32) -> bool {
+        self.entries[entry as usize].effect < NEVER
+    }
+}

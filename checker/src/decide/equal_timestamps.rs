@@ -1,0 +1,189 @@
+//! Special algorithms where positions do not say all about order.
+//!
+//! Where a clock is coarse, a process returns and calls again at one time. Their positions leave
+//! the two operations without an order, and a link (`after`) gives it. Hardly any special algorithm
+//! knows links. But two partitions without any lie around one with some:
+//!
+//! - In the *looser* one the links are forgotten. What explains the partition explains it as well,
+//!   so if nothing does, the partition cannot be explained.
+//! - In the *tighter* one whoever is linked is called just after the one before it has returned.
+//!   What explains it explains the partition. An honest recorder writes events down in their order,
+//!   so if the history is right there is nearly always such an order.
+//!
+//! What both leave open is for the general search.
+
+use super::hints::{Decided, Expert};
+use crate::search::{Answer, Found, Limits, Work};
+use crate::sorting::Sorting;
+use crate::spec::model::Model;
+use crate::spec::partition::{Op, narrow};
+use crate::spec::verdict::{Algorithm, Reason};
+
+/// Decides a partition by the expert's own algorithm, if that covers it.
+pub(crate) fn decide<M: Model>(
+    expert: &dyn Expert<M>,
+    model: &M,
+    ops: &[Op<M::Input, M::Output>],
+) -> Option<Decided> {
+    if !is_linked(ops) {
+        return expert.decide(model, ops);
+    }
+    if let Some(decided) = expert.decide_linked(model, ops) {
+        return Some(decided);
+    }
+    let mut steps = 0;
+    for neighbour in neighbours(ops) {
+        let decided = expert.decide(model, &neighbour.ops)?;
+        steps += decided.steps;
+        if neighbour.speaks_for(ops, decided.order.as_deref()) {
+            let source = |number: u32| ops[number as usize].source;
+            let named = |order: Vec<u32>| order.into_iter().map(source).collect();
+            return Some(Decided {
+                order: decided.order.map(named),
+                steps,
+                ..decided
+            });
+        }
+    }
+    None
+}
+
+/// Searches a partition in the expert's own way, if that covers it.
+pub(crate) fn search<M: Model>(
+    expert: &dyn Expert<M>,
+    model: &M,
+    ops: &[Op<M::Input, M::Output>],
+    limits: Limits<'_>,
+) -> Option<(Found, Algorithm)> {
+    if !is_linked(ops) {
+        return expert.search(model, ops, limits);
+    }
+    let mut work = Work::default();
+    let mut last = None;
+    for neighbour in neighbours(ops) {
+        let steps = if neighbour.is_tighter {
+            limits.steps / 2
+        } else {
+            limits.steps.saturating_sub(work.steps)
+        };
+        let limits = Limits { steps, ..limits };
+        let (found, algorithm) = expert.search(model, &neighbour.ops, limits)?;
+        work += found.work;
+        let mut found = neighbour.numbered(Found { work, ..found });
+        let speaks = match &found.answer {
+            Answer::Order(order) => neighbour.speaks_for(ops, Some(order)),
+            Answer::NoOrder => neighbour.speaks_for(ops, None),
+            Answer::GaveUp(_) => false,
+        };
+        if speaks {
+            return Some((found, algorithm));
+        }
+        if !matches!(found.answer, Answer::GaveUp(_)) {
+            found.answer = Answer::GaveUp(Reason::Steps);
+        }
+        last = Some((found, algorithm));
+    }
+    last
+}
+
+/// Searches a partition plainly in the expert's own way, if that covers it. Where there are links,
+/// only that there is no order without them says anything.
+pub(crate) fn search_plainly<M: Model>(
+    expert: &dyn Expert<M>,
+    model: &M,
+    ops: &[Op<M::Input, M::Output>],
+    limits: Limits<'_>,
+) -> Option<Found> {
+    let looser: Vec<_> = numbered(ops).collect();
+    let found = expert.search_plainly(model, &looser, limits)?;
+    let says_much = !is_linked(ops) || found.answer == Answer::NoOrder;
+    says_much.then_some(found)
+}
+
+/// A partition without links that lies next to one with some.
+struct Neighbour<I, O> {
+    /// Each has its number in the partition for its source.
+    ops: Vec<Op<I, O>>,
+    /// Whether it is the tighter one, or else the looser one.
+    is_tighter: bool,
+}
+
+impl<I, O> Neighbour<I, O> {
+    /// Whether what was found here holds for the partition: an order of numbers in it, or none.
+    fn speaks_for(&self, ops: &[Op<I, O>], order: Option<&[u32]>) -> bool {
+        match order {
+            Some(order) => self.is_tighter || keeps_links(ops, order),
+            None => !self.is_tighter,
+        }
+    }
+
+    /// What was found here, with the numbers of the partition.
+    fn numbered(&self, mut found: Found) -> Found {
+        let number = |op: u32| self.ops[op as usize].source;
+        if let Answer::Order(order) = &mut found.answer {
+            order.iter_mut().for_each(|op| *op = number(*op));
+        }
+        found.furthest = found.furthest.map(number);
+        found
+    }
+}
+
+fn is_linked<I, O>(ops: &[Op<I, O>]) -> bool {
+    ops.iter().any(|op| op.after.is_some())
+}
+
+/// The tighter one, if there is one, and the looser one.
+fn neighbours<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> impl Iterator<Item = Neighbour<I, O>> {
+    let looser = || Neighbour {
+        ops: numbered(ops).collect(),
+        is_tighter: false,
+    };
+    tighter(ops).into_iter().chain(std::iter::once_with(looser))
+}
+
+/// The operations without links, with their numbers for sources.
+fn numbered<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> impl Iterator<Item = Op<I, O>> {
+    (0..).zip(ops).map(|(number, op)| Op {
+        source: number,
+        after: None,
+        ..op.clone()
+    })
+}
+
+/// Twice the positions, and links as calls in between. There is none if somebody linked returns too
+/// early for that, or positions are too high.
+fn tighter<I: Clone, O: Clone>(ops: &[Op<I, O>]) -> Option<Neighbour<I, O>> {
+    let highest = ops.iter().map(|op| op.returned.unwrap_or(op.called)).max();
+    if highest.is_some_and(|position| position >= u32::MAX / 2 - 1) {
+        return None;
+    }
+    let mut tighter: Vec<Op<I, O>> = numbered(ops).collect();
+    for (op, linked) in tighter.iter_mut().zip(ops) {
+        op.called *= 2;
+        op.returned = op.returned.map(|returned| 2 * returned);
+        if let Some(before) = linked.after {
+            let returned = ops[before as usize].returned?;
+            op.called = op.called.max(2 * returned + 1);
+        }
+        if op.returned.is_some_and(|returned| returned < op.called) {
+            return None;
+        }
+    }
+    tighter.order_by(|op| op.called);
+    Some(Neighbour {
+        ops: tighter,
+        is_tighter: true,
+    })
+}
+
+/// Whether all that are linked come in the order that the links demand.
+fn keeps_links<I, O>(ops: &[Op<I, O>], order: &[u32]) -> bool {
+    let mut places = vec![None; ops.len()];
+    for (place, &op) in order.iter().enumerate() {
+        places[op as usize] = Some(narrow(place));
+    }
+    ops.iter().zip(&places).all(|(op, place)| {
+        let before = op.after.and_then(|before| places[before as usize]);
+        place.is_none() || before.is_none() || before < *place
+    })
+}

@@ -1,0 +1,283 @@
+//! The ways of deciding one partition, the cheap ones first.
+//!
+//! A special algorithm, if the expert has one that covers the partition. Or else, round by round
+//! with more steps each time:
+//!
+//! 1. The search, depth first, on the partition as it is. Most histories are explained by nearly
+//!    the first order that is tried, and are done before anything clever was worth its cost.
+//! 2. The search that suits the object, if the expert has one that covers the partition.
+//! 3. The search after simplification.
+//! 4. When that stalls, the [refutation](crate::decide::refutation) of a window that ends where it stalled.
+//! 5. Where outcomes are unknown, the search that [counts them](crate::search::search_thriftily).
+//! 6. From some round on, or when memory runs out, the search in breadth, which keeps little.
+
+use super::equal_timestamps;
+use super::hints::{Expert, Simplified};
+use super::refutation::Refuter;
+use crate::search::{
+    Answer, Found, Limits, Prunings, Work, search, search_breadth, search_while_it_gets_on,
+};
+use crate::spec::model::Model;
+use crate::spec::partition::{Op, narrow, retain};
+use crate::spec::verdict::{Algorithm, Reason};
+
+/// The steps of the first round, with as many more for each operation: enough for most partitions.
+const FIRST_ROUND: u64 = 1 << 12;
+const FIRST_ROUND_EACH: u64 = 16;
+/// The same for the search before simplification.
+const AS_IT_IS: u64 = 1 << 6;
+const AS_IT_IS_EACH: u64 = 2;
+/// After so many steps in one place, and one more for so many operations, it is stuck there.
+const PATIENCE: u64 = 1 << 8;
+const PATIENCE_EACH: u64 = 16;
+/// What part of a round's steps the refutation of windows has; less where nothing has been searched
+/// at length. A contradiction in a small window is found in few steps, if at all.
+const REFUTATION: u64 = 4;
+const FIRST_REFUTATION: u64 = 32;
+/// How many times more steps each round has than the one before, as a power of two.
+const GROWTH: u32 = 2;
+/// The first round with a search in breadth.
+const BREADTH: u32 = 2;
+
+/// The verdict on one partition, from the last round it was in.
+pub(crate) struct Result {
+    pub(crate) found: Found,
+    pub(crate) algorithm: Algorithm,
+}
+
+/// One partition, and what is known of its object.
+pub(crate) struct Ladder<'a, M: Model> {
+    pub(crate) model: &'a M,
+    pub(crate) expert: &'a dyn Expert<M>,
+    pub(crate) ops: &'a [Op<M::Input, M::Output>],
+}
+
+impl<M: Model> Ladder<'_, M> {
+    /// How many steps each search has in a round.
+    pub(crate) fn steps(&self, round: u32) -> u64 {
+        let first = FIRST_ROUND + FIRST_ROUND_EACH * self.ops.len() as u64;
+        let times = 1_u64.checked_shl(round * GROWTH).unwrap_or(u64::MAX);
+        first.saturating_mul(times)
+    }
+
+    /// Decides the partition with what a round may spend on each search, and on all together.
+    /// Operations in the answer are named by their number in the history.
+    pub(crate) fn decide(&self, round: u32, all: u64, limits: Limits<'_>) -> Result {
+        if let Some(decided) = equal_timestamps::decide(self.expert, self.model, self.ops) {
+            let answer = decided.order.map_or(Answer::NoOrder, Answer::Order);
+            let found = Found {
+                answer,
+                work: Work::steps(decided.steps),
+                furthest: None,
+                states: 0,
+            };
+            return Result {
+                found,
+                algorithm: decided.algorithm,
+            };
+        }
+        let first = [Self::search_as_it_is, Self::search_its_way];
+        let (mut work, mut stalled_at) = (Work::default(), None);
+        for search in &first[usize::from(round > 0)..] {
+            let steps = limits.steps.min(all - work.steps);
+            let Some(mut result) = search(self, Limits { steps, ..limits }) else {
+                continue;
+            };
+            work += result.found.work;
+            if !is_stalled(&result.found) || work.steps >= all {
+                result.found.work = work;
+                return result;
+            }
+            stalled_at = result.found.furthest.max(stalled_at);
+        }
+        let mut result = self.decide_simplified(round, stalled_at, all - work.steps, limits);
+        result.found.work += work;
+        result
+    }
+
+    fn search_as_it_is(&self, limits: Limits<'_>) -> Option<Result> {
+        let steps = AS_IT_IS + AS_IT_IS_EACH * self.ops.len() as u64;
+        let limits = Limits {
+            steps: steps.min(limits.steps),
+            ..limits
+        };
+        let patience = PATIENCE + self.ops.len() as u64 / PATIENCE_EACH;
+        let found = search_while_it_gets_on(self.model, self.ops, Prunings::ALL, limits, patience);
+        Some(self.named(self.ops, found, Algorithm::WindowedSearch))
+    }
+
+    /// The search that suits the object, if there is one.
+    fn search_its_way(&self, limits: Limits<'_>) -> Option<Result> {
+        let (found, algorithm) =
+            equal_timestamps::search(self.expert, self.model, self.ops, limits)?;
+        Some(self.named(self.ops, found, algorithm))
+    }
+
+    fn decide_simplified(
+        &self,
+        round: u32,
+        stalled_at: Option<u32>,
+        all: u64,
+        limits: Limits<'_>,
+    ) -> Result {
+        if limits.budget.stopped() {
+            return Result {
+                found: Found::gave_up(stalled_at, Reason::Stopped),
+                algorithm: Algorithm::WindowedSearch,
+            };
+        }
+        let Simplified {
+            model,
+            ops,
+            impossible,
+        } = self.expert.simplify(self.model, self.ops, limits.budget);
+        if let Some(op) = impossible {
+            return Result {
+                found: Found {
+                    furthest: Some(op),
+                    ..Found::impossible()
+                },
+                algorithm: Algorithm::WindowedSearch,
+            };
+        }
+        let ops = without_unseen_reads(self.model, ops);
+        let model = model.as_ref().unwrap_or(self.model);
+        let climb = Climb {
+            model,
+            expert: self.expert,
+            ops: &ops,
+            all,
+            limits,
+        };
+        let stalled_at = stalled_at.and_then(|source| {
+            let place = ops.iter().position(|op| op.source == source)?;
+            Some(narrow(place))
+        });
+        let (found, algorithm) = climb.run(round, stalled_at);
+        self.named(&ops, found, algorithm)
+    }
+
+    /// With operations named by their number in the history.
+    fn named(
+        &self,
+        ops: &[Op<M::Input, M::Output>],
+        mut found: Found,
+        algorithm: Algorithm,
+    ) -> Result {
+        let source = |op: u32| ops[op as usize].source;
+        if let Answer::Order(order) = &mut found.answer {
+            order.iter_mut().for_each(|op| *op = source(*op));
+        }
+        found.furthest = found.furthest.map(source);
+        Result { found, algorithm }
+    }
+}
+
+/// The searches of a simplified partition in one round.
+struct Climb<'a, M: Model> {
+    model: &'a M,
+    expert: &'a dyn Expert<M>,
+    ops: &'a [Op<M::Input, M::Output>],
+    /// The steps that all together may take.
+    all: u64,
+    /// What each may take.
+    limits: Limits<'a>,
+}
+
+impl<M: Model> Climb<'_, M> {
+    /// Refutation, if it is known where a search stalled; search; refutation; counting; search in
+    /// breadth.
+    fn run(&self, round: u32, stalled_at: Option<u32>) -> (Found, Algorithm) {
+        let mut work = Work::default();
+        let mut refuted = self.refute(stalled_at, FIRST_REFUTATION, &mut work);
+        let mut found = Found::gave_up(stalled_at, Reason::Steps);
+        if refuted.is_none() {
+            found = search(
+                self.model,
+                self.ops,
+                Prunings::ALL,
+                self.rest(1, work.steps),
+            );
+            work += found.work;
+            if !is_stalled(&found) {
+                return (Found { work, ..found }, Algorithm::WindowedSearch);
+            }
+            refuted = self.refute(found.furthest, REFUTATION, &mut work);
+        }
+        let mut by = Algorithm::WindowedRefutation;
+        if refuted.is_none() {
+            refuted = self.outnumber(found.furthest, &mut work);
+            by = Algorithm::ThriftySearch;
+        }
+        if refuted.is_some() {
+            found.answer = Answer::NoOrder;
+            found.furthest = refuted;
+            return (Found { work, ..found }, by);
+        }
+        let out_of_memory = found.answer == Answer::GaveUp(Reason::Bytes);
+        if !out_of_memory && (round < BREADTH || work.steps >= self.all) {
+            return (Found { work, ..found }, Algorithm::WindowedSearch);
+        }
+        let wide = search_breadth(
+            self.model,
+            self.ops,
+            Prunings::ALL,
+            self.rest(1, work.steps),
+        );
+        work += wide.work;
+        let wide = wide.after(&found);
+        (Found { work, ..wide }, Algorithm::BreadthFirstSearch)
+    }
+
+    /// Looks for a window that ends where a search stalled, with a part of a round's steps.
+    fn refute(&self, stalled_at: Option<u32>, part: u64, work: &mut Work) -> Option<u32> {
+        let refutation = self
+            .refuter()
+            .refute(stalled_at?, self.rest(part, work.steps));
+        *work += refutation.work;
+        refutation.refuted
+    }
+
+    /// Looks for more that is wrong than operations of unknown outcome can explain.
+    fn outnumber(&self, stalled_at: Option<u32>, work: &mut Work) -> Option<u32> {
+        let limits = self.rest(1, work.steps);
+        let refutation = self.refuter().outnumber(stalled_at?, limits);
+        *work += refutation.work;
+        refutation.refuted
+    }
+
+    fn refuter(&self) -> Refuter<'_, M> {
+        Refuter {
+            model: self.model,
+            expert: self.expert,
+            ops: self.ops,
+        }
+    }
+
+    /// A part of what one search may take, of what is left.
+    fn rest(&self, part: u64, spent: u64) -> Limits<'_> {
+        let left = self.all.saturating_sub(spent);
+        Limits {
+            steps: (self.limits.steps / part).min(left),
+            ..self.limits
+        }
+    }
+}
+
+/// Whether more steps or less memory might help.
+fn is_stalled(found: &Found) -> bool {
+    matches!(found.answer, Answer::GaveUp(Reason::Steps | Reason::Bytes))
+}
+
+/// Drops pure operations whose answer nobody learnt: whether they happened makes no difference.
+fn without_unseen_reads<M: Model>(
+    model: &M,
+    mut ops: Vec<Op<M::Input, M::Output>>,
+) -> Vec<Op<M::Input, M::Output>> {
+    let drop = |op: &Op<_, _>| op.returned.is_none() && model.is_pure(&op.input, None);
+    if ops.iter().any(drop) {
+        let keep: Vec<bool> = ops.iter().map(|op| !drop(op)).collect();
+        ops = retain(ops, &keep);
+    }
+    ops
+}

@@ -1,0 +1,190 @@
+//! Counters that only grow, or only shrink, by whatever amounts: searched from one number that
+//! somebody saw to the next.
+//!
+//! A search that lets adds happen one after the other meets every number in between, in every way
+//! to make it up. But only the numbers that were seen matter: the reads of a number, and the adds
+//! that told one, stand at it, in ascending order. Between two of them some adds happened that make
+//! up the difference, and all that has to be chosen is which.
+//!
+//! # When there is an order
+//!
+//! Let every operation have a point between its call and its return. What stands at a number comes
+//! after all adds below it and before all above. These demands only say "not before", so each
+//! operation takes the earliest point that they leave it, and there is an order exactly if none
+//! returns before its own. What is added after the last number that was seen follows, each add at
+//! its call or at the last point, whichever is later.
+//!
+//! So an add that returned before the last look at a number must be among those below the next one:
+//! most are settled by that. To choose the others is NP-hard (Gibbons and Korach 1997), but what
+//! they make up is little where reads are many.
+//!
+//! # What is not tried, and why nothing is lost
+//!
+//! Of the adds of one amount that were called in time the one that returns first goes first, and
+//! those with unknown outcome last, in the order of their calls. In any other order two of them
+//! could change places.
+
+mod choices;
+mod stages;
+mod state;
+
+use super::CounterOp;
+use crate::decide::monotone::Height;
+use crate::decide::timeline::{Point, Timeline};
+use crate::search::table::Settled;
+use crate::search::{Answer, Found, Limits, Work};
+use crate::sorting::Sorting;
+use choices::{Choice, Choices};
+use stages::{Deed, Stages};
+use state::State;
+
+/// Looks for an order of the operations of a counter that starts at `initial`. Those that change it
+/// all have this sign. `None` if it grows by too much at once.
+pub(super) fn search(
+    sign: Height,
+    initial: Height,
+    ops: &[CounterOp],
+    limits: Limits<'_>,
+) -> Option<Found> {
+    let timeline = Timeline::of(ops);
+    let Some(stages) = Stages::of(sign, initial, ops, &timeline) else {
+        return Some(Found::impossible());
+    };
+    let covered = stages.all.iter().all(|stage| Choices::cover(stage.rise));
+    let search = Search {
+        dead: Settled::new(stages.spares.len()),
+        stages: &stages,
+        frames: Vec::new(),
+        work: Work::default(),
+        furthest: 0,
+    };
+    covered.then(|| search.run(&timeline, limits))
+}
+
+struct Search<'a> {
+    stages: &'a Stages,
+    dead: Settled,
+    /// One for each stage that was reached.
+    frames: Vec<Frame>,
+    work: Work,
+    furthest: usize,
+}
+
+/// A state before a stage, the way that was taken from it, and those still to be tried.
+struct Frame {
+    state: State,
+    taken: Choice,
+    choices: Choices,
+}
+
+impl Search<'_> {
+    fn run(mut self, timeline: &Timeline, limits: Limits<'_>) -> Found {
+        let mut state = State::start(self.stages);
+        let mut turns = 0;
+        while self.frames.len() < self.stages.all.len() {
+            self.enter(state);
+            state = loop {
+                turns += 1;
+                let bytes = || self.dead.bytes();
+                if let Some(reason) = limits.exhausted(self.work.steps, turns, bytes) {
+                    return self.found(Answer::GaveUp(reason));
+                }
+                match self.next() {
+                    Next::State(state) => break state,
+                    Next::Nothing if self.frames.is_empty() => {
+                        return self.found(Answer::NoOrder);
+                    }
+                    Next::Nothing => {}
+                }
+            };
+        }
+        let order = self.order(&state, timeline);
+        self.found(Answer::Order(order))
+    }
+
+    fn enter(&mut self, state: State) {
+        let stage = self.frames.len();
+        self.furthest = self.furthest.max(stage);
+        self.frames.push(Frame {
+            choices: Choices::of(&state, &self.stages.all[stage], self.stages),
+            taken: Choice::default(),
+            state,
+        });
+    }
+
+    /// What the next way from the last state leads to, if that is new.
+    fn next(&mut self) -> Next {
+        let stage = self.frames.len() - 1;
+        let Some(frame) = self.frames.last_mut() else {
+            return Next::Nothing;
+        };
+        let Some(choice) = frame.choices.next() else {
+            self.bury();
+            return Next::Nothing;
+        };
+        self.work.steps += 1;
+        frame.taken = choice;
+        let Some(state) = frame.state.after(&frame.taken, stage, self.stages) else {
+            return Next::Nothing;
+        };
+        if self.dead.contains(state.key(stage + 1), &state.used) {
+            return Next::Nothing;
+        }
+        Next::State(state)
+    }
+
+    /// There is no way on from the last state.
+    fn bury(&mut self) {
+        if let Some(Frame { state, .. }) = self.frames.pop() {
+            self.dead.insert(state.key(self.frames.len()), &state.used);
+        }
+    }
+
+    fn found(&self, answer: Answer) -> Found {
+        let furthest = self.stages.all.get(self.furthest);
+        Found {
+            answer,
+            work: Work {
+                stored: self.dead.sets(),
+                ..self.work
+            },
+            furthest: furthest.and_then(|stage| stage.first_to_return),
+            states: self.dead.asked(),
+        }
+    }
+
+    /// The order that the ways taken stand for.
+    fn order(&self, last: &State, timeline: &Timeline) -> Vec<u32> {
+        let mut points = self.stages.indifferent.clone();
+        for (stage, frame) in self.stages.all.iter().zip(&self.frames) {
+            let chosen = frame
+                .taken
+                .adds
+                .iter()
+                .map(|&at| self.stages.adds[at as usize]);
+            let spares = frame
+                .taken
+                .spares
+                .iter()
+                .map(|&at| self.stages.spares[at as usize]);
+            let mut adds: Vec<Deed> = chosen.chain(spares).collect();
+            adds.order_by(|add| add.call);
+            let mut from = frame.state.from;
+            let standing = stage.told.iter().chain(&stage.seers).copied();
+            let standing = standing.map(|op| (timeline.calls[op as usize], op));
+            for (call, op) in adds.iter().map(|add| (add.call, add.op)).chain(standing) {
+                from = from.max(call);
+                points.push(Point { place: from, op });
+            }
+        }
+        points.extend(last.left(self.stages));
+        timeline.in_order(&points)
+    }
+}
+
+/// What a way led to.
+enum Next {
+    State(State),
+    /// Nothing, or nothing new.
+    Nothing,
+}

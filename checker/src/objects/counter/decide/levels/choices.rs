@@ -1,0 +1,247 @@
+//! Which adds may make up the difference between two numbers that were seen one after the other.
+//!
+//! Adds of which only has to be chosen how many are a class. What the classes from some one on can
+//! make up is known beforehand, so that no way is begun that does not add up.
+
+use std::collections::BTreeMap;
+
+use super::stages::{Stage, Stages};
+use super::state::State;
+use crate::decide::monotone::Height;
+
+/// The most that classes are asked to make up.
+const MOST: Height = 1 << 16;
+
+/// Adds that make up a difference.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Choice {
+    pub(super) adds: Vec<u32>,
+    pub(super) spares: Vec<u32>,
+}
+
+/// Adds of one amount, of which the first so many are chosen.
+#[derive(Debug)]
+struct Class {
+    sort: Sort,
+    amount: usize,
+    members: Vec<u32>,
+}
+
+/// What the adds of a class have in common, beside the amount.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Sort {
+    /// They must happen, and can change places.
+    Alike,
+    /// There is only one: it would make others late, so it cannot change places with them.
+    Alone,
+    /// They are unknown: of use only when there is none alike that must happen.
+    Spare,
+}
+
+/// The ways to make up a difference, those without unknown adds first.
+#[derive(Debug, Default)]
+pub(super) struct Choices {
+    /// What must be among the adds.
+    forced: Vec<u32>,
+    classes: Vec<Class>,
+    /// The classes of unknown adds, until they are needed.
+    spares: Vec<Class>,
+    with_spares: bool,
+    /// For each class, and for the end, what it and those after it can make up, as bits.
+    sums: Vec<Vec<u64>>,
+    /// What is left to be made up before each class, and in the end.
+    left: Vec<usize>,
+    /// How many of each class are chosen.
+    counts: Vec<usize>,
+    /// Whether the counts are those of a way that was told.
+    told: bool,
+}
+
+impl Choices {
+    /// Whether it is worth while to make up so much.
+    pub(super) fn cover(rise: Height) -> bool {
+        rise <= MOST
+    }
+
+    /// The ways from a state to a stage.
+    pub(super) fn of(state: &State, stage: &Stage, stages: &Stages) -> Self {
+        let mut choices = Choices::default();
+        if stage.told.is_some() {
+            choices.begin(0);
+            return choices;
+        }
+        let from = state.from.max(stage.last_call);
+        let (mut rest, mut alone) = (stage.rise, Vec::new());
+        let mut alike: BTreeMap<Height, Vec<u32>> = BTreeMap::new();
+        for &at in &state.waiting {
+            let add = stages.adds[at as usize];
+            if add.end < from {
+                choices.forced.push(at);
+                rest -= add.amount;
+            } else if add.call <= from {
+                alike.entry(add.amount).or_default().push(at);
+            } else {
+                alone.push((add.amount, at));
+            }
+        }
+        let Ok(rest) = usize::try_from(rest) else {
+            return choices;
+        };
+        for (amount, mut members) in alike.into_iter().rev() {
+            members.sort_unstable_by_key(|&at| stages.adds[at as usize].end);
+            choices
+                .classes
+                .extend(Class::of(Sort::Alike, amount, members, rest));
+        }
+        let alone = alone.into_iter();
+        let alone = alone.filter_map(|(amount, at)| Class::of(Sort::Alone, amount, vec![at], rest));
+        choices.classes.extend(alone);
+        choices.spares = spares(state, stage, stages, rest);
+        choices.begin(rest);
+        choices
+    }
+
+    /// The next way, if there is one.
+    pub(super) fn next(&mut self) -> Option<Choice> {
+        loop {
+            if !self.go_on() {
+                if self.spares.is_empty() {
+                    return None;
+                }
+                self.classes.append(&mut self.spares);
+                self.with_spares = true;
+                self.begin(self.left[0]);
+                continue;
+            }
+            let choice = self.choice();
+            if !self.with_spares || !choice.spares.is_empty() {
+                return Some(choice);
+            }
+        }
+    }
+
+    /// Begins with nothing chosen, and so much to make up.
+    fn begin(&mut self, rest: usize) {
+        let mut sums = vec![0; rest / 64 + 1];
+        sums[0] = 1;
+        self.sums = vec![sums];
+        for class in self.classes.iter().rev() {
+            let mut sums = self.sums[self.sums.len() - 1].clone();
+            for _ in &class.members {
+                add_shifted(&mut sums, class.amount);
+            }
+            self.sums.push(sums);
+        }
+        self.sums.reverse();
+        self.left = vec![rest];
+        self.counts.clear();
+        self.told = false;
+    }
+
+    /// Goes on to the next counts that add up.
+    fn go_on(&mut self) -> bool {
+        if std::mem::replace(&mut self.told, true) && !self.lower() {
+            return false;
+        }
+        while self.counts.len() < self.classes.len() {
+            if !self.count(self.most()) && !self.lower() {
+                return false;
+            }
+        }
+        self.left.last() == Some(&0)
+    }
+
+    /// Chooses fewer of the last class of which that is possible.
+    fn lower(&mut self) -> bool {
+        while let Some(count) = self.counts.pop() {
+            self.left.pop();
+            if count > 0 && self.count(count - 1) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Chooses as many of the next class as possible, but not more than this.
+    fn count(&mut self, most: usize) -> bool {
+        let at = self.counts.len();
+        let (amount, left) = (self.classes[at].amount, self.left[at]);
+        let adds_up = |&count: &usize| {
+            let rest = left - count * amount;
+            self.sums[at + 1][rest / 64] >> (rest % 64) & 1 == 1
+        };
+        let count = (0..=most.min(left / amount)).rev().find(adds_up);
+        self.counts.extend(count);
+        self.left.extend(count.map(|count| left - count * amount));
+        count.is_some()
+    }
+
+    /// How many of the next class may be chosen.
+    fn most(&self) -> usize {
+        let class = &self.classes[self.counts.len()];
+        let spared = |(known, &count): (&Class, &usize)| {
+            known.sort == Sort::Alike && known.amount == class.amount && count < known.members.len()
+        };
+        let chosen = &mut self.classes.iter().zip(&self.counts);
+        if class.sort == Sort::Spare && chosen.any(spared) {
+            0
+        } else {
+            class.members.len()
+        }
+    }
+
+    fn choice(&self) -> Choice {
+        let mut choice = Choice {
+            adds: self.forced.clone(),
+            spares: Vec::new(),
+        };
+        for (class, &count) in self.classes.iter().zip(&self.counts) {
+            let lane = match class.sort {
+                Sort::Spare => &mut choice.spares,
+                Sort::Alike | Sort::Alone => &mut choice.adds,
+            };
+            lane.extend(&class.members[..count]);
+        }
+        choice
+    }
+}
+
+impl Class {
+    /// `None` if one is more than all that is to be made up.
+    fn of(sort: Sort, amount: Height, members: Vec<u32>, rest: usize) -> Option<Self> {
+        let amount = usize::try_from(amount)
+            .ok()
+            .filter(|&amount| amount <= rest)?;
+        Some(Class {
+            sort,
+            amount,
+            members,
+        })
+    }
+}
+
+/// Classes of unknown adds, the largest first: small ones fit in anywhere later.
+fn spares(state: &State, stage: &Stage, stages: &Stages, rest: usize) -> Vec<Class> {
+    let mut classes: BTreeMap<Height, Vec<u32>> = BTreeMap::new();
+    for (at, spare) in (0..).zip(&stages.spares) {
+        if !state.has_used(at as usize) && spare.call <= stage.deadline {
+            classes.entry(spare.amount).or_default().push(at);
+        }
+    }
+    let classes = classes.into_iter().rev();
+    let classes = classes.filter_map(|(amount, of)| Class::of(Sort::Spare, amount, of, rest));
+    classes.collect()
+}
+
+/// Adds to a set of sums, as bits, each of them with so much more.
+fn add_shifted(sums: &mut [u64], amount: usize) {
+    let (words, bits) = (amount / 64, amount % 64);
+    for at in (words..sums.len()).rev() {
+        let from = at - words;
+        let mut shifted = sums[from] << bits;
+        if bits > 0 && from > 0 {
+            shifted |= sums[from - 1] >> (64 - bits);
+        }
+        sums[at] |= shifted;
+    }
+}

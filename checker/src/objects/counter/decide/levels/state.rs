@@ -1,0 +1,68 @@
+//! What has happened before a stage.
+
+use super::choices::Choice;
+use super::stages::Stages;
+use crate::decide::timeline::{NEVER, Point};
+use crate::spec::partition::narrow;
+
+/// What has happened, and from when on the rest can.
+#[derive(Clone, Debug)]
+pub(super) struct State {
+    /// The point of the last operation.
+    pub(super) from: u32,
+    /// The adds that were called in time for the next stage, must happen, and have not.
+    pub(super) waiting: Vec<u32>,
+    /// The unknown adds that have happened.
+    pub(super) used: Vec<u64>,
+}
+
+impl State {
+    pub(super) fn start(stages: &Stages) -> Self {
+        State {
+            from: 0,
+            waiting: (0..stages.called(0)).collect(),
+            used: vec![0; stages.spares.len().div_ceil(64)],
+        }
+    }
+
+    /// All but the unknown adds used, before a stage.
+    pub(super) fn key(&self, stage: usize) -> Box<[u32]> {
+        let head = [narrow(stage), self.from];
+        head.into_iter()
+            .chain(self.waiting.iter().copied())
+            .collect()
+    }
+
+    pub(super) fn has_used(&self, spare: usize) -> bool {
+        self.used[spare / 64] >> (spare % 64) & 1 == 1
+    }
+
+    /// What the choice for a stage leads to; `None` if something else is too late then.
+    pub(super) fn after(&self, choice: &Choice, stage: usize, stages: &Stages) -> Option<Self> {
+        let mut next = self.clone();
+        next.from = next.from.max(stages.all[stage].last_call);
+        for &at in &choice.adds {
+            next.from = next.from.max(stages.adds[at as usize].call);
+        }
+        for &spare in &choice.spares {
+            next.from = next.from.max(stages.spares[spare as usize].call);
+            next.used[spare as usize / 64] |= 1 << (spare % 64);
+        }
+        next.waiting.retain(|at| !choice.adds.contains(at));
+        next.waiting
+            .extend(stages.called(stage)..stages.called(stage + 1));
+        let ends = next.waiting.iter().map(|&at| stages.adds[at as usize].end);
+        (ends.min().unwrap_or(NEVER) >= next.from).then_some(next)
+    }
+
+    /// What is added after the last number that was seen.
+    pub(super) fn left(&self, stages: &Stages) -> impl Iterator<Item = Point> {
+        self.waiting.iter().map(|&at| {
+            let add = stages.adds[at as usize];
+            Point {
+                place: self.from.max(add.call),
+                op: add.op,
+            }
+        })
+    }
+}

@@ -1,0 +1,7 @@
+//! Append-only logs.
+
+mod consistency;
+mod decide;
+pub(crate) mod explain;
+pub mod model;
+pub(crate) mod shrink;

@@ -1,0 +1,141 @@
+//! What is known of logs: elements that were read were appended, and how to judge a log without a
+//! search if it is known which append made which element.
+
+mod abstraction;
+mod contents;
+mod growth;
+mod room;
+
+use rustc_hash::FxHashMap;
+use testimony_history::{Position, Value};
+
+use super::model::{Log, LogInput, LogOutput, LogState};
+use crate::decide::hints::{Decided, Expert, Judged, Simplified, close};
+use crate::decide::monotone::climb;
+use crate::decide::stretch::{MOST_STATES, Stretch};
+use crate::decide::timeline::Timeline;
+use crate::spec::budget::Budget;
+use crate::spec::partition::{Op, narrow, retain};
+use crate::spec::verdict::Algorithm;
+use abstraction::abstraction;
+use contents::contents;
+use growth::{Growth, growth, null_is_an_element};
+use room::Room;
+
+type LogOp = Op<LogInput, LogOutput>;
+
+/// Knows logs.
+pub(crate) struct LogExpert;
+
+impl Expert<Log> for LogExpert {
+    /// An element that was read, was not there at first, and was appended once at most, was
+    /// appended before it was first read.
+    ///
+    /// Unknown appends for which there is no room are left out; see [`room`].
+    fn simplify(&self, model: &Log, ops: &[LogOp], _budget: &Budget) -> Simplified<Log> {
+        let mut ops = ops.to_vec();
+        let read = read_by(&ops);
+        for (element, only) in appended_once(&ops) {
+            if let Some(&by) = read.get(&element)
+                && !model.starts_with(&element)
+            {
+                close(&mut ops[only as usize], by);
+            }
+        }
+        if ops.iter().all(|op| op.returned.is_some()) {
+            return Simplified::to(ops);
+        }
+        let mut room = Room::of(model.initial(), &ops);
+        let keep: Vec<bool> = ops.iter().map(|op| room.is_left_for(op)).collect();
+        Simplified::to(retain(ops, &keep))
+    }
+
+    fn abstracted(&self, model: &Log, ops: &[LogOp]) -> Option<Log> {
+        let abstraction = abstraction(ops).filter(|_| !model.is_abstract())?;
+        Some(model.with_abstraction(abstraction))
+    }
+
+    fn saturates(&self, model: &Log, _ops: &[LogOp]) -> bool {
+        model.is_abstract()
+    }
+
+    fn decide(&self, model: &Log, ops: &[LogOp]) -> Option<Decided> {
+        judge(model, ops).decided(Algorithm::LogGreedy, ops)
+    }
+
+    /// A log only grows, so it was the beginning of whatever is read of it, and lacked no more than
+    /// what was appended by then.
+    fn possible_states(
+        &self,
+        _model: &Log,
+        stretch: &Stretch<'_, LogInput, LogOutput>,
+    ) -> Option<Vec<LogState>> {
+        let (by, read) = stretch.first(|op| match &op.seen {
+            Some(LogOutput::Elements(elements)) => Some(elements),
+            _ => None,
+        })?;
+        let is_append = |op: &&LogOp| matches!(op.input, LogInput::Append(_)) && op.called <= by;
+        let appends = stretch.ops.iter().filter(is_append).count();
+        let states = LogState::beginnings(read).skip(read.len().saturating_sub(appends));
+        (appends < MOST_STATES).then(|| states.collect())
+    }
+}
+
+fn judge(model: &Log, ops: &[LogOp]) -> Judged {
+    if null_is_an_element(model.initial(), ops) {
+        return Judged::NotCovered;
+    }
+    let Ok(contents) = contents(model, ops) else {
+        return Judged::Contradiction;
+    };
+    match growth(&contents, model.initial().len(), ops) {
+        Growth::FromNowhere => Judged::Contradiction,
+        Growth::Mountain(mut mountain, certain) => {
+            let timeline = Timeline::of(ops);
+            if let Some(order) = climb(&mountain, &timeline) {
+                return Judged::Order(order);
+            }
+            if certain {
+                return Judged::Contradiction;
+            }
+            mountain.saves = true;
+            climb(&mountain, &timeline).map_or(Judged::NotCovered, Judged::Order)
+        }
+    }
+}
+
+/// Elements that one operation appends and no other, with that operation.
+fn appended_once(ops: &[LogOp]) -> impl Iterator<Item = (Value, u32)> + use<> {
+    let mut appends: FxHashMap<Value, (u32, bool)> = FxHashMap::default();
+    for (number, op) in ops.iter().enumerate() {
+        if let LogInput::Append(element) = &op.input {
+            let first = (narrow(number), true);
+            appends
+                .entry(element.clone())
+                .and_modify(|(_, only)| *only = false)
+                .or_insert(first);
+        }
+    }
+    let once = |(element, (number, only))| if only { Some((element, number)) } else { None };
+    appends.into_iter().filter_map(once)
+}
+
+/// When each element must have been there, at the latest.
+fn read_by(ops: &[LogOp]) -> FxHashMap<Value, Position> {
+    let mut read = FxHashMap::default();
+    for op in ops {
+        let Some(by) = op.returned else { continue };
+        let elements = match &op.seen {
+            Some(LogOutput::Elements(elements)) => &**elements,
+            Some(LogOutput::Element(element)) if *element != Value::Null => {
+                std::slice::from_ref(element)
+            }
+            Some(LogOutput::Element(_) | LogOutput::Done | LogOutput::Offset(_)) | None => continue,
+        };
+        for element in elements {
+            let first = read.entry(element.clone()).or_insert(by);
+            *first = by.min(*first);
+        }
+    }
+    read
+}

@@ -1,0 +1,106 @@
+//! How many unknown appends can matter.
+//!
+//! What stands behind all that answers speak of makes no difference to anybody. So some order has
+//! elements of unknown appends only where answers say that there was one: at an offset that was
+//! read, and then it is the element that was read there; or at one of those before an offset that
+//! was told, of which nobody knows what they hold, and there all elements are alike. No more
+//! appends are needed than that, and those called first can take the places of the others.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_history::Value;
+
+use super::LogOp;
+use super::growth::null_is_an_element;
+use crate::objects::log::model::{LogInput, LogOutput};
+
+/// The offsets that are left for unknown appends.
+pub(super) struct Room<'a> {
+    /// Those for each element that was read: where it was, and where nobody knows.
+    own: FxHashMap<&'a Value, usize>,
+    /// Those for all others together: nobody knows what they hold.
+    others: usize,
+}
+
+impl<'a> Room<'a> {
+    /// All that there is. O(n), and the length of all reads.
+    pub(super) fn of(start: &[Value], ops: &'a [LogOp]) -> Self {
+        let reads = || ops.iter().filter_map(whole);
+        let longest = reads().max_by_key(|read| read.len()).unwrap_or_default();
+        let told: FxHashSet<(usize, Option<&Value>)> = ops.iter().filter_map(told).collect();
+        let mut room = Room {
+            own: FxHashMap::default(),
+            // A null that is an element might be what a read past the end found.
+            others: match null_is_an_element(start, ops) {
+                true => usize::MAX,
+                false => unknown(
+                    longest.len().max(start.len()),
+                    told.iter().map(|(offset, _)| *offset),
+                ),
+            },
+        };
+        longest.iter().skip(start.len()).for_each(|it| room.add(it));
+        // Where answers contradict each other, each of them was possible so far.
+        let others = reads().flat_map(|read| read.iter().zip(longest).skip(start.len()));
+        let others = others.filter(|(element, known)| element != known);
+        others.for_each(|(element, _)| room.add(element));
+        let elsewhere = |(offset, element): (usize, Option<&'a Value>)| {
+            element.filter(|element| longest.get(offset) != Some(element))
+        };
+        let others = told.into_iter().filter_map(elsewhere);
+        others.for_each(|element| room.add(element));
+        room
+    }
+
+    /// An element was read at one more offset.
+    fn add(&mut self, element: &'a Value) {
+        let places = self.own.entry(element).or_insert(self.others);
+        *places = places.saturating_add(1);
+    }
+
+    /// Whether an operation is needed beside those before it; if it is, there is less room then.
+    pub(super) fn is_left_for(&mut self, op: &LogOp) -> bool {
+        let element = match &op.input {
+            _ if op.returned.is_some() => return true,
+            LogInput::Append(element) => element,
+            LogInput::Read | LogInput::ReadAt(_) => return false,
+        };
+        let left = self.own.get_mut(element).unwrap_or(&mut self.others);
+        let is_left = *left > 0;
+        // One that must come after another cannot take everybody's place.
+        if op.after.is_none() {
+            *left = left.saturating_sub(1);
+        }
+        is_left
+    }
+}
+
+/// All elements, to whoever read them.
+fn whole(op: &LogOp) -> Option<&[Value]> {
+    match &op.seen {
+        Some(LogOutput::Elements(elements)) => Some(elements),
+        _ => None,
+    }
+}
+
+/// The offset that an answer speaks of, and the element that was read there.
+fn told(op: &LogOp) -> Option<(usize, Option<&Value>)> {
+    let (offset, element) = match (&op.input, &op.seen) {
+        (_, Some(LogOutput::Offset(offset))) => (*offset, None),
+        (LogInput::ReadAt(offset), Some(LogOutput::Element(element)))
+            if *element != Value::Null =>
+        {
+            (*offset, Some(element))
+        }
+        _ => return None,
+    };
+    Some((usize::try_from(offset).unwrap_or(usize::MAX), element))
+}
+
+/// How many offsets there are that nobody speaks of, behind those that are known and before the
+/// highest that was told.
+fn unknown(known: usize, told: impl Iterator<Item = usize>) -> usize {
+    let behind: FxHashSet<usize> = told.filter(|offset| *offset >= known).collect();
+    let highest = behind.iter().max().copied().unwrap_or(known);
+    let spoken_of = behind.len().saturating_sub(1);
+    (highest - known).saturating_sub(spoken_of)
+}

@@ -1,0 +1,4 @@
+//! How the history of a log shrinks.
+
+pub(crate) mod excerpt;
+pub(crate) mod folding;

@@ -1,0 +1,85 @@
+//! An excerpt of a log: what stands at some offsets, and nothing else.
+//!
+//! What stands at an offset stays there. Take an order of a history, and of each state the elements
+//! at these offsets only, behind those that the log starts with. An append that was told one of
+//! them adds there as before, and one that was told another adds nothing. Of one that was told
+//! nothing it is open whether it adds anything. Whoever read sees the part of what it saw. So
+//! whatever explains a history explains each of its excerpts; and where hundreds of elements make
+//! an order hard to find, two that clash are easily found in the excerpt of their offset.
+
+mod clash;
+
+use std::ops::Range;
+
+use testimony_history::{Function, Outcome, Value};
+
+use super::folding::{Recorded, is_append, offset, value, whole};
+use crate::shrink::select;
+use crate::spec::operations::open;
+pub(crate) use clash::clash;
+
+/// The offsets behind `start` that answers speak of. O(n).
+pub(crate) fn offsets(start: usize, operations: &[Recorded]) -> Range<usize> {
+    let end = |operation: &Recorded| {
+        let told = place(operation).map(|place| place + 1);
+        told.or_else(|| Some(whole(operation)?.len()))
+    };
+    let end = operations.iter().filter_map(end).max();
+    start..end.unwrap_or(start).max(start)
+}
+
+/// The operations on the elements at those offsets, which are behind `start`. O(n), and the length
+/// of all reads.
+pub(crate) fn excerpt(
+    start: usize,
+    operations: &[Recorded],
+    offsets: &Range<usize>,
+) -> Vec<Recorded> {
+    let mut left = operations.to_vec();
+    let keep = left.iter_mut().map(|it| shorten(start, it, offsets));
+    let keep: Vec<bool> = keep.collect();
+    select(&left, &keep)
+}
+
+/// Takes an operation to the excerpt. Whether it has a part in it.
+fn shorten(start: usize, operation: &mut Recorded, offsets: &Range<usize>) -> bool {
+    let place = place(operation);
+    let appends = is_append(operation);
+    if let Some(place) = place
+        && place >= start
+    {
+        let there = offsets
+            .contains(&place)
+            .then(|| place - offsets.start + start);
+        let shorter = there.and_then(value);
+        match &mut operation.outcome {
+            Outcome::Completed(answer) if appends => answer.result = shorter,
+            _ => operation.input.value = shorter,
+        }
+        return there.is_some();
+    }
+    let Outcome::Completed(answer) = &mut operation.outcome else {
+        return true;
+    };
+    if appends {
+        open(operation);
+    } else if let Some(Value::List(seen)) = &answer.value {
+        let end = offsets.end.min(seen.len());
+        let part = seen.get(offsets.start..end).unwrap_or_default();
+        let from_start = seen.iter().take(start);
+        answer.value = Some(Value::list(from_start.chain(part).cloned()));
+    }
+    true
+}
+
+/// The offset that an operation asked for, or that it was told.
+fn place(operation: &Recorded) -> Option<usize> {
+    match &operation.outcome {
+        Outcome::Completed(answer) if is_append(operation) => offset(answer.result.as_ref()?),
+        _ if operation.input.f == Function::Read => offset(operation.input.value.as_ref()?),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests;

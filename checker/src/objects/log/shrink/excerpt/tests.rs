@@ -1,0 +1,69 @@
+//! Whatever explains a log explains its excerpts, and a clash is there in one of a single offset.
+
+use rand::{Rng, RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use testimony_history::{Model as Kind, RecordedHistory};
+
+use super::*;
+use crate::objects::log::shrink::folding::length;
+use crate::objects::tests::excerpts::Tally;
+use crate::objects::tests::folded::{drawn, is_explained};
+
+/// The operations, of which some appends were not told their offset.
+fn partly_told(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
+    let mut operations = history.operations().to_vec();
+    for operation in operations.iter_mut().filter(|op| is_append(op)) {
+        if let Outcome::Completed(answer) = &mut operation.outcome
+            && rng.random_bool(0.3)
+        {
+            answer.result = None;
+        }
+    }
+    operations
+}
+
+#[test]
+fn whatever_explains_a_log_explains_its_excerpts() {
+    let mut tally = Tally::default();
+    for seed in 0..6_000 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let (initial, history) = drawn(Kind::Log, rng);
+        let operations = partly_told(&history, rng);
+        let start = length(&initial);
+        let all = offsets(start, &operations);
+        if all.is_empty() {
+            continue;
+        }
+        let first = rng.random_range(all.clone());
+        let part = first..rng.random_range(first..all.end) + 1;
+        let left = excerpt(start, &operations, &part);
+        tally.compare((Kind::Log, &initial), &operations, &part, &left);
+    }
+    assert!(tally.is_enough(), "{tally:?}");
+}
+
+#[test]
+fn a_clash_is_found_at_a_look() {
+    let (mut illegal, mut found) = (0, 0);
+    for seed in 0..6_000 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let (initial, history) = drawn(Kind::Log, rng);
+        // Appends are told their offsets, and reads ask for one.
+        let all = history.operations();
+        let keep: Vec<bool> = all.iter().map(|op| whole(op).is_none()).collect();
+        let operations = &select(all, &keep)[..];
+        let start = length(&initial);
+        let legal = is_explained(Kind::Log, &initial, operations.to_vec());
+        illegal += u32::from(!legal);
+        let Some(places) = clash(start, operations) else {
+            continue;
+        };
+        let left = excerpt(start, operations, &places);
+        assert!(
+            offsets(start, operations).contains(&places.start),
+            "seed {seed}: {places:?}"
+        );
+        found += u32::from(!is_explained(Kind::Log, &initial, left));
+    }
+    assert!(found * 2 > illegal, "{found} of {illegal}");
+}

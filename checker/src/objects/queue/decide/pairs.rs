@@ -1,0 +1,176 @@
+//! Queues in which values repeat: searched pair by pair, in the order in which they are dequeued.
+//!
+//! A search that lets operations happen one after the other has to settle in which order two values
+//! were enqueued long before anybody dequeues them, and carries every possible content along. Here
+//! the first dequeue is paired with the first enqueue, the second with the second, and so on: what
+//! is still in the queue need not be known.
+//!
+//! # When there is an order
+//!
+//! Let every operation have a point between its call and its return. Enqueues happen in some order,
+//! each not before the one before it; so do dequeues; each dequeue happens not before the enqueue
+//! it is paired with; and who found the queue empty comes after all earlier pairs and before all
+//! later ones. These demands only say "not before", so each operation takes the earliest point that
+//! they leave it, and there is an order exactly if none returns before its own. Values that nobody
+//! dequeued follow, each at its call or at the last enqueue, whichever is later.
+//!
+//! So a search has to choose which dequeue comes next, and which enqueue of its value it is paired
+//! with. It is dead if something that must happen would be too late.
+//!
+//! # What is not tried, and why nothing is lost
+//!
+//! Of the ways to go on choose one that uses the fewest operations with unknown outcome; then one
+//! in which unknown dequeues take what they take as late as possible; then one in which empty
+//! answers come first; then one in which what returns first goes first. It obeys these rules:
+//!
+//! - An unknown dequeue takes no value of an unknown enqueue: both are left out.
+//! - An unknown dequeue takes a value only if that one's enqueue had returned before the next
+//!   pair's was called, or before the queue was found empty. Else it can change places with that
+//!   pair.
+//! - Nor does it take a value that the next dequeue wants as well: the two change places.
+//! - Of two enqueues of a value the next pair has the one that returns first, unless the other one
+//!   can happen sooner; and so of two dequeues. They, too, would change places.
+//! - Who can have found the queue empty just when another did, did so.
+//!
+//! A state is given up as well if by the return of some dequeue more of a value are wanted than
+//! were enqueued and are left.
+//!
+//! To judge a counterexample again there is the same without these rules; see [`Ways`].
+
+mod lane;
+mod moves;
+mod plain;
+
+use testimony_history::Value;
+
+use super::QueueOp;
+use crate::decide::agenda::Agenda;
+use crate::decide::timeline::Timeline;
+use crate::search::table::Settled;
+use crate::search::{Answer, Found, Limits, Work};
+use lane::{Lanes, NONE};
+use moves::{Move, State};
+
+/// Which ways to go on are tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Ways {
+    /// Those that the rules leave.
+    Few,
+    /// All.
+    Every,
+}
+
+/// Looks for an order of the operations of a queue. Positions must say all about order.
+pub(super) fn search(initial: &[Value], ops: &[QueueOp], ways: Ways, limits: Limits<'_>) -> Found {
+    let timeline = Timeline::of(ops);
+    let lanes = Lanes::of(initial, ops, &timeline);
+    Search {
+        met: Settled::new(lanes.unknown),
+        lanes: &lanes,
+        ways,
+        nodes: Vec::new(),
+        agenda: Agenda::default(),
+        steps: 0,
+        furthest: (0, NONE),
+    }
+    .run(&timeline, limits)
+}
+
+/// The search, by [agenda](crate::decide::agenda).
+struct Search<'a> {
+    lanes: &'a Lanes,
+    ways: Ways,
+    met: Settled,
+    nodes: Vec<Node>,
+    agenda: Agenda,
+    steps: u64,
+    /// The latest return that had to be got past, and whose it is.
+    furthest: (u32, u32),
+}
+
+/// A state, and the move that led to it from another node.
+struct Node {
+    state: State,
+    by: Option<(u32, Move)>,
+}
+
+impl Search<'_> {
+    fn run(mut self, timeline: &Timeline, limits: Limits<'_>) -> Found {
+        self.meet(State::start(self.lanes), None);
+        let mut turns = 0;
+        while let Some(node) = self.agenda.next() {
+            turns += 1;
+            if let Some(reason) = limits.exhausted(self.steps, turns, || self.bytes()) {
+                return self.found(Answer::GaveUp(reason));
+            }
+            let state = &self.nodes[node as usize].state;
+            if state.is_final() {
+                let order = self.order(timeline, node);
+                return self.found(Answer::Order(order));
+            }
+            self.furthest = self.furthest.max(state.returns_next(self.lanes));
+            let moves = match self.ways {
+                Ways::Few => state.moves(self.lanes),
+                Ways::Every => state.every_move(self.lanes),
+            };
+            for next in moves {
+                let mut state = self.nodes[node as usize].state.clone();
+                state.make(next, self.lanes, &mut |_| {});
+                self.steps += 1;
+                let before = &self.nodes[node as usize].state;
+                if self.ways == Ways::Every || state.is_hopeful(before, next, self.lanes) {
+                    self.meet(state, Some((node, next)));
+                }
+            }
+        }
+        self.found(Answer::NoOrder)
+    }
+
+    /// Keeps a state to go on from, if it is new.
+    fn meet(&mut self, state: State, by: Option<(u32, Move)>) {
+        if self.met.contains(state.key(), &state.used) {
+            return;
+        }
+        self.met.insert(state.key(), &state.used);
+        let used: u32 = state.used.iter().map(|word| word.count_ones()).sum();
+        self.agenda.add(state.dequeued, used);
+        self.nodes.push(Node { state, by });
+    }
+
+    fn bytes(&self) -> u64 {
+        let nodes: usize = self.nodes.capacity() * (size_of::<Node>() + State::USUAL_BYTES);
+        self.met.bytes() + (nodes + self.agenda.bytes()) as u64
+    }
+
+    fn found(&self, answer: Answer) -> Found {
+        let (_, furthest) = self.furthest;
+        Found {
+            answer,
+            work: Work {
+                steps: self.steps,
+                stored: self.met.sets(),
+            },
+            furthest: Some(furthest).filter(|&op| op != NONE),
+            states: self.met.asked(),
+        }
+    }
+
+    /// The order that the moves to a node stand for.
+    fn order(&self, timeline: &Timeline, last: u32) -> Vec<u32> {
+        let by = |&(node, _): &(u32, Move)| self.nodes[node as usize].by;
+        let moves = std::iter::successors(self.nodes[last as usize].by, by);
+        let mut moves: Vec<Move> = moves.map(|(_, made)| made).collect();
+        moves.reverse();
+        let mut points = Vec::new();
+        let mut state = State::start(self.lanes);
+        for next in moves {
+            state.make(next, self.lanes, &mut |point| points.push(point));
+        }
+        state.leave(self.lanes, &mut |point| points.push(point));
+        // What is there from the start has a point, too, but was no operation.
+        points.retain(|point| point.op != NONE);
+        let shift = self.lanes.from_start;
+        points.iter_mut().for_each(|point| point.place -= shift);
+        timeline.in_order(&points)
+    }
+}

@@ -1,0 +1,374 @@
+//! Where a search for pairs is, and how it can go on.
+
+use rustc_hash::FxHashMap;
+
+use super::lane::{Deed, EMPTY, Lanes, NONE, Progress};
+use crate::decide::timeline::Point;
+use crate::spec::partition::narrow;
+
+/// What has happened, and from when on the rest can.
+#[derive(Clone, Debug)]
+pub(super) struct State {
+    pub(super) enqueues: Progress,
+    pub(super) dequeues: Progress,
+    /// The point of the last enqueue.
+    pub(super) in_from: u32,
+    /// The point of the last dequeue.
+    pub(super) out_from: u32,
+    /// How many dequeues have happened that must.
+    pub(super) dequeued: u32,
+    /// The unknown operations that have happened.
+    pub(super) used: Vec<u64>,
+}
+
+/// A dequeue, and what it needs.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Move {
+    /// How many values unknown dequeues take before.
+    pub(super) takes: u32,
+    /// Who dequeues; [`NONE`] for the next unknown dequeue.
+    pub(super) dequeue: u32,
+    pub(super) from: From,
+}
+
+/// What a dequeue is paired with.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum From {
+    /// An enqueue that must happen.
+    Lane(u32),
+    /// The next unknown one of its value.
+    Spare,
+    /// It found nothing.
+    Nowhere,
+}
+
+impl State {
+    /// What a state owns beside itself, about.
+    pub(super) const USUAL_BYTES: usize = 256;
+
+    pub(super) fn start(lanes: &Lanes) -> Self {
+        State {
+            enqueues: Progress::start(&lanes.enqueues),
+            dequeues: Progress::start(&lanes.dequeues),
+            in_from: 0,
+            out_from: 0,
+            dequeued: 0,
+            used: vec![0; lanes.unknown.div_ceil(64)],
+        }
+    }
+
+    /// Whether everything was dequeued that must be.
+    pub(super) fn is_final(&self) -> bool {
+        self.dequeues.is_over()
+    }
+
+    /// All but the unknown operations used.
+    pub(super) fn key(&self) -> Box<[u32]> {
+        let State {
+            enqueues, dequeues, ..
+        } = self;
+        let split = narrow(enqueues.waiting.len());
+        let head = [
+            self.in_from,
+            self.out_from,
+            enqueues.called,
+            dequeues.called,
+            split,
+        ];
+        let waiting = enqueues.waiting.iter().chain(&dequeues.waiting);
+        head.into_iter().chain(waiting.copied()).collect()
+    }
+
+    /// The next return of a dequeue that has not happened, and whose it is.
+    pub(super) fn returns_next(&self, lanes: &Lanes) -> (u32, u32) {
+        let first = self.dequeues.first(&lanes.dequeues);
+        let first = first.map(|at| lanes.dequeues[at as usize]);
+        first.map_or((0, NONE), |deed| (deed.end, deed.op))
+    }
+
+    /// Makes a move that was listed for this state, and tells the points of all that happens.
+    pub(super) fn make(&mut self, next: Move, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
+        for _ in 0..next.takes {
+            self.take(lanes, tell);
+        }
+        let dequeue = match next.dequeue {
+            NONE => self.use_taker(lanes),
+            at => lanes.dequeues[at as usize],
+        };
+        let enqueue = match next.from {
+            From::Lane(at) => {
+                self.enqueues.happens(at, &lanes.enqueues);
+                lanes.enqueues[at as usize]
+            }
+            From::Spare => self.use_spare(dequeue.value, lanes),
+            From::Nowhere => return self.find_nothing(next.dequeue, lanes, tell),
+        };
+        self.pair(enqueue, dequeue, tell);
+        if next.dequeue != NONE {
+            self.dequeued += 1;
+            self.dequeues.happens(next.dequeue, &lanes.dequeues);
+        }
+    }
+
+    /// All values that nobody dequeued.
+    pub(super) fn leave(&self, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
+        let waiting = self.enqueues.waiting.iter().copied();
+        for at in waiting.chain(self.enqueues.called..narrow(lanes.enqueues.len())) {
+            let Deed { op, call, .. } = lanes.enqueues[at as usize];
+            let place = call.max(self.in_from);
+            tell(Point { place, op });
+        }
+    }
+
+    fn pair(&mut self, enqueue: Deed, dequeue: Deed, tell: &mut impl FnMut(Point)) {
+        self.in_from = self.in_from.max(enqueue.call);
+        self.out_from = self.out_from.max(self.in_from).max(dequeue.call);
+        for (place, op) in [(self.in_from, enqueue.op), (self.out_from, dequeue.op)] {
+            tell(Point { place, op });
+        }
+    }
+
+    /// An unknown dequeue takes the value whose enqueue returns first. `None` if there is nothing
+    /// to take, or nobody to take it.
+    fn take(&mut self, lanes: &Lanes, tell: &mut impl FnMut(Point)) -> Option<Deed> {
+        let number = self.unused(0, lanes.takers.len())?;
+        let at = self.enqueues.first(&lanes.enqueues)?;
+        let taken = lanes.enqueues[at as usize];
+        self.mark(number);
+        self.enqueues.happens(at, &lanes.enqueues);
+        self.pair(taken, lanes.takers[number], tell);
+        Some(taken)
+    }
+
+    fn use_taker(&mut self, lanes: &Lanes) -> Deed {
+        let number = self.unused(0, lanes.takers.len());
+        let number = number.expect("a move is listed only if what it uses is there");
+        self.mark(number);
+        lanes.takers[number]
+    }
+
+    fn use_spare(&mut self, value: u32, lanes: &Lanes) -> Deed {
+        let spares = &lanes.spares[value as usize];
+        let first = lanes.first_spare[value as usize];
+        let number = self.unused(first, spares.len());
+        let number = number.expect("a move is listed only if what it uses is there");
+        self.mark(number);
+        spares[number - first]
+    }
+
+    /// A dequeue finds nothing, and so does whoever can have done so just then.
+    fn find_nothing(&mut self, finder: u32, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
+        let lane = &lanes.dequeues;
+        let place = self.empty_from(lane[finder as usize]);
+        (self.in_from, self.out_from) = (place, place);
+        let finds = |&at: &u32| lane[at as usize].value == EMPTY && lane[at as usize].call <= place;
+        while let Some(at) = self.dequeues.waiting.iter().copied().find(finds) {
+            let op = lane[at as usize].op;
+            tell(Point { place, op });
+            self.dequeued += 1;
+            self.dequeues.happens(at, lane);
+        }
+    }
+
+    /// From when on a dequeue can find nothing.
+    fn empty_from(&self, finder: Deed) -> u32 {
+        self.in_from.max(self.out_from).max(finder.call)
+    }
+
+    /// The next unknown operation of some that are used one after the other.
+    pub(super) fn unused(&self, first: usize, count: usize) -> Option<usize> {
+        (first..first + count).find(|&at| self.used[at / 64] >> (at % 64) & 1 == 0)
+    }
+
+    fn mark(&mut self, number: usize) {
+        self.used[number / 64] |= 1 << (number % 64);
+    }
+
+    /// Whether what was made of another state leaves enough of each value that it has touched: by
+    /// the return of each dequeue, no more may be wanted than were enqueued.
+    pub(super) fn is_hopeful(&self, before: &State, by: Move, lanes: &Lanes) -> bool {
+        let gone = before
+            .enqueues
+            .waiting
+            .iter()
+            .filter(|at| !self.enqueues.waiting.contains(at));
+        let gone = gone.map(|&at| lanes.enqueues[at as usize].value);
+        let wanted = lanes.dequeues[by.dequeue as usize].value;
+        gone.chain([wanted])
+            .filter(|&value| value != EMPTY)
+            .all(|value| self.has_enough(value, lanes))
+    }
+
+    fn has_enough(&self, value: u32, lanes: &Lanes) -> bool {
+        let balance = &lanes.values[value as usize];
+        let spares = &lanes.spares[value as usize];
+        let first = lanes.first_spare[value as usize];
+        let used = self
+            .unused(first, spares.len())
+            .map_or(spares.len(), |at| at - first);
+        let enqueued = self
+            .enqueues
+            .happened(&balance.enqueues, &lanes.enqueues, value)
+            + used;
+        let dequeued = self
+            .dequeues
+            .happened(&balance.dequeues, &lanes.dequeues, value);
+        // What must not be earlier has happened if it returned before.
+        let mut happened = balance
+            .ends
+            .partition_point(|&(end, ..)| end < self.out_from);
+        let mut wanted = dequeued;
+        for &(end, at, least) in &balance.ends[happened..] {
+            if happened == dequeued {
+                return least >= enqueued as i64 - dequeued as i64;
+            }
+            if at < self.dequeues.called && !self.dequeues.waiting.contains(&at) {
+                happened += 1;
+                continue;
+            }
+            wanted += 1;
+            let known = balance
+                .enqueues
+                .partition_point(|&at| lanes.enqueues[at as usize].call <= end);
+            let unknown = spares.partition_point(|deed| deed.call <= end);
+            // Of those enqueued so far, each is there for one that was dequeued, or was taken.
+            if known + unknown < enqueued - dequeued + wanted {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Every way to go on, the most urgent last.
+    pub(super) fn moves(&self, lanes: &Lanes) -> Vec<Move> {
+        let mut moves = Vec::new();
+        self.list_pairs(lanes, &mut moves);
+        self.list_empty(lanes, &mut moves);
+        moves.sort_by_key(|next| std::cmp::Reverse(lanes.dequeues[next.dequeue as usize].end));
+        moves
+    }
+
+    fn list_pairs(&self, lanes: &Lanes, moves: &mut Vec<Move>) {
+        let deadline = self.dequeues.deadline(&lanes.dequeues);
+        let mut wanted = self.dequeues.best(&lanes.dequeues, self.out_from);
+        wanted.retain(|&at| lanes.dequeues[at as usize].value != EMPTY);
+        let mut then = self.clone();
+        let (mut takes, mut new, mut since) = (0, 0, None);
+        while !wanted.is_empty() {
+            let best = then.enqueues.best(&lanes.enqueues, then.in_from);
+            for &dequeue in &wanted {
+                let value = lanes.dequeues[dequeue as usize].value;
+                for from in then.givers(value, &best, new, since, lanes) {
+                    let next = Move {
+                        takes: 0,
+                        dequeue,
+                        from,
+                    };
+                    let mut after = then.clone();
+                    after.make(next, lanes, &mut |_| {});
+                    if after.out_from <= deadline {
+                        moves.push(Move { takes, ..next });
+                    }
+                }
+            }
+            new = then.enqueues.called;
+            let Some(taken) = then.take(lanes, &mut |_| {}) else {
+                break;
+            };
+            if then.out_from > deadline {
+                break;
+            }
+            wanted.retain(|&at| lanes.dequeues[at as usize].value != taken.value);
+            (takes, since) = (takes + 1, Some(taken.end));
+        }
+    }
+
+    /// The enqueues of a value that can be next. After something was taken, only what could not be
+    /// next before.
+    fn givers(
+        &self,
+        value: u32,
+        best: &[u32],
+        new: u32,
+        since: Option<u32>,
+        lanes: &Lanes,
+    ) -> Vec<From> {
+        let lane = &lanes.enqueues;
+        let of_value = |&&at: &&u32| at >= new && lane[at as usize].value == value;
+        let best = best.iter().filter(of_value);
+        let mut givers: Vec<From> = best.map(|&at| From::Lane(at)).collect();
+        let first = lanes.first_spare[value as usize];
+        let spares = &lanes.spares[value as usize];
+        let spare = self
+            .unused(first, spares.len())
+            .map(|at| spares[at - first]);
+        if let Some(spare) = spare
+            && since.is_none_or(|since| spare.call > since)
+            && spare.call <= self.enqueues.deadline(lane)
+            && !self.enqueues.beats(spare, lane, self.in_from)
+        {
+            givers.push(From::Spare);
+        }
+        givers
+    }
+
+    fn list_empty(&self, lanes: &Lanes, moves: &mut Vec<Move>) {
+        let deadline = self.dequeues.deadline(&lanes.dequeues);
+        let from = self.in_from.max(self.out_from);
+        for dequeue in self.dequeues.best(&lanes.dequeues, from) {
+            let finder = lanes.dequeues[dequeue as usize];
+            if finder.value != EMPTY {
+                continue;
+            }
+            let (mut then, mut takes) = (self.clone(), 0);
+            while then.enqueues.deadline(&lanes.enqueues) < then.empty_from(finder)
+                && then.take(lanes, &mut |_| {}).is_some()
+            {
+                takes += 1;
+            }
+            let place = then.empty_from(finder);
+            if place <= deadline && place <= then.enqueues.deadline(&lanes.enqueues) {
+                moves.push(Move {
+                    takes,
+                    dequeue,
+                    from: From::Nowhere,
+                });
+            }
+        }
+    }
+}
+
+impl Progress {
+    /// How many operations on a value have happened.
+    fn happened(&self, of_value: &[u32], lane: &[Deed], value: u32) -> usize {
+        let called = of_value.partition_point(|&at| at < self.called);
+        let waits = |at: &&u32| lane[**at as usize].value == value;
+        called - self.waiting.iter().filter(waits).count()
+    }
+
+    /// Those that wait, but for each that another of its value beats.
+    pub(super) fn best(&self, lane: &[Deed], from: u32) -> Vec<u32> {
+        let mut ends: FxHashMap<u32, u32> = FxHashMap::default();
+        let mut is_first = |&at: &u32| {
+            let Deed { value, end, .. } = lane[at as usize];
+            let first = ends.entry(value).or_insert(end);
+            *first = end.min(*first);
+            *first == end
+        };
+        // Those that can be next at once are not beaten by being called sooner.
+        let early = |at: &&u32| lane[**at as usize].call <= from;
+        self.waiting.iter().take_while(early).for_each(|at| {
+            is_first(at);
+        });
+        self.waiting.iter().copied().filter(is_first).collect()
+    }
+
+    /// Whether one that waits can be next as soon as another of its value, and returns sooner.
+    fn beats(&self, other: Deed, lane: &[Deed], from: u32) -> bool {
+        self.waiting.iter().any(|&at| {
+            let deed = lane[at as usize];
+            let sooner = deed.end < other.end && deed.call.max(from) <= other.call.max(from);
+            deed.value == other.value && sooner
+        })
+    }
+}

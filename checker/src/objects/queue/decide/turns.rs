@@ -1,0 +1,133 @@
+//! Dequeues that one client made in turn although positions do not say so: those of a drain.
+//!
+//! Let *a* be the value that a drain took right before *b*. A queue gives what it was given in that
+//! order, so *a* was enqueued before *b* as well: not after *b* must have been, and *b* not before
+//! *a* can have been. The times of the two enqueues are cut to that, those of the dequeues too, and
+//! then the links are forgotten.
+//!
+//! What explains the rest may have *b* before *a*. Then let them change places, at both ends of the
+//! queue: the times of *a* begin and end no later than those of *b*, so each fits where the other
+//! was. So there is an order with the links exactly if there is one of the rest without them.
+
+use rustc_hash::FxHashMap;
+use testimony_history::Value;
+
+use super::{QueueOp, distinct, judge};
+use crate::decide::hints::Judged;
+use crate::objects::queue::model::{QueueInput, QueueOutput};
+use crate::sorting::Sorting;
+
+/// Judges a queue in which every value is enqueued once, and all links are between dequeues.
+/// O(n log n).
+pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> Judged {
+    let Some(turns) = turns(ops).filter(|_| distinct(initial, ops)) else {
+        return Judged::NotCovered;
+    };
+    let Some(enqueues) = enqueues(initial, ops, &turns) else {
+        return Judged::Contradiction;
+    };
+    let mut rest: Vec<QueueOp> = ops.to_vec();
+    for (number, op) in (0..).zip(&mut rest) {
+        (op.source, op.after) = (number, None);
+    }
+    let chains = || turns.iter().chain(&enqueues);
+    chains().for_each(|chain| cut(chain, &mut rest));
+    let is_over = |op: &QueueOp| op.returned.is_some_and(|returned| returned < op.called);
+    if rest.iter().any(is_over) {
+        return Judged::Contradiction;
+    }
+    rest.order_by(|op| op.called);
+    let mut judged = judge(initial, &rest);
+    if let Judged::Order(order) = &mut judged {
+        order
+            .iter_mut()
+            .for_each(|op| *op = rest[*op as usize].source);
+        line_up(chains(), order, ops.len());
+    }
+    judged
+}
+
+/// The dequeues of each client that took several in turn. `None` if anything else is linked.
+fn turns(ops: &[QueueOp]) -> Option<Vec<Vec<u32>>> {
+    let mut turns: Vec<Vec<u32>> = Vec::new();
+    // The turn that ends with an operation.
+    let mut ending: FxHashMap<u32, usize> = FxHashMap::default();
+    for (number, op) in (0..).zip(ops) {
+        let Some(before) = op.after else { continue };
+        taken(op).and(taken(&ops[before as usize]))?;
+        let turn = ending.remove(&before).unwrap_or_else(|| {
+            turns.push(vec![before]);
+            turns.len() - 1
+        });
+        turns[turn].push(number);
+        ending.insert(number, turn);
+    }
+    // Two may come after one.
+    let mut linked: Vec<u32> = turns.iter().flatten().copied().collect();
+    linked.sort_unstable();
+    let is_one_way = linked.windows(2).all(|pair| pair[0] < pair[1]);
+    is_one_way.then_some(turns)
+}
+
+/// The value that an operation dequeued.
+fn taken(op: &QueueOp) -> Option<&Value> {
+    match &op.seen {
+        Some(QueueOutput::Value(value)) => Some(value),
+        Some(QueueOutput::Done | QueueOutput::Empty) | None => None,
+    }
+}
+
+/// The enqueues of what was taken in each turn. What was there from the start has none; `None` if
+/// it was taken after what came later, or in another order.
+fn enqueues(initial: &[Value], ops: &[QueueOp], turns: &[Vec<u32>]) -> Option<Vec<Vec<u32>>> {
+    let from_start: FxHashMap<&Value, usize> = initial.iter().zip(0..).collect();
+    let mut enqueued: FxHashMap<&Value, u32> = FxHashMap::default();
+    for (number, op) in (0..).zip(ops) {
+        if let QueueInput::Enqueue(value) = &op.input {
+            enqueued.insert(value, number);
+        }
+    }
+    let of_turn = |turn: &Vec<u32>| {
+        let (mut enqueues, mut last) = (Vec::new(), None);
+        for value in turn.iter().filter_map(|&op| taken(&ops[op as usize])) {
+            match (from_start.get(value), enqueued.get(value)) {
+                (Some(place), _) if enqueues.is_empty() && last < Some(place) => last = Some(place),
+                (None, Some(&enqueue)) => enqueues.push(enqueue),
+                _ => return None,
+            }
+        }
+        Some(enqueues)
+    };
+    turns.iter().map(of_turn).collect()
+}
+
+/// Cuts the times of operations that happen one after the other.
+fn cut(chain: &[u32], ops: &mut [QueueOp]) {
+    let mut from = 0;
+    for &op in chain {
+        let op = &mut ops[op as usize];
+        op.called = op.called.max(from);
+        from = op.called;
+    }
+    let mut until = None;
+    for &op in chain.iter().rev() {
+        let op = &mut ops[op as usize];
+        op.returned = op.returned.into_iter().chain(until).min();
+        until = op.returned;
+    }
+}
+
+/// Lets the operations of each chain have their places among so many in the order of the chain.
+fn line_up<'a>(chains: impl Iterator<Item = &'a Vec<u32>>, order: &mut [u32], operations: usize) {
+    let mut places = vec![0; operations];
+    for (place, &op) in (0..).zip(&*order) {
+        places[op as usize] = place;
+    }
+    for chain in chains {
+        let mut own: Vec<u32> = chain.iter().map(|&op| places[op as usize]).collect();
+        own.sort_unstable();
+        for (place, &op) in own.into_iter().zip(chain) {
+            order[place as usize] = op;
+        }
+    }
+}

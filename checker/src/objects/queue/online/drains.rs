@@ -1,0 +1,365 @@
+//! A `drain` of a queue in a stream: as many dequeues, called when it was, each after the one
+//! before it.
+//!
+//! What it took is known when it returns. Until then whatever is told is held, so that its dequeues
+//! can be told first. A drain that never returns took any number of elements: as many dequeues of
+//! unknown outcome are told as there may be elements, and one more with each enqueue from then on.
+//! Of several such drains the first can take what any of them did.
+
+use std::collections::VecDeque;
+
+use rustc_hash::FxHashMap;
+use testimony_history::{Answer, Call, Function, Origin, Outcome, Value};
+
+use crate::online::{EventId, Lost, StreamSize, Ticket, Violation, Watched};
+
+/// Queues that may be drained.
+pub(crate) struct Drained {
+    queues: Box<dyn Watched>,
+    /// How many elements each queue begins with.
+    initial: u64,
+    /// How many events are held at most.
+    window: usize,
+    /// What was told since the call of the oldest drain whose end is not known.
+    held: VecDeque<Told>,
+    /// How many operations were held so far.
+    numbers: u64,
+    /// What became of the drains among them, as far as it is known.
+    drains: FxHashMap<u64, Option<Outcome<Answer>>>,
+    /// What others know those by that have not ended.
+    told: FxHashMap<u64, Vec<Ticket>>,
+    /// What may be in each queue, by the number of its key.
+    contents: Vec<Contents>,
+}
+
+/// Something that is held.
+enum Told {
+    Call {
+        number: u64,
+        process: u64,
+        call: Call,
+        after: Vec<Ticket>,
+    },
+    End {
+        ticket: Ticket,
+        call: Call,
+        outcome: Outcome<Answer>,
+        event: Origin,
+    },
+}
+
+#[derive(Clone, Copy)]
+struct Contents {
+    /// Elements that may have come and did not certainly go.
+    most: u64,
+    /// Whether a drain of the queue has an unknown outcome.
+    leaks: bool,
+}
+
+/// The key in the ticket of an operation that was held. No key has so high a number.
+const HELD: u32 = u32::MAX;
+
+impl Drained {
+    pub(crate) fn new(queues: Box<dyn Watched>, initial: Option<&Value>, window: usize) -> Self {
+        Drained {
+            queues,
+            initial: elements(initial).count() as u64,
+            window,
+            held: VecDeque::new(),
+            numbers: 0,
+            drains: FxHashMap::default(),
+            told: FxHashMap::default(),
+            contents: Vec::new(),
+        }
+    }
+
+    fn hold(&mut self, told: Told) {
+        self.held.push_back(told);
+        while self.held.len() > self.window {
+            self.let_go();
+        }
+    }
+
+    /// Takes the oldest drain as one whose outcome is unknown.
+    fn let_go(&mut self) {
+        if let Some(Told::Call { number, .. }) = self.held.front()
+            && let Some(end @ None) = self.drains.get_mut(number)
+        {
+            *end = Some(Outcome::Unknown);
+        }
+        self.release();
+    }
+
+    /// Tells on what is held, up to a drain whose end is not known.
+    fn release(&mut self) {
+        while let Some(next) = self.held.pop_front() {
+            match next {
+                Told::Call { number, .. } if self.drains.get(&number) == Some(&None) => {
+                    return self.held.push_front(next);
+                }
+                Told::Call {
+                    number,
+                    process,
+                    call,
+                    after,
+                } => {
+                    let tickets = match self.drains.remove(&number).flatten() {
+                        Some(outcome) => self.drain(number, (process, &call, &after), &outcome),
+                        None => vec![self.tell_call(process, &call, &after)],
+                    };
+                    self.told.insert(number, tickets);
+                }
+                Told::End {
+                    ticket,
+                    call,
+                    outcome,
+                    event,
+                } => self.tell_end(ticket, &call, &outcome, event),
+            }
+        }
+    }
+
+    /// Tells the dequeues of a drain. They have ended if nothing else happened until it returned.
+    fn drain(
+        &mut self,
+        number: u64,
+        (process, call, after): (u64, &Call, &[Ticket]),
+        outcome: &Outcome<Answer>,
+    ) -> Vec<Ticket> {
+        let dequeue = dequeue(call);
+        let answer = match outcome {
+            Outcome::Completed(answer) => answer,
+            Outcome::Failed => return Vec::new(),
+            Outcome::Unknown => {
+                self.leak(process, &dequeue);
+                return Vec::new();
+            }
+        };
+        let returns = match self.held.front() {
+            Some(Told::End { ticket, event, .. }) if ticket.is_held_as(number) => Some(*event),
+            _ => None,
+        };
+        let mut after = after.to_vec();
+        let mut open = Vec::new();
+        for element in elements(answer.value.as_ref()) {
+            let ticket = self.tell_call(process, &dequeue, &after);
+            after.clear();
+            match returns {
+                Some(event) => self.tell_end(ticket, &dequeue, &took(element), event),
+                None => {
+                    after.push(ticket);
+                    open.push(ticket);
+                }
+            }
+        }
+        // To follow one needs every order in which several clients may have drained.
+        if let [_, .., last] = open[..] {
+            self.queues.judge_whole(last.key);
+        }
+        open
+    }
+
+    /// A drain took any number of elements, from now on.
+    fn leak(&mut self, process: u64, dequeue: &Call) {
+        let first = self.tell_unknown(process, dequeue);
+        let contents = self.contents(first);
+        if !std::mem::replace(&mut contents.leaks, true) {
+            for _ in 1..contents.most {
+                self.tell_unknown(process, dequeue);
+            }
+        }
+    }
+
+    /// A dequeue that may happen at any time from now on.
+    fn tell_unknown(&mut self, process: u64, dequeue: &Call) -> Ticket {
+        let ticket = self.queues.call(process, dequeue, &[]);
+        let event = Origin::default();
+        self.queues.end(ticket, dequeue, &Outcome::Unknown, event);
+        ticket
+    }
+
+    fn tell_call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
+        let known = |ticket: &Ticket| match ticket.key {
+            HELD => self.told.get(&ticket.op).cloned().unwrap_or_default(),
+            _ => vec![*ticket],
+        };
+        let after: Vec<Ticket> = after.iter().flat_map(known).collect();
+        let ticket = self.queues.call(process, call, &after);
+        let contents = self.contents(ticket);
+        if call.f == Function::Enqueue {
+            contents.most += 1;
+            if contents.leaks {
+                self.tell_unknown(process, &dequeue(call));
+            }
+        }
+        ticket
+    }
+
+    fn tell_end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>, event: Origin) {
+        if ticket.key != HELD {
+            return self.tell_known_end(ticket, call, outcome, event);
+        }
+        let tickets = self.told.remove(&ticket.op).unwrap_or_default();
+        match outcome {
+            Outcome::Completed(answer) if call.f.is_drain() => {
+                let dequeue = dequeue(call);
+                let dequeues: Vec<_> = tickets
+                    .into_iter()
+                    .zip(elements(answer.value.as_ref()))
+                    .collect();
+                // The last first: so nobody ever has to judge one that is open, and comes after
+                // one that is not.
+                for (ticket, element) in dequeues.into_iter().rev() {
+                    self.tell_known_end(ticket, &dequeue, &took(element), event);
+                }
+            }
+            _ => {
+                for ticket in tickets {
+                    self.tell_known_end(ticket, call, outcome, event);
+                }
+            }
+        }
+    }
+
+    fn tell_known_end(
+        &mut self,
+        ticket: Ticket,
+        call: &Call,
+        outcome: &Outcome<Answer>,
+        event: Origin,
+    ) {
+        let is_gone = match outcome {
+            Outcome::Completed(answer) => {
+                call.f == Function::Dequeue && answer.value != Some(Value::Null)
+            }
+            Outcome::Failed => call.f == Function::Enqueue,
+            Outcome::Unknown => false,
+        };
+        let contents = self.contents(ticket);
+        contents.most = contents.most.saturating_sub(u64::from(is_gone));
+        self.queues.end(ticket, call, outcome, event);
+    }
+
+    fn contents(&mut self, ticket: Ticket) -> &mut Contents {
+        let key = ticket.key as usize;
+        if key >= self.contents.len() {
+            let begins = Contents {
+                most: self.initial,
+                leaks: false,
+            };
+            self.contents.resize(key + 1, begins);
+        }
+        &mut self.contents[key]
+    }
+}
+
+impl Ticket {
+    fn is_held_as(self, number: u64) -> bool {
+        (self.key, self.op) == (HELD, number)
+    }
+}
+
+impl Watched for Drained {
+    fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
+        let is_drain = call.f.is_drain();
+        if self.held.is_empty() && !is_drain {
+            return self.tell_call(process, call, after);
+        }
+        let number = self.numbers;
+        self.numbers += 1;
+        if is_drain {
+            self.drains.insert(number, None);
+        }
+        self.hold(Told::Call {
+            number,
+            process,
+            call: call.clone(),
+            after: after.to_vec(),
+        });
+        Ticket {
+            key: HELD,
+            op: number,
+        }
+    }
+
+    fn end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>, event: Origin) {
+        if call.f.is_drain() {
+            match self.drains.get_mut(&ticket.op) {
+                Some(end) => *end = Some(outcome.clone()),
+                // It was taken as one that never returns. Nobody covers its key any more.
+                None if *outcome != Outcome::Unknown => {
+                    self.queues.call(0, call, &[]);
+                }
+                None => {}
+            }
+        }
+        if self.held.is_empty() {
+            return self.tell_end(ticket, call, outcome, event);
+        }
+        self.hold(Told::End {
+            ticket,
+            call: call.clone(),
+            outcome: outcome.clone(),
+            event,
+        });
+        if call.f.is_drain() {
+            self.release();
+        }
+    }
+
+    fn catch_up(&mut self) {
+        self.queues.catch_up();
+    }
+
+    fn finish(&mut self) {
+        while !self.held.is_empty() {
+            self.let_go();
+        }
+        self.queues.finish();
+    }
+
+    fn found(&self) -> Option<&(EventId, Violation)> {
+        self.queues.found()
+    }
+
+    fn lost(&self) -> &[u32] {
+        self.queues.lost()
+    }
+
+    fn why_lost(&self, key: u32) -> Option<Lost> {
+        self.queues.why_lost(key)
+    }
+
+    fn size(&self) -> StreamSize {
+        let queues = self.queues.size();
+        StreamSize {
+            events: queues.events + self.held.len(),
+            ..queues
+        }
+    }
+}
+
+/// What a drain does again and again.
+fn dequeue(drain: &Call) -> Call {
+    Call {
+        f: Function::Dequeue,
+        key: drain.key.clone(),
+        value: None,
+    }
+}
+
+fn took(element: &Value) -> Outcome<Answer> {
+    Outcome::Completed(Answer {
+        value: Some(element.clone()),
+        ..Answer::default()
+    })
+}
+
+/// What a list has. A null is no element: it says that there was none.
+fn elements(list: Option<&Value>) -> impl Iterator<Item = &Value> {
+    let items: &[Value] = match list {
+        Some(Value::List(items)) => items,
+        _ => &[],
+    };
+    items.iter().filter(|item| **item != Value::Null)
+}

@@ -1,0 +1,317 @@
+//! A queue that leaves open in which order values came that were enqueued at the same time.
+//!
+//! A [`Queue`](crate::spec::decode::Queue) has its values in an order. Where enqueues overlap there are
+//! two orders for each such pair, and a queue of a hundred values can be in more states than
+//! anybody can follow, until they are dequeued. Here a state is a set: each value with the times
+//! between which its enqueue took effect. A value may be taken if no other is there whose enqueue
+//! had ended when its own was called.
+//!
+//! # Why that is the same
+//!
+//! Let operations happen one after the other, and take as the order of the queue that of its
+//! dequeues, and after these what is left. No two enqueues change places that do not overlap: the
+//! second would have been taken while the first was there. So let each take effect at the latest
+//! call among its own and those of the values before it, or when somebody last found the queue
+//! empty, if that is later. That is before its return, and before its value is taken: whatever was
+//! called by then had happened by then.
+//!
+//! # Unknown outcomes
+//!
+//! An enqueue with unknown outcome holds nobody up, so that it matters only if its value is taken:
+//! it happens right before that, or never.
+//!
+//! Which value an unknown dequeue took is open. It is asked to take one only when others have to be
+//! out of the way: right before a value is taken that came after them, or before somebody finds the
+//! queue empty. Then it is known which: all that came before, or all. If more than one dequeue is
+//! needed, the state says how many there were so far.
+//!
+//! # What need not happen yet
+//!
+//! At a return, open operations may have happened before the one that returns. An enqueue matters
+//! to no other than the dequeue of its value. A dequeue matters if its value is in front of the
+//! next that is taken, or if it leaves the queue empty. What matters to nobody can as well happen
+//! later, so the state remembers what was taken ahead of time, and all of it must be in front of
+//! the value that is taken in the end.
+//!
+//! # Equal values
+//!
+//! Of those that may be taken the one goes first whose enqueue ended first. In any order that takes
+//! another, the two can change places: what is left ended later, so that fewer others wait for it,
+//! and it waits for nobody.
+//!
+//! # What it does not cover
+//!
+//! Where a process did several things at one time, it did them in an order that positions do not
+//! tell, and then what can change places depends on all else that happens. See
+//! [`super::queues`].
+
+use std::borrow::Cow;
+use std::hash::{Hash, Hasher};
+use std::sync::Arc;
+
+use rustc_hash::FxHasher;
+use testimony_history::{Answer, Call, Value};
+
+use crate::objects::queue::model::{Queue, QueueInput, QueueOutput};
+use crate::spec::decode::{Bundled, Place, list_bytes};
+use crate::spec::model::Model;
+
+/// The queue.
+#[derive(Clone, Debug)]
+pub(super) struct LooseQueue(Queue);
+
+/// What is asked of it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum LooseInput {
+    Enqueue(Entry),
+    Dequeue,
+    /// The same, so that another finds the value gone.
+    DequeueAhead,
+}
+
+/// A value that is in the queue, or may get there.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Entry {
+    value: Value,
+    place: Place,
+}
+
+/// The number says nearly all.
+impl Hash for Entry {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.place.op.hash(hasher);
+    }
+}
+
+/// Values in the order of the calls of their enqueues.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Entries {
+    all: Vec<Entry>,
+    /// Of the numbers. Many states have the same entries, and are hashed often.
+    digest: u64,
+    /// What the values own.
+    bytes: usize,
+}
+
+impl Hash for Entries {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.digest.hash(hasher);
+    }
+}
+
+impl From<Vec<Entry>> for Entries {
+    fn from(all: Vec<Entry>) -> Self {
+        let mut hasher = FxHasher::default();
+        all.iter().for_each(|entry| entry.hash(&mut hasher));
+        Entries {
+            digest: hasher.finish(),
+            bytes: list_bytes(all.iter().map(|entry| &entry.value)),
+            all,
+        }
+    }
+}
+
+/// What is in the queue, and what is about to happen by operations with unknown outcomes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Contents {
+    entries: Arc<Entries>,
+    /// So many are about to be taken.
+    going: usize,
+    /// This one is about to come and be taken.
+    coming: Option<Entry>,
+    /// These were taken ahead of time, and nobody has needed it so far.
+    ahead: Vec<Entry>,
+}
+
+impl Entry {
+    /// Whether it is in front of another in every order.
+    fn precedes(&self, other: &Entry) -> bool {
+        let (place, later) = (&self.place, &other.place);
+        place.op < later.op && place.until <= later.since
+    }
+}
+
+impl Contents {
+    fn of(entries: Vec<Entry>) -> Self {
+        Contents {
+            entries: Arc::new(entries.into()),
+            ..Contents::default()
+        }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.entries.all.is_empty() && self.coming.is_none()
+    }
+
+    /// Whether exactly those that are going have to be taken before an entry.
+    fn is_next(&self, entry: &Entry) -> bool {
+        let before = self
+            .entries
+            .all
+            .iter()
+            .filter(|other| other.precedes(entry));
+        before.count() == self.going
+    }
+
+    /// With a value more, if nothing is about to happen.
+    fn with(&self, entry: &Entry) -> Option<Contents> {
+        if self.going > 0 || self.coming.is_some() || !self.ahead.is_empty() {
+            return None;
+        }
+        let mut entries = self.entries.all.clone();
+        let at = entries.partition_point(|other| other.place.op < entry.place.op);
+        entries.insert(at, entry.clone());
+        Some(Contents::of(entries))
+    }
+
+    /// With a value that is to be taken next.
+    fn expecting(&self, entry: &Entry) -> Option<Contents> {
+        self.coming.is_none().then(|| Contents {
+            coming: Some(entry.clone()),
+            ..self.clone()
+        })
+    }
+
+    /// With one more that is about to be taken. If all are, they are gone.
+    fn with_one_going(&self) -> Option<Contents> {
+        let going = self.going + 1;
+        match &self.coming {
+            Some(_) => None,
+            None if going >= self.entries.all.len() => Some(Contents::default()),
+            None => Some(Contents {
+                going,
+                ..self.clone()
+            }),
+        }
+    }
+
+    /// Without a value, and without those that are going.
+    fn without(&self, value: &Value, is_ahead: bool) -> Option<Contents> {
+        let taken = self.next_equal(value)?;
+        let stays = |entry: &&Entry| !entry.precedes(taken) && entry.place.op != taken.place.op;
+        let left: Vec<Entry> = self.entries.all.iter().filter(stays).cloned().collect();
+        let mut ahead: Vec<Entry> = self.ahead.iter().filter(stays).cloned().collect();
+        if is_ahead && left.is_empty() {
+            // Somebody may find the queue empty.
+            ahead.clear();
+        } else if is_ahead {
+            ahead.push(taken.clone());
+            ahead.sort_unstable_by_key(|entry| entry.place.op);
+        } else if !ahead.is_empty() {
+            return None;
+        }
+        Some(Contents {
+            ahead,
+            ..Contents::of(left)
+        })
+    }
+
+    /// The first of those that are equal to a value and may be taken.
+    fn next_equal(&self, value: &Value) -> Option<&Entry> {
+        let all = match &self.coming {
+            Some(coming) => std::slice::from_ref(coming),
+            None => &self.entries.all,
+        };
+        let equal = all.iter().filter(|entry| entry.value == *value);
+        let free = equal.filter(|entry| self.is_next(entry));
+        free.min_by_key(|entry| (entry.place.until, entry.place.op))
+    }
+}
+
+impl Model for LooseQueue {
+    type Input = LooseInput;
+    type Output = QueueOutput;
+    type State = Contents;
+
+    fn init(&self) -> Contents {
+        let entry = |(op, value): (u64, &Value)| Entry {
+            value: value.clone(),
+            place: Place {
+                op,
+                ..Place::default()
+            },
+        };
+        Contents::of((0..).zip(self.0.initial()).map(entry).collect())
+    }
+
+    fn step(
+        &self,
+        state: &Contents,
+        input: &LooseInput,
+        seen: Option<&QueueOutput>,
+    ) -> Option<Contents> {
+        match (input, seen) {
+            (LooseInput::Enqueue(entry), Some(QueueOutput::Done)) => state.with(entry),
+            (LooseInput::Enqueue(entry), None) => state.expecting(entry),
+            (LooseInput::Dequeue, Some(QueueOutput::Value(value))) => state.without(value, false),
+            (LooseInput::DequeueAhead, Some(QueueOutput::Value(value))) => {
+                state.without(value, true)
+            }
+            (LooseInput::Dequeue, Some(QueueOutput::Empty)) => {
+                state.is_empty().then(|| state.clone())
+            }
+            (LooseInput::Dequeue, None) => state.with_one_going(),
+            _ => None,
+        }
+    }
+
+    fn is_pure(&self, _input: &LooseInput, seen: Option<&QueueOutput>) -> bool {
+        seen == Some(&QueueOutput::Empty)
+    }
+
+    fn state_bytes(&self, state: &Contents) -> usize {
+        state.entries.bytes + state.entries.all.len() * size_of::<Place>()
+    }
+}
+
+impl Bundled for LooseQueue {
+    fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
+        Queue::starting_as(initial).map(LooseQueue)
+    }
+
+    fn decode_call(process: u64, call: &Call) -> Result<LooseInput, String> {
+        Ok(match Queue::decode_call(process, call)? {
+            QueueInput::Enqueue(value) => LooseInput::Enqueue(Entry {
+                value,
+                place: Place::default(),
+            }),
+            QueueInput::Dequeue => LooseInput::Dequeue,
+        })
+    }
+
+    fn decode_answer(call: &Call, answer: &Answer) -> Result<QueueOutput, String> {
+        Queue::decode_answer(call, answer)
+    }
+
+    fn state_in_words(state: &Contents) -> String {
+        Value::list(state.entries.all.iter().map(|entry| entry.value.clone())).to_string()
+    }
+
+    fn ahead(
+        input: &LooseInput,
+        seen: Option<&QueueOutput>,
+    ) -> Option<(LooseInput, Option<QueueOutput>)> {
+        Some(match input {
+            // As if its outcome was unknown: only its dequeue can follow.
+            LooseInput::Enqueue(_) => (input.clone(), None),
+            LooseInput::Dequeue | LooseInput::DequeueAhead => {
+                (LooseInput::DequeueAhead, seen.cloned())
+            }
+        })
+    }
+
+    /// What is there from the start counts as enqueued by the first operations.
+    fn placed<'a>(&self, input: &'a LooseInput, place: Place) -> Cow<'a, LooseInput> {
+        let LooseInput::Enqueue(entry) = input else {
+            return Cow::Borrowed(input);
+        };
+        let first = self.0.initial().len() as u64;
+        Cow::Owned(LooseInput::Enqueue(Entry {
+            value: entry.value.clone(),
+            place: Place {
+                op: place.op + first,
+                ..place
+            },
+        }))
+    }
+}

@@ -1,0 +1,151 @@
+//! An excerpt of a queue: what went through it in some turns.
+//!
+//! The value that goes in as the *n*-th comes out as the *n*-th. If *k* enqueues had ended when any
+//! other began, they are the first *k* in every order, and likewise *k* dequeues that took a value.
+//! Where both is true a *turn* ends: whatever went in before it has come out before it. Take an
+//! order of a history, and leave out all operations of some turns at its beginning and at its end.
+//! Every dequeue that is left still comes after the enqueue of its value, and they come in the same
+//! order. Who found nothing stands where as many values had come out as had gone in, and these are
+//! of the same turns. So whatever explains a history explains it without these turns.
+//!
+//! The queue is empty at the start. An operation with unknown outcome has not ended, so that no
+//! turn ends after its call.
+
+use std::ops::Range;
+
+use rustc_hash::FxHashSet;
+use testimony_history::{Function, Outcome, Position, Value};
+
+use crate::shrink::excerpt::Recorded;
+use crate::shrink::select;
+
+/// The turns of a queue, by the number of values that came before each.
+pub(crate) struct Turns {
+    starts: Vec<usize>,
+}
+
+/// What an operation does to the order of values.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Deed {
+    Enqueue,
+    Dequeue,
+    /// It found nothing.
+    Look,
+}
+
+impl Turns {
+    /// The turns of operations that are in the order of their calls. O(n log n).
+    pub(crate) fn of(operations: &[Recorded]) -> Self {
+        let taken = ends(Deed::Dequeue, operations);
+        let mut starts = ends(Deed::Enqueue, operations);
+        starts.retain(|end| *end > 0 && taken.binary_search(end).is_ok());
+        let count = |kind| operations.iter().filter(|op| deed(op) == kind).count();
+        let all = count(Deed::Enqueue).max(count(Deed::Dequeue));
+        starts.retain(|&end| end < all);
+        starts.insert(0, 0);
+        Turns { starts }
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.starts.len()
+    }
+
+    /// The operations of some turns.
+    pub(crate) fn excerpt(&self, operations: &[Recorded], turns: &Range<usize>) -> Vec<Recorded> {
+        let first = self.starts.get(turns.start).copied().unwrap_or(usize::MAX);
+        let end = self.starts.get(turns.end).copied().unwrap_or(usize::MAX);
+        let (mut put, mut taken) = (0, 0);
+        let mut belongs = |operation: &Recorded| {
+            let count = match deed(operation) {
+                Deed::Enqueue => &mut put,
+                Deed::Dequeue => &mut taken,
+                Deed::Look => return false,
+            };
+            *count += 1;
+            (first..end).contains(&(*count - 1))
+        };
+        let mut keep: Vec<bool> = operations.iter().map(&mut belongs).collect();
+        keep_looks(operations, &mut keep);
+        select(operations, &keep)
+    }
+}
+
+/// Whether some value went in more than once.
+pub(crate) fn repeats(operations: &[Recorded]) -> bool {
+    let enqueues = operations.iter().filter(|op| deed(op) == Deed::Enqueue);
+    let mut seen = FxHashSet::default();
+    let mut values = enqueues.filter_map(|op| op.input.value.as_ref());
+    values.any(|value| !seen.insert(value))
+}
+
+/// The values that went in, or may have, in the turn of a dequeue that took one, before it
+/// returned; by the index of its call. O(n log n).
+pub(crate) fn enqueued_in_turn(operations: &[Recorded], dequeue: u64) -> Vec<&Value> {
+    let of = |kind| operations.iter().filter(move |op| deed(op) == kind);
+    let mut dequeues = of(Deed::Dequeue).enumerate();
+    let Some((number, dequeue)) = dequeues.find(|(_, op)| op.call.index == dequeue) else {
+        return Vec::new();
+    };
+    let starts = Turns::of(operations).starts;
+    let next = starts.partition_point(|&start| start <= number);
+    let end = starts.get(next).copied().unwrap_or(usize::MAX);
+    let start = starts[next - 1];
+    let enqueues = of(Deed::Enqueue).skip(start).take(end - start);
+    let enqueues = enqueues.filter(|op| dequeue.returned.is_none_or(|end| op.called <= end));
+    enqueues.filter_map(|op| op.input.value.as_ref()).collect()
+}
+
+/// The value that an operation put in or took out.
+pub(crate) fn moved(operation: &Recorded) -> Option<&Value> {
+    let value = match (&operation.input.f, &operation.outcome) {
+        (Function::Enqueue, _) => &operation.input.value,
+        (_, Outcome::Completed(answer)) => &answer.value,
+        _ => return None,
+    };
+    value.as_ref().filter(|value| **value != Value::Null)
+}
+
+/// Keeps whoever found nothing while others that are kept were busy.
+fn keep_looks(operations: &[Recorded], keep: &mut [bool]) {
+    let kept = || operations.iter().zip(&*keep).filter(|(_, keep)| **keep);
+    let end = |operation: &Recorded| operation.returned.unwrap_or(Position::MAX);
+    let Some(from) = kept().map(|(op, _)| op.called).min() else {
+        return;
+    };
+    let until = kept().map(|(op, _)| end(op)).max().unwrap_or(from);
+    for (operation, keep) in operations.iter().zip(keep) {
+        let overlaps = operation.called <= until && end(operation) >= from;
+        *keep |= deed(operation) == Deed::Look && overlaps;
+    }
+}
+
+/// Each number of operations of a kind that had all ended when any other of it began, ascending.
+fn ends(kind: Deed, operations: &[Recorded]) -> Vec<usize> {
+    let mut ends = Vec::new();
+    let (mut count, mut last) = (0, 0);
+    for operation in operations.iter().filter(|op| deed(op) == kind) {
+        if count > 0 && last < operation.called {
+            ends.push(count);
+        }
+        let Some(returned) = operation.returned else {
+            return ends;
+        };
+        last = last.max(returned);
+        count += 1;
+    }
+    ends.push(count);
+    ends
+}
+
+fn deed(operation: &Recorded) -> Deed {
+    match (&operation.input.f, &operation.outcome) {
+        (Function::Enqueue, _) => Deed::Enqueue,
+        (_, Outcome::Completed(answer)) if answer.value.as_ref() == Some(&Value::Null) => {
+            Deed::Look
+        }
+        _ => Deed::Dequeue,
+    }
+}
+
+#[cfg(test)]
+mod tests;

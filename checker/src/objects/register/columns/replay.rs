@@ -1,0 +1,168 @@
+//! The verifier of orders in columns: replays one and believes nothing. It shares no code with what
+//! finds orders; [`crate::spec::witness`] does the same with operations.
+//!
+//! An order comes in pieces, each of which a thread replays. What happened before its piece it
+//! cannot know. So it notes for each register what the piece needs to find there and what it
+//! leaves, and whether the pieces fit is seen in the end.
+
+#[cfg(test)]
+mod tests;
+
+use testimony_history::compact::{Action, CompactHistory, Fate, Row, ValueId};
+
+use crate::decide::keys::Keys;
+use crate::parallel;
+
+/// Whether an order of operations explains every register that is not excused, each of which starts
+/// with a value (`None`: with one that the history lacks): it has every completed operation on them
+/// once, unknown ones at most once, and no others; and for each register it is as real time allows
+/// and as a register answers. An error says what does not hold. O(n).
+pub(crate) fn registers(
+    history: &CompactHistory,
+    keys: &Keys,
+    initial: Option<ValueId>,
+    excused: &[bool],
+    order: &[Vec<u32>],
+) -> Result<(), String> {
+    let mut whole = Replay::new(history, keys);
+    for register in &mut whole.registers {
+        register.left = initial.unwrap_or(ValueId::ABSENT);
+    }
+    for piece in parallel::side_by_side(order.iter().collect(), |piece| {
+        Replay::new(history, keys).with(piece)
+    }) {
+        whole.go_on(&piece?)?;
+    }
+    whole.nothing_is_missing(excused)
+}
+
+/// What happened in a part of an order.
+struct Replay<'a> {
+    history: &'a CompactHistory,
+    keys: &'a Keys,
+    registers: Vec<Register>,
+    /// A bit for each operation that has had its turn.
+    placed: Vec<u64>,
+}
+
+/// What happened to a register.
+#[derive(Clone)]
+struct Register {
+    /// The value that had to be there before; absent if any would do.
+    needed: ValueId,
+    /// The value that is there afterwards; absent if nothing happened.
+    left: ValueId,
+    first_return: u32,
+    last_call: u32,
+}
+
+impl Register {
+    const UNTOUCHED: Register = Register {
+        needed: ValueId::ABSENT,
+        left: ValueId::ABSENT,
+        first_return: u32::MAX,
+        last_call: 0,
+    };
+}
+
+impl<'a> Replay<'a> {
+    fn new(history: &'a CompactHistory, keys: &'a Keys) -> Self {
+        Replay {
+            history,
+            keys,
+            registers: vec![Register::UNTOUCHED; keys.len() as usize],
+            placed: vec![0; history.len().div_ceil(64)],
+        }
+    }
+
+    /// Lets some operations happen, one after the other.
+    fn with(mut self, order: &[u32]) -> Result<Self, String> {
+        for &op in order {
+            let op = op as usize;
+            if self.is_placed(op) {
+                return Err(self.complain(op, "stands in the order twice"));
+            }
+            self.placed[op / 64] |= 1 << (op % 64);
+            self.place(op)?;
+        }
+        Ok(self)
+    }
+
+    fn place(&mut self, op: usize) -> Result<(), String> {
+        let row = &self.history.rows()[op];
+        let register = &mut self.registers[self.keys.number(row.key) as usize];
+        if row.returned < register.last_call {
+            return Err(self.complain(op, "comes after one called when it had returned"));
+        }
+        let Some((saw, left)) = effect(row) else {
+            return Err(self.complain(op, "cannot be in an order"));
+        };
+        if register.left == ValueId::ABSENT {
+            register.needed = saw;
+        } else if saw != ValueId::ABSENT && saw != register.left {
+            return Err(self.complain(op, "cannot happen at its place"));
+        }
+        register.left = left;
+        register.first_return = register.first_return.min(row.returned);
+        register.last_call = register.last_call.max(row.called);
+        Ok(())
+    }
+
+    /// Lets a piece of the order happen that was replayed by itself.
+    fn go_on(&mut self, piece: &Replay<'_>) -> Result<(), String> {
+        for (placed, more) in self.placed.iter_mut().zip(&piece.placed) {
+            if *placed & more != 0 {
+                return Err("an operation stands in two pieces of the order".to_owned());
+            }
+            *placed |= more;
+        }
+        let touched = |(_, then): &(_, &Register)| then.left != ValueId::ABSENT;
+        let registers = self.registers.iter_mut().zip(&piece.registers);
+        for (now, then) in registers.filter(touched) {
+            let fits = then.needed == ValueId::ABSENT || then.needed == now.left;
+            if !fits || then.first_return < now.last_call {
+                return Err("a piece of the order cannot follow on the one before".to_owned());
+            }
+            now.left = then.left;
+            now.last_call = now.last_call.max(then.last_call);
+        }
+        Ok(())
+    }
+
+    fn nothing_is_missing(&self, excused: &[bool]) -> Result<(), String> {
+        let gaps = (0..)
+            .zip(&self.placed)
+            .filter(|(_, bits)| **bits != u64::MAX);
+        let around = gaps.flat_map(|(at, _)| 64 * at..self.history.len().min(64 * (at + 1)));
+        let absent = around.filter(|&op| !self.is_placed(op));
+        let mut missing = absent.filter(|&op| {
+            let row = &self.history.rows()[op];
+            row.fate.happened() && !excused[self.keys.number(row.key) as usize]
+        });
+        match missing.next() {
+            Some(op) => Err(self.complain(op, "completed, but the order lacks it")),
+            None => Ok(()),
+        }
+    }
+
+    fn is_placed(&self, op: usize) -> bool {
+        self.placed[op / 64] >> (op % 64) & 1 == 1
+    }
+
+    fn complain(&self, op: usize, problem: &str) -> String {
+        format!("operation {} {problem}", self.history.index(op))
+    }
+}
+
+/// What an operation found in its register, absent if it does not tell, and what it left there;
+/// `None` if it cannot have happened, or not to a register.
+fn effect(row: &Row) -> Option<(ValueId, ValueId)> {
+    let effect = match (row.action, row.fate) {
+        (Action::Read, Fate::Completed) => (row.answer, row.answer),
+        (Action::Write, Fate::Completed | Fate::Unknown) => (ValueId::ABSENT, row.argument),
+        (Action::Cas, Fate::Swapped | Fate::Unknown) => (row.argument, row.replacement),
+        (Action::Cas, Fate::NotSwapped) if row.answer != row.argument => (row.answer, row.answer),
+        _ => return None,
+    };
+    (effect.1 != ValueId::ABSENT).then_some(effect)
+}

@@ -1,0 +1,182 @@
+//! What is known of cells: who can have written what was seen, and which values nobody tells apart.
+//!
+//! Four simplifications, each with its proof beside it; all hold for whatever mix of operations a
+//! partition has. Values that many operations write are left to the search.
+
+mod blocks;
+mod clusters;
+mod gaps;
+mod states;
+mod sums;
+mod unneeded;
+mod unnoticed;
+mod writers;
+mod zones;
+
+use rustc_hash::FxHashSet;
+use testimony_history::Value;
+
+use super::model::{Abstraction, Cell, CellInput, CellOutput};
+use crate::decide::hints::{Decided, Expert, Simplified};
+use crate::decide::stretch::Stretch;
+use crate::spec::budget::Budget;
+use crate::spec::partition::Op;
+use crate::spec::verdict::Algorithm;
+use sums::without_sums;
+use unneeded::without_unneeded;
+use unnoticed::without_unnoticed;
+use writers::{Nobody, close_writers};
+
+type CellOp = Op<CellInput, CellOutput>;
+
+/// Knows cells.
+pub(crate) struct CellExpert;
+
+/// The most rounds of simplification; one makes room for the next, and stopping early is sound.
+const ROUNDS: usize = 20;
+
+impl Expert<Cell> for CellExpert {
+    fn decide(&self, model: &Cell, ops: &[CellOp]) -> Option<Decided> {
+        let ops = &*without_sums(model.initial(), ops)?;
+        clusters::decide(model.initial(), ops)
+            .or_else(|| gaps::judge(model.initial(), ops).decided(Algorithm::CellGreedy, ops))
+    }
+
+    fn simplify(&self, model: &Cell, ops: &[CellOp], budget: &Budget) -> Simplified<Cell> {
+        let Some(told) = without_sums(model.initial(), ops) else {
+            return Simplified::to(ops.to_vec());
+        };
+        let mut ops = told.into_owned();
+        for _ in 0..ROUNDS {
+            let before = ops.len();
+            ops = without_unneeded(model.initial(), ops);
+            let impossible = match close_writers(model.initial(), &mut ops) {
+                Ok(sights) => zones::conflict(&ops, &sights),
+                Err(Nobody { reader }) => Some(reader),
+            };
+            ops = without_unnoticed(model.initial(), ops);
+            if impossible.is_some() {
+                return Simplified {
+                    impossible,
+                    ..Simplified::to(ops)
+                };
+            }
+            if ops.len() == before || budget.stopped() {
+                break;
+            }
+        }
+        let abstraction = abstraction(&ops);
+        for op in &mut ops {
+            blur(op, &abstraction);
+        }
+        Simplified {
+            model: Some(model.with_abstraction(abstraction)),
+            ops,
+            impossible: None,
+        }
+    }
+
+    fn abstracted(&self, model: &Cell, ops: &[CellOp]) -> Option<Cell> {
+        let grows = !self.saturates(model, ops) && !adds(ops);
+        grows.then(|| model.with_abstraction(abstraction(ops)))
+    }
+
+    /// Texts grow; with an abstraction all become alike that have grown out of what was seen. So do
+    /// numbers, for which there is none.
+    fn saturates(&self, model: &Cell, ops: &[CellOp]) -> bool {
+        !adds(ops) && (model.others().is_some() || !appends(ops))
+    }
+
+    fn possible_states(
+        &self,
+        model: &Cell,
+        stretch: &Stretch<'_, CellInput, CellOutput>,
+    ) -> Option<Vec<Value>> {
+        states::possible(model, &stretch.ops)
+    }
+}
+
+/// The values that some operation mentions: was answered, or compares with. All others behave
+/// alike, but for texts where texts are appended to: every operation is legal in one exactly if it
+/// is in the other, and leads to states that are alike again. A text that begins no mentioned one
+/// grows into none that is mentioned, or begins one. So one stands for all (a strong bisimulation).
+fn mentioned(ops: &[CellOp]) -> FxHashSet<Value> {
+    let mut mentioned = FxHashSet::default();
+    for op in ops {
+        if let CellInput::Cas(old, _) = &op.input {
+            mentioned.insert(old.clone());
+        }
+        if let Some(CellOutput::Value(value) | CellOutput::NotSwapped(Some(value))) = &op.seen {
+            mentioned.insert(value.clone());
+        }
+    }
+    mentioned
+}
+
+fn adds(ops: &[CellOp]) -> bool {
+    ops.iter().any(|op| matches!(op.input, CellInput::Add(_)))
+}
+
+fn appends(ops: &[CellOp]) -> bool {
+    ops.iter()
+        .any(|op| matches!(op.input, CellInput::Append(_)))
+}
+
+fn abstraction(ops: &[CellOp]) -> Abstraction {
+    let mentioned = mentioned(ops);
+    let texts_matter = appends(ops);
+    let mut texts: Vec<_> = mentioned
+        .iter()
+        .filter_map(|value| {
+            if let Value::Str(text) = value {
+                Some(text.clone())
+            } else {
+                None
+            }
+        })
+        .filter(|_| texts_matter)
+        .collect();
+    texts.sort();
+    let something = (i64::MIN..)
+        .map(Value::Int)
+        .find(|value| !mentioned.contains(value));
+    let something = something.expect("a partition mentions fewer values than there are numbers");
+    let mut abstraction = Abstraction {
+        mentioned,
+        texts,
+        some_text: something.clone(),
+        something,
+    };
+    if texts_matter {
+        let mut fresh = '\u{e000}'..=char::MAX;
+        let used = |letter: &char| abstraction.texts.iter().any(|text| text.contains(*letter));
+        let fresh = fresh
+            .find(|letter| !used(letter))
+            .expect("few letters are used");
+        abstraction.some_text = Value::str(&fresh.to_string());
+    }
+    abstraction
+}
+
+/// Writes what stands for a value in its place, so that operations that behave alike look alike.
+fn blur(op: &mut CellOp, abstraction: &Abstraction) {
+    match &mut op.input {
+        CellInput::Write(value) => {
+            *value = abstraction.blur(value.clone());
+            // A write is legal everywhere, whether or not its answer was seen.
+            op.seen = None;
+        }
+        CellInput::Cas(_, new) => *new = abstraction.blur(new.clone()),
+        CellInput::Append(text) if abstraction.spoils(text) => {
+            // What it makes is some text, whatever it is.
+            if let Value::Str(some_text) = &abstraction.some_text {
+                *text = some_text.clone();
+            }
+        }
+        CellInput::Read
+        | CellInput::Contains
+        | CellInput::Remove
+        | CellInput::Append(_)
+        | CellInput::Add(_) => {}
+    }
+}

@@ -1,0 +1,199 @@
+//! Values that go round in a circle, in words and as steps from one operation to the next.
+
+use testimony_history::{Answer, Call, Operation, Outcome};
+
+use super::effects::made;
+use super::{Before, Group, Reason, Step, edge};
+use crate::explain::words::{Words, short};
+use crate::explain::{Accusation, CycleEdge, Explanation, Why};
+
+/// Says why the groups go round in a circle, step by step.
+pub(super) fn tell(
+    cycle: &[Step],
+    groups: &[Group],
+    operations: &[Operation<Call, Answer>],
+    words: &Words<'_>,
+) -> Explanation {
+    let accusing = accusation(cycle, operations);
+    let mut sentences: Vec<String> = Vec::new();
+    let mut marked = Vec::new();
+    for step in cycle {
+        sentences.push(told_step(step, groups, words));
+        let makers = [groups[step.from].maker, groups[step.to].maker];
+        let pair = step
+            .why
+            .before()
+            .into_iter()
+            .flat_map(|pair| [pair.ended, pair.began]);
+        marked.extend(
+            pair.chain(makers.into_iter().flatten())
+                .map(|op| operations[op].call.index),
+        );
+    }
+    sentences.extend(told_once(cycle, groups, words).or_else(|| told_over(cycle, groups, words)));
+    marked.sort_unstable();
+    marked.dedup();
+    Explanation {
+        headline: headline(&cycle[accusing], groups, words),
+        sentences,
+        marked,
+        cycle: edges(cycle, accusing, operations),
+        accusations: accusations(cycle, groups, operations, words),
+    }
+}
+
+/// The contradiction told of everybody who answered too late or too early for somebody else.
+fn accusations(
+    cycle: &[Step],
+    groups: &[Group],
+    operations: &[Operation<Call, Answer>],
+    words: &Words<'_>,
+) -> Vec<Accusation> {
+    let accuse = |step: &Step| {
+        let Before { ended, began } = step.why.before()?;
+        Some(Accusation {
+            operation: operations[began].call.index,
+            than: operations[ended].call.index,
+            headline: headline(step, groups, words),
+        })
+    };
+    cycle.iter().filter_map(accuse).collect()
+}
+
+/// The step that says it best: one into a read or another answer, the last of them in time.
+fn accusation(cycle: &[Step], operations: &[Operation<Call, Answer>]) -> usize {
+    let rank = |step: &Step| {
+        let began = step.why.before().map(|pair| pair.began);
+        let only_sees = began.is_some_and(|op| made(&operations[op]).is_none());
+        (only_sees, began.map(|op| operations[op].called))
+    };
+    (0..cycle.len())
+        .max_by_key(|&step| rank(&cycle[step]))
+        .unwrap_or(0)
+}
+
+fn headline(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
+    let Some(Before { ended, began }) = step.why.before() else {
+        return "the order of the values goes round in a circle".to_owned();
+    };
+    let value = words.value(ended, &groups[step.from].value);
+    // A swap made another value of the one that it saw.
+    let already = match groups[step.from].maker == Some(ended) {
+        true => words.made_or_seen(ended),
+        false => "seen",
+    };
+    format!(
+        "{} at {}, but {value} was already {already} by {}, which ended at {}",
+        words.deed(began),
+        words.began(began),
+        words.process(ended),
+        words.ended(ended)
+    )
+}
+
+fn told_step(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
+    let (first, then) = (&groups[step.from].value, &groups[step.to].value);
+    match step.why {
+        Reason::Initial if words.anchor().is_some() => {
+            format!("It was {first} then, before it was {then}, and nothing had made it so again.")
+        }
+        Reason::Initial => {
+            format!(
+                "The initial value {first} was there before {then}, and nothing had made it again."
+            )
+        }
+        Reason::Swap(op) => {
+            let like_it = match words.recorded(op).outcome {
+                Outcome::Unknown => ", or one like it,",
+                Outcome::Completed(_) | Outcome::Failed => "",
+            };
+            let swap = words.doing(op);
+            format!("{swap}{like_it} made {then} of {first}: so {first} was there before {then}.")
+        }
+        Reason::Time(Before { ended, began }) => format!(
+            "{} and ended at {}, before {} began at {}: so {first} was there before {then}.",
+            words.deed(ended),
+            words.ended(ended),
+            words.doing(began),
+            words.began(began)
+        ),
+    }
+}
+
+/// Why the values cannot come one after the other all the same. Nothing is said of one that may
+/// have been there more often: it takes no part but as something in between.
+fn told_once(cycle: &[Step], groups: &[Group], words: &Words<'_>) -> Option<String> {
+    let groups = cycle.iter().map(|step| &groups[step.from]);
+    let once = groups.filter(|group| !group.seers.is_empty() && was_made_once(group, words));
+    let once: Vec<String> = once.map(|group| short(&group.value)).collect();
+    let when = match words.anchor() {
+        Some(_) => "From there on",
+        None => "By then",
+    };
+    Some(match &once[..] {
+        [] => return None,
+        [value] => {
+            format!("{when} {value} had appeared only once, so it cannot have come back.")
+        }
+        all => {
+            let which = match all.len() == cycle.len() {
+                true => "these values".to_owned(),
+                false => all.join(", "),
+            };
+            format!("{when} each of {which} had appeared only once, so none can have come back.")
+        }
+    })
+}
+
+/// The same of two values, of which one may have been made several times, but not after the other.
+fn told_over(cycle: &[Step], groups: &[Group], words: &Words<'_>) -> Option<String> {
+    let [one, other] = cycle else { return None };
+    let is_over = |(before, after): &(&Group, &Group)| {
+        let begins = makers(after, words).map(|op| op.called).min();
+        makers(before, words).all(|op| op.returned.is_some() && op.returned < begins)
+    };
+    let pair = (&groups[one.from], &groups[other.from]);
+    let (before, after) = [pair, (pair.1, pair.0)].into_iter().find(is_over)?;
+    let (before, after) = (short(&before.value), short(&after.value));
+    Some(format!(
+        "All that can have made it {before} had ended before anything made it {after}, so it cannot have \
+         come back."
+    ))
+}
+
+/// Whether a value was made once in all that was recorded, up to the last operation that is shown.
+fn was_made_once(group: &Group, words: &Words<'_>) -> bool {
+    let by = words.ends_by();
+    let makers = makers(group, words).filter(|op| Some(op.called) <= by);
+    makers.count() + usize::from(group.maker.is_none()) <= 1
+}
+
+/// All that was recorded and can have made a value.
+fn makers<'a>(
+    group: &'a Group,
+    words: &'a Words<'_>,
+) -> impl Iterator<Item = &'a Operation<Call, Answer>> {
+    let makes = |op: &&Operation<_, _>| made(op).as_ref() == Some(&group.value);
+    words.since_anchor().filter(makes)
+}
+
+/// The cycle by operations: from the accusing pair, which real time orders, back to its start by
+/// the order of the values.
+fn edges(
+    cycle: &[Step],
+    accusing: usize,
+    operations: &[Operation<Call, Answer>],
+) -> Option<Vec<CycleEdge>> {
+    let first = cycle[accusing].why.before()?;
+    let onward = cycle[accusing + 1..].iter().chain(&cycle[..accusing]);
+    let onward: Vec<&Step> = onward.collect();
+    let mut edges = vec![edge(operations, first.ended, first.began, Why::RealTime)];
+    let mut at = first.began;
+    let between = onward.split_last().map_or(&[][..], |(_, between)| between);
+    for pair in between.iter().filter_map(|step| step.why.before()) {
+        edges.push(edge(operations, at, pair.began, Why::WriteOrder));
+        at = pair.began;
+    }
+    edges.push(edge(operations, at, first.ended, Why::WriteOrder));
+    Some(edges)
+}

@@ -1,0 +1,208 @@
+//! A text that is only ever appended to grows: what was seen of it once is the beginning of all
+//! that is seen later.
+
+use std::sync::Arc;
+
+use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+
+use super::effects::{completed, precedes};
+use crate::explain::words::Words;
+use crate::explain::{CycleEdge, Explanation, Why};
+
+/// Explains an illegal history of appends and reads, if two of its operations contradict each
+/// other.
+pub(super) fn explain(
+    operations: &[Operation<Call, Answer>],
+    words: &Words<'_>,
+) -> Option<Explanation> {
+    let grows = growing(operations)?;
+    let grows = || grows.iter().map(|&op| (op, &operations[op]));
+    let reads: Vec<(usize, String)> = grows().filter_map(read).collect();
+    let appends: Vec<(usize, Arc<str>)> = grows().filter_map(append).collect();
+    shrunk(operations, &reads, words)
+        .or_else(|| forgotten(operations, &appends, &reads, words))
+        .or_else(|| forked(operations, &reads, words))
+}
+
+/// The operations between which the text only grows: all, or those that were called after it was
+/// written for the last time, where that happened once.
+fn growing(operations: &[Operation<Call, Answer>]) -> Option<Vec<usize>> {
+    let all = 0..operations.len();
+    let mut writes = all.clone().filter(|&op| shrinks(&operations[op]));
+    match (writes.next(), writes.next()) {
+        (None, _) => Some(all.collect()),
+        (Some(write), None) => Some(all.filter(|&op| precedes(operations, write, op)).collect()),
+        _ => None,
+    }
+}
+
+/// Whether an operation can make the text anything but longer.
+fn shrinks(operation: &Operation<Call, Answer>) -> bool {
+    let updates = matches!(
+        operation.input.f,
+        Function::Write | Function::Cas | Function::Remove
+    );
+    updates && operation.outcome != Outcome::Failed
+}
+
+/// A completed read of a text, or of nothing, and what it saw.
+fn read(numbered: (usize, &Operation<Call, Answer>)) -> Option<(usize, String)> {
+    let (number, operation) = numbered;
+    let answer = completed(operation).filter(|_| operation.input.f == Function::Read)?;
+    match answer.value.as_ref().unwrap_or(&Value::Null) {
+        Value::Null => Some((number, String::new())),
+        Value::Str(text) => Some((number, text.to_string())),
+        _ => None,
+    }
+}
+
+/// An append, and its text.
+fn append(numbered: (usize, &Operation<Call, Answer>)) -> Option<(usize, Arc<str>)> {
+    let (number, operation) = numbered;
+    match (&operation.input.f, &operation.input.value) {
+        (Function::Append, Some(Value::Str(text))) => Some((number, Arc::clone(text))),
+        _ => None,
+    }
+}
+
+/// A read saw what an earlier one saw, or more, gone.
+fn shrunk(
+    operations: &[Operation<Call, Answer>],
+    reads: &[(usize, String)],
+    words: &Words<'_>,
+) -> Option<Explanation> {
+    let pairs = reads
+        .iter()
+        .flat_map(|early| reads.iter().map(move |late| (early, late)));
+    let contradicts = |((early, saw), (late, sees)): &(&(usize, String), &(usize, String))| {
+        precedes(operations, *early, *late) && !sees.starts_with(saw.as_str())
+    };
+    let ((early, saw), (late, sees)) = pairs.into_iter().find(contradicts)?;
+    let what = if saw.starts_with(sees.as_str()) {
+        "more"
+    } else {
+        "another beginning"
+    };
+    Some(Explanation {
+        headline: format!(
+            "{} at {}, but {}, which ended at {}, had already seen {what}",
+            words.deed(*late),
+            words.began(*late),
+            words.doing(*early),
+            words.ended(*early)
+        ),
+        ..both(
+            operations,
+            *early,
+            *late,
+            words,
+            "A text that is only appended to keeps its beginning.",
+        )
+    })
+}
+
+/// A read lacks a text whose append had ended.
+fn forgotten(
+    operations: &[Operation<Call, Answer>],
+    appends: &[(usize, Arc<str>)],
+    reads: &[(usize, String)],
+    words: &Words<'_>,
+) -> Option<Explanation> {
+    let pairs = appends
+        .iter()
+        .flat_map(|append| reads.iter().map(move |read| (append, read)));
+    let ((append, _), (read, _)) = pairs.into_iter().find(|((append, text), (read, sees))| {
+        precedes(operations, *append, *read) && !sees.contains(text.as_ref())
+    })?;
+    Some(Explanation {
+        headline: format!(
+            "{} at {}, but {}, which ended at {}, is not in it",
+            words.deed(*read),
+            words.began(*read),
+            words.doing(*append),
+            words.ended(*append)
+        ),
+        ..both(
+            operations,
+            *append,
+            *read,
+            words,
+            "Nothing can take from a text once it is only appended to.",
+        )
+    })
+}
+
+/// Two reads saw texts of which neither begins the other.
+fn forked(
+    operations: &[Operation<Call, Answer>],
+    reads: &[(usize, String)],
+    words: &Words<'_>,
+) -> Option<Explanation> {
+    let pairs = reads
+        .iter()
+        .flat_map(|one| reads.iter().map(move |other| (one, other)));
+    let ((one, _), (other, _)) = pairs.into_iter().find(|((_, saw), (_, sees))| {
+        !saw.starts_with(sees.as_str()) && !sees.starts_with(saw.as_str())
+    })?;
+    Some(Explanation {
+        headline: format!(
+            "{} and {}: neither is the beginning of the other",
+            words.deed(*one),
+            words.deed(*other)
+        ),
+        cycle: None,
+        ..both(
+            operations,
+            *one,
+            *other,
+            words,
+            "A text that is only appended to keeps its beginning.",
+        )
+    })
+}
+
+/// Whether somebody wrote something else meanwhile, of which the counterexample says nothing.
+fn was_written(first: usize, then: usize, words: &Words<'_>) -> bool {
+    let (first, then) = (words.recorded(first), words.recorded(then));
+    words.since_anchor().any(|op| {
+        let is_meanwhile = op.returned.is_none_or(|end| end >= first.called)
+            && then.returned.is_none_or(|end| op.called <= end);
+        is_meanwhile && op.input.key == first.input.key && shrinks(op)
+    })
+}
+
+fn both(
+    operations: &[Operation<Call, Answer>],
+    first: usize,
+    then: usize,
+    words: &Words<'_>,
+    law: &str,
+) -> Explanation {
+    let index = |op: usize| operations[op].call.index;
+    let law = match was_written(first, then, words) {
+        true => "Nothing else that was written can have become what was read.",
+        false => law,
+    };
+    Explanation {
+        headline: String::new(),
+        sentences: vec![
+            format!("{}.", words.sentence(first)),
+            format!("{}.", words.sentence(then)),
+            law.to_owned(),
+        ],
+        marked: vec![index(first), index(then)],
+        cycle: Some(vec![
+            CycleEdge {
+                from: index(first),
+                to: index(then),
+                why: Why::RealTime,
+            },
+            CycleEdge {
+                from: index(then),
+                to: index(first),
+                why: Why::WriteOrder,
+            },
+        ]),
+        ..Explanation::default()
+    }
+}

@@ -1,0 +1,251 @@
+//! A cell was made some value more often than anything can have made it so.
+//!
+//! Somebody saw the value, then somebody found another one, and then somebody saw the first again:
+//! so it was made in between. Of operations each of which ended before the next began, that is so
+//! whatever the others did. Where the value was made more often than there are operations that can
+//! have made it, no order explains it. Such contradictions are left where updates have an unknown
+//! outcome: each of these explains one wrong answer.
+
+use std::collections::BTreeSet;
+
+use testimony_history::{Answer, Call, Operation, Value};
+
+use super::effects::{completed, made, pair, precedes, seen};
+use crate::explain::Explanation;
+use crate::explain::scene::times;
+use crate::explain::words::{Words, short};
+
+/// Operations that say by turns that a cell was a value and that it was not, each of which ended
+/// before the next began.
+struct Turns<'a> {
+    value: &'a Value,
+    operations: &'a [Operation<Call, Answer>],
+    all: Vec<usize>,
+    /// How often it was made the value between them.
+    made: usize,
+}
+
+/// Explains an illegal history of one cell that starts as `initial`, if it was made some value too
+/// often.
+pub(super) fn explain(
+    initial: &Value,
+    operations: &[Operation<Call, Answer>],
+    words: &Words<'_>,
+) -> Option<Explanation> {
+    let anchor = words.anchor().map(|anchor| anchor.call.index);
+    let anchor = anchor.map(|anchor| operations.iter().position(|op| op.call.index == anchor));
+    let (start, first) = match anchor {
+        None => (initial.clone(), None),
+        Some(Some(anchor)) => (made(&operations[anchor])?, Some(anchor)),
+        // What it was after all that was left out is not known.
+        Some(None) => return None,
+    };
+    let values: BTreeSet<Value> = operations.iter().filter_map(seen).collect();
+    let turns = values
+        .iter()
+        .map(|value| Turns::of(value, operations, &start, first));
+    turns
+        .filter_map(|turns| turns.tell(words))
+        .min_by_key(|explanation| explanation.marked.len())
+}
+
+impl<'a> Turns<'a> {
+    /// As many turns as there are, of what began after the `first`. The one that ends first is
+    /// always as good as any other.
+    fn of(
+        value: &'a Value,
+        operations: &'a [Operation<Call, Answer>],
+        start: &Value,
+        first: Option<usize>,
+    ) -> Self {
+        let mut turns = Turns {
+            value,
+            operations,
+            all: Vec::new(),
+            made: 0,
+        };
+        let (mut last, mut is_there) = (first, start == value);
+        while let Some(next) = turns.next(last, !is_there) {
+            is_there = !is_there;
+            turns.made += usize::from(is_there);
+            turns.all.push(next);
+            last = Some(next);
+        }
+        turns
+    }
+
+    /// The completed operation that ends first of those that began after the last and say that the
+    /// cell was the value, or that it was not.
+    fn next(&self, last: Option<usize>, is_there: bool) -> Option<usize> {
+        let says = |op: &Operation<Call, Answer>| match is_there {
+            true => says_there(op, self.value),
+            false => says_gone(op, self.value),
+        };
+        (0..self.operations.len())
+            .filter(|&op| completed(&self.operations[op]).is_some() && says(&self.operations[op]))
+            .filter(|&op| last.is_none_or(|last| precedes(self.operations, last, op)))
+            .min_by_key(|&op| self.operations[op].returned)
+    }
+
+    /// The contradiction, if fewer operations can have made the value.
+    fn tell(&self, words: &Words<'_>) -> Option<Explanation> {
+        let last = words.recorded(*self.all.last()?);
+        let makes = |op: &&Operation<Call, Answer>| {
+            let is_in_time = Some(op.called) <= last.returned;
+            is_in_time && op.input.key == last.input.key && made(op).as_ref() == Some(self.value)
+        };
+        let makers: Vec<_> = words.since_anchor().filter(makes).collect();
+        if self.made <= makers.len() {
+            return None;
+        }
+        let (object, value) = (words.object(), short(self.value));
+        let by_whom = match makers.len() {
+            0 => "nothing can have done that by then".to_owned(),
+            1 => "only one operation can have done that by then".to_owned(),
+            more => format!("only {more} operations can have done that by then"),
+        };
+        let turns = self
+            .all
+            .iter()
+            .map(|&op| format!("{}.", words.sentence(op)));
+        let makers = makers.iter().map(|op| words.of_one(op).sentence(0));
+        let makers: Vec<String> = makers.collect();
+        let only = format!(
+            "By then only this can have made it {value}: {}.",
+            makers.join("; ")
+        );
+        let only = (!makers.is_empty()).then_some(only);
+        Some(Explanation {
+            headline: format!(
+                "something made the {object} {value} at least {}, but {by_whom}",
+                times(self.made)
+            ),
+            sentences: turns.chain(only).collect(),
+            marked: self.indices(),
+            ..Explanation::default()
+        })
+    }
+
+    fn indices(&self) -> Vec<u64> {
+        let calls = self.all.iter().map(|&op| self.operations[op].call.index);
+        calls.collect()
+    }
+}
+
+/// Whether a completed operation says that the cell was a value at some moment between its call and
+/// its return.
+fn says_there(operation: &Operation<Call, Answer>, value: &Value) -> bool {
+    seen(operation).as_ref() == Some(value) || made(operation).as_ref() == Some(value)
+}
+
+/// Whether it says that the cell was another.
+fn says_gone(operation: &Operation<Call, Answer>, value: &Value) -> bool {
+    let other = |it: Option<Value>| it.is_some_and(|it| it != *value);
+    let unmatched = completed(operation).is_some_and(|answer| answer.swapped == Some(false))
+        && pair(&operation.input).is_some_and(|(old, _)| old == *value);
+    unmatched || other(seen(operation)) || other(made(operation))
+}
+
+#[cfg(test)]
+mod tests {
+    use rand::{RngExt, SeedableRng};
+    use rand_chacha::ChaCha8Rng;
+    use testimony_history::Model;
+
+    use super::*;
+    use crate::explain::scene::testing::history;
+    use crate::seeds::seeds;
+    use crate::simulated::{Fault, Schedule, simulate};
+
+    fn explained(lines: &str) -> Option<Explanation> {
+        let history = history(Model::CasRegister, lines);
+        let words = Words::new(Model::CasRegister, &history);
+        explain(&Value::Null, history.operations(), &words)
+    }
+
+    /// Two unknown writes of 1 and one that came back.
+    const UNKNOWN: &str = "
+        1 invoke write 1
+        2 invoke cas [3,1]
+        3 invoke write 2
+        3 ok write 2
+        4 invoke read null
+        4 ok read 1
+        4 invoke write 2
+        4 ok write 2
+        4 invoke read null
+        4 ok read 1";
+
+    #[test]
+    fn a_value_that_came_back_more_often_than_it_can_have_been_made() {
+        assert!(explained(UNKNOWN).is_none());
+        let again = "
+        4 invoke cas [1,5]
+        4 ok cas [1,5] \"swapped\":false
+        4 invoke read null
+        4 ok read 1";
+        let told = explained(&format!("{UNKNOWN}{again}")).unwrap();
+        assert_eq!(
+            told.headline,
+            "something made the register 1 at least 3 times, but only 2 operations can have done that by then"
+        );
+        assert_eq!(told.marked.len(), 5);
+        let only = told.sentences.last().unwrap();
+        assert!(
+            only.starts_with("By then only this can have made it 1: p1 wrote 1 ("),
+            "{only}"
+        );
+    }
+
+    /// The pattern is a proof, so no history that has an order shows it.
+    #[test]
+    fn nothing_is_said_of_a_history_that_has_an_order() {
+        let mut told = 0;
+        for seed in seeds(1000, 20) {
+            let mut rng = ChaCha8Rng::seed_from_u64(seed);
+            let schedule = Schedule {
+                model: Model::CasRegister,
+                processes: rng.random_range(1..=5),
+                operations: 30,
+                keys: 0,
+                values: rng.random_range(1..=3),
+                unknown: 0.1,
+                failed: 0.1,
+                tie: [0.0, 0.5][rng.random_range(0..2)],
+                fault: rng.random_bool(0.5).then_some((Fault::Stale, 0.3)),
+                haste: 0.5,
+                actual: rng.random_bool(0.5),
+                initial: Value::Int(1),
+            };
+            let (history, faulty) = simulate(&schedule, &mut rng);
+            let words = Words::new(schedule.model, &history);
+            let explanation = explain(&schedule.initial, history.operations(), &words);
+            assert!(
+                faulty || explanation.is_none(),
+                "seed {seed}: {explanation:#?}"
+            );
+            told += usize::from(explanation.is_some());
+        }
+        assert!(told > 20, "only {told} times something was said");
+    }
+
+    /// What is there at first need not be made.
+    #[test]
+    fn the_initial_value_is_there_once_for_nothing() {
+        let lines = "
+        0 invoke read null
+        0 ok read null
+        0 invoke write 2
+        0 ok write 2
+        1 invoke write null
+        0 invoke read null
+        0 ok read null";
+        assert!(explained(lines).is_none());
+        let again = "
+        0 invoke write 2
+        0 ok write 2
+        0 invoke read null
+        0 ok read null";
+        assert!(explained(&format!("{lines}{again}")).is_some());
+    }
+}

@@ -1,0 +1,452 @@
+//! Zones: registers whose values are written once each are judged in linear time.
+//!
+//! Such a value is current once, without interruption: from the operation that wrote it to the next
+//! that changes the register. So the operations of one value, its *cluster*, stand together in any
+//! order that explains the history, the writer first. Let `f` be the first return in a cluster and
+//! `s` its last call. A cluster can come before another exactly if none of the other's operations
+//! returned before one of its own was called: if its `s` is not after the other's `f`. Gibbons and
+//! Korach (1997) call what lies between `f` and `s` a zone: *forward* if `f` is before `s`, for
+//! then the value is known to be current all the while; else *backward*, and one moment between `s`
+//! and `f` is enough for it.
+//!
+//! There is an order exactly if no two forward zones overlap and no backward zone lies inside a
+//! forward one. (Two backward zones never conflict: each would need its `s` after the `f` of the
+//! other, and with `s <= f` in both that closes a circle.) For then each backward zone has a moment
+//! outside all forward ones, and in the order of these moments and of the forward zones every
+//! cluster can come before all later ones.
+//!
+//! What is added to the textbook:
+//!
+//! - A compare-and-set that matched puts its cluster right behind that of the old value. Clusters
+//!   linked so are a *chain*: one block, with the least `f` and the greatest `s`, whose inner order
+//!   is given and only has to be checked. If two took the same value, or a chain goes in a circle,
+//!   there is no order.
+//! - An unknown update happened if somebody saw its value. Else it is left out: nobody can tell. An
+//!   unknown compare-and-set that happened saw its old value.
+//! - The initial value was written before everything.
+//! - A comparison that did not match and told what it found is a read.
+//!
+//! O(n), but for a sort of what is nearly sorted. Values that are written twice, operations that
+//! are neither reads nor updates of the whole, and `after` links are left to other algorithms.
+//!
+//! Many registers are judged at once, in the order of time and not one after the other, so that
+//! what is looked at lies together in memory. For the same reason time is what several threads
+//! share: each takes a [`Stretch`] of it, whatever registers are used there.
+
+mod blocks;
+mod cluster;
+mod conflict;
+mod nearly;
+mod stretch;
+#[cfg(test)]
+mod tests;
+
+use rustc_hash::FxHashMap;
+
+use crate::parallel;
+use crate::spec::partition::narrow;
+use blocks::{Block, Laid};
+use cluster::{Cluster, START};
+pub(crate) use conflict::Conflict;
+pub(crate) use stretch::{Cut, Stretch};
+
+/// No value, no row, no return.
+pub(crate) const NONE: u32 = u32::MAX;
+
+/// The value that a register starts with.
+pub(crate) const INITIAL: u32 = NONE - 1;
+
+/// One operation on a register. Times are positions raised by one, so that 0 is before everything.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Row {
+    pub(crate) called: u32,
+    /// [`NONE`] if nobody knows whether it happened.
+    pub(crate) returned: u32,
+    pub(crate) register: u32,
+    /// The value that was there before, if the operation tells.
+    pub(crate) saw: u32,
+    /// The value that was there afterwards, if the operation put it there.
+    pub(crate) made: u32,
+}
+
+/// What zones say of some registers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Zoned {
+    /// The rows of all registers that have an order, in one, which is cut into pieces: those of
+    /// each register, by themselves, are its order. Rows that did not happen are absent. Empty if
+    /// there is a conflict.
+    pub(crate) order: Vec<Vec<u32>>,
+    /// Registers that have none.
+    pub(crate) conflicts: Vec<Conflict>,
+    /// Registers, by number, of which zones say nothing.
+    pub(crate) excused: Vec<bool>,
+}
+
+/// The times of rows, by number, as in [`Row`].
+pub(crate) trait Times: Sync {
+    fn called(&self, row: u32) -> u32;
+    fn returned(&self, row: u32) -> u32;
+}
+
+/// Judges registers: first they are told their rows, in the order of the calls.
+pub(crate) struct Zones {
+    /// Those of the initial values, by register; then by value; then those of values that are met
+    /// in a second register.
+    clusters: Vec<Cluster>,
+    /// The clusters of values that another register has as well.
+    elsewhere: FxHashMap<(u32, u32), u32>,
+    /// For each row that read: the last one before it that read the same.
+    earlier: Vec<u32>,
+    swaps: Vec<Swap>,
+    /// What compare-and-sets do to each cluster; empty if there are none.
+    links: Vec<Link>,
+    /// Registers that zones say nothing of, or that have clashed.
+    out_of_play: Vec<bool>,
+    clashes: Vec<Clash>,
+}
+
+/// A compare-and-set that matched, or may have; it leads from one cluster to another.
+#[derive(Clone, Copy, Debug)]
+struct Swap {
+    row: u32,
+    from: u32,
+    to: u32,
+}
+
+/// What compare-and-sets do to a cluster.
+#[derive(Clone, Copy, Debug)]
+struct Link {
+    /// Whether one wrote it.
+    is_target: bool,
+    /// The cluster that one put behind it.
+    successor: u32,
+}
+
+/// Why there is no order; by clusters.
+#[derive(Clone, Copy, Debug)]
+enum Clash {
+    /// Someone saw a value that nobody wrote, or saw it before it was written.
+    Unwritten(u32),
+    /// Two compare-and-sets took a value, and put these in its place.
+    TakenTwice(u32, u32),
+    /// A value made from itself, by compare-and-sets only.
+    Circle(u32),
+    /// Of two chains (by their first clusters) each would have to come first.
+    Between(u32, u32),
+    /// A value was seen after the one that replaced it; the chain's first, and that.
+    Inside(u32, u32),
+}
+
+impl Zones {
+    /// For so many registers, values and rows.
+    pub(crate) fn new(registers: u32, values: usize, rows: usize) -> Self {
+        let mut clusters = vec![Cluster::EMPTY; values + registers as usize];
+        for (register, cluster) in (0..registers).zip(&mut clusters) {
+            *cluster = Cluster::initial(register);
+        }
+        Zones {
+            clusters,
+            elsewhere: FxHashMap::default(),
+            earlier: vec![NONE; rows],
+            swaps: Vec::new(),
+            links: Vec::new(),
+            out_of_play: vec![false; registers as usize],
+            clashes: Vec::new(),
+        }
+    }
+
+    /// A register has an operation that a row cannot say.
+    pub(crate) fn excuse(&mut self, register: u32) {
+        self.out_of_play[register as usize] = true;
+    }
+
+    pub(crate) fn is_excused(&self, register: u32) -> bool {
+        self.out_of_play[register as usize]
+    }
+
+    /// Whether there is no register that zones say anything of.
+    pub(crate) fn excuse_all(&self) -> bool {
+        !self.out_of_play.contains(&false)
+    }
+
+    /// Takes the next row that no [`Stretch`] took; one that neither saw nor made anything is not
+    /// to be told. A value that is written twice puts its register out of play.
+    pub(crate) fn tell(&mut self, number: u32, row: Row) {
+        let mut cluster = |value| (value != NONE).then(|| self.cluster(row.register, value));
+        let (made, saw) = (cluster(row.made), cluster(row.saw));
+        let Some(at) = made.or(saw) else { return };
+        let cluster = &mut self.clusters[at as usize];
+        cluster.widen(&row);
+        if made.is_none() {
+            self.earlier[number as usize] = std::mem::replace(&mut cluster.reader, number);
+        } else if cluster.writer != NONE {
+            self.excuse(row.register);
+        } else {
+            cluster.writer = number;
+            if let Some(from) = saw {
+                let (row, to) = (number, at);
+                self.swaps.push(Swap { row, from, to });
+            }
+        }
+    }
+
+    /// Judges what it was told, on so many threads. O(n), but for sorting.
+    pub(crate) fn judge(mut self, times: &impl Times, threads: usize) -> Zoned {
+        self.link_up(times);
+        let blocks = self.lay_out(times, threads);
+        for clash in blocks::clashes(&blocks, self.out_of_play.len()) {
+            self.clashed(clash);
+        }
+        let order = if self.clashes.is_empty() {
+            self.order(&blocks, threads)
+        } else {
+            Vec::new()
+        };
+        let conflict = |&clash: &Clash| self.conflict(times, clash);
+        Zoned {
+            order,
+            conflicts: self.clashes.iter().map(conflict).collect(),
+            excused: self.excused(),
+        }
+    }
+
+    fn registers(&self) -> u32 {
+        narrow(self.out_of_play.len())
+    }
+
+    /// The cluster of a value. Most values are met in one register only, and found by an index.
+    fn cluster(&mut self, register: u32, value: u32) -> u32 {
+        if value == INITIAL {
+            return register;
+        }
+        let at = self.registers() + value;
+        if self.clusters[at as usize].belongs_to(register) {
+            return at;
+        }
+        let next = narrow(self.clusters.len());
+        let at = *self.elsewhere.entry((register, value)).or_insert(next);
+        if at == next {
+            self.clusters.push(Cluster::of(register));
+        }
+        at
+    }
+
+    fn at(&self, cluster: u32) -> &Cluster {
+        &self.clusters[cluster as usize]
+    }
+
+    /// A register has no order. Only its first clash counts.
+    fn clashed(&mut self, clash: Clash) {
+        let register = self.at(clash.cluster()).register as usize;
+        if !std::mem::replace(&mut self.out_of_play[register], true) {
+            self.clashes.push(clash);
+        }
+    }
+
+    fn excused(&self) -> Vec<bool> {
+        let mut excused = self.out_of_play.clone();
+        for clash in &self.clashes {
+            excused[self.at(clash.cluster()).register as usize] = false;
+        }
+        excused
+    }
+
+    /// Finds the compare-and-sets that happened; an unknown one did if its value was read, or taken
+    /// by one that happened.
+    fn link_up(&mut self, times: &impl Times) {
+        if self.swaps.is_empty() {
+            return;
+        }
+        self.links.resize(self.clusters.len(), Link::NONE);
+        for swap in &self.swaps {
+            self.links[swap.to as usize].is_target = true;
+        }
+        for at in 0..self.swaps.len() {
+            let swap = self.swaps[at];
+            if times.returned(swap.row) != NONE || self.at(swap.to).reader != NONE {
+                self.happened(times, swap);
+            }
+        }
+    }
+
+    /// A compare-and-set happened, and so did an unknown one that made the value that it took.
+    fn happened(&mut self, times: &impl Times, mut swap: Swap) {
+        let register = self.at(swap.to).register as usize;
+        while !self.out_of_play[register] {
+            let link = &mut self.links[swap.from as usize];
+            match link.successor {
+                NONE => link.successor = swap.to,
+                same if same == swap.to => return,
+                other => return self.clashed(Clash::TakenTwice(other, swap.to)),
+            }
+            let writer = self.at(swap.from).writer;
+            if !self.link(swap.from).is_target || times.returned(writer) != NONE {
+                return;
+            }
+            swap = self.swap_of(writer);
+        }
+    }
+
+    /// The compare-and-set of a row.
+    fn swap_of(&self, row: u32) -> Swap {
+        let at = self.swaps.partition_point(|swap| swap.row < row);
+        self.swaps[at]
+    }
+
+    /// Makes a block of each chain, in order.
+    fn lay_out(&mut self, times: &impl Times, threads: usize) -> Vec<Block> {
+        let parts = parallel::ranges(self.clusters.len(), threads);
+        let parts = parallel::side_by_side(parts, |part| {
+            // The first will take all the others.
+            let room = if part.start == 0 {
+                part.len() * threads
+            } else {
+                part.len()
+            };
+            let mut laid = Laid::of(room);
+            for first in part {
+                laid.add(self.block(times, narrow(first)));
+            }
+            laid.sort();
+            laid
+        });
+        let laid = Laid::together(parts);
+        laid.clashes.into_iter().for_each(|it| self.clashed(it));
+        if !self.swaps.is_empty() {
+            self.find_circles(&laid.blocks);
+        }
+        laid.blocks
+    }
+
+    /// The block that begins with a cluster, if one does: its value was written, not by a
+    /// compare-and-set, and somebody noticed.
+    fn block(&self, times: &impl Times, first: u32) -> Result<Option<Block>, Clash> {
+        let &Cluster {
+            f,
+            s,
+            writer,
+            reader,
+            register,
+        } = self.at(first);
+        if register == NONE || self.is_excused(register) {
+            return Ok(None);
+        }
+        let link = self.link(first);
+        let seen = reader != NONE || link.successor != NONE;
+        if writer == NONE && seen {
+            return Err(Clash::Unwritten(first));
+        }
+        // Only a forward zone can have ended before its writer was called.
+        if f < s && writer != START && f < times.called(writer) {
+            return Err(Clash::Unwritten(first));
+        }
+        // An unknown writer, and an initial value, are of interest if somebody saw what they left.
+        if link.is_target || ((f == NONE || writer == START) && !seen) {
+            return Ok(None);
+        }
+        let block = Block {
+            f,
+            s,
+            first,
+            register,
+        };
+        self.with_chain(block, link.successor).map(Some)
+    }
+
+    /// A block with all that compare-and-sets put behind its first cluster.
+    fn with_chain(&self, mut block: Block, mut next: u32) -> Result<Block, Clash> {
+        while next != NONE {
+            let &Cluster { f, s, .. } = self.at(next);
+            if block.s > f {
+                return Err(Clash::Inside(block.first, next));
+            }
+            block.f = block.f.min(f);
+            block.s = block.s.max(s);
+            next = self.link(next).successor;
+        }
+        Ok(block)
+    }
+
+    fn link(&self, cluster: u32) -> Link {
+        let link = self.links.get(cluster as usize);
+        link.copied().unwrap_or(Link::NONE)
+    }
+
+    /// The clusters of a chain, from one on.
+    fn chain_from(&self, first: u32) -> impl Iterator<Item = u32> {
+        let next = |&cluster: &u32| {
+            let next = self.link(cluster).successor;
+            (next != NONE).then_some(next)
+        };
+        std::iter::successors(Some(first), next)
+    }
+
+    /// Compare-and-sets whose chain has no beginning.
+    fn find_circles(&mut self, blocks: &[Block]) {
+        let mut in_chain = vec![false; self.clusters.len()];
+        for block in blocks {
+            self.chain_from(block.first)
+                .for_each(|at| in_chain[at as usize] = true);
+        }
+        for at in 0..self.swaps.len() {
+            let Swap { from, to, .. } = self.swaps[at];
+            if !in_chain[to as usize] && self.link(from).successor == to {
+                self.clashed(Clash::Circle(to));
+            }
+        }
+    }
+
+    /// The rows, block after block; each value's writer, then its readers as they were called.
+    fn order(&self, blocks: &[Block], threads: usize) -> Vec<Vec<u32>> {
+        let pieces = parallel::ranges(blocks.len(), threads);
+        parallel::side_by_side(pieces, |piece| self.order_of(&blocks[piece]))
+    }
+
+    /// The rows of some blocks. Readers are linked backwards, so it is put together from the end.
+    fn order_of(&self, blocks: &[Block]) -> Vec<u32> {
+        let mut backwards = Vec::with_capacity(3 * blocks.len());
+        let mut rest = Vec::new();
+        for block in blocks.iter().rev() {
+            rest.extend(self.chain_from(block.first).skip(1));
+            while let Some(cluster) = rest.pop() {
+                self.put_backwards(cluster, &mut backwards);
+            }
+            self.put_backwards(block.first, &mut backwards);
+        }
+        backwards.reverse();
+        backwards
+    }
+
+    fn put_backwards(&self, cluster: u32, rows: &mut Vec<u32>) {
+        let &Cluster {
+            writer, mut reader, ..
+        } = self.at(cluster);
+        while reader != NONE {
+            rows.push(reader);
+            reader = self.earlier[reader as usize];
+        }
+        if writer != START {
+            rows.push(writer);
+        }
+    }
+}
+
+impl Link {
+    const NONE: Link = Link {
+        is_target: false,
+        successor: NONE,
+    };
+}
+
+impl Clash {
+    /// A cluster of the register.
+    fn cluster(self) -> u32 {
+        match self {
+            Clash::Unwritten(at)
+            | Clash::TakenTwice(at, _)
+            | Clash::Circle(at)
+            | Clash::Between(at, _)
+            | Clash::Inside(at, _) => at,
+        }
+    }
+}

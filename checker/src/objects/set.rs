@@ -1,0 +1,7 @@
+//! Sets.
+
+mod consistency;
+mod decide;
+pub(crate) mod explain;
+pub mod model;
+pub(crate) mod shrink;

@@ -1,0 +1,184 @@
+//! A set, entry by entry.
+
+mod toggles;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_history::{Operation, Outcome, Position, Value};
+
+use super::model::{Set, SetInput, SetOutput};
+use crate::consistency::Span;
+use crate::consistency::growing::{Act, Growing, Shown, Sight};
+use crate::objects::register::consistency::staleness::Stale;
+use crate::spec::decode::Decoded;
+use crate::spec::keyed::KeyedInput;
+use crate::spec::partition::narrow;
+use toggles::Deed;
+
+pub(super) type Op = Operation<KeyedInput<SetInput>, SetOutput>;
+
+/// What there is to look up.
+struct Elements<'a> {
+    added: FxHashMap<&'a Value, u32>,
+    /// Those that may have been removed.
+    removed: FxHashSet<&'a Value>,
+    /// Those that are always there, sorted.
+    constant: Vec<&'a Value>,
+}
+
+impl Growing {
+    /// The key of a set whose operations have these numbers, in the order of their calls.
+    pub(crate) fn of_set(
+        set: &Set,
+        history: &Decoded<Set>,
+        numbers: &[u32],
+        spans: &[Span],
+    ) -> Self {
+        let operation = |source: u32| &history.operations()[source as usize];
+        let mut elements = Elements::of(set.initial(), numbers.iter().map(|&it| operation(it)));
+        let deeds = numbers
+            .iter()
+            .map(|&it| (it, operation(it), spans[it as usize]));
+        let mut growing = Growing {
+            acts: Vec::with_capacity(numbers.len()),
+            entries: Vec::new(),
+            log: None,
+            toggled: elements.stale(set.initial(), &deeds.collect::<Vec<_>>()),
+        };
+        for &source in numbers {
+            let added = operation(source);
+            let act = Act::new(source, added.process, spans[source as usize]);
+            growing.acts.push(act);
+            if let SetInput::Add(element) = &added.input.input
+                && !says(added, false)
+            {
+                growing.add(element, &mut elements);
+            }
+        }
+        for act in growing.acts.iter_mut().filter(|act| act.end.is_some()) {
+            act.sight = elements.sight(operation(act.source));
+        }
+        growing.settle();
+        growing
+    }
+
+    /// The last act adds an element.
+    fn add<'a>(&mut self, element: &'a Value, elements: &mut Elements<'a>) {
+        if elements.constant.binary_search(&element).is_ok() {
+            return;
+        }
+        let number = narrow(self.acts.len() - 1);
+        self.acts[number as usize].puts = true;
+        if elements.removed.contains(element) {
+            return;
+        }
+        match elements.added.get(element) {
+            None => {
+                let entry = self.new_entry(number);
+                elements.added.insert(element, entry);
+            }
+            Some(&entry) => {
+                self.put(entry, number);
+                self.entries[entry as usize].maker = None;
+            }
+        }
+    }
+}
+
+/// Whether a completed operation was told this.
+pub(super) fn says(operation: &Op, was: bool) -> bool {
+    operation.outcome == Outcome::Completed(SetOutput::Was(was))
+}
+
+impl<'a> Elements<'a> {
+    fn of(initial: &'a [Value], operations: impl Iterator<Item = &'a Op> + Clone) -> Self {
+        let mut added: FxHashMap<&Value, Position> = FxHashMap::default();
+        for operation in operations.clone() {
+            if let SetInput::Add(element) = &operation.input.input {
+                added.entry(element).or_insert(operation.called);
+            }
+        }
+        // Who was told that it was not there may have been told wrong, unless it cannot have been.
+        let was_there = |element: &Value, by: &Op| {
+            let added = added
+                .get(element)
+                .is_some_and(|&at| Some(at) <= by.returned);
+            added || initial.binary_search(element).is_ok()
+        };
+        let removed: FxHashSet<&Value> = operations
+            .filter_map(|operation| match &operation.input.input {
+                SetInput::Remove(element) => Some((element, operation)),
+                SetInput::Add(_) | SetInput::Contains(_) | SetInput::Read => None,
+            })
+            .filter(|(element, by)| !says(by, false) || was_there(element, by))
+            .map(|(element, _)| element)
+            .collect();
+        let stays = |element: &&Value| !removed.contains(*element);
+        Elements {
+            added: FxHashMap::default(),
+            constant: initial.iter().filter(stays).collect(),
+            removed,
+        }
+    }
+
+    /// The stale answers about those that may have been removed.
+    fn stale(&self, initial: &[Value], deeds: &[Deed<'_>]) -> Option<Vec<Stale>> {
+        let toggle = |&element: &&'a Value| (element, initial.binary_search(element).is_ok());
+        let mut removed: Vec<(&Value, bool)> = self.removed.iter().map(toggle).collect();
+        removed.sort_unstable();
+        toggles::stale(&removed, deeds)
+    }
+
+    /// What a completed operation saw.
+    fn sight(&self, operation: &Op) -> Sight {
+        let Outcome::Completed(output) = &operation.outcome else {
+            return Sight::Nothing;
+        };
+        match (&operation.input.input, output) {
+            (SetInput::Read, SetOutput::Elements(all)) => self.all(all),
+            (SetInput::Add(element), SetOutput::Was(was)) => self.one(element, !was),
+            (SetInput::Contains(element) | SetInput::Remove(element), SetOutput::Was(was)) => {
+                self.one(element, *was)
+            }
+            _ => Sight::Nothing,
+        }
+    }
+
+    fn one(&self, element: &Value, there: bool) -> Sight {
+        if self.removed.contains(element) {
+            return Sight::Hidden;
+        }
+        let always = self.constant.binary_search(&element).is_ok();
+        let one = self.added.get(element).map(|&entry| (entry, there));
+        if one.is_none() && always != there {
+            return Sight::Wrong { ever: true };
+        }
+        Sight::Shown(Shown {
+            one,
+            ..Shown::nothing()
+        })
+    }
+
+    fn all(&self, elements: &[Value]) -> Sight {
+        let mut all = Vec::with_capacity(elements.len());
+        let mut constant = 0;
+        for (number, element) in elements.iter().enumerate() {
+            let twice = number > 0 && elements[number - 1] == *element;
+            if self.removed.contains(element) && !twice {
+                continue;
+            }
+            match self.added.get(element) {
+                Some(&entry) if !twice => all.push(entry),
+                None if !twice && self.constant.binary_search(&element).is_ok() => constant += 1,
+                _ => return Sight::Wrong { ever: true },
+            }
+        }
+        if constant < self.constant.len() {
+            return Sight::Wrong { ever: true };
+        }
+        Sight::Shown(Shown {
+            all: Some(all.into()),
+            hides: !self.removed.is_empty(),
+            ..Shown::nothing()
+        })
+    }
+}

@@ -1,0 +1,388 @@
+//! Contradictions of sets.
+
+use std::collections::BTreeSet;
+
+use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+
+use crate::explain::Explanation;
+use crate::explain::scene::{Scene, count, pairs};
+use crate::spec::decode::canonical;
+
+type Recorded = Operation<Call, Answer>;
+
+pub(crate) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
+    let reads = scene.certain(&Function::Read);
+    let twice = reads.iter().find_map(|&op| listed_twice(scene, op));
+    twice.or_else(|| {
+        let elements = elements(scene);
+        let elements = elements.iter().map(|element| Element::new(scene, element));
+        let elements: Vec<Element<'_>> = elements.collect();
+        let alone = elements.iter().find_map(Element::explain);
+        alone
+            .or_else(|| neither_first(scene, &reads, &elements))
+            .or_else(|| {
+                reads
+                    .iter()
+                    .find_map(|&read| no_time(scene, read, &elements))
+            })
+    })
+}
+
+/// Two reads at the same time, each of which misses what only the other can have seen later.
+fn neither_first(
+    scene: &Scene<'_>,
+    reads: &[usize],
+    elements: &[Element<'_>],
+) -> Option<Explanation> {
+    let lacks = |first, then| elements.iter().find_map(|it| it.lacks_change(first, then));
+    pairs(reads).find_map(|(one, other)| {
+        let (first, second) = (lacks(one, other)?, lacks(other, one)?);
+        let headline = format!(
+            "{} and {}, but neither can have been first: nobody can have {first} after the read of {}, \
+            or {second} after the read of {}",
+            scene.deed_at(one),
+            scene.deed_at(other),
+            scene.who(one),
+            scene.who(other),
+        );
+        Some(scene.tell(headline, &[one, other]))
+    })
+}
+
+/// A read that one element puts before a moment, and another after it.
+fn no_time(scene: &Scene<'_>, read: usize, elements: &[Element<'_>]) -> Option<Explanation> {
+    let (one, before) = elements
+        .iter()
+        .filter_map(|it| Some((it, it.is_before(read)?)))
+        .min_by_key(|(_, before)| scene.words.recorded(*before).returned)?;
+    let ended = scene.words.recorded(before).returned;
+    let (other, since, change) = elements.iter().find_map(|it| {
+        let (since, change) = it.is_after(read)?;
+        (ended < Some(change.called)).then_some((it, since, change))
+    })?;
+    let had = since.map_or_else(String::new, |since| {
+        format!(" after {},", scene.words.deed(since))
+    });
+    let headline = format!(
+        "{}, so before {}, which ended at {}, but {}, and{had} nobody can have {} it before {}",
+        one.about(read, one.found(read)?),
+        scene.words.deed(before),
+        scene.words.ended(before),
+        other.seen(other.found(read)?),
+        done(other.found(read)?),
+        scene.words.time(&change.call),
+    );
+    let involved: Vec<usize> = [before, read].into_iter().chain(since).collect();
+    Some(scene.tell(headline, &involved))
+}
+
+/// What was done to an element that is there now, or missing.
+fn done(there: bool) -> &'static str {
+    if there { "added" } else { "removed" }
+}
+
+/// A list that has an element twice is no set.
+fn listed_twice(scene: &Scene<'_>, op: usize) -> Option<Explanation> {
+    let shown = shown(scene, op)?;
+    let element = shown.iter().find(|element| count(shown, element) > 1)?;
+    let deed = scene.deed_at(op);
+    Some(scene.tell(format!("{deed}, which has {element} twice"), &[op]))
+}
+
+/// The elements that a read showed.
+fn shown<'a>(scene: &'a Scene<'_>, op: usize) -> Option<&'a [Value]> {
+    match scene.answer(op)?.value.as_ref()? {
+        Value::List(elements) => Some(elements),
+        _ => None,
+    }
+}
+
+/// All elements that anything is said of.
+fn elements(scene: &Scene<'_>) -> BTreeSet<Value> {
+    let named = [Function::Add, Function::Remove, Function::Contains]
+        .iter()
+        .flat_map(|f| scene.possible(f))
+        .map(|op| scene.argument(op).clone());
+    let listed = scene
+        .certain(&Function::Read)
+        .into_iter()
+        .flat_map(|op| shown(scene, op).unwrap_or_default().to_vec());
+    let start = scene.start().iter().cloned();
+    named.chain(listed).chain(start).collect()
+}
+
+/// What is known of one element.
+struct Element<'a> {
+    scene: &'a Scene<'a>,
+    element: &'a Value,
+    /// All that was recorded and may have taken it out, and put it in: also what is not shown.
+    changes: [Vec<&'a Recorded>; 2],
+    /// Those who found it there, or not there, when they took effect.
+    found: Vec<(usize, bool)>,
+    /// Those after whom it was there, or not there, for certain.
+    left: Vec<(usize, bool)>,
+}
+
+impl<'a> Element<'a> {
+    fn new(scene: &'a Scene<'a>, element: &'a Value) -> Self {
+        let about = |f: Function| {
+            let all = scene.possible(&f).into_iter();
+            all.filter(|&op| scene.argument(op) == element)
+        };
+        let told = |op: usize| match scene.result(op) {
+            Some(Value::Bool(truth)) => Some(*truth),
+            _ => None,
+        };
+        let happened = |op: &usize| scene.answer(*op).is_some();
+        let reads = scene.certain(&Function::Read).into_iter();
+        let seen = reads.filter_map(|op| Some((op, shown(scene, op)?.contains(element))));
+        let asked = about(Function::Contains).filter_map(|op| Some((op, told(op)?)));
+        let looked: Vec<(usize, bool)> = seen.chain(asked).collect();
+        let new = about(Function::Add).filter_map(|op| Some((op, !told(op)?)));
+        let old = about(Function::Remove).filter_map(|op| Some((op, told(op)?)));
+        let added = about(Function::Add).filter(happened).map(|op| (op, true));
+        let removed = about(Function::Remove).filter(happened);
+        let removed = removed.map(|op| (op, false));
+        let changes = |f| {
+            let all = scene.words.original().iter();
+            all.filter(|op| may_change(op, f, element)).collect()
+        };
+        Element {
+            scene,
+            element,
+            changes: [changes(&Function::Remove), changes(&Function::Add)],
+            found: looked.iter().copied().chain(new).chain(old).collect(),
+            left: added.chain(removed).chain(looked.clone()).collect(),
+        }
+    }
+
+    fn explain(&self) -> Option<Explanation> {
+        self.found.iter().find_map(|&(op, there)| {
+            self.since_start(op, there)
+                .or_else(|| self.since(op, there))
+        })
+    }
+
+    /// Whether somebody can have made it so between two operations.
+    fn changed(&self, since: Option<usize>, op: usize, there: bool) -> bool {
+        self.first_change(since, op, there).is_some()
+    }
+
+    /// Who was called first of those that can have made it so between two operations.
+    fn first_change(&self, since: Option<usize>, op: usize, there: bool) -> Option<&'a Recorded> {
+        let words = self.scene.words;
+        let (since, until) = (since.map(|op| words.recorded(op)), words.recorded(op));
+        let is_between = |change: &&&Recorded| {
+            let others = change.call != until.call && since.is_none_or(|it| it.call != change.call);
+            others
+                && !words.ends_before(until, change)
+                && !since.is_some_and(|it| words.ends_before(change, it))
+        };
+        // They are in the order of their calls.
+        let changes = self.changes[usize::from(there)].iter();
+        changes.copied().find(|change| is_between(&change))
+    }
+
+    /// What an operation found.
+    fn found(&self, op: usize) -> Option<bool> {
+        let found = self.found.iter().find(|(other, _)| *other == op)?;
+        Some(found.1)
+    }
+
+    /// An operation that a read must come before: it made the element otherwise, and nobody can
+    /// have changed that by the end of the read.
+    fn is_before(&self, read: usize) -> Option<usize> {
+        let there = self.found(read)?;
+        let others = self
+            .left
+            .iter()
+            .filter(|(op, was)| *op != read && *was != there);
+        let others = others
+            .map(|(op, _)| *op)
+            .filter(|&op| !self.changed(Some(op), read, there));
+        others.min_by_key(|&op| self.scene.operations[op].returned)
+    }
+
+    /// The first operation that can have made the element what a read found, and the one that had
+    /// made it otherwise, if it was not so from the start.
+    fn is_after(&self, read: usize) -> Option<(Option<usize>, &'a Recorded)> {
+        let there = self.found(read)?;
+        let had_ended =
+            |&&(op, was): &&(usize, bool)| was != there && self.scene.precedes(op, read);
+        let since = self.left.iter().filter(had_ended);
+        let since = since.max_by_key(|(op, _)| self.scene.operations[*op].called);
+        let since = since.map(|(op, _)| *op);
+        let otherwise = (self.scene.starts_with(self.element) > 0) != there;
+        let change = self.first_change(since, read, there)?;
+        (since.is_some() || otherwise).then_some((since, change))
+    }
+
+    /// It was not so at the start, and nobody can have changed that.
+    fn since_start(&self, op: usize, there: bool) -> Option<Explanation> {
+        let at_start = self.scene.starts_with(self.element) > 0;
+        if at_start == there || self.changed(None, op, there) {
+            return None;
+        }
+        let because = if there {
+            "nobody can have added it by then"
+        } else {
+            "it is there from the start and nobody can have removed it by then"
+        };
+        let headline = format!("{}, but {because}", self.about(op, there));
+        Some(self.scene.tell(headline, &[op]))
+    }
+
+    /// It was not so after an earlier operation, and nobody can have changed that since.
+    fn since(&self, op: usize, there: bool) -> Option<Explanation> {
+        let scene = self.scene;
+        let witness = |&&(other, was): &&(usize, bool)| {
+            was != there && scene.precedes(other, op) && !self.changed(Some(other), op, there)
+        };
+        let earlier = self
+            .left
+            .iter()
+            .filter(witness)
+            .max_by_key(|(other, _)| scene.operations[*other].returned)?
+            .0;
+        let headline = format!(
+            "{}, but {}, which ended at {}, and nobody can have {} it since",
+            self.about(op, there),
+            scene.words.deed(earlier),
+            scene.words.ended(earlier),
+            done(there)
+        );
+        Some(scene.tell(headline, &[earlier, op]))
+    }
+
+    /// What must have been done to the element if one read came before another, where nobody can
+    /// have done so.
+    fn lacks_change(&self, first: usize, then: usize) -> Option<String> {
+        let (was, there) = (self.found(first)?, self.found(then)?);
+        let lacks = was != there && !self.changed(Some(first), then, there);
+        lacks.then(|| format!("{} {}", done(there), self.element))
+    }
+
+    /// What the operation did, and what it says of the element.
+    fn about(&self, op: usize, there: bool) -> String {
+        let deed = self.scene.deed_at(op);
+        let listed = self.scene.operations[op].input.f == Function::Read;
+        if listed {
+            format!("{deed} {}", self.seen(there))
+        } else {
+            deed
+        }
+    }
+
+    /// What a read says of the element.
+    fn seen(&self, there: bool) -> String {
+        let with = if there { "with" } else { "without" };
+        format!("{with} {} in it", self.element)
+    }
+}
+
+/// Whether an operation may have changed an element: told `false`, it did not.
+fn may_change(operation: &Recorded, f: &Function, element: &Value) -> bool {
+    let told = match &operation.outcome {
+        Outcome::Completed(answer) => answer.result.as_ref(),
+        Outcome::Unknown => None,
+        Outcome::Failed => return false,
+    };
+    let about = operation.input.value.as_ref().map(canonical);
+    operation.input.f == *f && about.as_ref() == Some(element) && told != Some(&Value::Bool(false))
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_history::Model::Set;
+
+    use crate::explain::scene::testing::{explained, explained_of, headline};
+
+    #[test]
+    fn an_element_is_lost() {
+        let lost = "1 invoke add 5\n1 ok add 5\n2 invoke read\n2 ok read [4]\n3 invoke add 4";
+        assert_eq!(
+            headline(Set, lost),
+            "p2 read [4] at 0.200 s with 4 in it, but nobody can have added it by then"
+        );
+        assert_eq!(
+            explained(Set, "[4]", lost).unwrap().headline,
+            "p2 read [4] at 0.200 s without 5 in it, but p1 added 5 to the set, which ended at 0.100 s, \
+            and nobody can have removed it since"
+        );
+        let asked =
+            "1 invoke add 5\n1 ok add 5\n2 invoke contains 5\n2 ok contains 5 \"result\":false";
+        assert_eq!(
+            headline(Set, asked),
+            "p2 did not find 5 in the set at 0.200 s, but p1 added 5 to the set, which ended at 0.100 s, \
+            and nobody can have removed it since"
+        );
+    }
+
+    #[test]
+    fn an_element_comes_back() {
+        let back = "1 invoke add 5\n1 ok add 5\n1 invoke remove 5\n1 ok remove 5\n2 invoke contains 5\n2 ok contains 5 \"result\":true";
+        assert_eq!(
+            headline(Set, back),
+            "p2 found 5 in the set at 0.400 s, but p1 removed 5 from the set, which ended at 0.300 s, \
+            and nobody can have added it since"
+        );
+        assert_eq!(
+            headline(Set, "1 invoke read\n1 ok read [3,3]\n2 invoke add 3"),
+            "p1 read [3,3] at 0.000 s, which has 3 twice"
+        );
+    }
+
+    #[test]
+    fn two_reads_of_which_neither_was_first() {
+        let both = "1 invoke add 5\n2 invoke add 6\n3 invoke read\n4 invoke read\n3 ok read [5]\n4 ok read [6]";
+        assert_eq!(
+            headline(Set, both),
+            "p3 read [5] at 0.200 s and p4 read [6] at 0.300 s, but neither can have been first: \
+            nobody can have removed 5 after the read of p3, or removed 6 after the read of p4"
+        );
+        let removed = both.replace("1 invoke", "5 invoke remove 5\n1 invoke");
+        assert_eq!(headline(Set, &removed), "none");
+    }
+
+    #[test]
+    fn a_read_for_which_there_is_no_time() {
+        // Without 5 it was before the addition of 5 had ended, and with 6 after that.
+        let late =
+            "1 invoke add 5\n3 invoke read\n1 ok add 5\n2 invoke add 6\n3 ok read [6]\n2 ok add 6";
+        assert_eq!(
+            headline(Set, late),
+            "p3 read [6] at 0.100 s without 5 in it, so before p1 added 5 to the set, which ended at \
+            0.200 s, but with 6 in it, and nobody can have added it before 0.300 s"
+        );
+        let removed =
+            format!("2 invoke add 6\n2 ok add 6\n1 invoke remove 6\n1 ok remove 6\n{late}");
+        assert_eq!(
+            headline(Set, &removed),
+            "p3 read [6] at 0.500 s without 5 in it, so before p1 added 5 to the set, which ended at \
+            0.600 s, but with 6 in it, and after p1 removed 6 from the set, nobody can have added \
+            it before 0.700 s"
+        );
+        let in_time = late.replace("1 ok add 5\n2 invoke add 6", "2 invoke add 6\n1 ok add 5");
+        assert_eq!(headline(Set, &in_time), "none");
+    }
+
+    #[test]
+    fn what_is_said_is_true_of_what_is_not_shown() {
+        let all = "1 invoke add 5\n1 ok add 5\n1 invoke remove 5\n1 ok remove 5\n2 invoke contains 5\n2 ok contains 5 \"result\":true";
+        let shown = explained_of(Set, all, &[2, 4]).unwrap();
+        assert_eq!(
+            shown.headline,
+            "p2 found 5 in the set at 0.400 s, but p1 removed 5 from the set, which ended at 0.300 s, \
+            and nobody can have added it since"
+        );
+        assert_eq!(explained_of(Set, all, &[4]), None);
+    }
+
+    #[test]
+    fn a_set_that_works() {
+        let legal = "1 invoke add 5\n2 invoke contains 5\n2 ok contains 5 \"result\":true\n1 ok add 5 \"result\":true\n\
+            1 invoke remove 5\n2 invoke read\n2 ok read [5]\n1 info remove 5\n3 invoke add 5\n3 ok add 5 \"result\":true\n\
+            2 invoke read\n2 ok read [5]";
+        assert_eq!(headline(Set, legal), "none");
+    }
+}

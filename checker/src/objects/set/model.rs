@@ -1,0 +1,181 @@
+//! A set of elements.
+
+mod members;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use testimony_history::{Answer, Call, Function, Value};
+
+use super::decide::SetExpert;
+use crate::decide::hints::Expert;
+use crate::spec::decode::{Bundled, argument, elements, starting_elements, truth, unknown_word};
+use crate::spec::model::Model;
+pub(crate) use members::Members;
+
+/// A set.
+#[derive(Clone, Debug, Default)]
+pub struct Set {
+    /// Sorted, each once.
+    initial: Arc<[Value]>,
+}
+
+/// What is asked of a [`Set`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum SetInput {
+    /// This element too.
+    Add(Value),
+    /// No longer this element.
+    Remove(Value),
+    /// Is this element there?
+    Contains(Value),
+    /// All elements?
+    Read,
+}
+
+impl SetInput {
+    /// The element that it is about; `None` if about all.
+    pub(crate) fn element(&self) -> Option<&Value> {
+        match self {
+            SetInput::Add(element) | SetInput::Remove(element) | SetInput::Contains(element) => {
+                Some(element)
+            }
+            SetInput::Read => None,
+        }
+    }
+}
+
+/// What a [`Set`] answers.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum SetOutput {
+    /// Done; to whatever tells nothing.
+    Done,
+    /// Whether the element was added, was removed, was there.
+    Was(bool),
+    /// All elements, sorted. A list that has one twice is no set, so no set answers it.
+    Elements(Arc<[Value]>),
+}
+
+/// The elements of a [`Set`].
+pub(crate) type SetState = Arc<Members>;
+
+impl Set {
+    /// A set that starts with elements.
+    pub fn new(initial: impl IntoIterator<Item = Value>) -> Self {
+        let initial = BTreeSet::from_iter(initial);
+        Set {
+            initial: initial.into_iter().collect(),
+        }
+    }
+
+    /// Sorted, each once.
+    pub(crate) fn initial(&self) -> &[Value] {
+        &self.initial
+    }
+}
+
+impl Model for Set {
+    type Input = SetInput;
+    type Output = SetOutput;
+    type State = SetState;
+
+    fn init(&self) -> Self::State {
+        Arc::new(self.initial[..].into())
+    }
+
+    fn step(
+        &self,
+        state: &Self::State,
+        input: &SetInput,
+        seen: Option<&SetOutput>,
+    ) -> Option<Self::State> {
+        let mut next = state.clone();
+        self.advance(&mut next, input, seen).then_some(next)
+    }
+
+    /// Copies nothing where nobody else has the state.
+    fn advance(&self, state: &mut Self::State, input: &SetInput, seen: Option<&SetOutput>) -> bool {
+        let was = match input {
+            SetInput::Add(element) => {
+                Some(!state.contains(element) && Arc::make_mut(state).insert(element))
+            }
+            SetInput::Remove(element) => {
+                Some(state.contains(element) && Arc::make_mut(state).remove(element))
+            }
+            SetInput::Contains(element) => Some(state.contains(element)),
+            SetInput::Read => None,
+        };
+        match seen {
+            None => true,
+            Some(SetOutput::Done) => *input != SetInput::Read,
+            Some(SetOutput::Was(seen)) => was == Some(*seen),
+            Some(SetOutput::Elements(seen)) => *input == SetInput::Read && state.are(seen),
+        }
+    }
+
+    fn is_pure(&self, input: &SetInput, seen: Option<&SetOutput>) -> bool {
+        match input {
+            SetInput::Add(_) | SetInput::Remove(_) => seen == Some(&SetOutput::Was(false)),
+            SetInput::Contains(_) | SetInput::Read => true,
+        }
+    }
+
+    fn state_bytes(&self, state: &Self::State) -> usize {
+        size_of_val(state) + state.own_bytes()
+    }
+}
+
+impl Bundled for Set {
+    fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
+        Ok(Set::new(starting_elements(initial)?))
+    }
+
+    fn decode_call(_process: u64, call: &Call) -> Result<SetInput, String> {
+        match &call.f {
+            Function::Add => Ok(SetInput::Add(argument(call)?)),
+            Function::Remove => Ok(SetInput::Remove(argument(call)?)),
+            Function::Contains => Ok(SetInput::Contains(argument(call)?)),
+            Function::Read => Ok(SetInput::Read),
+            _ => Err(unknown_word(call)),
+        }
+    }
+
+    fn decode_answer(call: &Call, answer: &Answer) -> Result<SetOutput, String> {
+        match &call.f {
+            Function::Read => {
+                let mut elements = elements(answer.value.as_ref())?;
+                elements.sort();
+                Ok(SetOutput::Elements(elements.into()))
+            }
+            _ => Ok(truth(answer.result.as_ref())?.map_or(SetOutput::Done, SetOutput::Was)),
+        }
+    }
+
+    /// What happens to an element matters to who is about the same one.
+    fn matters(input: &SetInput, other: &SetInput) -> bool {
+        input.element() == other.element()
+    }
+
+    /// A read of all needs each element that it saw, and no other.
+    fn needs(
+        state: &SetState,
+        _input: &SetInput,
+        seen: Option<&SetOutput>,
+    ) -> Option<Vec<SetInput>> {
+        let Some(SetOutput::Elements(seen)) = seen else {
+            return None;
+        };
+        let (more, less) = state.differences(seen);
+        let more = more.into_iter().cloned().map(SetInput::Add);
+        let less = less.into_iter().cloned().map(SetInput::Remove);
+        Some(more.chain(less).collect())
+    }
+
+    fn state_in_words(state: &Self::State) -> String {
+        Value::list(state.iter().cloned()).to_string()
+    }
+
+    fn expert() -> Box<dyn Expert<Self>> {
+        Box::new(SetExpert)
+    }
+}

@@ -1,0 +1,89 @@
+//! Starting in the middle, where nobody may know what a set was by then.
+//!
+//! Take an order of a history and a moment. An element was there at that moment, or not, by the
+//! last operation on it before. Of those that had ended, that is one that no other came after for
+//! certain: keep one addition and one removal of these, the ones that return last, and drop the
+//! others that had ended. What was open stays, and what it was told is forgotten. Then what is kept
+//! has an order that leads to the same set: what was open and came before, then an addition and a
+//! removal, the right one last, unless one that was open came last. The rest goes on as before.
+
+use rustc_hash::FxHashMap;
+use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
+
+use crate::shrink::reductions::unanswered;
+use crate::shrink::select;
+use crate::spec::decode::canonical;
+
+pub(crate) type Recorded = Operation<Call, Answer>;
+
+/// What is said of those that were kept.
+pub(crate) const LATEST: &str = "what was done to this element before is left out";
+
+/// The operations of a set since a moment, and those that tell what it can have been by then. O(n).
+pub(crate) fn since(
+    operations: &[Recorded],
+    moment: Position,
+    is_pure: impl Fn(&Recorded) -> bool,
+) -> Vec<Recorded> {
+    let was_called = |op: &Recorded| op.called < moment;
+    let had_ended = |op: &Recorded| op.returned.is_some_and(|returned| returned < moment);
+    let mut keep: Vec<bool> = operations
+        .iter()
+        .map(|op| !was_called(op) || !(had_ended(op) || is_pure(op)))
+        .collect();
+    let mut last: FxHashMap<Value, Last> = FxHashMap::default();
+    for (place, operation) in operations.iter().enumerate() {
+        if had_ended(operation)
+            && let Some((element, there)) = made(operation)
+        {
+            last.entry(element)
+                .or_default()
+                .see(place, operation, there);
+        }
+    }
+    for place in last.values().flat_map(Last::places) {
+        keep[place] = true;
+    }
+    let mut left = select(operations, &keep);
+    for operation in left.iter_mut().filter(|op| was_called(op)) {
+        operation.outcome = unanswered(&operation.outcome);
+    }
+    left
+}
+
+/// The element that is missing, or there, after a completed operation.
+fn made(operation: &Recorded) -> Option<(Value, bool)> {
+    let there = match operation.input.f {
+        Function::Add => true,
+        Function::Remove => false,
+        _ => return None,
+    };
+    let Outcome::Completed(_) = operation.outcome else {
+        return None;
+    };
+    Some((canonical(operation.input.value.as_ref()?), there))
+}
+
+/// The operations on one element that had ended.
+#[derive(Default)]
+struct Last {
+    called: Position,
+    /// When the removal, and the addition, that returned last did so, and their places.
+    returned: [Option<(Position, usize)>; 2],
+}
+
+impl Last {
+    /// Takes note of an operation that was called later than those before.
+    fn see(&mut self, place: usize, operation: &Recorded, there: bool) {
+        self.called = operation.called;
+        let returned = &mut self.returned[usize::from(there)];
+        *returned = operation.returned.map(|end| (end, place)).max(*returned);
+    }
+
+    /// Those that no other came after for certain.
+    fn places(&self) -> impl Iterator<Item = usize> {
+        let returned = self.returned.iter().flatten();
+        let last = returned.filter(|(returned, _)| *returned >= self.called);
+        last.map(|(_, place)| *place)
+    }
+}

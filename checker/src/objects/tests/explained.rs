@@ -1,0 +1,39 @@
+//! Whatever is explained is illegal: thousands of small histories at random, judged by brute force.
+
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use testimony_history::Model as Kind;
+
+use super::arbitrary::{KINDS, history, initial};
+use crate::explain::words::Words;
+use crate::spec::oracle::judge_recorded;
+
+#[test]
+fn what_is_explained_is_illegal() {
+    for kind in KINDS {
+        let (mut explained, mut illegal) = (0, 0);
+        for seed in 0..20_000 {
+            let mut rng = ChaCha8Rng::seed_from_u64(seed);
+            let history = history(kind, &mut rng);
+            let words = Words::new(kind, &history);
+            let initial = initial(kind, &mut rng);
+            let judged = judge_recorded(kind, Some(&initial), &history).unwrap();
+            let found = match kind {
+                Kind::Kv => crate::objects::register::explain::explain(&initial, &history, &words),
+                _ => crate::explain::scene::explain(kind, &initial, &history, &words),
+            };
+            illegal += u32::from(judged == Some(false));
+            explained += u32::from(found.is_some());
+            if let Some(found) = found {
+                let headline = found.headline;
+                assert_eq!(
+                    judged,
+                    Some(false),
+                    "{kind:?} {seed}: {headline} {history:#?}"
+                );
+            }
+        }
+        let share = f64::from(explained) / f64::from(illegal);
+        assert!(share > 0.5, "{kind:?}: {explained} of {illegal}");
+    }
+}

@@ -1,0 +1,108 @@
+//! Whatever explains a counter or a log explains it folded.
+
+use rand::{Rng, RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use testimony_history::{Function, History, Model as Kind, Outcome, RecordedHistory, Value};
+
+use crate::objects::log::shrink::folding::*;
+use crate::shrink::select;
+use crate::simulated::{Fault, Schedule, simulate};
+use crate::spec::oracle;
+
+/// A dozen operations of a few processes, of few different values and with ties, on an object that
+/// may make one mistake.
+pub(crate) fn drawn(model: Kind, rng: &mut impl Rng) -> (Value, RecordedHistory) {
+    let initial = match (model, rng.random_range(0..3)) {
+        (Kind::Counter, 0) => Value::Int(3),
+        (Kind::Log, 0) => Value::list([Value::Int(1), Value::Int(2)]),
+        _ => Value::Null,
+    };
+    let schedule = Schedule {
+        model,
+        processes: rng.random_range(1..=4),
+        operations: rng.random_range(4..=12),
+        keys: 0,
+        values: rng.random_range(1..=3),
+        unknown: [0.0, 0.1, 0.3][rng.random_range(0..3)],
+        failed: 0.0,
+        tie: [0.0, 0.3][rng.random_range(0..2)],
+        fault: rng.random_bool(0.5).then_some((Fault::Stale, 0.2)),
+        haste: rng.random_range(0.3..0.9),
+        actual: false,
+        initial: initial.clone(),
+    };
+    (initial, simulate(&schedule, rng).0)
+}
+
+/// Drops most reads, so that there is something that nobody can tell apart.
+fn hardly_seen(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
+    let keep = history.operations().iter().map(|op| {
+        let lost =
+            op.outcome == Outcome::Failed || op.input.f == Function::Read && rng.random_bool(0.6);
+        !lost
+    });
+    let keep: Vec<bool> = keep.collect();
+    let mut left = select(history.operations(), &keep);
+    for operation in &mut left {
+        if let Outcome::Completed(answer) = &mut operation.outcome
+            && rng.random_bool(0.5)
+        {
+            answer.result = answer
+                .result
+                .take()
+                .filter(|_| operation.input.f == Function::Read);
+        }
+    }
+    left
+}
+
+pub(crate) fn is_explained(model: Kind, initial: &Value, operations: Vec<Recorded>) -> bool {
+    let history = History::from_operations(operations);
+    let judged = oracle::judge_recorded(model, Some(initial), &history);
+    judged.expect("it makes sense").expect("it is small")
+}
+
+/// Compares operations with what is left when they are folded; whether they are illegal, and how
+/// many are fewer.
+fn compare(model: Kind, seed: u64) -> Option<(bool, usize)> {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    let (initial, history) = drawn(model, rng);
+    let all = hardly_seen(&history, rng);
+    let folded = folded(model, &initial, &all, None)?;
+    let left = select(&folded.operations, &folded.keep);
+    let before = is_explained(model, &initial, all.clone());
+    let after = is_explained(model, &initial, left.clone());
+    let sound = if folded.exact {
+        before == after
+    } else {
+        !before || after
+    };
+    assert!(
+        sound,
+        "{model} {initial}, seed {seed}: {before}, {after}: {all:#?} {left:#?}"
+    );
+    assert!(
+        left.len() < all.len(),
+        "{model}, seed {seed}: nothing is gained"
+    );
+    Some((!after, all.len() - left.len()))
+}
+
+fn folds(model: Kind) {
+    let (mut illegal, mut gone) = (0, 0);
+    for (still, fewer) in (0..20_000).filter_map(|seed| compare(model, seed)) {
+        illegal += u32::from(still);
+        gone += fewer;
+    }
+    assert!(illegal > 100 && gone > 10_000, "{model}: {illegal}, {gone}");
+}
+
+#[test]
+fn a_counter_is_explained_if_and_only_if_it_is_with_additions_joined() {
+    folds(Kind::Counter);
+}
+
+#[test]
+fn a_log_is_explained_without_its_beginning_as_well() {
+    folds(Kind::Log);
+}

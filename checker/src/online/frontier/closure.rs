@@ -1,0 +1,331 @@
+//! What can happen before one return.
+//!
+//! Beside the rules of [`crate::search`], which ask what happens next, two ask what for. Cut the
+//! operations that happened into one part for each return, and among the shortest orders choose one
+//! in which operations are in parts as late as possible.
+//!
+//! - *For another.* An operation that does not return now happens only if it can matter to another
+//!   one that is open ([`Bundled::matters`]). If it matters to none of those that follow it in its
+//!   part, it can change places with them and happen after the return.
+//! - *All at once.* Some objects have parts that operations change one by one, and others see all
+//!   together, like the elements of a set ([`Bundled::needs`]). What changes a part for the sake of
+//!   who sees it is done right before that, for all parts at once. Whatever else happens between
+//!   two such sights is about one part, and can be moved in front of it. So nobody has to try every
+//!   selection of the changes that are open.
+
+use super::{Bounds, Class, Frontier, Slot, TooMany, absorb, may_happen};
+use crate::online::machine::{Label, Machine, StateId};
+use crate::online::rows;
+use crate::online::rows::{NONE, Rows};
+use crate::spec::decode::Bundled;
+
+/// The configurations reachable before one return.
+pub(super) struct Closure<'f, M: Bundled> {
+    slots: &'f [Option<Slot>],
+    classes: &'f [Class],
+    machine: &'f mut Machine<M>,
+    /// The slot that returns.
+    returning: usize,
+    bounds: Bounds,
+    /// Configurations in which it has not happened; each is followed once.
+    seen: Rows,
+    /// Those in which it has.
+    next: Rows,
+    /// For each slot, and then for each class, to which others it matters; as far as asked.
+    reasons: Vec<Option<Reasons>>,
+    steps: u64,
+}
+
+/// To which other operations one matters that happens before them.
+struct Reasons {
+    slots: Vec<u32>,
+    /// Whether an optional one is among them.
+    optional: bool,
+}
+
+impl<'f, M: Bundled> Closure<'f, M> {
+    pub(super) fn of(
+        frontier: &'f Frontier,
+        machine: &'f mut Machine<M>,
+        returning: usize,
+        bounds: Bounds,
+    ) -> Self {
+        let mut closure = Closure {
+            slots: &frontier.slots,
+            classes: &frontier.classes,
+            machine,
+            returning,
+            bounds,
+            seen: frontier.rows.empty_like(),
+            next: frontier.rows.empty_like(),
+            reasons: Vec::new(),
+            steps: 0,
+        };
+        for row in frontier.rows.iter() {
+            closure.reach(row);
+        }
+        closure
+    }
+
+    pub(super) fn run(mut self) -> Result<Rows, TooMany> {
+        let mut at = 0;
+        while at < self.seen.len() {
+            let row = self.seen.row(at).to_vec();
+            self.follow(&row);
+            at += 1;
+            if self.is_too_much() {
+                return Err(TooMany);
+            }
+        }
+        Ok(self.next)
+    }
+
+    fn is_too_much(&self) -> bool {
+        let configurations = self.seen.len() + self.next.len();
+        self.steps > self.bounds.steps
+            || configurations > self.bounds.configurations
+            || configurations * self.machine.bytes_of_a_state() > self.bounds.bytes
+    }
+
+    /// A configuration that has been reached.
+    fn reach(&mut self, row: &[u32]) {
+        if rows::has(row, self.returning) {
+            self.next.insert(row, true);
+        } else {
+            self.seen.insert(row, false);
+        }
+    }
+
+    /// Lets one more operation happen, in each way that the rules allow.
+    fn follow(&mut self, row: &[u32]) {
+        let (slots, classes) = (self.slots, self.classes);
+        for (number, slot) in slots.iter().enumerate() {
+            let Some(slot) = slot else { continue };
+            if !may_happen(row, number, slot.after) {
+                continue;
+            }
+            if slot.pure {
+                self.prepare(row, slot);
+            } else if self.goes_first(row, slot) {
+                self.apply(row, number, slot);
+            }
+        }
+        for (number, class) in classes.iter().enumerate() {
+            if self.is_left(row, number, class) {
+                self.apply_optional(row, number, class);
+            }
+        }
+    }
+
+    /// What an open operation does now.
+    fn label(&self, number: usize, slot: &Slot) -> Label {
+        if slot.pure || number == self.returning {
+            slot.label
+        } else {
+            slot.ahead
+        }
+    }
+
+    /// Whether an optional operation of a class may happen.
+    fn is_left(&self, row: &[u32], number: usize, class: &Class) -> bool {
+        self.used(row, number) < class.available
+            && class.after.is_none_or(|after| rows::has(row, after))
+    }
+
+    fn used(&self, row: &[u32], class: usize) -> u32 {
+        row[self.place_of(class)]
+    }
+
+    /// Where a row says how many of a class were used.
+    fn place_of(&self, class: usize) -> usize {
+        self.seen.width() - self.classes.len() + class
+    }
+
+    /// Whether no other open operation that behaves alike returns earlier.
+    fn goes_first(&self, row: &[u32], slot: &Slot) -> bool {
+        let earlier = |(number, other): (usize, &Option<Slot>)| {
+            other.as_ref().is_some_and(|other| {
+                other.label == slot.label
+                    && other.returns < slot.returns
+                    && !other.linked
+                    && !rows::has(row, number)
+            })
+        };
+        slot.linked || !self.slots.iter().enumerate().any(earlier)
+    }
+
+    fn apply(&mut self, row: &[u32], number: usize, slot: &Slot) {
+        self.steps += 1;
+        let (state, label) = (rows::state(row), self.label(number, slot));
+        let before = Some(row[0]).filter(|&before| before != NONE);
+        let Some(next) = self.machine.step(state, label) else {
+            return;
+        };
+        let has_reason =
+            number == self.returning || slot.linked || self.has_reason(row, number, label);
+        if !has_reason || before.is_some_and(|before| !self.differs(label, before, next)) {
+            return;
+        }
+        let mut after = row.to_vec();
+        (after[0], after[1]) = (NONE, next);
+        rows::set(&mut after, number);
+        if next != state || slot.linked {
+            absorb(self.slots, self.machine, &mut after);
+        }
+        self.reach(&after);
+    }
+
+    fn apply_optional(&mut self, row: &[u32], number: usize, class: &Class) {
+        self.steps += 1;
+        let state = rows::state(row);
+        let Some(next) = self.machine.step(state, class.label) else {
+            return;
+        };
+        let before = Some(row[0]).filter(|&before| before != NONE);
+        if next == state
+            || before.is_some_and(|before| !self.differs(class.label, before, next))
+            || !self.has_reason(row, self.slots.len() + number, class.label)
+            || !self.affects_another(row, number, next)
+        {
+            return;
+        }
+        let mut after = row.to_vec();
+        after[1] = next;
+        after[self.place_of(number)] += 1;
+        let followed = absorb(self.slots, self.machine, &mut after);
+        after[0] = if followed { NONE } else { state };
+        self.reach(&after);
+    }
+
+    /// Lets everything happen that an open operation needs, and then that one.
+    fn prepare(&mut self, row: &[u32], slot: &Slot) {
+        if let Some(needs) = self.machine.needs(rows::state(row), slot.label) {
+            self.steps += 1;
+            self.meet(row, &needs);
+        }
+    }
+
+    /// Meets needs one by one, each in every way there is.
+    fn meet(&mut self, row: &[u32], needs: &[M::Input]) {
+        let Some((need, others)) = needs.split_first() else {
+            let mut row = row.to_vec();
+            row[0] = NONE;
+            absorb(self.slots, self.machine, &mut row);
+            return self.reach(&row);
+        };
+        let (slots, classes) = (self.slots, self.classes);
+        for (number, slot) in slots.iter().enumerate() {
+            if let Some(slot) = slot
+                && !slot.pure
+                && self.machine.asks(slot.label, need)
+                && may_happen(row, number, slot.after)
+                && self.goes_first(row, slot)
+                && let Some(mut after) = self.after(row, slot.label)
+            {
+                rows::set(&mut after, number);
+                self.meet(&after, others);
+            }
+        }
+        for (number, class) in classes.iter().enumerate() {
+            if self.machine.asks(class.label, need)
+                && self.is_left(row, number, class)
+                && let Some(mut after) = self.after(row, class.label)
+            {
+                after[self.place_of(number)] += 1;
+                self.meet(&after, others);
+            }
+        }
+    }
+
+    /// A configuration with the state after an operation, unless that is illegal or there was too
+    /// much already.
+    fn after(&mut self, row: &[u32], label: Label) -> Option<Vec<u32>> {
+        self.steps += 1;
+        let next = self.machine.step(rows::state(row), label)?;
+        let mut after = row.to_vec();
+        after[1] = next;
+        (self.steps <= self.bounds.steps).then_some(after)
+    }
+
+    /// Whether it can matter to another open operation that one happens before it. Its own number
+    /// is that of its slot, or comes after all slots if it is optional.
+    fn has_reason(&mut self, row: &[u32], own: usize, label: Label) -> bool {
+        let returning = self.slots[self.returning].as_ref();
+        if returning.is_some_and(|returning| self.machine.matters(label, returning.label)) {
+            return true;
+        }
+        if self.reasons.is_empty() {
+            let count = self.slots.len() + self.classes.len();
+            self.reasons.resize_with(count, || None);
+        }
+        if self.reasons[own].is_none() {
+            self.reasons[own] = Some(self.reasons_of(own, label));
+        }
+        self.reasons[own]
+            .as_ref()
+            .is_some_and(|reasons| reasons.optional || !rows::have_all(row, &reasons.slots))
+    }
+
+    fn reasons_of(&self, own: usize, label: Label) -> Reasons {
+        let mut slots = vec![0; self.seen.mask_words()];
+        for (number, slot) in self.slots.iter().enumerate() {
+            let other = slot.as_ref().filter(|_| number != own);
+            if other.is_some_and(|other| self.machine.matters(label, other.label)) {
+                slots[number / 32] |= 1 << (number % 32);
+            }
+        }
+        let mut classes = (self.slots.len()..).zip(self.classes);
+        Reasons {
+            slots,
+            optional: classes
+                .any(|(number, class)| number != own && self.machine.matters(label, class.label)),
+        }
+    }
+
+    /// Whether an operation that now leads to `next` would have been illegal, or would have led
+    /// elsewhere, in the state `before`.
+    fn differs(&mut self, label: Label, before: StateId, next: StateId) -> bool {
+        self.machine.step(before, label) != Some(next)
+    }
+
+    /// Whether some operation can follow the next one of a class, which leads to `next`, that could
+    /// not have come before it to the same effect.
+    fn affects_another(&mut self, row: &[u32], class: usize, next: StateId) -> bool {
+        let state = rows::state(row);
+        let (slots, classes) = (self.slots, self.classes);
+        for (number, slot) in slots.iter().enumerate() {
+            let Some(slot) = slot else { continue };
+            if may_happen(row, number, slot.after)
+                && self.is_affected(self.label(number, slot), slot.pure, (state, next))
+            {
+                return true;
+            }
+        }
+        for (number, other) in classes.iter().enumerate() {
+            let used = self.used(row, number) + u32::from(number == class);
+            let may = used < other.available
+                && other.after.is_none_or(|after| rows::has(row, after))
+                && self.machine.step(next, other.label) != Some(next);
+            if may && self.is_affected(other.label, false, (state, next)) {
+                return true;
+            }
+        }
+        false
+    }
+
+    fn is_affected(
+        &mut self,
+        label: Label,
+        pure: bool,
+        (before, next): (StateId, StateId),
+    ) -> bool {
+        self.steps += 1;
+        let Some(after) = self.machine.step(next, label) else {
+            return false;
+        };
+        match self.machine.step(before, label) {
+            None => true,
+            Some(without) => !pure && without != after,
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! The model seen through numbers, for histories without end: it forgets what nobody uses.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+
+use crate::search::table::Interner;
+use crate::spec::decode::{Bundled, Place};
+
+/// A state's number.
+pub(super) type StateId = u32;
+/// The number of an operation's input and answer.
+pub(super) type Label = u32;
+
+const ILLEGAL: u32 = u32::MAX;
+
+/// Below so many bytes there is no point in forgetting.
+const SMALL: usize = 4 << 20;
+
+/// The states and operations that are in use, numbered, and the steps between them.
+pub(super) struct Machine<M: Bundled> {
+    model: Arc<M>,
+    labels: Interner<(M::Input, Option<M::Output>)>,
+    pure: Vec<bool>,
+    states: Interner<M::State>,
+    steps: FxHashMap<(StateId, Label), u32>,
+    needs: FxHashMap<(StateId, Label), Arc<[M::Input]>>,
+    /// How many were taken, also those that were known.
+    taken: u64,
+    /// Bytes that the states own, as the model counts them.
+    owned: usize,
+    /// Bytes at which it is time to forget.
+    full: usize,
+}
+
+impl<M: Bundled> Machine<M> {
+    /// A machine that knows only the initial state, which has number 0.
+    pub(super) fn new(model: M) -> Self {
+        let mut machine = Machine::knowing_nothing(Arc::new(model));
+        let initial = machine.model.init();
+        machine.state(initial);
+        machine
+    }
+
+    fn knowing_nothing(model: Arc<M>) -> Self {
+        Machine {
+            model,
+            labels: Interner::new(),
+            pure: Vec::new(),
+            states: Interner::new(),
+            steps: FxHashMap::default(),
+            needs: FxHashMap::default(),
+            taken: 0,
+            owned: 0,
+            full: SMALL,
+        }
+    }
+
+    pub(super) fn label(&mut self, input: &M::Input, seen: Option<&M::Output>) -> Label {
+        let (label, new) = self.labels.intern((input.clone(), seen.cloned()));
+        if new {
+            self.pure.push(self.model.is_pure(input, seen));
+        }
+        label
+    }
+
+    /// The label of an operation at its place.
+    pub(super) fn label_at(
+        &mut self,
+        input: &M::Input,
+        place: Place,
+        seen: Option<&M::Output>,
+    ) -> Label {
+        let input = self.model.placed(input, place);
+        self.label(&input, seen)
+    }
+
+    /// An operation that happens for the sake of others that return before it.
+    pub(super) fn ahead(&mut self, label: Label) -> Label {
+        let (input, seen) = self.labels.get(label);
+        match M::ahead(input, seen.as_ref()) {
+            Some((input, seen)) => self.label(&input, seen.as_ref()),
+            None => label,
+        }
+    }
+
+    /// Whether it can matter to another operation that one happens before it.
+    pub(super) fn matters(&self, label: Label, other: Label) -> bool {
+        M::matters(&self.labels.get(label).0, &self.labels.get(other).0)
+    }
+
+    /// What has to happen before an operation, if that can be said.
+    pub(super) fn needs(&mut self, state: StateId, label: Label) -> Option<Arc<[M::Input]>> {
+        if let Some(needs) = self.needs.get(&(state, label)) {
+            return Some(Arc::clone(needs));
+        }
+        let (input, seen) = self.labels.get(label);
+        let needs: Arc<[M::Input]> = M::needs(self.states.get(state), input, seen.as_ref())?.into();
+        self.needs.insert((state, label), Arc::clone(&needs));
+        Some(needs)
+    }
+
+    /// Whether an operation asks for this.
+    pub(super) fn asks(&self, label: Label, input: &M::Input) -> bool {
+        self.labels.get(label).0 == *input
+    }
+
+    pub(super) fn is_pure(&self, label: Label) -> bool {
+        self.pure[label as usize]
+    }
+
+    /// The state after an operation, or `None` where it is illegal.
+    pub(super) fn step(&mut self, state: StateId, label: Label) -> Option<StateId> {
+        self.taken += 1;
+        let next = match self.steps.get(&(state, label)) {
+            Some(&next) => next,
+            None => self.compute(state, label),
+        };
+        (next != ILLEGAL).then_some(next)
+    }
+
+    fn compute(&mut self, state: StateId, label: Label) -> u32 {
+        let (input, seen) = self.labels.get(label);
+        let next = self
+            .model
+            .step(self.states.get(state), input, seen.as_ref());
+        let next = next.map_or(ILLEGAL, |next| self.state(next));
+        self.steps.insert((state, label), next);
+        next
+    }
+
+    fn state(&mut self, state: M::State) -> StateId {
+        let bytes = self.model.state_bytes(&state);
+        let (number, new) = self.states.intern(state);
+        if new {
+            self.owned += bytes;
+        }
+        number
+    }
+
+    /// How many steps were taken so far.
+    pub(super) fn taken(&self) -> u64 {
+        self.taken
+    }
+
+    /// The memory in use, in bytes.
+    pub(super) fn bytes(&self) -> usize {
+        let step = size_of::<(StateId, Label, u32)>() + 1;
+        let label = size_of::<(M::Input, Option<M::Output>)>();
+        self.owned
+            + self.states.bytes()
+            + self.pure.len() * (3 * label + 1)
+            + self.steps.capacity() * step
+    }
+
+    /// Bytes that a state takes, on average.
+    pub(super) fn bytes_of_a_state(&self) -> usize {
+        self.owned / self.states.len() + size_of::<M::State>()
+    }
+
+    /// Whether so much has piled up that it is time to move to a successor.
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes() > self.full
+    }
+}
+
+/// Moves what is in use to a machine that knows nothing else.
+pub(super) struct Move<'m, M: Bundled> {
+    from: &'m Machine<M>,
+    to: Machine<M>,
+    states: FxHashMap<StateId, StateId>,
+    labels: FxHashMap<Label, Label>,
+}
+
+impl<'m, M: Bundled> Move<'m, M> {
+    pub(super) fn from(from: &'m Machine<M>) -> Self {
+        let mut to = Machine::knowing_nothing(Arc::clone(&from.model));
+        to.state(from.states.get(0).clone());
+        Move {
+            from,
+            to,
+            states: FxHashMap::default(),
+            labels: FxHashMap::default(),
+        }
+    }
+
+    /// The new number of a state.
+    pub(super) fn state(&mut self, old: StateId) -> StateId {
+        let Move {
+            from, to, states, ..
+        } = self;
+        *states
+            .entry(old)
+            .or_insert_with(|| to.state(from.states.get(old).clone()))
+    }
+
+    /// The new number of a label.
+    pub(super) fn label(&mut self, old: Label) -> Label {
+        let Move {
+            from, to, labels, ..
+        } = self;
+        *labels.entry(old).or_insert_with(|| {
+            let (input, seen) = from.labels.get(old);
+            to.label(input, seen.as_ref())
+        })
+    }
+
+    /// The machine that everything in use has been moved to. It fills up when it holds a few times
+    /// as much, so that moving costs little for each event.
+    pub(super) fn done(self) -> Machine<M> {
+        let mut to = self.to;
+        to.taken = self.from.taken;
+        to.full = SMALL.max(to.bytes() * 4);
+        to
+    }
+}

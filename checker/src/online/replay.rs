@@ -1,0 +1,77 @@
+//! Where a recorded history went wrong, by telling it to a stream.
+//!
+//! A judge of whole histories often knows only that no order explains one. To cut it to its
+//! shortest illegal prefix by bisection takes a judgement of millions of operations for each of
+//! twenty cuts; a stream gets there in one pass.
+
+use testimony_history::{Answer, Call, Model as Kind, Operation, Origin, Outcome, Position, Value};
+
+use super::{Stream, StreamLimits, Ticket};
+use crate::spec::budget::Budget;
+use crate::spec::partition::narrow;
+
+/// So many events are told before the budget is asked again.
+const AT_ONCE: usize = 4096;
+
+/// Who gives up early costs little: a judge that takes longer is there already.
+const LIMITS: StreamLimits = StreamLimits {
+    configurations: 1 << 10,
+    bytes: 4 << 20,
+    steps: 1 << 13,
+    window: 1 << 16,
+    past: 0,
+};
+
+/// A call or a return, by position and then calls first, of an operation by number.
+type Event = (Position, bool, u32);
+
+/// The end of the shortest illegal prefix of operations, if a stream finds one before it gives up.
+/// O(n log n) time, and that of the search for each event.
+pub(crate) fn first_illegal(
+    kind: Kind,
+    initial: &Value,
+    operations: &[Operation<Call, Answer>],
+    budget: &Budget,
+) -> Option<Position> {
+    let mut stream = Stream::new(kind, Some(initial), LIMITS).ok()?;
+    let mut tickets: Vec<Ticket> = Vec::with_capacity(operations.len());
+    for events in events(operations).chunks(AT_ONCE) {
+        for &(position, is_end, number) in events {
+            let op = &operations[number as usize];
+            if is_end {
+                let origin = Origin {
+                    index: u64::from(position),
+                    ..Origin::default()
+                };
+                stream.end(tickets[number as usize], &op.input, &op.outcome, origin);
+            } else {
+                let after = op
+                    .after
+                    .filter(|&before| is_completed(&operations[before as usize]));
+                let after = after.map(|before| tickets[before as usize]);
+                tickets.push(stream.call(op.process, &op.input, after.as_slice()));
+            }
+        }
+        if stream.violation().is_some() || budget.stopped() {
+            break;
+        }
+    }
+    stream.catch_up();
+    let violation = stream.violation()?;
+    Position::try_from(violation.event.index).ok()
+}
+
+fn is_completed(op: &Operation<Call, Answer>) -> bool {
+    matches!(op.outcome, Outcome::Completed(_))
+}
+
+/// The events of operations that are in the order of their calls.
+fn events(operations: &[Operation<Call, Answer>]) -> Vec<Event> {
+    let mut events: Vec<Event> = Vec::with_capacity(2 * operations.len());
+    for (number, op) in operations.iter().enumerate() {
+        events.push((op.called, false, narrow(number)));
+        events.extend(op.returned.map(|returned| (returned, true, narrow(number))));
+    }
+    events.sort_unstable();
+    events
+}

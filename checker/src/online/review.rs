@@ -1,0 +1,437 @@
+//! Keys that are too hard to follow are judged from their beginning, again and again.
+//!
+//! To follow an object is to know at any time every state that it can be in. Those may be more
+//! than anybody can keep although a judge who sees all operations decides at once: of a log whose
+//! appends are told no offset, each order of appends that overlap is a state until somebody reads
+//! them. So a stream remembers what it was told as long as that is little. A key that had to be
+//! given up, or that takes much to follow and little to judge, is judged whole ([`Trial`])
+//! whenever it has grown by a part, and at the end; all judgements together cost some tens of
+//! times the last one. Which event made it illegal is found by bisection.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_history::{Answer, Call, Origin, Outcome, Position, Value};
+
+use super::watch::{Fate, Standing};
+use super::{EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched};
+use crate::decide::rounds::{Finding, Trial};
+use crate::sorting::Sorting;
+use crate::spec::budget::Budget;
+use crate::spec::decode::{Bundled, canonical, owned_bytes};
+use crate::spec::partition::{Op, Partition, narrow, retain};
+use crate::spec::verdict::Reason;
+
+/// A key is judged when it has grown by one part in so many since the last time.
+const PARTS: usize = 32;
+/// The most steps that a judgement takes, and how many times more when the history is over.
+const STEPS: u64 = 1 << 21;
+const IN_THE_END: u64 = 32;
+/// Following takes much if it took one part in so many of what one return may take, and one in so
+/// many for each operation of the usual size. What is larger leaves no room sooner, and then nobody
+/// could go on who does not follow it.
+const MUCH: u64 = 8;
+const MUCH_EACH: u64 = 1 << 15;
+const USUAL_BYTES: usize = 128;
+/// How much more memory a judgement may take than the states of a key that is followed.
+const MORE_BYTES: u64 = 8;
+
+/// A stream that judges the keys whole which it cannot follow.
+pub(super) struct Reviewed<B: Bundled> {
+    followed: Box<dyn Following>,
+    model: B,
+    limits: StreamLimits,
+    /// What each key was told, by its number; `None` if that was too much to remember.
+    stories: Vec<Option<Story<B>>>,
+    /// Operations ended.
+    ended: EventId,
+    bytes: usize,
+    found: Option<(EventId, Violation)>,
+}
+
+/// What was told of one key.
+struct Story<B: Bundled> {
+    key: Option<Value>,
+    told: Vec<Told<B::Input, B::Output>>,
+    /// Those that have not ended, by the number in their ticket.
+    open: FxHashMap<u64, u32>,
+    bytes: usize,
+    standing: Standing,
+    /// Everything until then is legal.
+    legal: Position,
+    /// So many events had been told when it was judged last.
+    judged: usize,
+    /// So many times more than much may be spent on following it: to judge it was no easier.
+    patience: u64,
+}
+
+/// An operation that was told of.
+struct Told<I, O> {
+    input: I,
+    fate: Fate<O>,
+    called: Position,
+    ended: Position,
+    event: Origin,
+    /// An earlier one that the same process completes at the same time.
+    after: Option<u32>,
+}
+
+impl<B: Bundled> Reviewed<B> {
+    pub(super) fn new(followed: Box<dyn Following>, model: B, limits: StreamLimits) -> Self {
+        Reviewed {
+            followed,
+            model,
+            limits,
+            stories: Vec::new(),
+            ended: 0,
+            bytes: 0,
+            found: None,
+        }
+    }
+
+    fn story(&mut self, ticket: Ticket) -> Option<&mut Story<B>> {
+        self.stories.get_mut(ticket.key as usize)?.as_mut()
+    }
+
+    /// Remembers a call, and what it is about to say.
+    fn remember(&mut self, ticket: Ticket, process: u64, call: &Call, after: &[Ticket]) {
+        if ticket.key as usize == self.stories.len() {
+            let is_room = self.bytes < self.limits.past;
+            let story = is_room.then(|| Story::of(call.key.as_ref().map(canonical)));
+            self.stories.push(story);
+        }
+        let called = event_position(self.ended).map(|ended| ended + 1);
+        let Some(story) = self.story(ticket) else {
+            return;
+        };
+        let after = after.iter().rev().find(|after| after.key == ticket.key);
+        let after = after.and_then(|after| story.open.get(&after.op).copied());
+        match (B::decode_call(process, call), called) {
+            (Ok(input), Some(called)) => {
+                let bytes = story.call(ticket.op, input, after, called);
+                self.count(ticket, bytes + call.value.as_ref().map_or(0, owned_bytes));
+            }
+            // Nobody can judge that.
+            _ => self.forget(ticket.key),
+        }
+    }
+
+    fn remember_end(
+        &mut self,
+        ticket: Ticket,
+        call: &Call,
+        outcome: &Outcome<Answer>,
+        event: Origin,
+    ) {
+        let ended = event_position(self.ended);
+        let Some(story) = self.story(ticket) else {
+            return;
+        };
+        let (fate, bytes) = match outcome {
+            Outcome::Completed(answer) => {
+                let told = [&answer.value, &answer.result].into_iter().flatten();
+                let bytes = told.map(owned_bytes).sum();
+                (B::decode_answer(call, answer).map(Fate::Completed), bytes)
+            }
+            Outcome::Failed => (Ok(Fate::Failed), 0),
+            Outcome::Unknown => (Ok(Fate::Unknown), 0),
+        };
+        match (fate, ended) {
+            (Ok(fate), Some(ended)) => {
+                story.end(ticket.op, fate, ended, event);
+                self.count(ticket, bytes);
+            }
+            _ => self.forget(ticket.key),
+        }
+    }
+
+    /// Counts what was remembered. If it is too much, only what cannot be followed is kept, and if
+    /// that is too much, nothing.
+    fn count(&mut self, ticket: Ticket, bytes: usize) {
+        self.bytes += bytes;
+        if let Some(story) = self.story(ticket) {
+            story.bytes += bytes;
+        }
+        if self.bytes <= self.limits.past {
+            return;
+        }
+        let lost: FxHashSet<u32> = self.followed.lost().iter().copied().collect();
+        for key in (0..narrow(self.stories.len())).filter(|key| !lost.contains(key)) {
+            self.forget(key);
+        }
+        // Or else there would soon be too much again.
+        if self.bytes > self.limits.past / 2 {
+            lost.into_iter().for_each(|key| self.forget(key));
+        }
+    }
+
+    fn forget(&mut self, key: u32) {
+        if let Some(story) = self.stories[key as usize].take() {
+            self.bytes -= story.bytes;
+        }
+    }
+
+    /// Judges the keys that cannot be followed and have grown, or all of them `in_the_end`.
+    fn review(&mut self, in_the_end: bool) {
+        let budget = self.budget(if in_the_end { IN_THE_END } else { 1 });
+        for key in self.followed.lost() {
+            if let Some(story) = &mut self.stories[*key as usize]
+                && story.is_due(in_the_end)
+            {
+                story.judge(&self.model, &budget);
+                note(&mut self.found, story);
+            }
+        }
+    }
+
+    /// Gives up following a key that takes much of it, if judging it takes little.
+    fn relieve(&mut self, key: u32) {
+        let Some(story) = &self.stories[key as usize] else {
+            return;
+        };
+        let steps = self.limits.steps;
+        let much = steps / MUCH + steps / MUCH_EACH * (story.bytes / USUAL_BYTES) as u64;
+        if self.followed.steps(key) < much.saturating_mul(story.patience) {
+            return;
+        }
+        let budget = self.budget(1);
+        if let Some(story) = &mut self.stories[key as usize] {
+            story.judge(&self.model, &budget);
+            note(&mut self.found, story);
+            if matches!(story.standing, Standing::GivenUp(_)) {
+                story.patience *= 4;
+            } else {
+                story.patience = u64::MAX;
+                self.followed.give_up(key);
+            }
+        }
+    }
+
+    fn budget(&self, times: u64) -> Budget {
+        Budget {
+            steps: STEPS * times,
+            bytes: (self.limits.bytes as u64).saturating_mul(MORE_BYTES),
+            stop: None,
+            threads: 1,
+        }
+    }
+}
+
+/// Notes the violation of a key, if it has one and it is the earliest.
+fn note<B: Bundled>(found: &mut Option<(EventId, Violation)>, story: &Story<B>) {
+    if let Standing::Illegal(at, event) = story.standing
+        && found.as_ref().is_none_or(|(first, _)| at < *first)
+    {
+        let key = story.key.clone();
+        *found = Some((at, Violation { key, event }));
+    }
+}
+
+/// The position of an event that ends an operation; the calls that follow it are at the next one.
+fn event_position(ended: EventId) -> Option<Position> {
+    Position::try_from(ended.checked_mul(2)?)
+        .ok()
+        .filter(|position| *position < Position::MAX)
+}
+
+impl<B: Bundled> Story<B> {
+    fn of(key: Option<Value>) -> Self {
+        Story {
+            key,
+            told: Vec::new(),
+            open: FxHashMap::default(),
+            bytes: 0,
+            standing: Standing::Fine,
+            legal: 0,
+            judged: 0,
+            patience: 1,
+        }
+    }
+
+    /// How many bytes that takes.
+    fn call(&mut self, op: u64, input: B::Input, after: Option<u32>, called: Position) -> usize {
+        self.open.insert(op, narrow(self.told.len()));
+        self.told.push(Told {
+            input,
+            fate: Fate::Open,
+            called,
+            ended: Position::MAX,
+            event: Origin::default(),
+            after,
+        });
+        size_of::<Told<B::Input, B::Output>>()
+    }
+
+    fn end(&mut self, op: u64, fate: Fate<B::Output>, ended: Position, event: Origin) {
+        if let Some(number) = self.open.remove(&op) {
+            let told = &mut self.told[number as usize];
+            (told.fate, told.ended, told.event) = (fate, ended, event);
+        }
+    }
+
+    /// How many events were told.
+    fn events(&self) -> usize {
+        2 * self.told.len() - self.open.len()
+    }
+
+    fn is_due(&self, in_the_end: bool) -> bool {
+        let grown = self.events() - self.judged;
+        match self.standing {
+            Standing::Illegal(..) => false,
+            // More may be spent then.
+            Standing::GivenUp(_) if in_the_end => true,
+            _ => grown > 0 && (in_the_end || grown >= self.judged / PARTS),
+        }
+    }
+
+    /// Finds out whether all is legal, and if not, since when.
+    fn judge(&mut self, model: &B, budget: &Budget) {
+        self.judged = self.events();
+        self.standing = match self.is_legal(model, Position::MAX, budget) {
+            Ok(true) => {
+                let ends = self.told.iter().map(|op| op.ended);
+                let last = ends.filter(|ended| *ended < Position::MAX).max();
+                self.legal = last.unwrap_or(self.legal);
+                Standing::Fine
+            }
+            Ok(false) => self.first_illegal(model, budget),
+            Err(reason) => Standing::GivenUp(reason),
+        };
+    }
+
+    /// The event that made it illegal. Where a prefix cannot be decided a later one is named, which
+    /// is illegal for certain.
+    fn first_illegal(&self, model: &B, budget: &Budget) -> Standing {
+        let is_new = |op: &&Told<_, _>| op.ended > self.legal && op.ended < Position::MAX;
+        let mut ends: Vec<&Told<_, _>> = self.told.iter().filter(is_new).collect();
+        ends.order_by(|op| op.ended);
+        let (mut legal, mut illegal) = (0, ends.len().saturating_sub(1));
+        while legal < illegal {
+            let middle = legal + (illegal - legal) / 2;
+            match self.is_legal(model, ends[middle].ended, budget) {
+                Ok(false) => illegal = middle,
+                Ok(true) | Err(_) => legal = middle + 1,
+            }
+        }
+        match ends.get(illegal) {
+            Some(op) => Standing::Illegal(EventId::from(op.ended / 2), op.event),
+            None => Standing::GivenUp(Reason::EvidenceFailed(
+                "what was legal became illegal without an event".to_owned(),
+            )),
+        }
+    }
+
+    /// Whether some order explains everything until then; why nobody knows.
+    fn is_legal(&self, model: &B, until: Position, budget: &Budget) -> Result<bool, Reason> {
+        let partition = Partition {
+            key: None,
+            ops: self.prefix(until),
+        };
+        let trial = Trial {
+            model,
+            expert: &*B::expert(),
+            partitions: &[partition],
+            budget,
+        };
+        match trial.run().finding {
+            Finding::Orders(_) => Ok(true),
+            Finding::Illegal(..) => Ok(false),
+            Finding::Undecided(why) => Err(why.reason),
+        }
+    }
+
+    /// What had been told until then, in which what ended later is open.
+    fn prefix(&self, until: Position) -> Vec<Op<B::Input, B::Output>> {
+        let told = self.told.iter().take_while(|op| op.called <= until);
+        let ops: Vec<Op<_, _>> = (0..)
+            .zip(told)
+            .map(|(number, op)| Op {
+                source: number,
+                input: op.input.clone(),
+                seen: op.seen(until).cloned(),
+                called: op.called,
+                returned: op.seen(until).map(|_| op.ended),
+                after: op.after.filter(|&before| {
+                    let before = &self.told[before as usize];
+                    before.seen(until).is_some()
+                }),
+            })
+            .collect();
+        let failed = |op: &Told<_, _>| matches!(op.fate, Fate::Failed) && op.ended <= until;
+        let keep: Vec<bool> = self.told[..ops.len()]
+            .iter()
+            .map(|op| !failed(op))
+            .collect();
+        retain(ops, &keep)
+    }
+}
+
+impl<I, O> Told<I, O> {
+    /// What had been answered until then.
+    fn seen(&self, until: Position) -> Option<&O> {
+        match &self.fate {
+            Fate::Completed(output) if self.ended <= until => Some(output),
+            _ => None,
+        }
+    }
+}
+
+impl<B: Bundled + Send> Watched for Reviewed<B> {
+    fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
+        let ticket = self.followed.call(process, call, after);
+        self.remember(ticket, process, call, after);
+        ticket
+    }
+
+    fn end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>, event: Origin) {
+        self.ended += 1;
+        self.followed.end(ticket, call, outcome, event);
+        self.remember_end(ticket, call, outcome, event);
+        self.relieve(ticket.key);
+    }
+
+    fn catch_up(&mut self) {
+        self.followed.catch_up();
+        self.review(false);
+    }
+
+    fn judge_whole(&mut self, key: u32) {
+        if self.stories[key as usize].is_some() {
+            self.followed.give_up(key);
+        }
+    }
+
+    fn finish(&mut self) {
+        self.followed.finish();
+        self.review(self.found().is_none());
+    }
+
+    fn found(&self) -> Option<&(EventId, Violation)> {
+        let both = [self.followed.found(), self.found.as_ref()];
+        both.into_iter().flatten().min_by_key(|(at, _)| *at)
+    }
+
+    fn lost(&self) -> &[u32] {
+        self.followed.lost()
+    }
+
+    fn why_lost(&self, key: u32) -> Option<Lost> {
+        let lost = self.followed.why_lost(key)?;
+        match &self.stories[key as usize] {
+            None => Some(lost),
+            Some(story) => match &story.standing {
+                Standing::Fine | Standing::Illegal(..) => None,
+                Standing::GivenUp(reason) => Some(Lost {
+                    reason: reason.clone(),
+                    ..lost
+                }),
+            },
+        }
+    }
+
+    fn size(&self) -> StreamSize {
+        let followed = self.followed.size();
+        StreamSize {
+            bytes: followed.bytes + self.bytes,
+            ..followed
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! Watching an object that others have watched before.
+
+use testimony_history::Origin;
+
+use super::{Event, Fate, HELD, Tracked, Watch};
+use crate::online::EventId;
+use crate::sorting::Sorting;
+use crate::spec::decode::Bundled;
+
+/// An operation that was called before an object was watched.
+pub(crate) struct Earlier<M: Bundled> {
+    pub(crate) input: M::Input,
+    pub(crate) fate: Fate<M::Output>,
+    /// When it was called and when it returned, as numbers that rise.
+    pub(crate) called: u64,
+    pub(crate) returned: Option<u64>,
+}
+
+impl<M: Bundled> Watch<M> {
+    /// An object on which some operations have been called, given in the order of their calls. They
+    /// are numbered from 0, and make a legal history, which ended with the event `legal`.
+    pub(crate) fn resume(earlier: Vec<Earlier<M>>, legal: EventId) -> Self {
+        let mut watch = Watch::new();
+        watch.legal = legal;
+        let mut events = Vec::new();
+        for (op, earlier) in (0..).zip(earlier) {
+            events.push((earlier.called, Event::Call(op)));
+            events.extend(earlier.returned.map(|returned| {
+                let end = Event::End {
+                    op,
+                    at: legal,
+                    origin: Origin::default(),
+                    completed: matches!(earlier.fate, Fate::Completed(_)),
+                };
+                (returned, end)
+            }));
+            watch.ops.push_back(Tracked {
+                input: earlier.input,
+                fate: earlier.fate,
+                since: 0,
+                ended: legal,
+                after: None,
+                before_another: false,
+            });
+        }
+        // A write and its return may have one time.
+        events.order_by_key(|(time, event)| (*time, matches!(event, Event::End { .. })));
+        watch
+            .events
+            .extend(events.into_iter().map(|(_, event)| event));
+        watch.due = HELD.max(watch.events.len() * 2);
+        watch
+    }
+}

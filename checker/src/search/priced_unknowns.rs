@@ -1,0 +1,75 @@
+//! How few unknown operations would do: a refutation by counting.
+//!
+//! Hundreds of reads are wrong. Each can be explained by some operation of unknown outcome, but
+//! there are forty of these. A search that remembers which of them it has used is lost: there are a
+//! trillion ways to have used some. Here they may happen as often as one likes, but each time they
+//! cost something, and of all ways to a configuration only the cheapest is remembered.
+//!
+//! An order uses no operation twice, and none before its call, so at any time it has paid for those
+//! called by then at most once. Where the cheapest way to get past a return costs more than that,
+//! the history has no order. That is so at any prices that do not rise with time, for what it says
+//! of an order is true at any such prices. So whoever wants to know whether there is none may
+//! choose them: they begin equal, and rise for what is used too often, or too often by some time.
+//!
+//! This is a Lagrangian relaxation (Held and Karp 1971) whose prices move as multiplicative weights
+//! (Plotkin, Shmoys and Tardos 1995). It finds no order, and it does not refute every history that
+//! has none.
+
+mod prices;
+mod walk;
+
+use super::automaton::{Automaton, StateId};
+use super::window::{Alike, Window};
+use super::{Answer, Found, Limits, Prunings, honest};
+use crate::spec::model::Model;
+use crate::spec::partition::Op;
+use crate::spec::verdict::Reason;
+use prices::Prices;
+use walk::{End, MOST_OPEN, Walk};
+
+/// Shows that the operations have no order that begins in one of some states, or gives up. For
+/// models of which repeated operations lead to few states. Of the prunings two matter: the eager
+/// one, and that of operations that are alike.
+pub(crate) fn search_thriftily<M: Model>(
+    model: &M,
+    starts: Vec<M::State>,
+    ops: &[Op<M::Input, M::Output>],
+    prunings: Prunings,
+    limits: Limits<'_>,
+) -> Found {
+    let mut automaton = Automaton::new(model);
+    let Some(window) = Window::new(ops, &mut automaton, Alike::All) else {
+        return Found::impossible();
+    };
+    let starts: Vec<StateId> = starts.into_iter().map(|s| automaton.state(s)).collect();
+    let mut prices = Prices::equal(&window);
+    let mut found = Found::gave_up(None, Reason::Steps);
+    if window.slots > MOST_OPEN {
+        return found;
+    }
+    loop {
+        let steps = limits.steps.saturating_sub(found.work.steps);
+        let limits = Limits { steps, ..limits };
+        let walk = Walk::new(&window, &mut automaton, &prices, prunings, limits);
+        let (end, work) = walk.run(&starts);
+        found.work += work;
+        match end {
+            End::GaveUp(reason) => found.answer = Answer::GaveUp(reason),
+            End::TooDear(returning) => {
+                found.furthest = Some(returning);
+                found.answer = honest(&automaton, Answer::NoOrder);
+            }
+            End::Paid(uses) => {
+                if prices.adapt(uses) {
+                    continue;
+                }
+            }
+        }
+        break;
+    }
+    found.states = automaton.states();
+    found
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,321 @@
+//! The cheapest way past every return.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+use rustc_hash::FxHashMap;
+
+use super::prices::Prices;
+use crate::online::rows::NONE;
+use crate::search::automaton::{Automaton, Label, StateId};
+use crate::search::trails::Trails;
+use crate::search::window::Window;
+use crate::search::work::LOOKS_PER_STEP;
+use crate::search::{Limits, Prunings, Work};
+use crate::spec::model::Model;
+use crate::spec::verdict::Reason;
+
+/// The most operations that may be open at once: each has a bit of a number.
+pub(super) const MOST_OPEN: usize = u128::BITS as usize;
+/// How many ways may be looked at at the price of a step of the other searches.
+const WAYS_PER_STEP: u64 = 4;
+
+/// How a walk ended.
+pub(super) enum End {
+    /// Past every return, having used each operation so often, for itself and those before it that
+    /// are alike.
+    Paid(Vec<i64>),
+    /// There is no way past this operation's return that an order could afford.
+    TooDear(u32),
+    GaveUp(Reason),
+}
+
+/// Which of the operations that must happen have happened, by slot, and the state.
+type Place = (StateId, u128);
+
+/// An operation that must happen, was called, and has not returned.
+#[derive(Clone, Copy)]
+struct Open {
+    op: u32,
+    label: Label,
+    /// Its bit in a place.
+    bit: u128,
+    /// Whether it happens as soon as it can.
+    is_eager: bool,
+    /// The bits of those that must have happened before.
+    waits_for: u128,
+}
+
+impl Open {
+    /// Whether it has not happened, and nothing must happen before it.
+    fn may_happen(&self, done: u128) -> bool {
+        done & self.bit == 0 && self.waits_for & !done == 0
+    }
+}
+
+/// The cheapest way to a place that is known.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Way {
+    cost: i64,
+    /// The end of the trail of optional operations used.
+    uses: u32,
+}
+
+/// Goes from return to return, from each place on in the order of cost (Dijkstra 1959).
+pub(super) struct Walk<'a, 'm, M: Model> {
+    window: &'a Window,
+    automaton: &'a mut Automaton<'m, M>,
+    prices: &'a Prices<'a>,
+    prunings: Prunings,
+    position: usize,
+    /// What must happen, and has been called and not returned, in the order of the calls.
+    open: Vec<Open>,
+    /// How many have been called.
+    arrived: u32,
+    /// What all optional operations called by now cost together.
+    afforded: i64,
+    /// Classes of which one has been called.
+    offered: Vec<u32>,
+    /// By class, the optional operation that was called last.
+    latest: Vec<u32>,
+    here: FxHashMap<Place, Way>,
+    /// Places that are to be gone on from.
+    queue: BinaryHeap<Reverse<(Way, Place)>>,
+    /// Places past the next return.
+    next: FxHashMap<Place, Way>,
+    trails: Trails,
+    steps: u64,
+    stored: u64,
+    turns: u64,
+    limits: Limits<'a>,
+    /// What had been looked up before it began.
+    looked: u64,
+}
+
+impl<'a, 'm, M: Model> Walk<'a, 'm, M> {
+    /// A walk of a window with no more than [`MOST_OPEN`] slots.
+    pub(super) fn new(
+        window: &'a Window,
+        automaton: &'a mut Automaton<'m, M>,
+        prices: &'a Prices<'a>,
+        prunings: Prunings,
+        limits: Limits<'a>,
+    ) -> Self {
+        Walk {
+            window,
+            looked: automaton.looked(),
+            limits,
+            automaton,
+            prices,
+            prunings,
+            position: 0,
+            open: Vec::new(),
+            arrived: 0,
+            afforded: 0,
+            offered: Vec::new(),
+            latest: vec![NONE; window.classes.len()],
+            here: FxHashMap::default(),
+            queue: BinaryHeap::new(),
+            next: FxHashMap::default(),
+            trails: Trails::default(),
+            steps: 0,
+            stored: 0,
+            turns: 0,
+        }
+    }
+
+    /// Walks from these states.
+    pub(super) fn run(mut self, starts: &[StateId]) -> (End, Work) {
+        let free = Way {
+            cost: 0,
+            uses: NONE,
+        };
+        self.next = starts.iter().map(|&state| ((state, 0), free)).collect();
+        let end = self.walk().unwrap_or_else(End::GaveUp);
+        let work = Work {
+            steps: self.steps(),
+            stored: self.stored,
+        };
+        (end, work)
+    }
+
+    fn walk(&mut self) -> Result<End, Reason> {
+        while let Some(&returning) = self.window.returns.get(self.position) {
+            self.arrive();
+            self.begin()?;
+            while let Some(Reverse((way, place))) = self.queue.pop() {
+                self.look_at_limits()?;
+                if self.here[&place] == way {
+                    self.go_on(place, way);
+                }
+            }
+            if self.next.is_empty() {
+                return Ok(End::TooDear(returning));
+            }
+            self.close(returning);
+            self.position += 1;
+        }
+        let cheapest = self.next.values().min();
+        Ok(End::Paid(self.uses(cheapest.map_or(NONE, |way| way.uses))))
+    }
+
+    /// Opens what was called since the last return.
+    fn arrive(&mut self) {
+        while self.arrived < self.window.arrived[self.position] {
+            match self.window.class[self.arrived as usize] {
+                NONE => self.open(self.arrived),
+                class => self.offer(self.arrived, class),
+            }
+            self.arrived += 1;
+        }
+    }
+
+    /// Lets an optional operation happen from now on, instead of an earlier one of its class.
+    fn offer(&mut self, op: u32, class: u32) {
+        self.afforded += self.prices.of(op);
+        if std::mem::replace(&mut self.latest[class as usize], op) == NONE {
+            self.offered.push(class);
+        }
+    }
+
+    /// Opens an operation that must happen.
+    fn open(&mut self, op: u32) {
+        let window = self.window;
+        let number = |op: u32| 1 << window.slot[op as usize];
+        let precursor = window.after[op as usize];
+        let mut opened = Open {
+            op,
+            bit: number(op),
+            label: window.label[op as usize],
+            is_eager: self.prunings.eager && window.pure[op as usize],
+            waits_for: 0,
+        };
+        for open in &mut self.open {
+            if open.op == precursor {
+                opened.waits_for |= open.bit;
+            }
+            let is_alike = open.label == opened.label;
+            let any_linked = window.linked[op as usize] || window.linked[open.op as usize];
+            if self.prunings.alike && !opened.is_eager && is_alike && !any_linked {
+                if window.rank[open.op as usize] < window.rank[op as usize] {
+                    opened.waits_for |= open.bit;
+                } else {
+                    open.waits_for |= opened.bit;
+                }
+            }
+        }
+        self.open.push(opened);
+    }
+
+    /// Forgets an operation that has happened.
+    fn close(&mut self, returned: u32) {
+        let bit = 1 << self.window.slot[returned as usize];
+        self.open.retain(|open| open.op != returned);
+        for open in &mut self.open {
+            open.waits_for &= !bit;
+        }
+    }
+
+    /// Takes over the places past the last return.
+    fn begin(&mut self) -> Result<(), Reason> {
+        // To clear what was wide once takes long each time.
+        self.here = FxHashMap::default();
+        let mut next = std::mem::take(&mut self.next);
+        if self.trails.are_many() {
+            let ends = next.values_mut().map(|way| &mut way.uses);
+            self.trails.collect(ends.collect());
+        }
+        for (place, way) in next {
+            self.look_at_limits()?;
+            self.reach(place, way);
+        }
+        Ok(())
+    }
+
+    /// Lets each open operation happen.
+    fn go_on(&mut self, (state, done): Place, way: Way) {
+        for at in 0..self.open.len() {
+            let open = self.open[at];
+            if open.may_happen(done)
+                && let Some(state) = self.automaton.step(state, open.label)
+            {
+                self.reach((state, done | open.bit), way);
+            }
+        }
+        for at in 0..self.offered.len() {
+            let op = self.latest[self.offered[at] as usize];
+            let cost = way.cost + self.prices.of(op);
+            if cost <= self.afforded
+                && let Some(next) = self.automaton.step(state, self.window.label[op as usize])
+                && next != state
+                && self.is_cheaper((next, done), cost)
+            {
+                let uses = self.trails.push(way.uses, op);
+                self.reach((next, done), Way { cost, uses });
+            }
+        }
+    }
+
+    /// Keeps a way to a place, if there is no cheaper one.
+    fn reach(&mut self, (state, mut done): Place, way: Way) {
+        self.steps += 1;
+        for at in 0..self.open.len() {
+            let open = self.open[at];
+            if open.is_eager
+                && open.may_happen(done)
+                && self.automaton.step(state, open.label).is_some()
+            {
+                done |= open.bit;
+            }
+        }
+        let returning = 1 << self.window.slot[self.window.returns[self.position] as usize];
+        let has_returned = done & returning != 0;
+        let place = (state, done & !returning);
+        let known = if has_returned {
+            &mut self.next
+        } else {
+            &mut self.here
+        };
+        let best = known.entry(place).or_insert(Way {
+            cost: i64::MAX,
+            uses: NONE,
+        });
+        if way.cost < best.cost {
+            *best = way;
+            self.stored += 1;
+            if !has_returned {
+                self.queue.push(Reverse((way, place)));
+            }
+        }
+    }
+
+    fn is_cheaper(&self, place: Place, cost: i64) -> bool {
+        self.here.get(&place).is_none_or(|known| cost < known.cost)
+    }
+
+    /// How often each operation is used on a trail.
+    fn uses(&self, trail: u32) -> Vec<i64> {
+        let mut uses = vec![0; self.window.len()];
+        for op in self.trails.trail(trail) {
+            uses[op as usize] += 1;
+        }
+        uses
+    }
+
+    fn look_at_limits(&mut self) -> Result<(), Reason> {
+        self.turns += 1;
+        let bytes = || self.bytes();
+        let exhausted = self.limits.exhausted(self.steps(), self.turns, bytes);
+        exhausted.map_or(Ok(()), Err)
+    }
+
+    fn steps(&self) -> u64 {
+        self.steps / WAYS_PER_STEP + (self.automaton.looked() - self.looked) / LOOKS_PER_STEP
+    }
+
+    fn bytes(&self) -> u64 {
+        let ways = self.here.capacity() + self.next.capacity() + self.queue.capacity();
+        let known = ways * size_of::<(Way, Place)>() + self.trails.bytes();
+        (known * 2 + self.automaton.bytes() + self.window.bytes()) as u64
+    }
+}

@@ -1,0 +1,587 @@
+//! Shrinking by sound steps: whatever explains the history before a step explains it after, so that
+//! the result being illegal proves that the recorded history is. A write is never just dropped: the
+//! read that saw it would look like a read from nowhere.
+//!
+//! Let an order of the history be given. Each step leaves an order:
+//!
+//! - *Cut* to a prefix: later calls are dropped, later returns made unknown. Of the order, keep
+//!   what comes before the first operation that is dropped; it holds all that returned.
+//! - *Anchor*: after some operations the state is known, whatever it was before. All that returned
+//!   before the anchor's call is dropped, and the anchor is replaced by a write of that state, or
+//!   dropped if it is the initial one. Of the order, keep what comes after the anchor. What
+//!   overlaps it is made unknown (pure ones dropped); or it comes before the write, if it can
+//!   happen whatever was before.
+//! - *Start late*: of what was done to a set before some moment little is left, since each element
+//!   was there or was not; see [`late_start`](crate::objects::set::shrink::late_start).
+//! - *Elements* that play no part are left out; see [`erasure`](crate::shrink::erasure).
+//! - Operations that nobody can tell apart are *folded*: taken as one, or left out; see
+//!   [`folding`](crate::objects::log::shrink::folding).
+//! - A pure operation is *dropped*: it changes no state.
+//! - A completed operation is *opened*, made unknown: the same order holds.
+//! - An operation is replaced by a *weaker* form, by its meaning.
+//! - An unknown compare-and-set is taken as a write that may have happened: what led to the value
+//!   that it needs can go then.
+//! - All others are dropped at once where one cannot be true whatever they did; see
+//!   [`divisor`](crate::objects::counter::divisor).
+//! - An unknown operation that no other can notice is dropped, and so is one beside which there are
+//!   enough others like it; each model's expert proves that.
+//!
+//! An unknown operation that could happen and would not help is kept, though what is left is
+//! illegal without it too. Take a queue that was given 1, then perhaps 2, and gave 2: without the
+//! second operation it is illegal for another reason, which is not true of the recording.
+//!
+//! A long history is first cut where it was found that nothing gets past, and anchored near there.
+//! So most judgements are of a few dozen operations, however long the history.
+
+mod elision;
+mod locality;
+#[cfg(test)]
+mod tests;
+
+use rustc_hash::FxHashSet;
+use testimony_history::{History, Operation, Outcome, Position};
+
+use super::judge::{Court, Ruled};
+use super::reductions::{Anchor, Relaxed};
+use super::select;
+use crate::objects::log::shrink::folding::JOINED;
+use crate::objects::set::shrink::late_start::LATEST;
+use crate::spec::budget::Budget;
+use crate::spec::operations::{open, prefix};
+use crate::spec::verdict::Note;
+use locality::LOCALIZE;
+
+/// The least that one judgement may cost, in steps; it may also cost some times what the first did.
+const STEPS_EACH: u64 = 50_000;
+const TIMES_FIRST: u64 = 2;
+/// The same for all judgements of one phase of shrinking, and of making a long history short.
+const STEPS_ALL: u64 = 6_000_000;
+const TIMES_FIRST_ALL: u64 = 8;
+/// The same for all phases: some seconds, for nobody waits longer for the reasons of a verdict. A
+/// long history may cost what it takes to make it short.
+const MOST: u64 = 20_000_000;
+/// The most steps of searching: some seconds of them. A look at an operation, of which the others
+/// are made up, takes a small part of the time that a step takes that applies one to a state.
+const SEARCHED_MOST: u64 = 8_000_000;
+/// So many times what the first cost where operations can be folded: hundreds become few at once,
+/// when enough reads are dropped. Giving up before costs more, since so many are hard to judge
+/// again.
+const FOLDING: u64 = 20;
+/// What a judgement costs for each operation, beyond the steps of its search.
+const STEPS_PER_OPERATION: u64 = 10;
+
+/// More operations than this are cut and anchored first.
+const LONG: usize = 64;
+/// Of more than this nobody tries to make fewer by looking at one after the other. Nobody reads
+/// them, and each judgement takes long.
+const HOPELESS: usize = 4096;
+/// So many operations at most are left open for nothing but less to read: each multiplies the
+/// orders that whoever judges again has to try, and ten appends to a log have ten million.
+const OPEN: usize = 2;
+/// The most operations that a person takes in at once.
+const SMALL: usize = 10;
+/// With no more than this nobody looks for fewer.
+const FEW: usize = 4;
+
+const LEFT_OPEN: &str = "whether and when it returned is left open";
+
+/// What shrinking leaves.
+pub(super) struct Shrunk<I, O> {
+    pub(super) operations: Vec<Operation<I, O>>,
+    pub(super) notes: Vec<Note>,
+    /// The `index` of the invocation of the operation before which nothing matters, if there is
+    /// one.
+    pub(super) anchor: Option<u64>,
+}
+
+/// What is forgotten of an operation that changes the object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Forget {
+    /// What it was told, if its meaning allows.
+    Answer,
+    /// Whether it happened.
+    Outcome,
+}
+
+/// A history being shrunk.
+pub(super) struct Shrinker<'a, I, O> {
+    court: &'a dyn Court<I, O>,
+    budget: &'a Budget,
+    spent: u64,
+    /// What all phases have spent, and may spend.
+    spent_in_all: u64,
+    most: u64,
+    /// Of these, what the searches took, and may take.
+    searched: u64,
+    searched_most: u64,
+    steps_each: u64,
+    steps_all: u64,
+    /// What is left; known to be illegal.
+    exhibits: Vec<Operation<I, O>>,
+    notes: Vec<Note>,
+    anchor: Option<u64>,
+    /// The end of a prefix that is probably illegal.
+    until: Option<Position>,
+}
+
+impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
+    /// To shrink operations of one key that the court found illegal.
+    pub(super) fn new(
+        court: &'a dyn Court<I, O>,
+        budget: &'a Budget,
+        exhibits: Vec<Operation<I, O>>,
+        until: Option<Position>,
+    ) -> Self {
+        let (steps_each, steps_all) = (u64::MAX, u64::MAX);
+        let (notes, anchor) = (Vec::new(), None);
+        let most = MOST.max(exhibits.len() as u64 * STEPS_PER_OPERATION * LOCALIZE);
+        Shrinker {
+            court,
+            budget,
+            spent: 0,
+            spent_in_all: 0,
+            most,
+            searched: 0,
+            // Who allows little for the verdict does not want to wait for its reasons either.
+            searched_most: SEARCHED_MOST.min(budget.steps.saturating_mul(TIMES_FIRST_ALL)),
+            steps_each,
+            steps_all,
+            exhibits,
+            notes,
+            anchor,
+            until,
+        }
+    }
+
+    /// What is left in the end, and what was relaxed.
+    pub(super) fn shrink(mut self) -> Shrunk<I, O> {
+        if let Some(place) = self.court.self_contradictory(&self.exhibits) {
+            self.accept(vec![Operation {
+                after: None,
+                ..self.exhibits[place].clone()
+            }]);
+        }
+        let Some(whole) = self.take_leap() else {
+            return self.shrink_all();
+        };
+        let from_leap = self.shrink_nearby();
+        if from_leap.operations.len() <= FEW {
+            return from_leap;
+        }
+        self.go_back_to(Shrunk {
+            operations: whole,
+            notes: Vec::new(),
+            anchor: None,
+        });
+        let from_all = self.shrink_all();
+        let is_better = from_all.operations.len() < from_leap.operations.len();
+        if is_better { from_all } else { from_leap }
+    }
+
+    fn shrink_all(&mut self) -> Shrunk<I, O> {
+        if self.exhibits.len() > LONG {
+            self.localize();
+        }
+        self.shrink_nearby()
+    }
+
+    /// Shrinks few operations, or as many as nothing makes fewer at once.
+    fn shrink_nearby(&mut self) -> Shrunk<I, O> {
+        let Some(first) = self.judged_again() else {
+            return self.shrunk();
+        };
+        self.steps_each = STEPS_EACH.max(first.saturating_mul(TIMES_FIRST));
+        let folding = if self.court.folds() { FOLDING } else { 1 };
+        self.steps_all = STEPS_ALL.max(first.saturating_mul(TIMES_FIRST_ALL * folding));
+        self.afresh().take_suspects();
+        self.afresh().excerpt();
+        self.afresh().erase();
+        // Fewer elements may leave more places between them.
+        self.afresh().excerpt();
+        self.afresh().cut();
+        self.afresh().start_late();
+        let start = self.shrunk();
+        if self.exhibits.len() > HOPELESS {
+            return start;
+        }
+        self.afresh().relax();
+        let from_start = self.shrunk();
+        // What begins at the beginning is easier to follow than a start in the middle, unless long,
+        // or about one element: of that two answers are enough, whatever it was before.
+        let is_brief = from_start.operations.len() <= SMALL && from_start.anchor.is_none();
+        if is_brief && self.court.only_element(&from_start.operations).is_none() {
+            return from_start;
+        }
+        self.go_back_to(start);
+        if self.afresh().anchor() {
+            self.relax();
+        }
+        let anchored = self.exhibits.len() < from_start.operations.len();
+        if anchored { self.shrunk() } else { from_start }
+    }
+
+    fn go_back_to(&mut self, earlier: Shrunk<I, O>) {
+        (self.exhibits, self.notes) = (earlier.operations, earlier.notes);
+        self.anchor = earlier.anchor;
+    }
+
+    /// What it takes to find all that is left illegal, without a limit; `None` if it was stopped.
+    fn judged_again(&mut self) -> Option<u64> {
+        self.without_limits();
+        let all = History::from_operations(self.exhibits.clone());
+        let is_illegal = !self.budget.stopped() && self.is_illegal(&all);
+        is_illegal.then_some(self.spent)
+    }
+
+    fn without_limits(&mut self) {
+        (self.steps_each, self.steps_all, self.spent) = (u64::MAX, u64::MAX, 0);
+    }
+
+    /// With all of its steps to spend.
+    fn afresh(&mut self) -> &mut Self {
+        self.spent = 0;
+        self
+    }
+
+    fn shrunk(&self) -> Shrunk<I, O> {
+        let (operations, notes) = (self.exhibits.clone(), self.notes.clone());
+        Shrunk {
+            operations,
+            notes,
+            anchor: self.anchor,
+        }
+    }
+
+    fn relax(&mut self) {
+        while !self.is_tired() {
+            let before = self.exhibits.clone();
+            let (fewer, notes) = self.fewer(&self.exhibits);
+            self.exhibits = fewer;
+            self.notes.extend(notes);
+            // What is certain can be folded, what is open often cannot.
+            if self.court.folds() {
+                self.relax_groups(Forget::Answer);
+                self.fold();
+            }
+            self.loosen_each();
+            self.relax_groups(Forget::Outcome);
+            self.weaken_each();
+            self.cut();
+            self.fold();
+            if self.exhibits == before {
+                return;
+            }
+        }
+    }
+
+    fn is_tired(&self) -> bool {
+        let enough = self.spent_in_all >= self.most || self.searched >= self.searched_most;
+        enough || self.spent >= self.steps_all || self.budget.stopped()
+    }
+
+    /// Goes over to other operations if they are illegal too.
+    fn accept(&mut self, operations: Vec<Operation<I, O>>) -> bool {
+        self.replace(operations).is_some()
+    }
+
+    /// The same; answers what was there before.
+    fn replace(&mut self, operations: Vec<Operation<I, O>>) -> Option<Vec<Operation<I, O>>> {
+        let history = History::from_operations(operations);
+        if !self.is_illegal(&history) {
+            return None;
+        }
+        let before = std::mem::replace(&mut self.exhibits, history.into_operations());
+        self.note_opened(&before);
+        Some(before)
+    }
+
+    fn is_illegal(&mut self, history: &History<I, O>) -> bool {
+        if self.is_tired() {
+            return false;
+        }
+        let left = match self.steps_each {
+            // What has to be known is found out.
+            u64::MAX => u64::MAX,
+            _ => self.searched_most - self.searched,
+        };
+        let steps = self.steps_each.min(left).min(self.budget.steps);
+        let budget = Budget {
+            steps,
+            threads: 1,
+            ..self.budget.clone()
+        };
+        let Ok(ruling) = self.court.rule(history, &budget) else {
+            return false;
+        };
+        let steps = ruling.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
+        self.spent += steps;
+        self.spent_in_all += steps;
+        self.searched += ruling.work.steps;
+        matches!(ruling.decision, Ruled::Illegal(..))
+    }
+
+    fn note_opened(&mut self, before: &[Operation<I, O>]) {
+        let was_open = |op: &&Operation<I, O>| op.outcome == Outcome::Unknown;
+        let index = |op: &Operation<I, O>| op.call.index;
+        let before: FxHashSet<u64> = before.iter().filter(was_open).map(index).collect();
+        let opened = self.exhibits.iter().filter(was_open).map(index);
+        let opened = opened.filter(|index| !before.contains(index));
+        self.notes.extend(opened.map(|operation| Note {
+            operation,
+            text: LEFT_OPEN.to_owned(),
+        }));
+    }
+
+    /// Cuts to the shortest prefix that is illegal: what explains a longer prefix explains a
+    /// shorter one. Most often it ends near the end, so ever more is cut off until too much is, and
+    /// then the place is found by bisection.
+    fn cut(&mut self) {
+        let mut ends: Vec<Position> = self.exhibits.iter().filter_map(|op| op.returned).collect();
+        ends.sort_unstable();
+        ends.dedup();
+        let (mut legal, mut illegal, mut step) = (0, ends.len(), 1);
+        while legal + 1 < illegal && !self.is_tired() {
+            let middle = match legal {
+                0 => illegal.saturating_sub(step).max(1),
+                _ => legal.midpoint(illegal),
+            };
+            step *= 2;
+            let prefix = History::from_operations(self.prefix(ends[middle - 1]));
+            let found = self.is_illegal(&prefix);
+            *(if found { &mut illegal } else { &mut legal }) = middle;
+        }
+        let Some(end) = illegal.checked_sub(1).map(|last| ends[last]) else {
+            return;
+        };
+        // What was called after the last return, and never returned, goes too.
+        let prefix = self.prefix(end);
+        if prefix.len() < self.exhibits.len() || illegal < ends.len() {
+            self.accept(prefix);
+        }
+    }
+
+    fn prefix(&self, until: Position) -> Vec<Operation<I, O>> {
+        prefix(&self.exhibits, until, |op| self.court.is_pure(op))
+    }
+
+    /// Starts at the last operation after which the state is known and the rest is still illegal.
+    /// Whether there is one.
+    fn anchor(&mut self) -> bool {
+        let only = self.court.only_element(&self.exhibits);
+        for place in (0..self.exhibits.len()).rev() {
+            if self.is_tired() {
+                return false;
+            }
+            if let Some(anchor) = self.court.anchor(&self.exhibits[place], only.as_ref())
+                && self.start_at(place, &anchor)
+            {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Starts at an anchor, if what follows is illegal.
+    fn start_at(&mut self, place: usize, anchor: &Anchor<I, O>) -> bool {
+        let anchored = self.anchored_at(place, anchor);
+        let operation = self.exhibits[place].call.index;
+        if anchored.len() >= self.exhibits.len() || !self.accept(anchored) {
+            return false;
+        }
+        if let Anchor::State(weaker) = anchor {
+            self.notes.push(Note {
+                operation,
+                text: weaker.text.to_owned(),
+            });
+        }
+        self.anchor = Some(operation);
+        true
+    }
+
+    fn anchored_at(&self, place: usize, anchor: &Anchor<I, O>) -> Vec<Operation<I, O>> {
+        let Operation {
+            called,
+            returned,
+            call,
+            ..
+        } = &self.exhibits[place];
+        let overlaps = |op: &Operation<I, O>| {
+            op.returned.is_some() && Some(op.called) <= *returned && op.call != *call
+        };
+        let keep: Vec<bool> = self
+            .exhibits
+            .iter()
+            .enumerate()
+            .map(|(other, op)| match anchor {
+                Anchor::Start if other == place => false,
+                _ if other == place => true,
+                _ if op.returned.is_some_and(|end| end < *called) => false,
+                _ => !(overlaps(op) && self.court.is_pure(op)),
+            })
+            .collect();
+        let mut anchored = select(&self.exhibits, &keep);
+        for operation in &mut anchored {
+            match anchor {
+                Anchor::State(weaker) if operation.call == *call => {
+                    operation.input = weaker.input.clone();
+                    operation.outcome = weaker.outcome.clone();
+                }
+                _ if !overlaps(operation) => {}
+                Anchor::State(_) if let Some(outcome) = self.court.anywhere(operation) => {
+                    operation.outcome = outcome;
+                }
+                _ => open(operation),
+            }
+        }
+        self.noticed(&anchored)
+    }
+
+    /// Without the unknown operations that nobody can notice.
+    fn noticed(&self, operations: &[Operation<I, O>]) -> Vec<Operation<I, O>> {
+        let history = History::from_operations(operations.to_vec());
+        let matters = self.court.matters(&history, self.budget);
+        let keep: Vec<bool> = operations
+            .iter()
+            .zip(matters)
+            .map(|(op, matters)| matters || op.outcome != Outcome::Unknown)
+            .collect();
+        select(operations, &keep)
+    }
+
+    /// Drops pure operations and relaxes others, in ever smaller groups.
+    fn relax_groups(&mut self, forget: Forget) {
+        let mut size = self.exhibits.len().div_ceil(2).max(1);
+        loop {
+            let mut start = 0;
+            while start < self.exhibits.len() && !self.is_tired() {
+                let end = (start + size).min(self.exhibits.len());
+                if !self.relax_group(start..end, forget) {
+                    start += size;
+                }
+            }
+            if size == 1 || self.is_tired() {
+                return;
+            }
+            size = size.div_ceil(2);
+        }
+    }
+
+    /// Relaxes a group of operations if that leaves the whole illegal. Whether any was left out, so
+    /// that the group's place is taken by others.
+    fn relax_group(&mut self, group: std::ops::Range<usize>, forget: Forget) -> bool {
+        let count = self.exhibits.len();
+        let mut relaxed = self.exhibits.clone();
+        let mut keep = vec![true; count];
+        let mut any = false;
+        let mut notes = Vec::new();
+        for place in group {
+            let is_open = relaxed[place].returned.is_none();
+            if is_open || !self.is_free(place) || self.is_of_a_drain(place) {
+                continue;
+            }
+            // One that is dropped still hands on whom it came after.
+            if self.court.is_pure(&relaxed[place]) {
+                keep[place] = false;
+            } else if forget == Forget::Outcome && self.stands_for_others(&relaxed[place]) {
+                // Once it is open it may be too much to have come before a read, and be left out.
+                // Then the words would not count what had certainly been added.
+                continue;
+            } else if forget == Forget::Outcome {
+                open(&mut relaxed[place]);
+            } else if let Some(weaker) = self.court.weaker(&relaxed[place]).pop() {
+                notes.push(weaken(&mut relaxed[place], weaker));
+            } else {
+                continue;
+            }
+            any = true;
+        }
+        if !any {
+            return false;
+        }
+        let (relaxed, joined) = self.fewer(&select(&relaxed, &keep));
+        let is_open = |op: &&Operation<I, O>| op.outcome == Outcome::Unknown;
+        let opens = forget == Forget::Outcome && relaxed.len() == count;
+        if opens && relaxed.iter().filter(is_open).count() > OPEN {
+            return false;
+        }
+        notes.extend(joined);
+        let accepted = self.accept(relaxed);
+        if accepted {
+            self.notes.extend(notes);
+        }
+        accepted && self.exhibits.len() < count
+    }
+
+    /// Takes unknown operations as ones that need nobody before them, where that leaves fewer.
+    fn loosen_each(&mut self) {
+        let indices: Vec<u64> = self.exhibits.iter().map(|op| op.call.index).collect();
+        for index in indices {
+            if let Some(place) = self.place_of(index)
+                && let Some(looser) = self.court.looser(&self.exhibits[place])
+                && !self.is_tired()
+            {
+                let mut operations = self.exhibits.clone();
+                let note = weaken(&mut operations[place], looser);
+                let left = self.noticed(&operations);
+                if left.len() < operations.len() && self.accept(left) {
+                    self.notes.push(note);
+                }
+            }
+        }
+    }
+
+    /// Where the operation is that was called at this index, if it is left.
+    fn place_of(&self, index: u64) -> Option<usize> {
+        let mut exhibits = self.exhibits.iter();
+        exhibits.position(|op| op.call.index == index)
+    }
+
+    /// Whether an operation is not the one that all others are seen from.
+    fn is_free(&self, place: usize) -> bool {
+        Some(self.exhibits[place].call.index) != self.anchor
+    }
+
+    /// Whether an operation is one of several that were recorded as one, but not the first. No file
+    /// can say of one that is open that it came after others that lasted as long.
+    fn is_of_a_drain(&self, place: usize) -> bool {
+        let operation = &self.exhibits[place];
+        let before = operation
+            .after
+            .map(|before| &self.exhibits[before as usize]);
+        let line = operation.call.line;
+        line != 0 && before.is_some_and(|before| before.call.line == line)
+    }
+
+    fn stands_for_others(&self, operation: &Operation<I, O>) -> bool {
+        let stands = |note: &Note| [JOINED, LATEST].contains(&&*note.text);
+        let mut notes = self.notes.iter();
+        notes.any(|note| note.operation == operation.call.index && stands(note))
+    }
+
+    fn weaken_each(&mut self) {
+        for place in 0..self.exhibits.len() {
+            if self.is_tired() {
+                return;
+            }
+            if !self.is_free(place) {
+                continue;
+            }
+            for weaker in self.court.weaker(&self.exhibits[place]) {
+                let mut operations = self.exhibits.clone();
+                let note = weaken(&mut operations[place], weaker);
+                if self.accept(operations) {
+                    self.notes.push(note);
+                }
+            }
+        }
+    }
+}
+
+fn weaken<I, O>(operation: &mut Operation<I, O>, weaker: Relaxed<I, O>) -> Note {
+    operation.input = weaker.input;
+    operation.outcome = weaker.outcome;
+    Note {
+        operation: operation.call.index,
+        text: weaker.text.to_owned(),
+    }
+}

@@ -1,0 +1,212 @@
+//! Leaving out elements, by [`erasure`](crate::shrink::erasure) and [`excerpt`](crate::shrink::excerpt), and what
+//! nobody can tell apart, by [`folding`](crate::objects::log::shrink::folding).
+
+use std::ops::Range;
+use std::slice;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_history::{Operation, Outcome, Value};
+
+use super::{SMALL, STEPS_PER_OPERATION, Shrinker};
+use crate::shrink::erasure::ELIDED;
+use crate::shrink::select;
+use crate::spec::verdict::Note;
+
+/// The most elements of one operation that are suspected.
+const FEW: usize = 2;
+/// More elements than this are halved first.
+const MANY: usize = 256;
+/// The quarters of the elements that make a half together, by what is most likely: a run ends soon
+/// after its first violation.
+const HALVES: [[usize; 2]; 6] = [[2, 3], [1, 2], [0, 1], [1, 3], [0, 2], [0, 3]];
+/// In how many parts they are cut if no half will do.
+const PARTS: [usize; 3] = [4, 8, 16];
+/// What trying one element alone may cost, in times of what it costs to look at all operations.
+const EACH_ALONE: u64 = 4;
+/// The most steps of trying them all: about a second.
+const ALONE_MOST: u64 = 20_000_000;
+
+impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
+    /// Leaves out half of very many elements, again and again. Those that contradict each other are
+    /// rarely more than two, and any two are in some two quarters: that takes three looks at all
+    /// operations at most, and half as much each next time. Several lost elements, and one dequeue
+    /// fewer that may have taken them, are more than two: then smaller parts are left out.
+    pub(super) fn halve(&mut self) {
+        let mut in_halves = true;
+        loop {
+            let elements = self.court.elements(&self.exhibits);
+            if elements.len() <= MANY {
+                return;
+            }
+            in_halves = in_halves && self.leave_out_a_half(&elements);
+            if !in_halves && !self.leave_out_a_part(&elements) {
+                return;
+            }
+        }
+    }
+
+    fn leave_out_a_half(&mut self, elements: &[Value]) -> bool {
+        let quarters: Vec<&[Value]> = elements.chunks(elements.len().div_ceil(4)).collect();
+        HALVES.iter().any(|half| {
+            let gone = (0..quarters.len()).filter(|quarter| !half.contains(quarter));
+            let gone = gone.flat_map(|quarter| quarters[quarter]).cloned();
+            !self.is_tired() && self.erase_these(&gone.collect())
+        })
+    }
+
+    fn leave_out_a_part(&mut self, elements: &[Value]) -> bool {
+        PARTS.iter().any(|parts| {
+            let mut parts = elements.chunks(elements.len().div_ceil(*parts));
+            parts.any(|part| !self.is_tired() && self.erase_these(&part.iter().cloned().collect()))
+        })
+    }
+
+    /// Leaves out elements: all but one, if one will do, or else in ever smaller groups.
+    pub(super) fn erase(&mut self) {
+        if self.is_tired() {
+            return;
+        }
+        let elements = self.court.elements(&self.exhibits);
+        let usual = self.steps_all;
+        self.steps_all = usual.max(self.enough_for(elements.len()));
+        self.erase_all_but_few(&elements);
+        self.steps_all = usual;
+    }
+
+    /// The steps to try each element alone. That leaves a few operations of thousands, and a
+    /// history of one element is judged fast.
+    fn enough_for(&self, elements: usize) -> u64 {
+        let each = self.exhibits.len() as u64 * STEPS_PER_OPERATION * EACH_ALONE;
+        let all = each.saturating_mul(elements as u64).min(ALONE_MOST);
+        all.min(self.budget.steps)
+    }
+
+    fn erase_all_but_few(&mut self, elements: &[Value]) {
+        let all: FxHashSet<Value> = elements.iter().cloned().collect();
+        // What nothing gets past is most likely about an element of its own, unless it is a read of
+        // them all.
+        let last = self.exhibits.iter().max_by_key(|op| op.returned);
+        let own = last.map_or_else(Vec::new, |op| self.court.elements(slice::from_ref(op)));
+        let suspects = if own.len() <= FEW { &*own } else { &[] };
+        for element in suspects.iter().chain(elements.iter().rev()) {
+            if self.is_tired() {
+                return;
+            }
+            let gone = all.iter().filter(|other| *other != element).cloned();
+            let gone: FxHashSet<Value> = gone.collect();
+            if !gone.is_empty() && self.erase_these(&gone) {
+                return;
+            }
+        }
+        let mut size = elements.len().div_ceil(2);
+        while size > 0 && !self.is_tired() {
+            for group in elements.chunks(size) {
+                self.erase_these(&group.iter().cloned().collect());
+            }
+            size = if size == 1 { 0 } else { size.div_ceil(2) };
+        }
+    }
+
+    /// Goes over to an excerpt, if the operations are too many to take in at once: first to a half
+    /// of what is left, if one will do, then cuts ever less from either end.
+    pub(super) fn excerpt(&mut self) {
+        if self.exhibits.len() <= SMALL {
+            return;
+        }
+        let mut cut = self.court.places(&self.exhibits).len().div_ceil(2);
+        while cut > 0 && !self.is_tired() {
+            let Range { start, end } = self.court.places(&self.exhibits);
+            let shorter = end - start > cut
+                && (self.take_excerpt(start + cut..end) || self.take_excerpt(start..end - cut));
+            if !shorter {
+                cut /= 2;
+            }
+        }
+    }
+
+    /// Goes over to the excerpt, or the elements, that one look suggests.
+    pub(super) fn take_clash(&mut self) -> bool {
+        let places = self.court.clash(&self.exhibits);
+        places.is_some_and(|places| self.take_excerpt(places)) || self.take_suspects()
+    }
+
+    /// Goes over to the elements that most likely contradict each other.
+    pub(super) fn take_suspects(&mut self) -> bool {
+        let suspects = self.court.suspects(&self.exhibits);
+        if suspects.is_empty() {
+            return false;
+        }
+        let mut gone = self.court.elements(&self.exhibits);
+        gone.retain(|element| !suspects.contains(element));
+        self.erase_these(&gone.into_iter().collect())
+    }
+
+    fn take_excerpt(&mut self, places: Range<usize>) -> bool {
+        self.spent += self.exhibits.len() as u64 * STEPS_PER_OPERATION;
+        let left = self.court.excerpt(&self.exhibits, &places);
+        left.is_some_and(|left| self.accept_changed(self.noticed(&left), ELIDED))
+    }
+
+    fn erase_these(&mut self, gone: &FxHashSet<Value>) -> bool {
+        self.spent += self.exhibits.len() as u64 * STEPS_PER_OPERATION;
+        let (left, keep) = self.court.without(&self.exhibits, gone);
+        let changed = keep.contains(&false) || left != self.exhibits;
+        changed && self.accept_changed(select(&left, &keep), ELIDED)
+    }
+
+    /// Takes as one, or leaves out, what nobody can tell apart, if the rest is illegal too.
+    pub(super) fn fold(&mut self) {
+        if let Some(folded) = self.court.folded(&self.exhibits, self.anchor) {
+            let left = select(&folded.operations, &folded.keep);
+            self.accept_changed(left, folded.text);
+        }
+    }
+
+    /// Operations without unknown ones that nobody can notice, and with those taken as one that
+    /// nobody can tell apart, where the rest is as illegal as all; and what is to be said of these.
+    pub(super) fn fewer(
+        &self,
+        operations: &[Operation<I, O>],
+    ) -> (Vec<Operation<I, O>>, Vec<Note>) {
+        let noticed = self.noticed(operations);
+        let folded = self.court.folded(&noticed, self.anchor);
+        let Some(folded) = folded.filter(|folded| folded.exact) else {
+            return (noticed, Vec::new());
+        };
+        let left = select(&folded.operations, &folded.keep);
+        let notes = changed(&noticed, &left, folded.text);
+        (left, notes)
+    }
+
+    /// Goes over to other operations if they are illegal too, and notes which say something else.
+    pub(super) fn accept_changed(&mut self, operations: Vec<Operation<I, O>>, text: &str) -> bool {
+        let Some(before) = self.replace(operations) else {
+            return false;
+        };
+        let notes = changed(&before, &self.exhibits, text);
+        self.notes.extend(notes);
+        true
+    }
+}
+
+/// Says something of the operations that say something else than before.
+fn changed<I: Eq, O: Eq>(
+    before: &[Operation<I, O>],
+    after: &[Operation<I, O>],
+    text: &str,
+) -> Vec<Note> {
+    // Of millions before, few may be left.
+    let left: FxHashSet<u64> = after.iter().map(|op| op.call.index).collect();
+    let before = before.iter().filter(|op| left.contains(&op.call.index));
+    let before = before.map(|op| (op.call.index, (&op.input, &op.outcome)));
+    let before: FxHashMap<u64, (&I, &Outcome<O>)> = before.collect();
+    let differs = |op: &&Operation<I, O>| {
+        let was = before.get(&op.call.index);
+        was.is_some_and(|was| *was != (&op.input, &op.outcome))
+    };
+    let note = |op: &Operation<I, O>| Note {
+        operation: op.call.index,
+        text: text.to_owned(),
+    };
+    after.iter().filter(differs).map(note).collect()
+}

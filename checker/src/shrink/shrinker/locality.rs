@@ -1,0 +1,222 @@
+//! From a long history to the few operations around a contradiction, if possible without ever
+//! judging the whole again.
+
+use testimony_history::{Operation, Position, Value};
+
+use super::{LONG, SMALL, STEPS_EACH, STEPS_PER_OPERATION, Shrinker, TIMES_FIRST, TIMES_FIRST_ALL};
+use crate::objects::log::shrink::folding::Folded;
+use crate::objects::set::shrink::late_start::LATEST;
+use crate::shrink::select;
+use crate::spec::operations::prefix;
+use crate::spec::verdict::Note;
+
+/// How many looks at all operations this may cost.
+pub(super) const LOCALIZE: u64 = 40;
+/// The steps that it may cost beyond that.
+const STEPS_LOCALIZE: u64 = 300_000;
+/// How many operations come after the first anchor that is tried, and how many times as many after
+/// each next one.
+const NEAREST: usize = 1;
+const FARTHER: usize = 2;
+/// So many operations before the end of the prefix are looked at without judging it.
+const NEARBY: usize = 4096;
+
+impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
+    /// Goes over to few operations that are illegal, if it finds some.
+    pub(super) fn localize(&mut self) {
+        self.allow(0);
+        if self.take_clash() {
+            self.drop_pure();
+        } else {
+            self.halve();
+            self.excerpt();
+        }
+        if self.exhibits.len() <= LONG {
+            return;
+        }
+        if self.until.is_none() {
+            self.until = self.court.first_illegal(&self.exhibits, self.budget);
+        }
+        if !self.start_nearby() && !self.fold_nearby() {
+            self.cut_and_anchor();
+        }
+        if self.exhibits.len() > LONG {
+            self.start_late();
+        }
+    }
+
+    /// Starts at an answer that a later one contradicts, and ends there, if one look finds two.
+    /// Answers what there was before.
+    pub(super) fn take_leap(&mut self) -> Option<Vec<Operation<I, O>>> {
+        let (first, then) = self.court.leap(&self.exhibits)?;
+        let index = self.exhibits[first].call.index;
+        let until = self.exhibits[then].returned?;
+        self.start_within(self.prefix(until), |shrinker| {
+            shrinker.place_of(index).is_some_and(|place| {
+                let anchor = shrinker.court.anchor(&shrinker.exhibits[place], None);
+                anchor.is_some_and(|anchor| shrinker.start_at(place, &anchor))
+            })
+        })
+    }
+
+    /// Goes over to a part that nobody has judged, if a start is found there from which it is
+    /// illegal. Answers what there was before.
+    fn start_within(
+        &mut self,
+        part: Vec<Operation<I, O>>,
+        start: impl FnOnce(&mut Self) -> bool,
+    ) -> Option<Vec<Operation<I, O>>> {
+        let whole = std::mem::replace(&mut self.exhibits, part);
+        if start(self) {
+            self.note_opened(&whole);
+            return Some(whole);
+        }
+        self.exhibits = whole;
+        None
+    }
+
+    /// Drops all that changed nothing at once: what is left of a queue are often thousands of looks
+    /// at an empty one, and then a contradiction needs no anchor.
+    fn drop_pure(&mut self) {
+        let changes = |op: &Operation<I, O>| !self.court.is_pure(op);
+        let keep: Vec<bool> = self.exhibits.iter().map(changes).collect();
+        if keep.contains(&false) {
+            self.accept(select(&self.exhibits, &keep));
+        }
+    }
+
+    /// Allows steps for looks at all that is left, the first of which took so many.
+    fn allow(&mut self, first: u64) {
+        let whole = self.exhibits.len() as u64;
+        self.steps_each = (STEPS_EACH + whole * TIMES_FIRST).max(first.saturating_mul(TIMES_FIRST));
+        self.steps_all = STEPS_LOCALIZE + whole * STEPS_PER_OPERATION * LOCALIZE;
+        self.steps_all = self.steps_all.max(first.saturating_mul(TIMES_FIRST_ALL));
+    }
+
+    /// Starts at an anchor not long before the end of the prefix that is probably illegal, without
+    /// ever judging that.
+    fn start_nearby(&mut self) -> bool {
+        let Some(until) = self.until else {
+            return false;
+        };
+        let count = self.exhibits.partition_point(|op| op.called <= until);
+        let Some(first) = self.exhibits.get(count.saturating_sub(NEARBY)) else {
+            return false;
+        };
+        let since = first.called;
+        let is_near = |op: &Operation<I, O>| op.returned.is_none_or(|returned| returned >= since);
+        let keep: Vec<bool> = self.exhibits.iter().map(is_near).collect();
+        let nearby = select(&self.exhibits, &keep);
+        let nearby = prefix(&nearby, until, |op| self.court.is_pure(op));
+        let found = self.start_within(nearby, |shrinker| shrinker.anchor_near_the_end(since));
+        found.is_some()
+    }
+
+    /// Starts as late as possible with whatever may have been there by then. Of one element some
+    /// operation tells what was there, and then an anchor leaves less.
+    pub(super) fn start_late(&mut self) {
+        if self.exhibits.len() <= SMALL || self.court.only_element(&self.exhibits).is_some() {
+            return;
+        }
+        let calls: Vec<Position> = self.exhibits.iter().map(|op| op.called).collect();
+        let mut last = NEAREST;
+        while last < calls.len() && !self.is_tired() {
+            let moment = calls[calls.len() - last];
+            let Some(since) = self.court.since(&self.exhibits, moment) else {
+                return;
+            };
+            let since = self.noticed(&since);
+            if since.len() < self.exhibits.len() && self.accept(since) {
+                return self.note_latest(moment);
+            }
+            last *= FARTHER;
+        }
+    }
+
+    /// Says of what had ended before a late start that it stands for others.
+    fn note_latest(&mut self, moment: Position) {
+        let had_ended = |op: &&Operation<I, O>| op.returned.is_some_and(|end| end < moment);
+        let latest = self.exhibits.iter().filter(had_ended);
+        self.notes.extend(latest.map(|op| Note {
+            operation: op.call.index,
+            text: LATEST.to_owned(),
+        }));
+    }
+
+    /// Drops what was read earlier, so that all that was added by then is taken as one. An anchor
+    /// leaves open what overlaps it; what a counter of ten busy clients is off by can then always
+    /// be made up for.
+    fn fold_nearby(&mut self) -> bool {
+        let Some(until) = self.until.filter(|_| self.court.folds()) else {
+            return false;
+        };
+        let Some(nearby) = self.folded_before_last(&self.prefix(until), NEARBY) else {
+            return false;
+        };
+        let mut last = LONG;
+        while last < nearby.operations.len() && !self.is_tired() {
+            let fewer = self.folded_before_last(&nearby.operations, last);
+            if fewer.is_some_and(|fewer| self.accept_changed(fewer.operations, fewer.text)) {
+                return true;
+            }
+            last *= FARTHER;
+        }
+        self.accept_changed(nearby.operations, nearby.text)
+    }
+
+    /// The operations folded without what was read before the last of them.
+    pub(super) fn folded_before_last(
+        &self,
+        all: &[Operation<I, O>],
+        last: usize,
+    ) -> Option<Folded<I, O>> {
+        let since = all.get(all.len().checked_sub(last)?)?.called;
+        let keep = |op: &Operation<I, O>| op.called >= since || !self.court.is_pure(op);
+        let keep: Vec<bool> = all.iter().map(keep).collect();
+        let folded = self.court.folded(&select(all, &keep), None)?;
+        Some(Folded {
+            operations: select(&folded.operations, &folded.keep),
+            ..folded
+        })
+    }
+
+    fn cut_and_anchor(&mut self) {
+        self.without_limits();
+        let is_cut = self
+            .until
+            .is_some_and(|until| self.accept(self.prefix(until)));
+        self.allow(self.spent);
+        if !is_cut {
+            self.cut();
+        }
+        self.anchor_near_the_end(0);
+    }
+
+    /// Starts at an anchor called since a position. What returned before that may be missing: such
+    /// an anchor drops it.
+    fn anchor_near_the_end(&mut self, since: Position) -> bool {
+        let only = self.court.only_element(&self.exhibits);
+        let mut after = NEAREST;
+        while after < self.exhibits.len() && !self.is_tired() {
+            if self.anchor_before(after, since, only.as_ref()) {
+                return true;
+            }
+            after *= FARTHER;
+        }
+        false
+    }
+
+    /// Starts at the briefest anchor that so many operations come after, or up to twice as many, if
+    /// what follows is illegal.
+    fn anchor_before(&mut self, after: usize, since: Position, only: Option<&Value>) -> bool {
+        let last = self.exhibits.len() - after;
+        let length = |op: &Operation<I, O>| op.returned.map(|returned| returned - op.called);
+        let places = last.saturating_sub(after)..last;
+        let briefest = places
+            .filter(|&place| self.exhibits[place].called >= since)
+            .filter(|&place| length(&self.exhibits[place]).is_some())
+            .filter_map(|place| Some((place, self.court.anchor(&self.exhibits[place], only)?)))
+            .min_by_key(|(place, _)| length(&self.exhibits[*place]));
+        briefest.is_some_and(|(place, anchor)| self.start_at(place, &anchor))
+    }
+}

@@ -1,0 +1,101 @@
+//! Whatever explains a history explains what a step makes of it, also where nobody would take that
+//! step: thousands of small histories at random, judged by brute force.
+
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use testimony_history::{Answer, Call, Model as Kind, RecordedHistory};
+
+use super::*;
+use crate::check::recorded::RecordedCourt;
+use crate::objects::tests::arbitrary::{KINDS, history, initial};
+use crate::spec::decode::{Bundled, for_bundled};
+use crate::spec::oracle::judge_recorded;
+
+const SEEDS: u64 = 20_000;
+
+type Recorded = Operation<Call, Answer>;
+
+/// What some steps make of operations that have an order.
+type Steps = fn(&Shrinker<'_, Call, Answer>) -> Vec<Vec<Recorded>>;
+
+/// Takes steps from each history that has an order; how many they were.
+fn still_explained<B: Bundled>(kind: Kind, steps: Steps) -> usize {
+    let mut taken = 0;
+    for seed in 0..SEEDS {
+        let mut rng = ChaCha8Rng::seed_from_u64(seed);
+        let history = history(kind, &mut rng);
+        let initial = initial(kind, &mut rng);
+        let judge = |history: &RecordedHistory| judge_recorded(kind, Some(&initial), history);
+        if judge(&history) != Ok(Some(true)) {
+            continue;
+        }
+        let court = RecordedCourt::<B>::new(kind, Some(&initial)).unwrap();
+        let budget = Budget::for_tests();
+        let exhibits = history.operations().to_vec();
+        for left in steps(&Shrinker::new(&court, &budget, exhibits, None)) {
+            let left = History::from_operations(left);
+            let judged = judge(&left);
+            assert_eq!(
+                judged,
+                Ok(Some(true)),
+                "{kind:?} {seed}: {history:#?}, then {left:#?}"
+            );
+            taken += 1;
+        }
+    }
+    taken
+}
+
+#[test]
+fn what_has_an_order_has_one_from_every_anchor() {
+    for kind in KINDS {
+        let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
+            let only = shrinker.court.only_element(&shrinker.exhibits);
+            let places = 0..shrinker.exhibits.len();
+            let anchored = places.filter_map(|place| {
+                let anchor = shrinker.court.anchor(&shrinker.exhibits[place], only.as_ref())?;
+                Some(shrinker.anchored_at(place, &anchor))
+            });
+            anchored.collect()
+        }));
+        assert!(taken > 200, "{kind:?}: {taken}");
+    }
+}
+
+#[test]
+fn what_has_an_order_has_one_without_what_was_read_long_before() {
+    for kind in [Kind::Counter, Kind::Log] {
+        let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
+            let all = &shrinker.exhibits;
+            let folded = (1..=all.len()).filter_map(|last| shrinker.folded_before_last(all, last));
+            folded.map(|folded| folded.operations).collect()
+        }));
+        assert!(taken > 200, "{kind:?}: {taken}");
+    }
+}
+
+#[test]
+fn what_has_an_order_has_one_without_some_elements() {
+    for kind in [Kind::Set, Kind::Queue, Kind::Log] {
+        let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
+            let all = &shrinker.exhibits;
+            let elements = shrinker.court.elements(all).into_iter();
+            let without = elements.map(|element| {
+                let (left, keep) = shrinker.court.without(all, &[element].into_iter().collect());
+                select(&left, &keep)
+            });
+            without.collect()
+        }));
+        assert!(taken > 200, "{kind:?}: {taken}");
+    }
+}
+
+#[test]
+fn what_has_an_order_has_one_from_every_moment() {
+    let taken = for_bundled!(Kind::Set, B => still_explained::<B>(Kind::Set, |shrinker| {
+        let all = &shrinker.exhibits;
+        let moments = all.iter().map(|op| op.called);
+        moments.filter_map(|moment| shrinker.court.since(all, moment)).collect()
+    }));
+    assert!(taken > 200, "{taken}");
+}
