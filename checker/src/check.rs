@@ -7,13 +7,13 @@ pub(crate) mod recorded;
 use testimony_history::{Answer, Call, History, Model as Kind, Outcome, RecordedHistory, Value};
 
 use crate::shrink;
-use crate::shrink::judge::{Court, Ruled, Ruling, TypedCourt};
+use crate::shrink::judge::{Judge, Solution, Solved, TypedJudge};
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Bundled, decode, for_bundled, verify_recorded_witness};
 use crate::spec::model::Model;
 use crate::spec::verdict::{Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness};
 use crate::spec::witness::WitnessError;
-use recorded::RecordedCourt;
+use recorded::RecordedJudge;
 
 /// Judges a history against a model. The verdict comes with its evidence, which has been verified;
 /// if it does not hold the verdict is undecided. Time is exponential in the number of operations
@@ -43,7 +43,7 @@ pub fn decide<'a, M: Model>(
     history: &'a History<M::Input, M::Output>,
     budget: &Budget,
 ) -> Decision<'a, M::Input, M::Output> {
-    decide_in(Box::new(TypedCourt { model }), history, budget)
+    decide_in(Box::new(TypedJudge { model }), history, budget)
 }
 
 /// The first half of [`check_recorded`]: finds the verdict.
@@ -65,8 +65,8 @@ pub(crate) fn conclude_recorded(
     (key, furthest): (&Option<Value>, Option<u32>),
     budget: &Budget,
 ) -> Verdict {
-    for_bundled!(model, B => match RecordedCourt::<B>::new(model, initial) {
-        Ok(court) => shrink::find(&court, history, key, furthest, budget),
+    for_bundled!(model, B => match RecordedJudge::<B>::new(model, initial) {
+        Ok(judge) => shrink::find(&judge, history, key, furthest, budget),
         Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
     })
 }
@@ -173,24 +173,24 @@ fn decide_by<'a, B: Bundled>(
     history: &'a RecordedHistory,
     budget: &Budget,
 ) -> Decision<'a> {
-    match RecordedCourt::<B>::new(kind, initial) {
-        Ok(court) => decide_in(Box::new(court), history, budget),
+    match RecordedJudge::<B>::new(kind, initial) {
+        Ok(judge) => decide_in(Box::new(judge), history, budget),
         Err(problem) => undecided(history, Reason::NotCovered(problem)),
     }
 }
 
 fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
-    court: Box<dyn Court<I, O> + 'a>,
+    judge: Box<dyn Judge<I, O> + 'a>,
     history: &'a History<I, O>,
     budget: &Budget,
 ) -> Decision<'a, I, O> {
-    let Ruling {
+    let Solution {
         decision,
         work,
         algorithms,
         partitions,
-    } = match court.rule(history, budget) {
-        Ok(ruling) => ruling,
+    } = match judge.solve(history, budget) {
+        Ok(solution) => solution,
         Err(problem) => return undecided(history, Reason::NotCovered(problem)),
     };
     let judgement = |verdict| Judgement {
@@ -202,18 +202,18 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
         algorithms: algorithms.iter().copied().collect(),
     };
     match decision {
-        Ruled::Orders(orders) => {
-            let verdict = verified(&*court, history, orders);
+        Solved::Orders(orders) => {
+            let verdict = verified(&*judge, history, orders);
             Decision::concluded(judgement(verdict))
         }
-        Ruled::Undecided(why) => {
-            let why = in_the_file(why, &*court, history);
+        Solved::Undecided(why) => {
+            let why = in_the_file(why, &*judge, history);
             Decision::concluded(judgement(Verdict::Undecided(why)))
         }
-        Ruled::Illegal(key, furthest) => {
+        Solved::Illegal(key, furthest) => {
             let verdict = Verdict::Undecided(not_concluded(&key, furthest));
             let budget = budget.clone();
-            let conclude = move || shrink::find(&*court, history, &key, furthest, &budget);
+            let conclude = move || shrink::find(&*judge, history, &key, furthest, &budget);
             Decision::illegal(judgement(verdict), conclude)
         }
     }
@@ -222,7 +222,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
 /// Names operations by their place in the file, and says which were in the way.
 pub(crate) fn in_the_file<I, O>(
     mut why: Exhausted,
-    court: &dyn Court<I, O>,
+    judge: &dyn Judge<I, O>,
     history: &History<I, O>,
 ) -> Exhausted {
     let furthest = why.furthest.and_then(|op| usize::try_from(op).ok());
@@ -233,7 +233,7 @@ pub(crate) fn in_the_file<I, O>(
     };
     let until = history.operations()[furthest].returned;
     for operation in history.operations() {
-        let called = Some(operation.called) <= until && court.key(&operation.input) == why.key;
+        let called = Some(operation.called) <= until && judge.key(&operation.input) == why.key;
         match operation.outcome {
             Outcome::Unknown if called => difficulty.unknown.push(operation.call.index),
             Outcome::Completed(_) if called && operation.returned >= until => {
@@ -251,7 +251,7 @@ fn index<I, O>(history: &History<I, O>) -> impl Fn(usize) -> u64 {
 
 /// The witness, if it holds.
 fn verified<I, O>(
-    court: &dyn Court<I, O>,
+    judge: &dyn Judge<I, O>,
     history: &History<I, O>,
     orders: Vec<(Option<Value>, Vec<u32>)>,
 ) -> Verdict<I, O> {
@@ -264,7 +264,7 @@ fn verified<I, O>(
         })
         .collect();
     let witness = Witness { partitions };
-    match court.verify(history, &witness) {
+    match judge.verify(history, &witness) {
         Ok(()) => Verdict::Linearizable(witness),
         Err(problem) => Verdict::Undecided(Exhausted::because(Reason::EvidenceFailed(problem))),
     }

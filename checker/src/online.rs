@@ -33,7 +33,7 @@ use crate::search::table::Interner;
 use crate::spec::decode::{Bundled, canonical, for_bundled};
 use crate::spec::verdict::{Exhausted, Reason};
 use frontier::Bounds;
-use key::{Object, Terms};
+use key::{Key, Terms};
 use machine::{Machine, Move};
 pub(crate) use replay::first_illegal;
 use review::Reviewed;
@@ -275,7 +275,7 @@ pub(crate) struct Keys<B: Bundled> {
     machine: Machine<B>,
     limits: StreamLimits,
     names: Interner<Option<Value>>,
-    objects: Vec<Object<B>>,
+    objects: Vec<Key<B>>,
     notes: Vec<Note>,
     /// Keys of which something is held.
     lagging: Vec<u32>,
@@ -316,7 +316,7 @@ impl<B: Bundled> Keys<B> {
     fn key(&mut self, call: &Call) -> u32 {
         let (key, new) = self.names.intern(call.key.as_ref().map(canonical));
         if new {
-            self.objects.push(Object::new(self.terms.as_ref()));
+            self.objects.push(Key::new(self.terms.as_ref()));
             self.notes.push(Note::default());
         }
         key
@@ -435,12 +435,12 @@ impl<B: Bundled + Send> Watched for Keys<B> {
     }
 
     fn size(&self) -> StreamSize {
-        let sum = |of: fn(&Object<B>) -> usize| self.objects.iter().map(of).sum::<usize>();
+        let sum = |of: fn(&Key<B>) -> usize| self.objects.iter().map(of).sum::<usize>();
         StreamSize {
             keys: self.objects.len(),
-            events: sum(Object::held),
-            configurations: sum(Object::configurations),
-            bytes: self.machine.bytes() + sum(Object::bytes),
+            events: sum(Key::held),
+            configurations: sum(Key::configurations),
+            bytes: self.machine.bytes() + sum(Key::bytes),
         }
     }
 }

@@ -53,7 +53,7 @@ use configuration::Configuration;
 pub(crate) use found::{Answer, Found};
 pub(crate) use limits::Limits;
 use lookahead::Lookahead;
-pub(crate) use priced_unknowns::search_thriftily;
+pub(crate) use priced_unknowns::search_priced;
 pub(crate) use prunings::Prunings;
 use table::DeadTable;
 use window::{Alike, Window};

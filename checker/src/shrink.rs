@@ -16,7 +16,7 @@ use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
 use crate::spec::partition::narrow;
 use crate::spec::verdict::{ConfirmedBy, Counterexample, Exhausted, Reason, Verdict};
-use judge::Court;
+use judge::Judge;
 use shrinker::{Shrinker, Shrunk};
 
 /// The most operations that are explained.
@@ -40,9 +40,9 @@ const CONFIRM_LONGER: u64 = 2;
 /// The same for one whose steps are short.
 const CONFIRM_THRIFTILY: u64 = 8;
 
-/// Shrinks the partition with this key, which a court found illegal, and explains the rest.
+/// Shrinks the partition with this key, which a judge found illegal, and explains the rest.
 pub(crate) fn find<I, O>(
-    court: &dyn Court<I, O>,
+    judge: &dyn Judge<I, O>,
     history: &History<I, O>,
     key: &Option<Value>,
     furthest: Option<u32>,
@@ -52,16 +52,16 @@ where
     I: Clone + Eq,
     O: Clone + Eq,
 {
-    let exhibits = exhibits(court, history, key);
+    let of_key = of_key(judge, history, key);
     let until = furthest.and_then(|op| history.operations()[op as usize].returned);
-    let original = History::from_operations(exhibits.clone());
+    let original = History::from_operations(of_key.clone());
     let Shrunk {
         operations,
         mut notes,
         anchor,
-    } = Shrinker::new(court, budget, exhibits, until).shrink();
+    } = Shrinker::new(judge, budget, of_key, until).shrink();
     let operations = History::from_operations(ranked(operations));
-    let confirmed_by = match confirm(court, &operations, budget) {
+    let confirmed_by = match confirm(judge, &operations, budget) {
         Ok(confirmed_by) => confirmed_by,
         Err(problem) => return Verdict::Undecided(evidence_failed(key, problem)),
     };
@@ -77,7 +77,7 @@ where
         key: key.clone(),
         notes,
         confirmed_by,
-        explanation: explain(court, &operations, &original, anchor),
+        explanation: explain(judge, &operations, &original, anchor),
         operations,
         original_operations: original.operations().len(),
     }))
@@ -85,19 +85,19 @@ where
 
 /// The contradiction in words, unless nobody would read so many.
 fn explain<I, O>(
-    court: &dyn Court<I, O>,
+    judge: &dyn Judge<I, O>,
     operations: &History<I, O>,
     original: &History<I, O>,
     anchor: Option<u64>,
 ) -> Explanation {
     let count = operations.operations().len();
     if count <= EXPLAINED_MOST {
-        return court.explain(operations, original, anchor);
+        return judge.explain(operations, original, anchor);
     }
     // What is left is cut where it becomes illegal, so that its end is the place to look at.
     let last = operations.operations().iter().max_by_key(|op| op.returned);
     let last = last.expect("there are more than are explained");
-    let end = court.sentence(last, original);
+    let end = judge.sentence(last, original);
     Explanation {
         headline: format!("no order explains the operations that end with this: {end}"),
         sentences: vec![
@@ -109,23 +109,23 @@ fn explain<I, O>(
 }
 
 /// The operations on one key that may have happened, with `after` links among themselves.
-fn exhibits<I: Clone, O: Clone>(
-    court: &dyn Court<I, O>,
+fn of_key<I: Clone, O: Clone>(
+    judge: &dyn Judge<I, O>,
     history: &History<I, O>,
     key: &Option<Value>,
 ) -> Vec<Operation<I, O>> {
     let all = history.operations();
     let keep: Vec<bool> = all
         .iter()
-        .map(|op| !matches!(op.outcome, Outcome::Failed) && court.key(&op.input) == *key)
+        .map(|op| !matches!(op.outcome, Outcome::Failed) && judge.key(&op.input) == *key)
         .collect();
-    let mut exhibits = select(all, &keep);
-    for exhibit in &mut exhibits {
-        if matches!(exhibit.outcome, Outcome::Unknown) {
-            exhibit.returned = None;
+    let mut of_key = select(all, &keep);
+    for operation in &mut of_key {
+        if matches!(operation.outcome, Outcome::Unknown) {
+            operation.returned = None;
         }
     }
-    exhibits
+    of_key
 }
 
 /// The chosen operations. An `after` link to one left out is replaced by that one's own link.
@@ -175,12 +175,12 @@ fn ranked<I, O>(mut operations: Vec<Operation<I, O>>) -> Vec<Operation<I, O>> {
 }
 
 fn confirm<I, O>(
-    court: &dyn Court<I, O>,
+    judge: &dyn Judge<I, O>,
     history: &History<I, O>,
     budget: &Budget,
 ) -> Result<ConfirmedBy, String> {
     if history.operations().len() <= ORACLE_MOST {
-        return match court.oracle(history) {
+        return match judge.oracle(history) {
             Some(false) => Ok(ConfirmedBy::Oracle),
             Some(true) => Err("brute force explains the counterexample".to_owned()),
             None => Err("brute force cannot read the counterexample".to_owned()),
@@ -203,7 +203,7 @@ fn confirm<I, O>(
             bytes: budget.bytes,
             budget,
         };
-        let found = court
+        let found = judge
             .judge_again(history, by, limits)
             .ok_or("the counterexample is not of one key".to_owned())?;
         match found.answer {

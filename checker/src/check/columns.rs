@@ -14,7 +14,7 @@ use super::{Decision, conclude_recorded};
 use crate::decide::keys::Keys;
 use crate::objects::register::columns::Columns;
 use crate::objects::register::zones::{Conflict, Zoned};
-use crate::shrink::judge::Ruled;
+use crate::shrink::judge::Solved;
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
 use crate::spec::decode::canonical;
@@ -32,29 +32,29 @@ pub fn decide_compact<'a>(
     history: &'a CompactHistory,
     budget: &Budget,
 ) -> Decision<'a> {
-    let docket = Docket {
+    let check = ColumnCheck {
         history,
         keys: Keys::in_history(history, threads_for(history, budget)),
         initial: initial.cloned(),
         budget: budget.clone(),
     };
     if has_registers(history.model()) && !budget.stopped() {
-        docket.decide_registers()
+        check.decide_registers()
     } else {
-        let excused = vec![true; docket.keys.len() as usize];
-        docket.decide_rest(&excused, Vec::new())
+        let excused = vec![true; check.keys.len() as usize];
+        check.decide_rest(&excused, Vec::new())
     }
 }
 
 /// A history to be judged.
-struct Docket<'a> {
+struct ColumnCheck<'a> {
     history: &'a CompactHistory,
     keys: Keys,
     initial: Option<Value>,
     budget: Budget,
 }
 
-impl<'a> Docket<'a> {
+impl<'a> ColumnCheck<'a> {
     fn decide_registers(self) -> Decision<'a> {
         let initial = self.initial.as_ref().map(canonical).unwrap_or_default();
         let initial = self.history.values().find(&initial);
@@ -130,27 +130,27 @@ impl<'a> Docket<'a> {
         }
         let mut judgement = self.judgement(excused);
         let rest = Rest::of(self.history, &self.keys, excused);
-        let ruling = match rest.rule(self.initial.as_ref(), &self.budget) {
-            Ok(ruling) => ruling,
+        let solution = match rest.solve(self.initial.as_ref(), &self.budget) {
+            Ok(solution) => solution,
             Err(reason) => {
                 judgement.verdict = Verdict::Undecided(Exhausted::because(reason));
                 return Decision::concluded(judgement);
             }
         };
-        judgement.steps += ruling.work.steps;
-        judgement.stored += ruling.work.stored;
-        judgement.algorithms.extend(ruling.algorithms);
+        judgement.steps += solution.work.steps;
+        judgement.stored += solution.work.stored;
+        judgement.algorithms.extend(solution.algorithms);
         judgement.algorithms.order_by_key(|&algorithm| algorithm);
         judgement.algorithms.dedup();
-        match ruling.decision {
-            Ruled::Orders(slow) => {
+        match solution.decision {
+            Solved::Orders(slow) => {
                 Decision::linearizable(judgement, move || self.witness(&order, &slow))
             }
-            Ruled::Undecided(why) => {
+            Solved::Undecided(why) => {
                 judgement.verdict = Verdict::Undecided(why);
                 Decision::concluded(judgement)
             }
-            Ruled::Illegal(key, furthest) => {
+            Solved::Illegal(key, furthest) => {
                 let numbers = rest.numbers;
                 Decision::illegal(judgement, move || {
                     let rest = self.history.select(&numbers);

@@ -7,7 +7,7 @@ use testimony_history::{
     Answer, Call, History, Model as Kind, Operation, Outcome, Position, RecordedHistory, Value,
 };
 
-use crate::decide::hints::Expert;
+use crate::decide::hints::Hints;
 use crate::explain::Explanation;
 use crate::explain::words::Words;
 use crate::objects::counter::model::number;
@@ -17,7 +17,7 @@ use crate::objects::log::shrink::folding::Folded;
 use crate::objects::mutex::unheld;
 use crate::objects::set::shrink::late_start;
 use crate::search::{Found, Limits};
-use crate::shrink::judge::{Court, Part, Ruling, judge_again, left_by, rule};
+use crate::shrink::judge::{Judge, Part, Solution, judge_again, left_by, solve};
 use crate::shrink::reductions::{Anchor, Relaxed};
 use crate::shrink::{erasure, excerpt, reductions};
 use crate::spec::budget::Budget;
@@ -31,21 +31,21 @@ use crate::spec::verdict::{ConfirmedBy, Witness};
 use crate::{explain, online};
 
 /// Judges recorded histories by a bundled model.
-pub(crate) struct RecordedCourt<B: Bundled> {
+pub(crate) struct RecordedJudge<B: Bundled> {
     kind: Kind,
     initial: Value,
     object: B,
-    expert: Box<dyn Expert<B>>,
+    hints: Box<dyn Hints<B>>,
 }
 
-impl<B: Bundled> RecordedCourt<B> {
-    /// A court for objects that start as `initial`.
+impl<B: Bundled> RecordedJudge<B> {
+    /// A judge for objects that start as `initial`.
     pub(crate) fn new(kind: Kind, initial: Option<&Value>) -> Result<Self, String> {
-        Ok(RecordedCourt {
+        Ok(RecordedJudge {
             kind,
             initial: initial.map(canonical).unwrap_or_default(),
             object: B::starting_as(initial)?,
-            expert: B::expert(),
+            hints: B::hints(),
         })
     }
 
@@ -55,8 +55,8 @@ impl<B: Bundled> RecordedCourt<B> {
     }
 
     /// Decides the parts of a history.
-    pub(crate) fn rule_on(&self, parts: &[Part<B>], budget: &Budget) -> Ruling {
-        rule(&self.object, &*self.expert, parts, budget)
+    pub(crate) fn solve_parts(&self, parts: &[Part<B>], budget: &Budget) -> Solution {
+        solve(&self.object, &*self.hints, parts, budget)
     }
 
     /// The history, cut by key and read.
@@ -68,14 +68,14 @@ impl<B: Bundled> RecordedCourt<B> {
     }
 }
 
-impl<B: Bundled> Court<Call, Answer> for RecordedCourt<B> {
+impl<B: Bundled> Judge<Call, Answer> for RecordedJudge<B> {
     fn key(&self, input: &Call) -> Option<Value> {
         key_of(input)
     }
 
-    fn rule(&self, history: &RecordedHistory, budget: &Budget) -> Result<Ruling, String> {
+    fn solve(&self, history: &RecordedHistory, budget: &Budget) -> Result<Solution, String> {
         malformed(history).map_or(Ok(()), Err)?;
-        Ok(self.rule_on(&self.split(history)?, budget))
+        Ok(self.solve_parts(&self.split(history)?, budget))
     }
 
     fn verify(&self, history: &RecordedHistory, witness: &Witness) -> Result<(), String> {
@@ -97,7 +97,7 @@ impl<B: Bundled> Court<Call, Answer> for RecordedCourt<B> {
         let count = history.operations().len();
         self.split(history).map_or_else(
             |_| vec![true; count],
-            |parts| left_by(&self.object, &*self.expert, &parts, count, budget),
+            |parts| left_by(&self.object, &*self.hints, &parts, count, budget),
         )
     }
 
@@ -222,7 +222,7 @@ impl<B: Bundled> Court<Call, Answer> for RecordedCourt<B> {
         limits: Limits<'_>,
     ) -> Option<Found> {
         let parts = self.split(history).ok()?;
-        judge_again(&self.object, &*self.expert, &parts, by, limits)
+        judge_again(&self.object, &*self.hints, &parts, by, limits)
     }
 
     fn sentence(&self, operation: &Operation<Call, Answer>, original: &RecordedHistory) -> String {

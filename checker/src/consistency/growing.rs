@@ -46,7 +46,7 @@ pub(crate) struct Shown {
 
 /// What an act saw.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Sight {
+pub(crate) enum Observation {
     /// Nothing: it has no answer, or one that says nothing.
     Nothing,
     /// Something of hidden elements only.
@@ -70,7 +70,7 @@ pub(crate) struct Act {
     /// Whether it puts something there, and the entry if it is none that is hidden.
     pub(crate) puts: bool,
     pub(crate) entry: Option<u32>,
-    pub(crate) sight: Sight,
+    pub(crate) sight: Observation,
     /// The entry that it says to be at an offset of the log.
     pub(crate) place: Option<(u32, u64)>,
 }
@@ -96,15 +96,15 @@ impl Act {
             end,
             puts: false,
             entry: None,
-            sight: Sight::Nothing,
+            sight: Observation::Nothing,
             place: None,
         }
     }
 
     pub(crate) fn shown(&self) -> Option<&Shown> {
         match &self.sight {
-            Sight::Shown(shown) => Some(shown),
-            Sight::Nothing | Sight::Hidden | Sight::Wrong { .. } => None,
+            Observation::Shown(shown) => Some(shown),
+            Observation::Nothing | Observation::Hidden | Observation::Wrong { .. } => None,
         }
     }
 }
@@ -135,11 +135,11 @@ impl Growing {
         let mut answers = Answers::default();
         for act in &self.acts {
             let count = match &act.sight {
-                Sight::Nothing => continue,
-                Sight::Hidden if self.toggled.is_some() => &mut answers.asked,
-                Sight::Hidden => &mut answers.ambiguous,
-                Sight::Wrong { .. } => &mut answers.unexplained,
-                Sight::Shown(_) => &mut answers.asked,
+                Observation::Nothing => continue,
+                Observation::Hidden if self.toggled.is_some() => &mut answers.asked,
+                Observation::Hidden => &mut answers.ambiguous,
+                Observation::Wrong { .. } => &mut answers.unexplained,
+                Observation::Shown(_) => &mut answers.asked,
             };
             *count += 1;
             answers.all += 1;
@@ -182,17 +182,17 @@ impl Growing {
         }
     }
 
-    /// Sights of what had not been called yet are wrong; the others show since when entries are
+    /// Observations of what had not been called yet are wrong; the others show since when entries are
     /// there.
     pub(crate) fn settle(&mut self) {
         for number in 0..self.acts.len() {
             let act = &self.acts[number];
-            let (Some(end), Sight::Shown(shown)) = (act.end, &act.sight) else {
+            let (Some(end), Observation::Shown(shown)) = (act.end, &act.sight) else {
                 continue;
             };
             let early = |entry: u32| self.entries[entry as usize].start > end;
             if shown.there().any(early) {
-                self.acts[number].sight = Sight::Wrong { ever: false };
+                self.acts[number].sight = Observation::Wrong { ever: false };
                 continue;
             }
             for entry in shown.there() {

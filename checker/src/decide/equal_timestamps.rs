@@ -12,28 +12,28 @@
 //!
 //! What both leave open is for the general search.
 
-use super::hints::{Decided, Expert};
+use super::hints::{Decided, Hints};
 use crate::search::{Answer, Found, Limits, Work};
 use crate::sorting::Sorting;
 use crate::spec::model::Model;
 use crate::spec::partition::{Op, narrow};
 use crate::spec::verdict::{Algorithm, Reason};
 
-/// Decides a partition by the expert's own algorithm, if that covers it.
+/// Decides a partition by the object's own algorithm, if that covers it.
 pub(crate) fn decide<M: Model>(
-    expert: &dyn Expert<M>,
+    hints: &dyn Hints<M>,
     model: &M,
     ops: &[Op<M::Input, M::Output>],
 ) -> Option<Decided> {
     if !is_linked(ops) {
-        return expert.decide(model, ops);
+        return hints.decide(model, ops);
     }
-    if let Some(decided) = expert.decide_linked(model, ops) {
+    if let Some(decided) = hints.decide_linked(model, ops) {
         return Some(decided);
     }
     let mut steps = 0;
     for neighbour in neighbours(ops) {
-        let decided = expert.decide(model, &neighbour.ops)?;
+        let decided = hints.decide(model, &neighbour.ops)?;
         steps += decided.steps;
         if neighbour.speaks_for(ops, decided.order.as_deref()) {
             let source = |number: u32| ops[number as usize].source;
@@ -48,15 +48,15 @@ pub(crate) fn decide<M: Model>(
     None
 }
 
-/// Searches a partition in the expert's own way, if that covers it.
+/// Searches a partition in the object's own way, if that covers it.
 pub(crate) fn search<M: Model>(
-    expert: &dyn Expert<M>,
+    hints: &dyn Hints<M>,
     model: &M,
     ops: &[Op<M::Input, M::Output>],
     limits: Limits<'_>,
 ) -> Option<(Found, Algorithm)> {
     if !is_linked(ops) {
-        return expert.search(model, ops, limits);
+        return hints.search(model, ops, limits);
     }
     let mut work = Work::default();
     let mut last = None;
@@ -67,7 +67,7 @@ pub(crate) fn search<M: Model>(
             limits.steps.saturating_sub(work.steps)
         };
         let limits = Limits { steps, ..limits };
-        let (found, algorithm) = expert.search(model, &neighbour.ops, limits)?;
+        let (found, algorithm) = hints.search(model, &neighbour.ops, limits)?;
         work += found.work;
         let mut found = neighbour.numbered(Found { work, ..found });
         let speaks = match &found.answer {
@@ -86,16 +86,16 @@ pub(crate) fn search<M: Model>(
     last
 }
 
-/// Searches a partition plainly in the expert's own way, if that covers it. Where there are links,
+/// Searches a partition plainly in the object's own way, if that covers it. Where there are links,
 /// only that there is no order without them says anything.
 pub(crate) fn search_plainly<M: Model>(
-    expert: &dyn Expert<M>,
+    hints: &dyn Hints<M>,
     model: &M,
     ops: &[Op<M::Input, M::Output>],
     limits: Limits<'_>,
 ) -> Option<Found> {
     let looser: Vec<_> = numbered(ops).collect();
-    let found = expert.search_plainly(model, &looser, limits)?;
+    let found = hints.search_plainly(model, &looser, limits)?;
     let says_much = !is_linked(ops) || found.answer == Answer::NoOrder;
     says_much.then_some(found)
 }

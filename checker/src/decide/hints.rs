@@ -11,7 +11,7 @@ use crate::spec::partition::Op;
 use crate::spec::verdict::Algorithm;
 
 /// Knowledge about a model.
-pub(crate) trait Expert<M: Model>: Sync {
+pub(crate) trait Hints<M: Model>: Sync {
     /// A partition that is linearizable if and only if the given one is, and cheaper to search. An
     /// order for it must explain the given one. Unknown operations that it leaves out are noticed
     /// by nobody, or are not needed since there are others like them. Once the budget's stop flag
@@ -43,7 +43,7 @@ pub(crate) trait Expert<M: Model>: Sync {
     /// begins: the object is in one of them, or in one that the stretch cannot tell from it, or in
     /// one in which it can do less, or in one that it can get to from one of them by letting some
     /// operations happen first that were open. `None` if there are too many, or nobody knows. Takes
-    /// what [`simplify`](Expert::simplify) made.
+    /// what [`simplify`](Hints::simplify) made.
     fn possible_states(
         &self,
         model: &M,
@@ -151,9 +151,9 @@ impl From<Option<Vec<u32>>> for Judged {
 }
 
 /// Knows nothing.
-pub(crate) struct Layman;
+pub(crate) struct NoHints;
 
-impl<M: Model> Expert<M> for Layman {}
+impl<M: Model> Hints<M> for NoHints {}
 
 /// Demands that an unknown operation has happened by a time, as the only one that can have made
 /// what was seen then. Whether that says anything new.

@@ -68,7 +68,7 @@ pub(crate) enum By {
 
 /// An object that only grows, and what its operations have to do with that.
 #[derive(Debug)]
-pub(crate) struct Mountain {
+pub(crate) struct MonotoneObject {
     pub(crate) start: Height,
     pub(crate) roles: Vec<Role>,
     /// The steps that are known, in ascending order.
@@ -84,31 +84,31 @@ pub(crate) struct Mountain {
 }
 
 /// An order that explains all operations, if there is one.
-pub(crate) fn climb(mountain: &Mountain, timeline: &Timeline) -> Option<Vec<u32>> {
-    let distinct = mountain
+pub(crate) fn climb(object: &MonotoneObject, timeline: &Timeline) -> Option<Vec<u32>> {
+    let distinct = object
         .steps
         .windows(2)
         .all(|pair| pair[0].from < pair[1].from);
-    let reachable = mountain
+    let reachable = object
         .steps
         .first()
-        .is_none_or(|step| step.from >= mountain.start);
+        .is_none_or(|step| step.from >= object.start);
     if !distinct || !reachable {
         return None;
     }
     let mut climber = Climber {
-        mountain,
+        object,
         timeline,
-        height: mountain.start,
+        height: object.start,
         next_step: 0,
         called: 0,
-        done: vec![false; mountain.roles.len()],
+        done: vec![false; object.roles.len()],
         free: BinaryHeap::new(),
-        alike: vec![BinaryHeap::new(); mountain.spare.len()],
+        alike: vec![BinaryHeap::new(); object.spare.len()],
         spares: BinaryHeap::new(),
-        spare: mountain.spare.clone(),
+        spare: object.spare.clone(),
         waiting: BinaryHeap::new(),
-        order: Vec::with_capacity(mountain.roles.len()),
+        order: Vec::with_capacity(object.roles.len()),
     };
     for &event in &timeline.events {
         match event {
@@ -124,7 +124,7 @@ type Waiting = BinaryHeap<Reverse<(u32, u32)>>;
 
 /// On the way up. Each method gives `None` where there is no way on.
 struct Climber<'a> {
-    mountain: &'a Mountain,
+    object: &'a MonotoneObject,
     timeline: &'a Timeline,
     height: Height,
     next_step: usize,
@@ -146,7 +146,7 @@ impl Climber<'_> {
     fn call(&mut self, op: u32) -> Option<()> {
         self.called = op + 1;
         let by_return = Reverse((self.timeline.returns[op as usize], op));
-        match self.mountain.roles[op as usize] {
+        match self.object.roles[op as usize] {
             Role::Told | Role::Dropped => {}
             Role::Alike { class } => {
                 self.alike[class as usize].push(by_return);
@@ -177,17 +177,17 @@ impl Climber<'_> {
 
     /// Makes the next step, and lets those happen who waited for the height it leads to.
     fn step(&mut self) -> Option<()> {
-        let known = self.mountain.steps.get(self.next_step);
+        let known = self.object.steps.get(self.next_step);
         let (op, to) = match known.filter(|step| step.from == self.height) {
             Some(step) => {
                 self.next_step += 1;
                 (self.maker(step.by)?, step.to)
             }
-            None => (self.anybody()?, self.height + self.mountain.stride),
+            None => (self.anybody()?, self.height + self.object.stride),
         };
         self.height = to;
         self.place(op);
-        let next = self.mountain.steps.get(self.next_step);
+        let next = self.object.steps.get(self.next_step);
         if next.is_some_and(|step| step.from < to) {
             return None;
         }
@@ -213,8 +213,8 @@ impl Climber<'_> {
         {
             self.spares.pop();
         }
-        let is_below = self.next_step < self.mountain.steps.len();
-        let saves = self.mountain.saves && is_below && !self.free.is_empty();
+        let is_below = self.next_step < self.object.steps.len();
+        let saves = self.object.saves && is_below && !self.free.is_empty();
         // The heaps hold the places of returns in reverse, and nothing is less than something.
         if saves || self.free.peek() > self.spares.peek() {
             return self.free.pop().map(|Reverse((_, op))| op);
@@ -225,7 +225,7 @@ impl Climber<'_> {
     }
 
     fn spare_of(&mut self, op: u32) -> Option<&mut u32> {
-        match self.mountain.roles[op as usize] {
+        match self.object.roles[op as usize] {
             Role::Alike { class } => self.spare.get_mut(class as usize),
             _ => None,
         }
@@ -235,7 +235,7 @@ impl Climber<'_> {
         while let Some(&Reverse((height, op))) = self.waiting.peek()
             && height <= self.height
         {
-            let exactly = matches!(self.mountain.roles[op as usize], Role::Sees(_));
+            let exactly = matches!(self.object.roles[op as usize], Role::Sees(_));
             if exactly && height < self.height {
                 return None;
             }

@@ -1,18 +1,18 @@
 //! The ways of deciding one partition, the cheap ones first.
 //!
-//! A special algorithm, if the expert has one that covers the partition. Or else, round by round
+//! A special algorithm, if the object has one that covers the partition. Or else, round by round
 //! with more steps each time:
 //!
 //! 1. The search, depth first, on the partition as it is. Most histories are explained by nearly
 //!    the first order that is tried, and are done before anything clever was worth its cost.
-//! 2. The search that suits the object, if the expert has one that covers the partition.
+//! 2. The search that suits the object, if the object has one that covers the partition.
 //! 3. The search after simplification.
 //! 4. When that stalls, the [refutation](crate::decide::refutation) of a window that ends where it stalled.
-//! 5. Where outcomes are unknown, the search that [counts them](crate::search::search_thriftily).
+//! 5. Where outcomes are unknown, the search that [counts them](crate::search::search_priced).
 //! 6. From some round on, or when memory runs out, the search in breadth, which keeps little.
 
 use super::equal_timestamps;
-use super::hints::{Expert, Simplified};
+use super::hints::{Hints, Simplified};
 use super::refutation::Refuter;
 use crate::search::{
     Answer, Found, Limits, Prunings, Work, search, search_breadth, search_while_it_gets_on,
@@ -46,13 +46,13 @@ pub(crate) struct Result {
 }
 
 /// One partition, and what is known of its object.
-pub(crate) struct Ladder<'a, M: Model> {
+pub(crate) struct Portfolio<'a, M: Model> {
     pub(crate) model: &'a M,
-    pub(crate) expert: &'a dyn Expert<M>,
+    pub(crate) hints: &'a dyn Hints<M>,
     pub(crate) ops: &'a [Op<M::Input, M::Output>],
 }
 
-impl<M: Model> Ladder<'_, M> {
+impl<M: Model> Portfolio<'_, M> {
     /// How many steps each search has in a round.
     pub(crate) fn steps(&self, round: u32) -> u64 {
         let first = FIRST_ROUND + FIRST_ROUND_EACH * self.ops.len() as u64;
@@ -63,7 +63,7 @@ impl<M: Model> Ladder<'_, M> {
     /// Decides the partition with what a round may spend on each search, and on all together.
     /// Operations in the answer are named by their number in the history.
     pub(crate) fn decide(&self, round: u32, all: u64, limits: Limits<'_>) -> Result {
-        if let Some(decided) = equal_timestamps::decide(self.expert, self.model, self.ops) {
+        if let Some(decided) = equal_timestamps::decide(self.hints, self.model, self.ops) {
             let answer = decided.order.map_or(Answer::NoOrder, Answer::Order);
             let found = Found {
                 answer,
@@ -109,7 +109,7 @@ impl<M: Model> Ladder<'_, M> {
     /// The search that suits the object, if there is one.
     fn search_its_way(&self, limits: Limits<'_>) -> Option<Result> {
         let (found, algorithm) =
-            equal_timestamps::search(self.expert, self.model, self.ops, limits)?;
+            equal_timestamps::search(self.hints, self.model, self.ops, limits)?;
         Some(self.named(self.ops, found, algorithm))
     }
 
@@ -130,7 +130,7 @@ impl<M: Model> Ladder<'_, M> {
             model,
             ops,
             impossible,
-        } = self.expert.simplify(self.model, self.ops, limits.budget);
+        } = self.hints.simplify(self.model, self.ops, limits.budget);
         if let Some(op) = impossible {
             return Result {
                 found: Found {
@@ -142,9 +142,9 @@ impl<M: Model> Ladder<'_, M> {
         }
         let ops = without_unseen_reads(self.model, ops);
         let model = model.as_ref().unwrap_or(self.model);
-        let climb = Climb {
+        let searches = Searches {
             model,
-            expert: self.expert,
+            hints: self.hints,
             ops: &ops,
             all,
             limits,
@@ -153,7 +153,7 @@ impl<M: Model> Ladder<'_, M> {
             let place = ops.iter().position(|op| op.source == source)?;
             Some(narrow(place))
         });
-        let (found, algorithm) = climb.run(round, stalled_at);
+        let (found, algorithm) = searches.run(round, stalled_at);
         self.named(&ops, found, algorithm)
     }
 
@@ -174,9 +174,9 @@ impl<M: Model> Ladder<'_, M> {
 }
 
 /// The searches of a simplified partition in one round.
-struct Climb<'a, M: Model> {
+struct Searches<'a, M: Model> {
     model: &'a M,
-    expert: &'a dyn Expert<M>,
+    hints: &'a dyn Hints<M>,
     ops: &'a [Op<M::Input, M::Output>],
     /// The steps that all together may take.
     all: u64,
@@ -184,7 +184,7 @@ struct Climb<'a, M: Model> {
     limits: Limits<'a>,
 }
 
-impl<M: Model> Climb<'_, M> {
+impl<M: Model> Searches<'_, M> {
     /// Refutation, if it is known where a search stalled; search; refutation; counting; search in
     /// breadth.
     fn run(&self, round: u32, stalled_at: Option<u32>) -> (Found, Algorithm) {
@@ -249,7 +249,7 @@ impl<M: Model> Climb<'_, M> {
     fn refuter(&self) -> Refuter<'_, M> {
         Refuter {
             model: self.model,
-            expert: self.expert,
+            hints: self.hints,
             ops: self.ops,
         }
     }

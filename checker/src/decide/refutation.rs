@@ -22,9 +22,9 @@
 //!
 //! Where operations have unknown outcomes, each wrong answer may be explained by some of them, but
 //! not all wrong answers together. Then windows are also cut around the place of the stall, and
-//! those operations [counted](crate::search::search_thriftily).
+//! those operations [counted](crate::search::search_priced).
 //!
-//! The state at the cut is one that [`Expert::possible_states`] names, or one that the operations
+//! The state at the cut is one that [`Hints::possible_states`] names, or one that the operations
 //! of the window cannot tell from it, or one in which they can do no more; or the object gets there
 //! from one of these by what was open, which is optional in the window.
 
@@ -32,9 +32,9 @@ use std::iter;
 
 use testimony_history::Position;
 
-use super::hints::Expert;
+use super::hints::Hints;
 use super::stretch::Stretch;
-use crate::search::{Found, Limits, Prunings, Work, search_thriftily, sweep};
+use crate::search::{Found, Limits, Prunings, Work, search_priced, sweep};
 use crate::spec::model::Model;
 use crate::spec::partition::{Op, narrow, select};
 
@@ -63,7 +63,7 @@ type WindowSearch<M> = fn(
 /// A partition in which a window is looked for.
 pub(crate) struct Refuter<'a, M: Model> {
     pub(crate) model: &'a M,
-    pub(crate) expert: &'a dyn Expert<M>,
+    pub(crate) hints: &'a dyn Hints<M>,
     pub(crate) ops: &'a [Op<M::Input, M::Output>],
 }
 
@@ -86,7 +86,7 @@ impl<M: Model> Refuter<'_, M> {
     /// in which more operations may need to be explained by unknown ones than there are of these.
     pub(crate) fn outnumber(&self, near: u32, limits: Limits<'_>) -> Refutation {
         let unknown = self.ops.iter().filter(|op| op.returned.is_none()).count();
-        if unknown == 0 || !self.expert.saturates(self.model, self.ops) {
+        if unknown == 0 || !self.hints.saturates(self.model, self.ops) {
             return Refutation::default();
         }
         let returns = self.returns();
@@ -102,12 +102,12 @@ impl<M: Model> Refuter<'_, M> {
             steps: limits.steps / 2,
             ..limits
         };
-        let mut refutation = self.try_windows(&returns, windows, search_thriftily, half);
+        let mut refutation = self.try_windows(&returns, windows, search_priced, half);
         if refutation.refuted.is_none() {
             let steps = limits.steps.saturating_sub(refutation.work.steps);
             let start = vec![self.model.init()];
             let limits = Limits { steps, ..limits };
-            let found = search_thriftily(self.model, start, self.ops, Prunings::ALL, limits);
+            let found = search_priced(self.model, start, self.ops, Prunings::ALL, limits);
             refutation.work += found.work;
             refutation.refuted = found.refuted();
         }
@@ -177,7 +177,7 @@ impl<M: Model> Refuter<'_, M> {
         limits: Limits<'_>,
     ) -> Option<(Work, Option<u32>)> {
         let (window, numbers) = self.window(after, until);
-        let states = self.expert.possible_states(self.model, &window)?;
+        let states = self.hints.possible_states(self.model, &window)?;
         let found = search(self.model, states, &window.ops, Prunings::ALL, limits);
         let refuted = found.refuted().map(|op| numbers[op as usize]);
         Some((found.work, refuted))

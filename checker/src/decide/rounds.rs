@@ -2,14 +2,14 @@
 //!
 //! Partitions differ wildly in cost, and one illegal partition settles the verdict. So all are
 //! tried with a small step budget first, and those that are left again with four times as much. A
-//! round (see [`ladder`](crate::decide::portfolio)) is finished before it is judged, and of several illegal
+//! round (see [`portfolio`](crate::decide::portfolio)) is finished before it is judged, and of several illegal
 //! partitions the one with the fewest steps, then the smallest key, is taken: the answer does not
 //! depend on the number of threads.
 
 use std::collections::BTreeSet;
 
-use super::hints::Expert;
-use super::portfolio::{Ladder, Result};
+use super::hints::Hints;
+use super::portfolio::{Portfolio, Result};
 use crate::parallel;
 use crate::search::{Answer, Limits, Work};
 use crate::spec::budget::Budget;
@@ -34,14 +34,14 @@ pub(crate) enum Finding {
 }
 
 /// Partitions being decided.
-pub(crate) struct Trial<'a, M: Model> {
+pub(crate) struct Rounds<'a, M: Model> {
     pub(crate) model: &'a M,
-    pub(crate) expert: &'a dyn Expert<M>,
+    pub(crate) hints: &'a dyn Hints<M>,
     pub(crate) partitions: &'a [Partition<M::Input, M::Output>],
     pub(crate) budget: &'a Budget,
 }
 
-impl<M: Model> Trial<'_, M> {
+impl<M: Model> Rounds<'_, M> {
     /// Decides all partitions.
     pub(crate) fn run(&self) -> Outcome {
         let mut results: Vec<Option<Result>> = self.partitions.iter().map(|_| None).collect();
@@ -75,18 +75,18 @@ impl<M: Model> Trial<'_, M> {
             1
         };
         let decide = |part: usize, spent: u64, crowd| {
-            let ladder = Ladder {
+            let portfolio = Portfolio {
                 model: self.model,
-                expert: self.expert,
+                hints: self.hints,
                 ops: &self.partitions[part].ops,
             };
             let all = self.budget.steps.saturating_sub(spent);
             let limits = Limits {
-                steps: ladder.steps(round).min(all),
+                steps: portfolio.steps(round).min(all),
                 bytes: self.budget.bytes / crowd,
                 budget: self.budget,
             };
-            ladder.decide(round, all, limits)
+            portfolio.decide(round, all, limits)
         };
         let mut results = parallel::map(self.budget.threads, parts, |&part| {
             decide(part, spent[part].steps, crowd)

@@ -19,7 +19,7 @@ use crate::spec::verdict::Reason;
 pub(super) type Terms<M> = Arc<AsRegister<<M as Model>::Input, <M as Model>::Output>>;
 
 /// An object that is watched.
-pub(super) enum Object<M: Bundled> {
+pub(super) enum Key<M: Bundled> {
     ByZones(Terms<M>, Zoned),
     BySearch(Box<Watch<M>>, Numbers),
 }
@@ -27,30 +27,30 @@ pub(super) enum Object<M: Bundled> {
 /// An event: its number, and the caller's name for it.
 type At = (EventId, Origin);
 
-impl<M: Bundled> Object<M> {
+impl<M: Bundled> Key<M> {
     /// An object that nobody has called.
     pub(super) fn new(terms: Option<&Terms<M>>) -> Self {
         match terms {
             Some(terms) => {
                 let zoned = Zoned::new(terms.initial.clone());
-                Object::ByZones(Arc::clone(terms), zoned)
+                Key::ByZones(Arc::clone(terms), zoned)
             }
-            None => Object::BySearch(Box::new(Watch::new()), Numbers::default()),
+            None => Key::BySearch(Box::new(Watch::new()), Numbers::default()),
         }
     }
 
     pub(super) fn standing(&self) -> &Standing {
         match self {
-            Object::ByZones(..) => &Standing::Fine,
-            Object::BySearch(watch, _) => watch.standing(),
+            Key::ByZones(..) => &Standing::Fine,
+            Key::BySearch(watch, _) => watch.standing(),
         }
     }
 
     /// Whether an operation that hung for too long did return in the end.
     pub(super) fn is_late(&self) -> bool {
         match self {
-            Object::ByZones(_, zoned) => zoned.is_late(),
-            Object::BySearch(watch, numbers) => watch.is_late() || numbers.late,
+            Key::ByZones(_, zoned) => zoned.is_late(),
+            Key::BySearch(watch, numbers) => watch.is_late() || numbers.late,
         }
     }
 
@@ -62,38 +62,38 @@ impl<M: Bundled> Object<M> {
     /// Whether there is anything that catching up could find out.
     pub(super) fn lags(&self) -> bool {
         match self {
-            Object::ByZones(..) => false,
-            Object::BySearch(watch, _) => watch.lags(),
+            Key::ByZones(..) => false,
+            Key::BySearch(watch, _) => watch.lags(),
         }
     }
 
     /// Events that are held, or what takes their place.
     pub(super) fn held(&self) -> usize {
         match self {
-            Object::ByZones(_, zoned) => zoned.held(),
-            Object::BySearch(watch, _) => watch.held(),
+            Key::ByZones(_, zoned) => zoned.held(),
+            Key::BySearch(watch, _) => watch.held(),
         }
     }
 
     pub(super) fn configurations(&self) -> usize {
         match self {
-            Object::ByZones(_, zoned) => zoned.possible_values(),
-            Object::BySearch(watch, _) => watch.configurations(),
+            Key::ByZones(_, zoned) => zoned.possible_values(),
+            Key::BySearch(watch, _) => watch.configurations(),
         }
     }
 
     /// Bytes in use, apart from what values own.
     pub(super) fn bytes(&self) -> usize {
         match self {
-            Object::ByZones(_, zoned) => zoned.bytes(),
-            Object::BySearch(watch, numbers) => watch.bytes() + numbers.bytes(),
+            Key::ByZones(_, zoned) => zoned.bytes(),
+            Key::BySearch(watch, numbers) => watch.bytes() + numbers.bytes(),
         }
     }
 
     /// An operation is called, after the event `last`; answers its number. `after` is the number of
     /// an earlier one that the same process completes at the same time.
     pub(super) fn call(&mut self, input: M::Input, after: Option<u64>, last: EventId) -> u64 {
-        if let Object::ByZones(terms, zoned) = self {
+        if let Key::ByZones(terms, zoned) = self {
             let access = (terms.access)(&input);
             if let Some(op) = access.and_then(|access| zoned.call(access, after)) {
                 return op;
@@ -115,7 +115,7 @@ impl<M: Bundled> Object<M> {
         limits: &StreamLimits,
     ) {
         let mut illegal = false;
-        if let Object::ByZones(terms, zoned) = self {
+        if let Key::ByZones(terms, zoned) = self {
             let heard = match &outcome {
                 Outcome::Completed(output) => Outcome::Completed((terms.seen)(output.clone())),
                 Outcome::Failed => Outcome::Failed,
@@ -145,7 +145,7 @@ impl<M: Bundled> Object<M> {
 
     /// Lets reads go that have been open for too long, and gives up if that does not help.
     fn bound(&mut self, last: EventId, limits: &StreamLimits) {
-        let Object::ByZones(_, zoned) = self else {
+        let Key::ByZones(_, zoned) = self else {
             return;
         };
         while zoned.window() > limits.window / 2 && zoned.let_go() {}
@@ -159,8 +159,8 @@ impl<M: Bundled> Object<M> {
     /// Finds out whether everything so far is legal.
     pub(super) fn catch_up(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
         match self {
-            Object::ByZones(..) => {}
-            Object::BySearch(watch, _) => watch.catch_up(machine, limits),
+            Key::ByZones(..) => {}
+            Key::BySearch(watch, _) => watch.catch_up(machine, limits),
         }
     }
 
@@ -172,22 +172,22 @@ impl<M: Bundled> Object<M> {
     /// Moves to another machine.
     pub(super) fn move_to(&mut self, to: &mut Move<'_, M>) {
         match self {
-            Object::ByZones(..) => {}
-            Object::BySearch(watch, _) => watch.move_to(to),
+            Key::ByZones(..) => {}
+            Key::BySearch(watch, _) => watch.move_to(to),
         }
     }
 
     /// Hands over to the search, if that has not been done. All up to the event `last` is legal.
     fn by_search(&mut self, last: EventId) -> (&mut Watch<M>, &mut Numbers) {
-        if let Object::ByZones(terms, zoned) = self {
+        if let Key::ByZones(terms, zoned) = self {
             let (past, done) = zoned.past();
             let numbers = Numbers::after(zoned, &past, &done);
             let earlier = past.into_iter().map(|past| earlier(terms, past)).collect();
-            *self = Object::BySearch(Box::new(Watch::resume(earlier, last)), numbers);
+            *self = Key::BySearch(Box::new(Watch::resume(earlier, last)), numbers);
         }
         match self {
-            Object::BySearch(watch, numbers) => (watch, numbers),
-            Object::ByZones(..) => unreachable!("it has just been handed over"),
+            Key::BySearch(watch, numbers) => (watch, numbers),
+            Key::ByZones(..) => unreachable!("it has just been handed over"),
         }
     }
 }

@@ -4,7 +4,7 @@
 //! than anybody can keep although a judge who sees all operations decides at once: of a log whose
 //! appends are told no offset, each order of appends that overlap is a state until somebody reads
 //! them. So a stream remembers what it was told as long as that is little. A key that had to be
-//! given up, or that takes much to follow and little to judge, is judged whole ([`Trial`])
+//! given up, or that takes much to follow and little to judge, is judged whole ([`Rounds`])
 //! whenever it has grown by a part, and at the end; all judgements together cost some tens of
 //! times the last one. Which event made it illegal is found by bisection.
 
@@ -13,7 +13,7 @@ use testimony_history::{Answer, Call, Origin, Outcome, Position, Value};
 
 use super::watch::{Fate, Standing};
 use super::{EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched};
-use crate::decide::rounds::{Finding, Trial};
+use crate::decide::rounds::{Finding, Rounds};
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Bundled, canonical, owned_bytes};
@@ -325,13 +325,13 @@ impl<B: Bundled> Story<B> {
             key: None,
             ops: self.prefix(until),
         };
-        let trial = Trial {
+        let rounds = Rounds {
             model,
-            expert: &*B::expert(),
+            hints: &*B::hints(),
             partitions: &[partition],
             budget,
         };
-        match trial.run().finding {
+        match rounds.run().finding {
             Finding::Orders(_) => Ok(true),
             Finding::Illegal(..) => Ok(false),
             Finding::Undecided(why) => Err(why.reason),

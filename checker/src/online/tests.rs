@@ -126,7 +126,7 @@ impl<'a> Telling<'a> {
     }
 
     fn is_by_zones(&self) -> bool {
-        let by_zones = |object: &Object<Cell>| matches!(object, Object::ByZones(..));
+        let by_zones = |object: &Key<Cell>| matches!(object, Key::ByZones(..));
         self.keys.objects.iter().all(by_zones)
     }
 }
@@ -253,7 +253,7 @@ impl Register {
     }
 
     fn is_by_zones(&self) -> bool {
-        matches!(self.0.objects[0], Object::ByZones(..))
+        matches!(self.0.objects[0], Key::ByZones(..))
     }
 }
 

@@ -30,7 +30,7 @@ use walk::{End, MOST_OPEN, Walk};
 /// Shows that the operations have no order that begins in one of some states, or gives up. For
 /// models of which repeated operations lead to few states. Of the prunings two matter: the eager
 /// one, and that of operations that are alike.
-pub(crate) fn search_thriftily<M: Model>(
+pub(crate) fn search_priced<M: Model>(
     model: &M,
     starts: Vec<M::State>,
     ops: &[Op<M::Input, M::Output>],

@@ -5,7 +5,7 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
-use crate::check::recorded::RecordedCourt;
+use crate::check::recorded::RecordedJudge;
 use crate::objects::counter::model::{Counter, CounterInput, CounterOutput};
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::shrink::judge::Part;
@@ -42,8 +42,8 @@ fn answers<M: Model>(
 }
 
 fn parts<B: Bundled>(kind: Kind, history: &RecordedHistory) -> Vec<Part<B>> {
-    let court = RecordedCourt::<B>::new(kind, None);
-    court.and_then(|court| court.split(history)).unwrap()
+    let judge = RecordedJudge::<B>::new(kind, None);
+    judge.and_then(|judge| judge.split(history)).unwrap()
 }
 
 fn agrees<B: Bundled>(kind: Kind, history: &RecordedHistory, seed: u64) {
@@ -264,10 +264,10 @@ fn the_search_in_breadth_finds_its_way_back_through_a_long_history() {
         let read = history.invoke(0, CounterInput::Read);
         history.complete(read, CounterOutput::Value(130 * (round + 1)));
     }
-    let court = crate::shrink::judge::TypedCourt {
+    let judge = crate::shrink::judge::TypedJudge {
         model: &Counter::new(0),
     };
-    let parts = court.split(&history.finish());
+    let parts = judge.split(&history.finish());
     let [deep, wide] = answers(&Counter::new(0), &parts[0].ops, Prunings::ALL);
     for answer in [deep, wide] {
         let Answer::Order(order) = answer else {
@@ -308,8 +308,8 @@ fn looking_ahead_saves_most_of_the_steps_where_texts_grow() {
     for wrong in [false, true] {
         let history = appending(5, wrong);
         let model = Cell::default();
-        let court = crate::shrink::judge::TypedCourt { model: &model };
-        let ops = &court.split(&history)[0].ops;
+        let judge = crate::shrink::judge::TypedJudge { model: &model };
+        let ops = &judge.split(&history)[0].ops;
         let budget = Budget::for_tests();
         let limits = Limits {
             steps: budget.steps,

@@ -1,5 +1,5 @@
 //! Judging histories of one kind: typed ones by a model, recorded ones by a bundled model.
-//! Deciding, shrinking and explaining all ask a court, so that what shrinks is what was recorded.
+//! Deciding, shrinking and explaining all ask a judge, so that what shrinks is what was recorded.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -10,8 +10,8 @@ use testimony_history::{History, Operation, Outcome, Position, Value};
 
 use super::reductions::{Anchor, Relaxed};
 use crate::decide::equal_timestamps;
-use crate::decide::hints::{Expert, Layman};
-use crate::decide::rounds::{Finding, Trial};
+use crate::decide::hints::{Hints, NoHints};
+use crate::decide::rounds::{Finding, Rounds};
 use crate::explain::Explanation;
 use crate::objects::log::shrink::folding::Folded;
 use crate::search::{Found, Limits, Prunings, Work};
@@ -24,11 +24,11 @@ use crate::spec::witness::verify_witness;
 use crate::{explain, search};
 
 /// Judges histories with inputs `I` and outputs `O`.
-pub(crate) trait Court<I, O> {
+pub(crate) trait Judge<I, O> {
     /// The part of the object that an operation touches.
     fn key(&self, input: &I) -> Option<Value>;
     /// Decides a history; an error says why nobody can.
-    fn rule(&self, history: &History<I, O>, budget: &Budget) -> Result<Ruling, String>;
+    fn solve(&self, history: &History<I, O>, budget: &Budget) -> Result<Solution, String>;
     /// Replays a witness.
     fn verify(&self, history: &History<I, O>, witness: &Witness) -> Result<(), String>;
     /// Whether a completed operation changes no state.
@@ -133,16 +133,16 @@ pub(crate) trait Court<I, O> {
     ) -> Explanation;
 }
 
-/// What a court decided.
-pub(crate) struct Ruling {
-    pub(crate) decision: Ruled,
+/// What a judge decided.
+pub(crate) struct Solution {
+    pub(crate) decision: Solved,
     pub(crate) work: Work,
     pub(crate) algorithms: BTreeSet<Algorithm>,
     pub(crate) partitions: usize,
 }
 
 /// The decision itself; operations by number in the history.
-pub(crate) enum Ruled {
+pub(crate) enum Solved {
     Orders(Vec<(Option<Value>, Vec<u32>)>),
     /// The partition with this key has none. The operation whose return nothing gets past, if it is
     /// known.
@@ -151,22 +151,22 @@ pub(crate) enum Ruled {
 }
 
 /// Judges typed histories.
-pub(crate) struct TypedCourt<'m, M: Model> {
+pub(crate) struct TypedJudge<'m, M: Model> {
     pub(crate) model: &'m M,
 }
 
 /// A part of a history in the terms of a model.
 pub(crate) type Part<M> = Partition<<M as Model>::Input, <M as Model>::Output>;
 
-pub(crate) fn rule<M: Model>(
+pub(crate) fn solve<M: Model>(
     model: &M,
-    expert: &dyn Expert<M>,
+    hints: &dyn Hints<M>,
     partitions: &[Partition<M::Input, M::Output>],
     budget: &Budget,
-) -> Ruling {
-    let outcome = Trial {
+) -> Solution {
+    let outcome = Rounds {
         model,
-        expert,
+        hints,
         partitions,
         budget,
     }
@@ -175,13 +175,13 @@ pub(crate) fn rule<M: Model>(
     let decision = match outcome.finding {
         Finding::Orders(orders) => {
             let named = orders.into_iter().enumerate();
-            Ruled::Orders(named.map(|(part, order)| (key(part), order)).collect())
+            Solved::Orders(named.map(|(part, order)| (key(part), order)).collect())
         }
-        Finding::Illegal(part, furthest) => Ruled::Illegal(key(part), furthest),
-        Finding::Undecided(why) => Ruled::Undecided(why),
+        Finding::Illegal(part, furthest) => Solved::Illegal(key(part), furthest),
+        Finding::Undecided(why) => Solved::Undecided(why),
     };
     let (work, algorithms) = (outcome.work, outcome.algorithms);
-    Ruling {
+    Solution {
         decision,
         work,
         algorithms,
@@ -193,14 +193,14 @@ pub(crate) fn rule<M: Model>(
 /// nobody learnt do not either.
 pub(crate) fn left_by<M: Model>(
     model: &M,
-    expert: &dyn Expert<M>,
+    hints: &dyn Hints<M>,
     partitions: &[Partition<M::Input, M::Output>],
     operations: usize,
     budget: &Budget,
 ) -> Vec<bool> {
     let mut matters = vec![false; operations];
     for partition in partitions {
-        for op in expert.simplify(model, &partition.ops, budget).ops {
+        for op in hints.simplify(model, &partition.ops, budget).ops {
             let unseen = op.returned.is_none() && model.is_pure(&op.input, None);
             matters[op.source as usize] = !unseen;
         }
@@ -210,7 +210,7 @@ pub(crate) fn left_by<M: Model>(
 
 pub(crate) fn judge_again<M: Model>(
     model: &M,
-    expert: &dyn Expert<M>,
+    hints: &dyn Hints<M>,
     partitions: &[Partition<M::Input, M::Output>],
     by: ConfirmedBy,
     limits: Limits<'_>,
@@ -219,18 +219,18 @@ pub(crate) fn judge_again<M: Model>(
         return None;
     };
     if by == ConfirmedBy::Search {
-        let found = equal_timestamps::search_plainly(expert, model, ops, limits);
+        let found = equal_timestamps::search_plainly(hints, model, ops, limits);
         if let Some(found) = found.filter(|found| found.is_decided()) {
             return Some(found);
         }
     }
-    let abstracted = expert.abstracted(model, ops);
+    let abstracted = hints.abstracted(model, ops);
     let model = abstracted.as_ref().unwrap_or(model);
     Some(match by {
         ConfirmedBy::Search => search::search_breadth(model, ops, Prunings::PLAIN, limits),
         ConfirmedBy::PrunedSearch => search::search_breadth(model, ops, Prunings::ALL, limits),
-        ConfirmedBy::ThriftySearch if expert.saturates(model, ops) => {
-            search::search_thriftily(model, vec![model.init()], ops, Prunings::NONE, limits)
+        ConfirmedBy::ThriftySearch if hints.saturates(model, ops) => {
+            search::search_priced(model, vec![model.init()], ops, Prunings::NONE, limits)
         }
         ConfirmedBy::ThriftySearch | ConfirmedBy::Oracle | ConfirmedBy::Finder => {
             Found::gave_up(None, Reason::Steps)
@@ -238,7 +238,7 @@ pub(crate) fn judge_again<M: Model>(
     })
 }
 
-impl<M: Model> TypedCourt<'_, M> {
+impl<M: Model> TypedJudge<'_, M> {
     /// The history, cut by key.
     pub(crate) fn split(
         &self,
@@ -259,18 +259,18 @@ impl<M: Model> TypedCourt<'_, M> {
     }
 }
 
-impl<M: Model> Court<M::Input, M::Output> for TypedCourt<'_, M> {
+impl<M: Model> Judge<M::Input, M::Output> for TypedJudge<'_, M> {
     fn key(&self, input: &M::Input) -> Option<Value> {
         self.model.key(input)
     }
 
-    fn rule(
+    fn solve(
         &self,
         history: &History<M::Input, M::Output>,
         budget: &Budget,
-    ) -> Result<Ruling, String> {
+    ) -> Result<Solution, String> {
         malformed(history).map_or(Ok(()), Err)?;
-        Ok(rule(self.model, &Layman, &self.split(history), budget))
+        Ok(solve(self.model, &NoHints, &self.split(history), budget))
     }
 
     fn verify(
@@ -291,7 +291,7 @@ impl<M: Model> Court<M::Input, M::Output> for TypedCourt<'_, M> {
     fn matters(&self, history: &History<M::Input, M::Output>, budget: &Budget) -> Vec<bool> {
         left_by(
             self.model,
-            &Layman,
+            &NoHints,
             &self.split(history),
             history.operations().len(),
             budget,
@@ -343,7 +343,7 @@ impl<M: Model> Court<M::Input, M::Output> for TypedCourt<'_, M> {
         by: ConfirmedBy,
         limits: Limits<'_>,
     ) -> Option<Found> {
-        judge_again(self.model, &Layman, &self.split(history), by, limits)
+        judge_again(self.model, &NoHints, &self.split(history), by, limits)
     }
 
     fn sentence(

@@ -24,7 +24,7 @@
 //! - All others are dropped at once where one cannot be true whatever they did; see
 //!   [`divisor`](crate::objects::counter::divisor).
 //! - An unknown operation that no other can notice is dropped, and so is one beside which there are
-//!   enough others like it; each model's expert proves that.
+//!   enough others like it; each object proves that.
 //!
 //! An unknown operation that could happen and would not help is kept, though what is left is
 //! illegal without it too. Take a queue that was given 1, then perhaps 2, and gave 2: without the
@@ -41,7 +41,7 @@ mod tests;
 use rustc_hash::FxHashSet;
 use testimony_history::{History, Operation, Outcome, Position};
 
-use super::judge::{Court, Ruled};
+use super::judge::{Judge, Solved};
 use super::reductions::{Anchor, Relaxed};
 use super::select;
 use crate::objects::log::shrink::folding::JOINED;
@@ -105,7 +105,7 @@ enum Forget {
 
 /// A history being shrunk.
 pub(super) struct Shrinker<'a, I, O> {
-    court: &'a dyn Court<I, O>,
+    judge: &'a dyn Judge<I, O>,
     budget: &'a Budget,
     spent: u64,
     /// What all phases have spent, and may spend.
@@ -117,7 +117,7 @@ pub(super) struct Shrinker<'a, I, O> {
     steps_each: u64,
     steps_all: u64,
     /// What is left; known to be illegal.
-    exhibits: Vec<Operation<I, O>>,
+    current: Vec<Operation<I, O>>,
     notes: Vec<Note>,
     anchor: Option<u64>,
     /// The end of a prefix that is probably illegal.
@@ -125,18 +125,18 @@ pub(super) struct Shrinker<'a, I, O> {
 }
 
 impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
-    /// To shrink operations of one key that the court found illegal.
+    /// To shrink operations of one key that the judge found illegal.
     pub(super) fn new(
-        court: &'a dyn Court<I, O>,
+        judge: &'a dyn Judge<I, O>,
         budget: &'a Budget,
-        exhibits: Vec<Operation<I, O>>,
+        current: Vec<Operation<I, O>>,
         until: Option<Position>,
     ) -> Self {
         let (steps_each, steps_all) = (u64::MAX, u64::MAX);
         let (notes, anchor) = (Vec::new(), None);
-        let most = MOST.max(exhibits.len() as u64 * STEPS_PER_OPERATION * LOCALIZE);
+        let most = MOST.max(current.len() as u64 * STEPS_PER_OPERATION * LOCALIZE);
         Shrinker {
-            court,
+            judge,
             budget,
             spent: 0,
             spent_in_all: 0,
@@ -146,7 +146,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             searched_most: SEARCHED_MOST.min(budget.steps.saturating_mul(TIMES_FIRST_ALL)),
             steps_each,
             steps_all,
-            exhibits,
+            current,
             notes,
             anchor,
             until,
@@ -155,10 +155,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// What is left in the end, and what was relaxed.
     pub(super) fn shrink(mut self) -> Shrunk<I, O> {
-        if let Some(place) = self.court.self_contradictory(&self.exhibits) {
+        if let Some(place) = self.judge.self_contradictory(&self.current) {
             self.accept(vec![Operation {
                 after: None,
-                ..self.exhibits[place].clone()
+                ..self.current[place].clone()
             }]);
         }
         let Some(whole) = self.take_leap() else {
@@ -179,7 +179,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn shrink_all(&mut self) -> Shrunk<I, O> {
-        if self.exhibits.len() > LONG {
+        if self.current.len() > LONG {
             self.localize();
         }
         self.shrink_nearby()
@@ -191,7 +191,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             return self.shrunk();
         };
         self.steps_each = STEPS_EACH.max(first.saturating_mul(TIMES_FIRST));
-        let folding = if self.court.folds() { FOLDING } else { 1 };
+        let folding = if self.judge.folds() { FOLDING } else { 1 };
         self.steps_all = STEPS_ALL.max(first.saturating_mul(TIMES_FIRST_ALL * folding));
         self.afresh().take_suspects();
         self.afresh().excerpt();
@@ -201,7 +201,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.afresh().cut();
         self.afresh().start_late();
         let start = self.shrunk();
-        if self.exhibits.len() > HOPELESS {
+        if self.current.len() > HOPELESS {
             return start;
         }
         self.afresh().relax();
@@ -209,26 +209,26 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         // What begins at the beginning is easier to follow than a start in the middle, unless long,
         // or about one element: of that two answers are enough, whatever it was before.
         let is_brief = from_start.operations.len() <= SMALL && from_start.anchor.is_none();
-        if is_brief && self.court.only_element(&from_start.operations).is_none() {
+        if is_brief && self.judge.only_element(&from_start.operations).is_none() {
             return from_start;
         }
         self.go_back_to(start);
         if self.afresh().anchor() {
             self.relax();
         }
-        let anchored = self.exhibits.len() < from_start.operations.len();
+        let anchored = self.current.len() < from_start.operations.len();
         if anchored { self.shrunk() } else { from_start }
     }
 
     fn go_back_to(&mut self, earlier: Shrunk<I, O>) {
-        (self.exhibits, self.notes) = (earlier.operations, earlier.notes);
+        (self.current, self.notes) = (earlier.operations, earlier.notes);
         self.anchor = earlier.anchor;
     }
 
     /// What it takes to find all that is left illegal, without a limit; `None` if it was stopped.
     fn judged_again(&mut self) -> Option<u64> {
         self.without_limits();
-        let all = History::from_operations(self.exhibits.clone());
+        let all = History::from_operations(self.current.clone());
         let is_illegal = !self.budget.stopped() && self.is_illegal(&all);
         is_illegal.then_some(self.spent)
     }
@@ -244,7 +244,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn shrunk(&self) -> Shrunk<I, O> {
-        let (operations, notes) = (self.exhibits.clone(), self.notes.clone());
+        let (operations, notes) = (self.current.clone(), self.notes.clone());
         Shrunk {
             operations,
             notes,
@@ -254,12 +254,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     fn relax(&mut self) {
         while !self.is_tired() {
-            let before = self.exhibits.clone();
-            let (fewer, notes) = self.fewer(&self.exhibits);
-            self.exhibits = fewer;
+            let before = self.current.clone();
+            let (fewer, notes) = self.fewer(&self.current);
+            self.current = fewer;
             self.notes.extend(notes);
             // What is certain can be folded, what is open often cannot.
-            if self.court.folds() {
+            if self.judge.folds() {
                 self.relax_groups(Forget::Answer);
                 self.fold();
             }
@@ -268,7 +268,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             self.weaken_each();
             self.cut();
             self.fold();
-            if self.exhibits == before {
+            if self.current == before {
                 return;
             }
         }
@@ -290,7 +290,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         if !self.is_illegal(&history) {
             return None;
         }
-        let before = std::mem::replace(&mut self.exhibits, history.into_operations());
+        let before = std::mem::replace(&mut self.current, history.into_operations());
         self.note_opened(&before);
         Some(before)
     }
@@ -310,21 +310,21 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             threads: 1,
             ..self.budget.clone()
         };
-        let Ok(ruling) = self.court.rule(history, &budget) else {
+        let Ok(solution) = self.judge.solve(history, &budget) else {
             return false;
         };
-        let steps = ruling.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
+        let steps = solution.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
         self.spent += steps;
         self.spent_in_all += steps;
-        self.searched += ruling.work.steps;
-        matches!(ruling.decision, Ruled::Illegal(..))
+        self.searched += solution.work.steps;
+        matches!(solution.decision, Solved::Illegal(..))
     }
 
     fn note_opened(&mut self, before: &[Operation<I, O>]) {
         let was_open = |op: &&Operation<I, O>| op.outcome == Outcome::Unknown;
         let index = |op: &Operation<I, O>| op.call.index;
         let before: FxHashSet<u64> = before.iter().filter(was_open).map(index).collect();
-        let opened = self.exhibits.iter().filter(was_open).map(index);
+        let opened = self.current.iter().filter(was_open).map(index);
         let opened = opened.filter(|index| !before.contains(index));
         self.notes.extend(opened.map(|operation| Note {
             operation,
@@ -336,7 +336,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// shorter one. Most often it ends near the end, so ever more is cut off until too much is, and
     /// then the place is found by bisection.
     fn cut(&mut self) {
-        let mut ends: Vec<Position> = self.exhibits.iter().filter_map(|op| op.returned).collect();
+        let mut ends: Vec<Position> = self.current.iter().filter_map(|op| op.returned).collect();
         ends.sort_unstable();
         ends.dedup();
         let (mut legal, mut illegal, mut step) = (0, ends.len(), 1);
@@ -355,24 +355,24 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         };
         // What was called after the last return, and never returned, goes too.
         let prefix = self.prefix(end);
-        if prefix.len() < self.exhibits.len() || illegal < ends.len() {
+        if prefix.len() < self.current.len() || illegal < ends.len() {
             self.accept(prefix);
         }
     }
 
     fn prefix(&self, until: Position) -> Vec<Operation<I, O>> {
-        prefix(&self.exhibits, until, |op| self.court.is_pure(op))
+        prefix(&self.current, until, |op| self.judge.is_pure(op))
     }
 
     /// Starts at the last operation after which the state is known and the rest is still illegal.
     /// Whether there is one.
     fn anchor(&mut self) -> bool {
-        let only = self.court.only_element(&self.exhibits);
-        for place in (0..self.exhibits.len()).rev() {
+        let only = self.judge.only_element(&self.current);
+        for place in (0..self.current.len()).rev() {
             if self.is_tired() {
                 return false;
             }
-            if let Some(anchor) = self.court.anchor(&self.exhibits[place], only.as_ref())
+            if let Some(anchor) = self.judge.anchor(&self.current[place], only.as_ref())
                 && self.start_at(place, &anchor)
             {
                 return true;
@@ -384,8 +384,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// Starts at an anchor, if what follows is illegal.
     fn start_at(&mut self, place: usize, anchor: &Anchor<I, O>) -> bool {
         let anchored = self.anchored_at(place, anchor);
-        let operation = self.exhibits[place].call.index;
-        if anchored.len() >= self.exhibits.len() || !self.accept(anchored) {
+        let operation = self.current[place].call.index;
+        if anchored.len() >= self.current.len() || !self.accept(anchored) {
             return false;
         }
         if let Anchor::State(weaker) = anchor {
@@ -404,22 +404,22 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             returned,
             call,
             ..
-        } = &self.exhibits[place];
+        } = &self.current[place];
         let overlaps = |op: &Operation<I, O>| {
             op.returned.is_some() && Some(op.called) <= *returned && op.call != *call
         };
         let keep: Vec<bool> = self
-            .exhibits
+            .current
             .iter()
             .enumerate()
             .map(|(other, op)| match anchor {
                 Anchor::Start if other == place => false,
                 _ if other == place => true,
                 _ if op.returned.is_some_and(|end| end < *called) => false,
-                _ => !(overlaps(op) && self.court.is_pure(op)),
+                _ => !(overlaps(op) && self.judge.is_pure(op)),
             })
             .collect();
-        let mut anchored = select(&self.exhibits, &keep);
+        let mut anchored = select(&self.current, &keep);
         for operation in &mut anchored {
             match anchor {
                 Anchor::State(weaker) if operation.call == *call => {
@@ -427,7 +427,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                     operation.outcome = weaker.outcome.clone();
                 }
                 _ if !overlaps(operation) => {}
-                Anchor::State(_) if let Some(outcome) = self.court.anywhere(operation) => {
+                Anchor::State(_) if let Some(outcome) = self.judge.anywhere(operation) => {
                     operation.outcome = outcome;
                 }
                 _ => open(operation),
@@ -439,7 +439,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// Without the unknown operations that nobody can notice.
     fn noticed(&self, operations: &[Operation<I, O>]) -> Vec<Operation<I, O>> {
         let history = History::from_operations(operations.to_vec());
-        let matters = self.court.matters(&history, self.budget);
+        let matters = self.judge.matters(&history, self.budget);
         let keep: Vec<bool> = operations
             .iter()
             .zip(matters)
@@ -450,11 +450,11 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Drops pure operations and relaxes others, in ever smaller groups.
     fn relax_groups(&mut self, forget: Forget) {
-        let mut size = self.exhibits.len().div_ceil(2).max(1);
+        let mut size = self.current.len().div_ceil(2).max(1);
         loop {
             let mut start = 0;
-            while start < self.exhibits.len() && !self.is_tired() {
-                let end = (start + size).min(self.exhibits.len());
+            while start < self.current.len() && !self.is_tired() {
+                let end = (start + size).min(self.current.len());
                 if !self.relax_group(start..end, forget) {
                     start += size;
                 }
@@ -469,8 +469,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// Relaxes a group of operations if that leaves the whole illegal. Whether any was left out, so
     /// that the group's place is taken by others.
     fn relax_group(&mut self, group: std::ops::Range<usize>, forget: Forget) -> bool {
-        let count = self.exhibits.len();
-        let mut relaxed = self.exhibits.clone();
+        let count = self.current.len();
+        let mut relaxed = self.current.clone();
         let mut keep = vec![true; count];
         let mut any = false;
         let mut notes = Vec::new();
@@ -480,7 +480,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                 continue;
             }
             // One that is dropped still hands on whom it came after.
-            if self.court.is_pure(&relaxed[place]) {
+            if self.judge.is_pure(&relaxed[place]) {
                 keep[place] = false;
             } else if forget == Forget::Outcome && self.stands_for_others(&relaxed[place]) {
                 // Once it is open it may be too much to have come before a read, and be left out.
@@ -488,7 +488,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                 continue;
             } else if forget == Forget::Outcome {
                 open(&mut relaxed[place]);
-            } else if let Some(weaker) = self.court.weaker(&relaxed[place]).pop() {
+            } else if let Some(weaker) = self.judge.weaker(&relaxed[place]).pop() {
                 notes.push(weaken(&mut relaxed[place], weaker));
             } else {
                 continue;
@@ -509,18 +509,18 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         if accepted {
             self.notes.extend(notes);
         }
-        accepted && self.exhibits.len() < count
+        accepted && self.current.len() < count
     }
 
     /// Takes unknown operations as ones that need nobody before them, where that leaves fewer.
     fn loosen_each(&mut self) {
-        let indices: Vec<u64> = self.exhibits.iter().map(|op| op.call.index).collect();
+        let indices: Vec<u64> = self.current.iter().map(|op| op.call.index).collect();
         for index in indices {
             if let Some(place) = self.place_of(index)
-                && let Some(looser) = self.court.looser(&self.exhibits[place])
+                && let Some(looser) = self.judge.looser(&self.current[place])
                 && !self.is_tired()
             {
-                let mut operations = self.exhibits.clone();
+                let mut operations = self.current.clone();
                 let note = weaken(&mut operations[place], looser);
                 let left = self.noticed(&operations);
                 if left.len() < operations.len() && self.accept(left) {
@@ -532,22 +532,20 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Where the operation is that was called at this index, if it is left.
     fn place_of(&self, index: u64) -> Option<usize> {
-        let mut exhibits = self.exhibits.iter();
-        exhibits.position(|op| op.call.index == index)
+        let mut current = self.current.iter();
+        current.position(|op| op.call.index == index)
     }
 
     /// Whether an operation is not the one that all others are seen from.
     fn is_free(&self, place: usize) -> bool {
-        Some(self.exhibits[place].call.index) != self.anchor
+        Some(self.current[place].call.index) != self.anchor
     }
 
     /// Whether an operation is one of several that were recorded as one, but not the first. No file
     /// can say of one that is open that it came after others that lasted as long.
     fn is_of_a_drain(&self, place: usize) -> bool {
-        let operation = &self.exhibits[place];
-        let before = operation
-            .after
-            .map(|before| &self.exhibits[before as usize]);
+        let operation = &self.current[place];
+        let before = operation.after.map(|before| &self.current[before as usize]);
         let line = operation.call.line;
         line != 0 && before.is_some_and(|before| before.call.line == line)
     }
@@ -559,15 +557,15 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn weaken_each(&mut self) {
-        for place in 0..self.exhibits.len() {
+        for place in 0..self.current.len() {
             if self.is_tired() {
                 return;
             }
             if !self.is_free(place) {
                 continue;
             }
-            for weaker in self.court.weaker(&self.exhibits[place]) {
-                let mut operations = self.exhibits.clone();
+            for weaker in self.judge.weaker(&self.current[place]) {
+                let mut operations = self.current.clone();
                 let note = weaken(&mut operations[place], weaker);
                 if self.accept(operations) {
                     self.notes.push(note);

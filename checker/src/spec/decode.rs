@@ -15,7 +15,7 @@ use super::keyed::KeyedInput;
 use super::model::Model;
 use super::verdict::Witness;
 use super::witness::{Meaning, WitnessError, replay_witness};
-use crate::decide::hints::{Expert, Layman};
+use crate::decide::hints::{Hints, NoHints};
 use crate::online::register::AsRegister;
 
 /// Where an operation stands among the others of its object, while a history is being written.
@@ -77,8 +77,8 @@ pub(crate) trait Bundled: Model + Clone + 'static {
         None
     }
     /// What is known of the model beyond its steps.
-    fn expert() -> Box<dyn Expert<Self>> {
-        Box::new(Layman)
+    fn hints() -> Box<dyn Hints<Self>> {
+        Box::new(NoHints)
     }
 }
 

@@ -9,9 +9,9 @@ use testimony_history::compact::{CompactHistory, Fate, NEVER, Row};
 
 use super::replay;
 use crate::check::in_the_file;
-use crate::check::recorded::RecordedCourt;
+use crate::check::recorded::RecordedJudge;
 use crate::decide::keys::Keys;
-use crate::shrink::judge::{Part, Ruled, Ruling};
+use crate::shrink::judge::{Part, Solution, Solved};
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Bundled, decode_row, for_bundled};
 use crate::spec::partition::{Op, Partition, malformed, too_many};
@@ -46,36 +46,40 @@ impl<'a> Rest<'a> {
 
     /// Decides them. Orders are by number in the history, and have been replayed; an operation that
     /// nothing gets past is by place in `numbers`.
-    pub(super) fn rule(&self, initial: Option<&Value>, budget: &Budget) -> Result<Ruling, Reason> {
-        for_bundled!(self.history.model(), B => self.rule_by::<B>(initial, budget))
-    }
-
-    fn rule_by<B: Bundled>(
+    pub(super) fn solve(
         &self,
         initial: Option<&Value>,
         budget: &Budget,
-    ) -> Result<Ruling, Reason> {
-        let court = RecordedCourt::<B>::new(self.history.model(), initial);
-        let court = court.map_err(Reason::NotCovered)?;
-        let mut ruling = {
+    ) -> Result<Solution, Reason> {
+        for_bundled!(self.history.model(), B => self.solve_by::<B>(initial, budget))
+    }
+
+    fn solve_by<B: Bundled>(
+        &self,
+        initial: Option<&Value>,
+        budget: &Budget,
+    ) -> Result<Solution, Reason> {
+        let judge = RecordedJudge::<B>::new(self.history.model(), initial);
+        let judge = judge.map_err(Reason::NotCovered)?;
+        let mut solution = {
             let parts = self.parts::<B>().map_err(Reason::NotCovered)?;
-            court.rule_on(&parts, budget)
+            judge.solve_parts(&parts, budget)
         };
-        match &mut ruling.decision {
-            Ruled::Orders(orders) => {
+        match &mut solution.decision {
+            Solved::Orders(orders) => {
                 for place in orders.iter_mut().flat_map(|(_, order)| order) {
                     *place = self.numbers[*place as usize];
                 }
-                let replayed = replay::objects(court.object(), self.history, &self.numbers, orders);
+                let replayed = replay::objects(judge.object(), self.history, &self.numbers, orders);
                 replayed.map_err(|error| Reason::EvidenceFailed(error.to_string()))?;
             }
-            Ruled::Undecided(why) => {
+            Solved::Undecided(why) => {
                 let whole = self.history.select(&self.numbers);
-                *why = in_the_file(why.clone(), &court, &whole);
+                *why = in_the_file(why.clone(), &judge, &whole);
             }
-            Ruled::Illegal(..) => {}
+            Solved::Illegal(..) => {}
         }
-        Ok(ruling)
+        Ok(solution)
     }
 
     /// The operations by key, smallest key first, as judges take them.

@@ -4,7 +4,7 @@
 //! there, then each answer has seen a beginning of it. What is asked of an answer is then asked of
 //! the length of that beginning.
 
-use super::{Act, Growing, Sight};
+use super::{Act, Growing, Observation};
 use crate::objects::register::consistency::versions::{DAWN, Moment};
 use crate::sorting::Sorting;
 
@@ -23,10 +23,10 @@ impl Places {
         let initial = key.log?;
         let told = key.acts.iter().filter(|act| act.end.is_some());
         let hidden = |act: &Act| match &act.sight {
-            Sight::Hidden | Sight::Wrong { .. } => true,
+            Observation::Hidden | Observation::Wrong { .. } => true,
             // An append of a hidden element says where that one is.
-            Sight::Shown(shown) => shown.hides || (act.puts && act.entry.is_none()),
-            Sight::Nothing => false,
+            Observation::Shown(shown) => shown.hides || (act.puts && act.entry.is_none()),
+            Observation::Nothing => false,
         };
         if told.clone().any(hidden) {
             return None;

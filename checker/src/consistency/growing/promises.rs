@@ -22,7 +22,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
 use super::places::Places;
-use super::{Act, Growing, Shown, Sight};
+use super::{Act, Growing, Observation, Shown};
 use crate::consistency::Doubt;
 use crate::consistency::tally::{
     MONOTONIC_READS, MONOTONIC_WRITES, READ_YOUR_WRITES, SEQUENTIAL, Tally, WRITES_FOLLOW_READS,
@@ -128,9 +128,9 @@ impl<'a> Judge<'a> {
     fn hide(&mut self) {
         let partial = self.key.log.is_some() && self.places.is_none();
         let hides = |act: &&Act| match &act.sight {
-            Sight::Nothing => false,
-            Sight::Hidden | Sight::Wrong { .. } => true,
-            Sight::Shown(shown) => shown.hides || (partial && shown.all.is_none()),
+            Observation::Nothing => false,
+            Observation::Hidden | Observation::Wrong { .. } => true,
+            Observation::Shown(shown) => shown.hides || (partial && shown.all.is_none()),
         };
         let hidden = self.key.acts.iter().filter(hides).count() as u64;
         for promise in SESSION_GUARANTEES {
@@ -333,7 +333,7 @@ impl<'a> Judge<'a> {
 
     /// Whether sequential consistency was neither proven nor found broken.
     fn is_open(&mut self, explained: bool) -> bool {
-        let wrong = |act: &Act| act.sight == Sight::Wrong { ever: true };
+        let wrong = |act: &Act| act.sight == Observation::Wrong { ever: true };
         if let Some(act) = self.key.acts.iter().position(wrong) {
             self.found(SEQUENTIAL, &[narrow(act)], false);
         }

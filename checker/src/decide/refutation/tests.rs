@@ -7,13 +7,13 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
-use crate::check::recorded::RecordedCourt;
-use crate::decide::rounds::{Finding, Trial};
+use crate::check::recorded::RecordedJudge;
+use crate::decide::rounds::{Finding, Rounds};
 use crate::objects::counter::model::{Counter, CounterInput, CounterOutput};
 use crate::objects::register::model::Cell;
 use crate::search::{Answer, search};
 use crate::seeds::seeds;
-use crate::shrink::judge::TypedCourt;
+use crate::shrink::judge::TypedJudge;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Bundled, for_bundled};
@@ -47,9 +47,9 @@ fn prepared<B: Bundled>(
     history: &RecordedHistory,
 ) -> Option<(B, Part<B>)> {
     let model = B::starting_as(Some(initial)).unwrap();
-    let court = RecordedCourt::<B>::new(kind, Some(initial)).unwrap();
-    let mut part = court.split(history).unwrap().pop()?;
-    let simplified = B::expert().simplify(&model, &part.ops, &Budget::for_tests());
+    let judge = RecordedJudge::<B>::new(kind, Some(initial)).unwrap();
+    let mut part = judge.split(history).unwrap().pop()?;
+    let simplified = B::hints().simplify(&model, &part.ops, &Budget::for_tests());
     part.ops = simplified.ops;
     simplified.impossible.is_none().then_some(())?;
     Some((simplified.model.unwrap_or(model), part))
@@ -85,7 +85,7 @@ fn refuted<B: Bundled>(
     };
     let refuter = Refuter {
         model: &model,
-        expert: &*B::expert(),
+        hints: &*B::hints(),
         ops: &part.ops,
     };
     let last = (0..narrow(part.ops.len())).filter(|&op| part.ops[op as usize].returned.is_some());
@@ -219,10 +219,10 @@ fn a_stale_read_of_a_counter_with_different_adds_and_many_unknown_outcomes_is_fo
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let history = counting(5000, 40, &mut rng);
         let model = Counter::new(0);
-        let outcome = Trial {
+        let outcome = Rounds {
             model: &model,
-            expert: &*Counter::expert(),
-            partitions: &TypedCourt { model: &model }.split(&history),
+            hints: &*Counter::hints(),
+            partitions: &TypedJudge { model: &model }.split(&history),
             budget: &Budget::for_tests(),
         }
         .run();
@@ -264,7 +264,7 @@ fn a_local_contradiction_takes_few_steps_however_long_the_history() {
         };
         let refuter = Refuter {
             model: &model,
-            expert: &*Cell::expert(),
+            hints: &*Cell::hints(),
             ops: &part.ops,
         };
         let refutation = refuter.refute(last, limits(&budget));

@@ -12,8 +12,8 @@ use std::collections::BTreeSet;
 
 use super::divisor;
 use super::model::{Counter, CounterInput, CounterOutput};
-use crate::decide::hints::{Decided, Expert, Judged, Simplified};
-use crate::decide::monotone::{By, Height, Mountain, Role, Step, climb};
+use crate::decide::hints::{Decided, Hints, Judged, Simplified};
+use crate::decide::monotone::{By, Height, MonotoneObject, Role, Step, climb};
 use crate::decide::stretch::{MOST_STATES, Stretch};
 use crate::decide::timeline::Timeline;
 use crate::search::{Found, Limits};
@@ -24,9 +24,9 @@ use crate::spec::verdict::Algorithm;
 type CounterOp = Op<CounterInput, CounterOutput>;
 
 /// Knows counters.
-pub(crate) struct CounterExpert;
+pub(crate) struct CounterHints;
 
-impl Expert<Counter> for CounterExpert {
+impl Hints<Counter> for CounterHints {
     fn simplify(
         &self,
         model: &Counter,
@@ -108,10 +108,10 @@ fn added(input: CounterInput) -> i128 {
 }
 
 fn judge(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Judged {
-    let Some((mountain, certain)) = mountain(initial, ops) else {
+    let Some((object, certain)) = object(initial, ops) else {
         return Judged::NotCovered;
     };
-    match climb(&mountain, timeline) {
+    match climb(&object, timeline) {
         Some(order) => Judged::Order(order),
         None if certain => Judged::Contradiction,
         None => Judged::NotCovered,
@@ -121,10 +121,10 @@ fn judge(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Judged {
 /// The counter as something that only grows, and whether that it cannot be climbed proves that
 /// there is no order: not so if unknown adds were left out. `None` if it grows and shrinks, or if
 /// silent adds differ.
-fn mountain(initial: i128, ops: &[CounterOp]) -> Option<(Mountain, bool)> {
+fn object(initial: i128, ops: &[CounterOp]) -> Option<(MonotoneObject, bool)> {
     let sign = direction(ops)?;
     let stride = stride(ops)?;
-    let mut mountain = Mountain {
+    let mut object = MonotoneObject {
         start: sign * initial,
         roles: Vec::with_capacity(ops.len()),
         steps: Vec::new(),
@@ -139,17 +139,17 @@ fn mountain(initial: i128, ops: &[CounterOp]) -> Option<(Mountain, bool)> {
             && let (CounterInput::Add(amount), Some(CounterOutput::Value(sum))) =
                 (&op.input, &op.seen)
         {
-            mountain.steps.push(Step {
+            object.steps.push(Step {
                 from: sign * (sum - amount),
                 to: sign * sum,
                 by: By::Op(narrow(number)),
             });
         }
         certain &= role != Role::Dropped || is_idle(op);
-        mountain.roles.push(role);
+        object.roles.push(role);
     }
-    mountain.steps.sort_unstable_by_key(|step| step.from);
-    Some((mountain, certain))
+    object.steps.sort_unstable_by_key(|step| step.from);
+    Some((object, certain))
 }
 
 fn role(op: &CounterOp, sign: Height, stride: i128) -> Role {

@@ -2,8 +2,8 @@
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::CounterExpert;
-use crate::decide::hints::Expert;
+use super::decide::CounterHints;
+use crate::decide::hints::Hints;
 use crate::spec::decode::{Bundled, unknown_word};
 use crate::spec::model::Model;
 
@@ -113,8 +113,8 @@ impl Bundled for Counter {
         state.to_string()
     }
 
-    fn expert() -> Box<dyn Expert<Self>> {
-        Box::new(CounterExpert)
+    fn hints() -> Box<dyn Hints<Self>> {
+        Box::new(CounterHints)
     }
 }
 

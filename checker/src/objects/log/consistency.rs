@@ -5,7 +5,7 @@ use testimony_history::{Operation, Outcome, Value};
 
 use super::model::{Log, LogInput, LogOutput};
 use crate::consistency::Span;
-use crate::consistency::growing::{Act, Growing, Shown, Sight};
+use crate::consistency::growing::{Act, Growing, Observation, Shown};
 use crate::objects::register::consistency::versions::Moment;
 use crate::spec::decode::Decoded;
 use crate::spec::keyed::KeyedInput;
@@ -101,46 +101,46 @@ impl<'a> Elements<'a> {
     }
 
     /// What a completed operation saw.
-    fn sight(&mut self, operation: &Op, end: Moment, list: u32, initial: u64) -> Sight {
+    fn sight(&mut self, operation: &Op, end: Moment, list: u32, initial: u64) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
-            return Sight::Nothing;
+            return Observation::Nothing;
         };
         let called = initial + self.calls.partition_point(|&call| call <= end) as u64;
         match (&operation.input.input, output) {
             (LogInput::Read, LogOutput::Elements(all)) if all.len() as u64 <= called => {
                 self.all(all, list)
             }
-            (LogInput::Read, LogOutput::Elements(_)) => Sight::Wrong { ever: false },
+            (LogInput::Read, LogOutput::Elements(_)) => Observation::Wrong { ever: false },
             // Its own append was called as well.
             (LogInput::Append(_), LogOutput::Offset(offset)) if *offset < called => {
-                Sight::Shown(Shown {
+                Observation::Shown(Shown {
                     least: *offset,
                     most: *offset,
                     ..Shown::default()
                 })
             }
-            (LogInput::Append(_), LogOutput::Offset(_)) => Sight::Wrong { ever: false },
+            (LogInput::Append(_), LogOutput::Offset(_)) => Observation::Wrong { ever: false },
             (LogInput::ReadAt(offset), LogOutput::Element(element)) => {
                 self.at(*offset, element, called)
             }
-            _ => Sight::Nothing,
+            _ => Observation::Nothing,
         }
     }
 
-    fn at(&self, offset: u64, element: &Value, called: u64) -> Sight {
+    fn at(&self, offset: u64, element: &Value, called: u64) -> Observation {
         let start = usize::try_from(offset)
             .ok()
             .and_then(|at| self.initial.get(at));
         let mut shown = Shown::nothing();
         match (start, element) {
-            (Some(start), _) if start == element => return Sight::Shown(shown),
-            (Some(_), _) => return Sight::Wrong { ever: true },
+            (Some(start), _) if start == element => return Observation::Shown(shown),
+            (Some(_), _) => return Observation::Wrong { ever: true },
             // An element that is null may be there.
-            (None, Value::Null) if self.makers.contains_key(element) => return Sight::Hidden,
+            (None, Value::Null) if self.makers.contains_key(element) => return Observation::Hidden,
             (None, Value::Null) => shown.most = offset,
             (None, _) => match self.makers.get(element) {
-                None => return Sight::Wrong { ever: true },
-                Some(_) if offset >= called => return Sight::Wrong { ever: false },
+                None => return Observation::Wrong { ever: true },
+                Some(_) if offset >= called => return Observation::Wrong { ever: false },
                 Some(maker) => {
                     shown.least = offset + 1;
                     match maker {
@@ -150,29 +150,29 @@ impl<'a> Elements<'a> {
                 }
             },
         }
-        Sight::Shown(shown)
+        Observation::Shown(shown)
     }
 
-    fn all(&mut self, elements: &[Value], list: u32) -> Sight {
+    fn all(&mut self, elements: &[Value], list: u32) -> Observation {
         let Some(grown) = elements.strip_prefix(self.initial) else {
-            return Sight::Wrong { ever: true };
+            return Observation::Wrong { ever: true };
         };
         let mut hides = false;
         let mut all = Vec::with_capacity(grown.len());
         for element in grown {
             match self.makers.get(element) {
-                None => return Sight::Wrong { ever: true },
+                None => return Observation::Wrong { ever: true },
                 Some(Maker::Several) => hides = true,
                 Some(Maker::One(entry)) => {
                     let met = &mut self.met[*entry as usize];
                     if std::mem::replace(met, list) == list {
-                        return Sight::Wrong { ever: true };
+                        return Observation::Wrong { ever: true };
                     }
                     all.push(*entry);
                 }
             }
         }
-        Sight::Shown(Shown {
+        Observation::Shown(Shown {
             all: Some(all.into()),
             one: None,
             least: elements.len() as u64,
@@ -183,8 +183,8 @@ impl<'a> Elements<'a> {
 }
 
 /// The entry that an act says to be at an offset.
-fn place(act: &Act, operation: &Op, sight: &Sight) -> Option<(u32, u64)> {
-    let Sight::Shown(shown) = sight else {
+fn place(act: &Act, operation: &Op, sight: &Observation) -> Option<(u32, u64)> {
+    let Observation::Shown(shown) = sight else {
         return None;
     };
     match &operation.input.input {

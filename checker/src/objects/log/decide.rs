@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Position, Value};
 
 use super::model::{Log, LogInput, LogOutput, LogState};
-use crate::decide::hints::{Decided, Expert, Judged, Simplified, close};
+use crate::decide::hints::{Decided, Hints, Judged, Simplified, close};
 use crate::decide::monotone::climb;
 use crate::decide::stretch::{MOST_STATES, Stretch};
 use crate::decide::timeline::Timeline;
@@ -25,9 +25,9 @@ use room::Room;
 type LogOp = Op<LogInput, LogOutput>;
 
 /// Knows logs.
-pub(crate) struct LogExpert;
+pub(crate) struct LogHints;
 
-impl Expert<Log> for LogExpert {
+impl Hints<Log> for LogHints {
     /// An element that was read, was not there at first, and was appended once at most, was
     /// appended before it was first read.
     ///
@@ -90,16 +90,16 @@ fn judge(model: &Log, ops: &[LogOp]) -> Judged {
     };
     match growth(&contents, model.initial().len(), ops) {
         Growth::FromNowhere => Judged::Contradiction,
-        Growth::Mountain(mut mountain, certain) => {
+        Growth::MonotoneObject(mut object, certain) => {
             let timeline = Timeline::of(ops);
-            if let Some(order) = climb(&mountain, &timeline) {
+            if let Some(order) = climb(&object, &timeline) {
                 return Judged::Order(order);
             }
             if certain {
                 return Judged::Contradiction;
             }
-            mountain.saves = true;
-            climb(&mountain, &timeline).map_or(Judged::NotCovered, Judged::Order)
+            object.saves = true;
+            climb(&object, &timeline).map_or(Judged::NotCovered, Judged::Order)
         }
     }
 }

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::LogExpert;
-use crate::decide::hints::Expert;
+use super::decide::LogHints;
+use crate::decide::hints::Hints;
 use crate::spec::decode::{
     Bundled, argument, canonical, elements, owned_bytes, starting_elements, unknown_word,
 };
@@ -340,8 +340,8 @@ impl Bundled for Log {
         Value::list(elements).to_string()
     }
 
-    fn expert() -> Box<dyn Expert<Self>> {
-        Box::new(LogExpert)
+    fn hints() -> Box<dyn Hints<Self>> {
+        Box::new(LogHints)
     }
 }
 

@@ -15,7 +15,7 @@ mod holds;
 use std::collections::BTreeSet;
 
 use super::model::{Mutex, MutexInput, MutexOutput, MutexState};
-use crate::decide::hints::{Decided, Expert, Judged, Simplified};
+use crate::decide::hints::{Decided, Hints, Judged, Simplified};
 use crate::decide::stretch::{MOST_STATES, Stretch};
 use crate::decide::timeline::Timeline;
 use crate::sorting::Sorting;
@@ -26,9 +26,9 @@ use crate::spec::verdict::Algorithm;
 type MutexOp = Op<MutexInput, MutexOutput>;
 
 /// Knows mutexes.
-pub(crate) struct MutexExpert;
+pub(crate) struct MutexHints;
 
-impl Expert<Mutex> for MutexExpert {
+impl Hints<Mutex> for MutexHints {
     /// Leaves out unknown acquisitions by processes that never release. Once such a one has the
     /// mutex, it has it for good: all that can still be answered is a refusal. Where nobody was
     /// refused, nothing that returned comes after, and the order does without it.

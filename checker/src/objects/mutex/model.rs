@@ -2,8 +2,8 @@
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::MutexExpert;
-use crate::decide::hints::Expert;
+use super::decide::MutexHints;
+use crate::decide::hints::Hints;
 use crate::spec::decode::{Bundled, unknown_word};
 use crate::spec::model::Model;
 
@@ -141,7 +141,7 @@ impl Bundled for Mutex {
         }
     }
 
-    fn expert() -> Box<dyn Expert<Self>> {
-        Box::new(MutexExpert)
+    fn hints() -> Box<dyn Hints<Self>> {
+        Box::new(MutexHints)
     }
 }

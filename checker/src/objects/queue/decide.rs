@@ -17,7 +17,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Position, Value};
 
 use super::model::{Queue, QueueInput, QueueOutput};
-use crate::decide::hints::{Decided, Expert, Judged, Simplified, close};
+use crate::decide::hints::{Decided, Hints, Judged, Simplified, close};
 use crate::search::{Found, Limits};
 use crate::spec::budget::Budget;
 use crate::spec::partition::{Op, retain};
@@ -27,9 +27,9 @@ use pairs::Ways;
 type QueueOp = Op<QueueInput, QueueOutput>;
 
 /// Knows queues.
-pub(crate) struct QueueExpert;
+pub(crate) struct QueueHints;
 
-impl Expert<Queue> for QueueExpert {
+impl Hints<Queue> for QueueHints {
     /// An unknown enqueue of a value that was never dequeued is left out: in an order that has it,
     /// either the value stays, and nothing behind it was dequeued, or an unknown dequeue took it,
     /// which is left out with it. One whose value was dequeued, and that nothing else enqueued,

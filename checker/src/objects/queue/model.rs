@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::QueueExpert;
-use crate::decide::hints::Expert;
+use super::decide::QueueHints;
+use crate::decide::hints::Hints;
 use crate::spec::decode::{
     Bundled, argument, canonical, list_bytes, starting_elements, unknown_word,
 };
@@ -152,7 +152,7 @@ impl Bundled for Queue {
         Value::list(state.iter().cloned()).to_string()
     }
 
-    fn expert() -> Box<dyn Expert<Self>> {
-        Box::new(QueueExpert)
+    fn hints() -> Box<dyn Hints<Self>> {
+        Box::new(QueueHints)
     }
 }

@@ -17,7 +17,7 @@ use rustc_hash::FxHashSet;
 use testimony_history::Value;
 
 use super::model::{Abstraction, Cell, CellInput, CellOutput};
-use crate::decide::hints::{Decided, Expert, Simplified};
+use crate::decide::hints::{Decided, Hints, Simplified};
 use crate::decide::stretch::Stretch;
 use crate::spec::budget::Budget;
 use crate::spec::partition::Op;
@@ -30,12 +30,12 @@ use writers::{Nobody, close_writers};
 type CellOp = Op<CellInput, CellOutput>;
 
 /// Knows cells.
-pub(crate) struct CellExpert;
+pub(crate) struct CellHints;
 
 /// The most rounds of simplification; one makes room for the next, and stopping early is sound.
 const ROUNDS: usize = 20;
 
-impl Expert<Cell> for CellExpert {
+impl Hints<Cell> for CellHints {
     fn decide(&self, model: &Cell, ops: &[CellOp]) -> Option<Decided> {
         let ops = &*without_sums(model.initial(), ops)?;
         clusters::decide(model.initial(), ops)

@@ -6,8 +6,8 @@ use rustc_hash::FxHashSet;
 use testimony_history::compact::{Action, Fate, Row, ValueId, Values};
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::CellExpert;
-use crate::decide::hints::Expert;
+use super::decide::CellHints;
+use crate::decide::hints::Hints;
 use crate::online::register::{Access, AsRegister};
 use crate::spec::decode::{Bundled, argument, canonical, owned_bytes, truth, unknown_word};
 use crate::spec::model::Model;
@@ -376,7 +376,7 @@ impl Bundled for Cell {
         })
     }
 
-    fn expert() -> Box<dyn Expert<Self>> {
-        Box::new(CellExpert)
+    fn hints() -> Box<dyn Hints<Self>> {
+        Box::new(CellHints)
     }
 }

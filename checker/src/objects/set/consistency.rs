@@ -7,12 +7,12 @@ use testimony_history::{Operation, Outcome, Position, Value};
 
 use super::model::{Set, SetInput, SetOutput};
 use crate::consistency::Span;
-use crate::consistency::growing::{Act, Growing, Shown, Sight};
+use crate::consistency::growing::{Act, Growing, Observation, Shown};
 use crate::objects::register::consistency::staleness::Stale;
 use crate::spec::decode::Decoded;
 use crate::spec::keyed::KeyedInput;
 use crate::spec::partition::narrow;
-use toggles::Deed;
+use toggles::Effect;
 
 pub(super) type Op = Operation<KeyedInput<SetInput>, SetOutput>;
 
@@ -121,7 +121,7 @@ impl<'a> Elements<'a> {
     }
 
     /// The stale answers about those that may have been removed.
-    fn stale(&self, initial: &[Value], deeds: &[Deed<'_>]) -> Option<Vec<Stale>> {
+    fn stale(&self, initial: &[Value], deeds: &[Effect<'_>]) -> Option<Vec<Stale>> {
         let toggle = |&element: &&'a Value| (element, initial.binary_search(element).is_ok());
         let mut removed: Vec<(&Value, bool)> = self.removed.iter().map(toggle).collect();
         removed.sort_unstable();
@@ -129,9 +129,9 @@ impl<'a> Elements<'a> {
     }
 
     /// What a completed operation saw.
-    fn sight(&self, operation: &Op) -> Sight {
+    fn sight(&self, operation: &Op) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
-            return Sight::Nothing;
+            return Observation::Nothing;
         };
         match (&operation.input.input, output) {
             (SetInput::Read, SetOutput::Elements(all)) => self.all(all),
@@ -139,26 +139,26 @@ impl<'a> Elements<'a> {
             (SetInput::Contains(element) | SetInput::Remove(element), SetOutput::Was(was)) => {
                 self.one(element, *was)
             }
-            _ => Sight::Nothing,
+            _ => Observation::Nothing,
         }
     }
 
-    fn one(&self, element: &Value, there: bool) -> Sight {
+    fn one(&self, element: &Value, there: bool) -> Observation {
         if self.removed.contains(element) {
-            return Sight::Hidden;
+            return Observation::Hidden;
         }
         let always = self.constant.binary_search(&element).is_ok();
         let one = self.added.get(element).map(|&entry| (entry, there));
         if one.is_none() && always != there {
-            return Sight::Wrong { ever: true };
+            return Observation::Wrong { ever: true };
         }
-        Sight::Shown(Shown {
+        Observation::Shown(Shown {
             one,
             ..Shown::nothing()
         })
     }
 
-    fn all(&self, elements: &[Value]) -> Sight {
+    fn all(&self, elements: &[Value]) -> Observation {
         let mut all = Vec::with_capacity(elements.len());
         let mut constant = 0;
         for (number, element) in elements.iter().enumerate() {
@@ -169,13 +169,13 @@ impl<'a> Elements<'a> {
             match self.added.get(element) {
                 Some(&entry) if !twice => all.push(entry),
                 None if !twice && self.constant.binary_search(&element).is_ok() => constant += 1,
-                _ => return Sight::Wrong { ever: true },
+                _ => return Observation::Wrong { ever: true },
             }
         }
         if constant < self.constant.len() {
-            return Sight::Wrong { ever: true };
+            return Observation::Wrong { ever: true };
         }
-        Sight::Shown(Shown {
+        Observation::Shown(Shown {
             all: Some(all.into()),
             hides: !self.removed.is_empty(),
             ..Shown::nothing()

@@ -15,7 +15,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Position, Value};
 
 use super::model::{Set, SetInput, SetOutput, SetState};
-use crate::decide::hints::{Decided, Expert, Judged, Simplified, close};
+use crate::decide::hints::{Decided, Hints, Judged, Simplified, close};
 use crate::decide::stretch::Stretch;
 use crate::decide::timeline::Timeline;
 use crate::search::{Found, Limits};
@@ -24,14 +24,14 @@ use crate::spec::model::Model;
 use crate::spec::partition::{Op, narrow, retain};
 use crate::spec::verdict::Algorithm;
 use apart::search_each;
-use elements::{Deed, Elements, deed};
+use elements::{Effect, Elements, deed};
 use growing::grow;
 use toggles::toggle;
 
 type SetOp = Op<SetInput, SetOutput>;
 
 /// Knows sets.
-pub(crate) struct SetExpert;
+pub(crate) struct SetHints;
 
 /// What completed operations say about elements.
 #[derive(Default)]
@@ -44,7 +44,7 @@ struct Sightings {
     reads: Vec<std::sync::Arc<[Value]>>,
 }
 
-impl Expert<Set> for SetExpert {
+impl Hints<Set> for SetHints {
     /// An element that was seen, was not there at first, and that only one operation can have
     /// added, was added before it was first seen. An unknown add of an element that nobody saw is
     /// left out: with it, any answer that tells the two sets apart would be illegal. So is an
@@ -141,7 +141,7 @@ fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
     let mut facts = vec![Facts::default(); elements.count()];
     for (number, op) in ops.iter().enumerate() {
         let deed = deed(op);
-        if deed == Deed::Nonsense {
+        if deed == Effect::Nonsense {
             return None;
         }
         if let Some(element) = elements.about(narrow(number)) {
@@ -172,19 +172,19 @@ struct Facts {
 }
 
 impl Facts {
-    fn note(&mut self, deed: Deed) {
+    fn note(&mut self, deed: Effect) {
         match deed {
-            Deed::Saw(there) => self.missed |= !there,
-            Deed::Changed(there) => {
+            Effect::Saw(there) => self.missed |= !there,
+            Effect::Changed(there) => {
                 self.missed |= there;
                 self.removed |= !there;
             }
-            Deed::Made(there) => {
+            Effect::Made(there) => {
                 self.silent = true;
                 self.removed |= !there;
             }
-            Deed::MayHaveMade(there) => self.maybe_removed |= !there,
-            Deed::Nothing | Deed::Nonsense => {}
+            Effect::MayHaveMade(there) => self.maybe_removed |= !there,
+            Effect::Nothing | Effect::Nonsense => {}
         }
     }
 
@@ -205,7 +205,7 @@ fn seen_from_nowhere(ops: &[SetOp], elements: &Elements<'_>) -> bool {
     for (number, op) in ops.iter().enumerate() {
         let adds = matches!(
             deed(op),
-            Deed::Changed(true) | Deed::Made(true) | Deed::MayHaveMade(true)
+            Effect::Changed(true) | Effect::Made(true) | Effect::MayHaveMade(true)
         );
         if let (true, Some(element)) = (adds, elements.about(narrow(number))) {
             let from = &mut added_from[element as usize];
@@ -221,7 +221,7 @@ fn seen_from_nowhere(ops: &[SetOp], elements: &Elements<'_>) -> bool {
             read.windows(2).any(|pair| pair[0] == pair[1])
                 || read.iter().any(|element| by(op, elements.number(element)))
         }
-        _ => deed(op) == Deed::Saw(true) && by(op, elements.about(narrow(number))),
+        _ => deed(op) == Effect::Saw(true) && by(op, elements.about(narrow(number))),
     })
 }
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::SetExpert;
-use crate::decide::hints::Expert;
+use super::decide::SetHints;
+use crate::decide::hints::Hints;
 use crate::spec::decode::{Bundled, argument, elements, starting_elements, truth, unknown_word};
 use crate::spec::model::Model;
 pub(crate) use members::Members;
@@ -175,7 +175,7 @@ impl Bundled for Set {
         Value::list(state.iter().cloned()).to_string()
     }
 
-    fn expert() -> Box<dyn Expert<Self>> {
-        Box::new(SetExpert)
+    fn hints() -> Box<dyn Hints<Self>> {
+        Box::new(SetHints)
     }
 }

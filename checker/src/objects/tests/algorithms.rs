@@ -1,5 +1,5 @@
 //! The special algorithms against brute force on small random histories, and against the general
-//! search, which is told nothing of what the experts know, on larger ones.
+//! search, which is told nothing of what the objects know, on larger ones.
 //!
 //! `TESTIMONY_CROSS_CHECK=N` sets how many; the default takes seconds.
 
@@ -15,10 +15,10 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{Function, Model as Kind, RecordedHistory, Value};
 
-use crate::check::recorded::RecordedCourt;
+use crate::check::recorded::RecordedJudge;
 use crate::decide::equal_timestamps;
-use crate::decide::hints::{Decided, Expert};
-use crate::objects::mutex::decide::MutexExpert;
+use crate::decide::hints::{Decided, Hints};
+use crate::objects::mutex::decide::MutexHints;
 use crate::objects::mutex::model::{Mutex, MutexInput, MutexOutput};
 use crate::search::{Answer, Limits, Prunings, search};
 use crate::spec::budget::Budget;
@@ -39,13 +39,13 @@ fn count() -> u64 {
 
 /// The operations of a history of one object.
 fn ops<B: Bundled>(mix: &Mix, history: &RecordedHistory) -> Vec<Op<B::Input, B::Output>> {
-    let court = RecordedCourt::<B>::new(mix.model, Some(&mix.initial));
-    let parts = court.and_then(|court| court.split(history));
+    let judge = RecordedJudge::<B>::new(mix.model, Some(&mix.initial));
+    let parts = judge.and_then(|judge| judge.split(history));
     let parts = parts.expect("it can be read");
     parts.into_iter().flat_map(|part| part.ops).collect()
 }
 
-/// What the expert says of a history of one object, by an algorithm or a search of its own.
+/// What the object says of a history of one object, by an algorithm or a search of its own.
 fn decided(mix: &Mix, history: &RecordedHistory) -> Option<Decided> {
     decided_within(20_000, mix, history)
 }
@@ -54,15 +54,15 @@ fn decided(mix: &Mix, history: &RecordedHistory) -> Option<Decided> {
 fn decided_within(steps: u64, mix: &Mix, history: &RecordedHistory) -> Option<Decided> {
     for_bundled!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
-        let (expert, ops) = (B::expert(), ops::<B>(mix, history));
-        equal_timestamps::decide(&*expert, &model, &ops).or_else(|| {
+        let (hints, ops) = (B::hints(), ops::<B>(mix, history));
+        equal_timestamps::decide(&*hints, &model, &ops).or_else(|| {
             let budget = Budget::for_tests();
             let limits = Limits {
                 steps,
                 bytes: budget.bytes,
                 budget: &budget,
             };
-            let (found, algorithm) = equal_timestamps::search(&*expert, &model, &ops, limits)?;
+            let (found, algorithm) = equal_timestamps::search(&*hints, &model, &ops, limits)?;
             let steps = found.work.steps;
             let order = match found.answer {
                 Answer::Order(order) => {
@@ -76,7 +76,7 @@ fn decided_within(steps: u64, mix: &Mix, history: &RecordedHistory) -> Option<De
     })
 }
 
-/// What the search says that knows no expert.
+/// What the search says that knows no object.
 fn searched(mix: &Mix, history: &RecordedHistory, steps: u64) -> Option<bool> {
     let budget = Budget::for_tests();
     let limits = Limits {

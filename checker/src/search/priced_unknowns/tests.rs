@@ -5,11 +5,11 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
-use crate::check::recorded::RecordedCourt;
+use crate::check::recorded::RecordedJudge;
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::search::tests::small;
 use crate::seeds::seeds;
-use crate::shrink::judge::TypedCourt;
+use crate::shrink::judge::TypedJudge;
 use crate::simulated::{Schedule, simulate};
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Bundled, for_bundled};
@@ -27,17 +27,17 @@ fn limits(budget: &Budget) -> Limits<'_> {
 /// Whether some partition is refuted; the same with each pruning, or with more of them.
 fn is_refuted<B: Bundled>(kind: Kind, history: &RecordedHistory) -> bool {
     let model = B::starting_as(None).unwrap();
-    let court = RecordedCourt::<B>::new(kind, None).unwrap();
+    let judge = RecordedJudge::<B>::new(kind, None).unwrap();
     let budget = Budget::for_tests();
     let alike = Prunings {
         alike: true,
         ..Prunings::NONE
     };
     let refuted = [Prunings::NONE, alike, Prunings::ALL].map(|prunings| {
-        let parts = court.split(history).unwrap();
+        let parts = judge.split(history).unwrap();
         parts.iter().any(|part| {
             let start = vec![model.init()];
-            let found = search_thriftily(&model, start, &part.ops, prunings, limits(&budget));
+            let found = search_priced(&model, start, &part.ops, prunings, limits(&budget));
             found.answer == Answer::NoOrder
         })
     });
@@ -88,9 +88,9 @@ fn wrong_reads(writes: usize, others: usize, reads: usize) -> History<CellInput,
 
 fn searched(history: &History<CellInput, CellOutput>) -> Found {
     let model = Cell::default();
-    let ops = &TypedCourt { model: &model }.split(history)[0].ops;
+    let ops = &TypedJudge { model: &model }.split(history)[0].ops;
     let start = vec![model.init()];
-    search_thriftily(
+    search_priced(
         &model,
         start,
         ops,
@@ -139,13 +139,13 @@ fn limits_are_looked_at_where_every_return_is_passed_at_once() {
         history.complete(write, CellOutput::Done);
     }
     let model = Cell::default();
-    let ops = &TypedCourt { model: &model }.split(&history.finish())[0].ops;
+    let ops = &TypedJudge { model: &model }.split(&history.finish())[0].ops;
     let budget = Budget::for_tests();
     let few = Limits {
         steps: 10_000,
         ..limits(&budget)
     };
-    let found = search_thriftily(&model, vec![model.init()], ops, Prunings::ALL, few);
+    let found = search_priced(&model, vec![model.init()], ops, Prunings::ALL, few);
     assert_eq!(found.answer, Answer::GaveUp(Reason::Steps));
     assert!(found.work.steps < 20_000, "{:?}", found.work);
 }

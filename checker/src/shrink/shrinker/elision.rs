@@ -34,7 +34,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     pub(super) fn halve(&mut self) {
         let mut in_halves = true;
         loop {
-            let elements = self.court.elements(&self.exhibits);
+            let elements = self.judge.elements(&self.current);
             if elements.len() <= MANY {
                 return;
             }
@@ -66,7 +66,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         if self.is_tired() {
             return;
         }
-        let elements = self.court.elements(&self.exhibits);
+        let elements = self.judge.elements(&self.current);
         let usual = self.steps_all;
         self.steps_all = usual.max(self.enough_for(elements.len()));
         self.erase_all_but_few(&elements);
@@ -76,7 +76,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// The steps to try each element alone. That leaves a few operations of thousands, and a
     /// history of one element is judged fast.
     fn enough_for(&self, elements: usize) -> u64 {
-        let each = self.exhibits.len() as u64 * STEPS_PER_OPERATION * EACH_ALONE;
+        let each = self.current.len() as u64 * STEPS_PER_OPERATION * EACH_ALONE;
         let all = each.saturating_mul(elements as u64).min(ALONE_MOST);
         all.min(self.budget.steps)
     }
@@ -85,8 +85,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         let all: FxHashSet<Value> = elements.iter().cloned().collect();
         // What nothing gets past is most likely about an element of its own, unless it is a read of
         // them all.
-        let last = self.exhibits.iter().max_by_key(|op| op.returned);
-        let own = last.map_or_else(Vec::new, |op| self.court.elements(slice::from_ref(op)));
+        let last = self.current.iter().max_by_key(|op| op.returned);
+        let own = last.map_or_else(Vec::new, |op| self.judge.elements(slice::from_ref(op)));
         let suspects = if own.len() <= FEW { &*own } else { &[] };
         for element in suspects.iter().chain(elements.iter().rev()) {
             if self.is_tired() {
@@ -110,12 +110,12 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Goes over to an excerpt, if the operations are too many to take in at once: first to a half
     /// of what is left, if one will do, then cuts ever less from either end.
     pub(super) fn excerpt(&mut self) {
-        if self.exhibits.len() <= SMALL {
+        if self.current.len() <= SMALL {
             return;
         }
-        let mut cut = self.court.places(&self.exhibits).len().div_ceil(2);
+        let mut cut = self.judge.places(&self.current).len().div_ceil(2);
         while cut > 0 && !self.is_tired() {
-            let Range { start, end } = self.court.places(&self.exhibits);
+            let Range { start, end } = self.judge.places(&self.current);
             let shorter = end - start > cut
                 && (self.take_excerpt(start + cut..end) || self.take_excerpt(start..end - cut));
             if !shorter {
@@ -126,37 +126,37 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     /// Goes over to the excerpt, or the elements, that one look suggests.
     pub(super) fn take_clash(&mut self) -> bool {
-        let places = self.court.clash(&self.exhibits);
+        let places = self.judge.clash(&self.current);
         places.is_some_and(|places| self.take_excerpt(places)) || self.take_suspects()
     }
 
     /// Goes over to the elements that most likely contradict each other.
     pub(super) fn take_suspects(&mut self) -> bool {
-        let suspects = self.court.suspects(&self.exhibits);
+        let suspects = self.judge.suspects(&self.current);
         if suspects.is_empty() {
             return false;
         }
-        let mut gone = self.court.elements(&self.exhibits);
+        let mut gone = self.judge.elements(&self.current);
         gone.retain(|element| !suspects.contains(element));
         self.erase_these(&gone.into_iter().collect())
     }
 
     fn take_excerpt(&mut self, places: Range<usize>) -> bool {
-        self.spent += self.exhibits.len() as u64 * STEPS_PER_OPERATION;
-        let left = self.court.excerpt(&self.exhibits, &places);
+        self.spent += self.current.len() as u64 * STEPS_PER_OPERATION;
+        let left = self.judge.excerpt(&self.current, &places);
         left.is_some_and(|left| self.accept_changed(self.noticed(&left), ELIDED))
     }
 
     fn erase_these(&mut self, gone: &FxHashSet<Value>) -> bool {
-        self.spent += self.exhibits.len() as u64 * STEPS_PER_OPERATION;
-        let (left, keep) = self.court.without(&self.exhibits, gone);
-        let changed = keep.contains(&false) || left != self.exhibits;
+        self.spent += self.current.len() as u64 * STEPS_PER_OPERATION;
+        let (left, keep) = self.judge.without(&self.current, gone);
+        let changed = keep.contains(&false) || left != self.current;
         changed && self.accept_changed(select(&left, &keep), ELIDED)
     }
 
     /// Takes as one, or leaves out, what nobody can tell apart, if the rest is illegal too.
     pub(super) fn fold(&mut self) {
-        if let Some(folded) = self.court.folded(&self.exhibits, self.anchor) {
+        if let Some(folded) = self.judge.folded(&self.current, self.anchor) {
             let left = select(&folded.operations, &folded.keep);
             self.accept_changed(left, folded.text);
         }
@@ -169,7 +169,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         operations: &[Operation<I, O>],
     ) -> (Vec<Operation<I, O>>, Vec<Note>) {
         let noticed = self.noticed(operations);
-        let folded = self.court.folded(&noticed, self.anchor);
+        let folded = self.judge.folded(&noticed, self.anchor);
         let Some(folded) = folded.filter(|folded| folded.exact) else {
             return (noticed, Vec::new());
         };
@@ -183,7 +183,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         let Some(before) = self.replace(operations) else {
             return false;
         };
-        let notes = changed(&before, &self.exhibits, text);
+        let notes = changed(&before, &self.current, text);
         self.notes.extend(notes);
         true
     }

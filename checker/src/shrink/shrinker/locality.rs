@@ -31,16 +31,16 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
             self.halve();
             self.excerpt();
         }
-        if self.exhibits.len() <= LONG {
+        if self.current.len() <= LONG {
             return;
         }
         if self.until.is_none() {
-            self.until = self.court.first_illegal(&self.exhibits, self.budget);
+            self.until = self.judge.first_illegal(&self.current, self.budget);
         }
         if !self.start_nearby() && !self.fold_nearby() {
             self.cut_and_anchor();
         }
-        if self.exhibits.len() > LONG {
+        if self.current.len() > LONG {
             self.start_late();
         }
     }
@@ -48,12 +48,12 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Starts at an answer that a later one contradicts, and ends there, if one look finds two.
     /// Answers what there was before.
     pub(super) fn take_leap(&mut self) -> Option<Vec<Operation<I, O>>> {
-        let (first, then) = self.court.leap(&self.exhibits)?;
-        let index = self.exhibits[first].call.index;
-        let until = self.exhibits[then].returned?;
+        let (first, then) = self.judge.leap(&self.current)?;
+        let index = self.current[first].call.index;
+        let until = self.current[then].returned?;
         self.start_within(self.prefix(until), |shrinker| {
             shrinker.place_of(index).is_some_and(|place| {
-                let anchor = shrinker.court.anchor(&shrinker.exhibits[place], None);
+                let anchor = shrinker.judge.anchor(&shrinker.current[place], None);
                 anchor.is_some_and(|anchor| shrinker.start_at(place, &anchor))
             })
         })
@@ -66,28 +66,28 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         part: Vec<Operation<I, O>>,
         start: impl FnOnce(&mut Self) -> bool,
     ) -> Option<Vec<Operation<I, O>>> {
-        let whole = std::mem::replace(&mut self.exhibits, part);
+        let whole = std::mem::replace(&mut self.current, part);
         if start(self) {
             self.note_opened(&whole);
             return Some(whole);
         }
-        self.exhibits = whole;
+        self.current = whole;
         None
     }
 
     /// Drops all that changed nothing at once: what is left of a queue are often thousands of looks
     /// at an empty one, and then a contradiction needs no anchor.
     fn drop_pure(&mut self) {
-        let changes = |op: &Operation<I, O>| !self.court.is_pure(op);
-        let keep: Vec<bool> = self.exhibits.iter().map(changes).collect();
+        let changes = |op: &Operation<I, O>| !self.judge.is_pure(op);
+        let keep: Vec<bool> = self.current.iter().map(changes).collect();
         if keep.contains(&false) {
-            self.accept(select(&self.exhibits, &keep));
+            self.accept(select(&self.current, &keep));
         }
     }
 
     /// Allows steps for looks at all that is left, the first of which took so many.
     fn allow(&mut self, first: u64) {
-        let whole = self.exhibits.len() as u64;
+        let whole = self.current.len() as u64;
         self.steps_each = (STEPS_EACH + whole * TIMES_FIRST).max(first.saturating_mul(TIMES_FIRST));
         self.steps_all = STEPS_LOCALIZE + whole * STEPS_PER_OPERATION * LOCALIZE;
         self.steps_all = self.steps_all.max(first.saturating_mul(TIMES_FIRST_ALL));
@@ -99,15 +99,15 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         let Some(until) = self.until else {
             return false;
         };
-        let count = self.exhibits.partition_point(|op| op.called <= until);
-        let Some(first) = self.exhibits.get(count.saturating_sub(NEARBY)) else {
+        let count = self.current.partition_point(|op| op.called <= until);
+        let Some(first) = self.current.get(count.saturating_sub(NEARBY)) else {
             return false;
         };
         let since = first.called;
         let is_near = |op: &Operation<I, O>| op.returned.is_none_or(|returned| returned >= since);
-        let keep: Vec<bool> = self.exhibits.iter().map(is_near).collect();
-        let nearby = select(&self.exhibits, &keep);
-        let nearby = prefix(&nearby, until, |op| self.court.is_pure(op));
+        let keep: Vec<bool> = self.current.iter().map(is_near).collect();
+        let nearby = select(&self.current, &keep);
+        let nearby = prefix(&nearby, until, |op| self.judge.is_pure(op));
         let found = self.start_within(nearby, |shrinker| shrinker.anchor_near_the_end(since));
         found.is_some()
     }
@@ -115,18 +115,18 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Starts as late as possible with whatever may have been there by then. Of one element some
     /// operation tells what was there, and then an anchor leaves less.
     pub(super) fn start_late(&mut self) {
-        if self.exhibits.len() <= SMALL || self.court.only_element(&self.exhibits).is_some() {
+        if self.current.len() <= SMALL || self.judge.only_element(&self.current).is_some() {
             return;
         }
-        let calls: Vec<Position> = self.exhibits.iter().map(|op| op.called).collect();
+        let calls: Vec<Position> = self.current.iter().map(|op| op.called).collect();
         let mut last = NEAREST;
         while last < calls.len() && !self.is_tired() {
             let moment = calls[calls.len() - last];
-            let Some(since) = self.court.since(&self.exhibits, moment) else {
+            let Some(since) = self.judge.since(&self.current, moment) else {
                 return;
             };
             let since = self.noticed(&since);
-            if since.len() < self.exhibits.len() && self.accept(since) {
+            if since.len() < self.current.len() && self.accept(since) {
                 return self.note_latest(moment);
             }
             last *= FARTHER;
@@ -136,7 +136,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Says of what had ended before a late start that it stands for others.
     fn note_latest(&mut self, moment: Position) {
         let had_ended = |op: &&Operation<I, O>| op.returned.is_some_and(|end| end < moment);
-        let latest = self.exhibits.iter().filter(had_ended);
+        let latest = self.current.iter().filter(had_ended);
         self.notes.extend(latest.map(|op| Note {
             operation: op.call.index,
             text: LATEST.to_owned(),
@@ -147,7 +147,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// leaves open what overlaps it; what a counter of ten busy clients is off by can then always
     /// be made up for.
     fn fold_nearby(&mut self) -> bool {
-        let Some(until) = self.until.filter(|_| self.court.folds()) else {
+        let Some(until) = self.until.filter(|_| self.judge.folds()) else {
             return false;
         };
         let Some(nearby) = self.folded_before_last(&self.prefix(until), NEARBY) else {
@@ -171,9 +171,9 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         last: usize,
     ) -> Option<Folded<I, O>> {
         let since = all.get(all.len().checked_sub(last)?)?.called;
-        let keep = |op: &Operation<I, O>| op.called >= since || !self.court.is_pure(op);
+        let keep = |op: &Operation<I, O>| op.called >= since || !self.judge.is_pure(op);
         let keep: Vec<bool> = all.iter().map(keep).collect();
-        let folded = self.court.folded(&select(all, &keep), None)?;
+        let folded = self.judge.folded(&select(all, &keep), None)?;
         Some(Folded {
             operations: select(&folded.operations, &folded.keep),
             ..folded
@@ -195,9 +195,9 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Starts at an anchor called since a position. What returned before that may be missing: such
     /// an anchor drops it.
     fn anchor_near_the_end(&mut self, since: Position) -> bool {
-        let only = self.court.only_element(&self.exhibits);
+        let only = self.judge.only_element(&self.current);
         let mut after = NEAREST;
-        while after < self.exhibits.len() && !self.is_tired() {
+        while after < self.current.len() && !self.is_tired() {
             if self.anchor_before(after, since, only.as_ref()) {
                 return true;
             }
@@ -209,14 +209,14 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Starts at the briefest anchor that so many operations come after, or up to twice as many, if
     /// what follows is illegal.
     fn anchor_before(&mut self, after: usize, since: Position, only: Option<&Value>) -> bool {
-        let last = self.exhibits.len() - after;
+        let last = self.current.len() - after;
         let length = |op: &Operation<I, O>| op.returned.map(|returned| returned - op.called);
         let places = last.saturating_sub(after)..last;
         let briefest = places
-            .filter(|&place| self.exhibits[place].called >= since)
-            .filter(|&place| length(&self.exhibits[place]).is_some())
-            .filter_map(|place| Some((place, self.court.anchor(&self.exhibits[place], only)?)))
-            .min_by_key(|(place, _)| length(&self.exhibits[*place]));
+            .filter(|&place| self.current[place].called >= since)
+            .filter(|&place| length(&self.current[place]).is_some())
+            .filter_map(|place| Some((place, self.judge.anchor(&self.current[place], only)?)))
+            .min_by_key(|(place, _)| length(&self.current[*place]));
         briefest.is_some_and(|(place, anchor)| self.start_at(place, &anchor))
     }
 }

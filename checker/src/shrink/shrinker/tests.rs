@@ -6,7 +6,7 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{Answer, Call, Model as Kind, RecordedHistory};
 
 use super::*;
-use crate::check::recorded::RecordedCourt;
+use crate::check::recorded::RecordedJudge;
 use crate::objects::tests::arbitrary::{KINDS, history, initial};
 use crate::spec::decode::{Bundled, for_bundled};
 use crate::spec::oracle::judge_recorded;
@@ -25,16 +25,16 @@ fn still_explained<B: Bundled>(kind: Kind, steps: Steps) -> usize {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let history = history(kind, &mut rng);
         let initial = initial(kind, &mut rng);
-        let judge = |history: &RecordedHistory| judge_recorded(kind, Some(&initial), history);
-        if judge(&history) != Ok(Some(true)) {
+        let oracle = |history: &RecordedHistory| judge_recorded(kind, Some(&initial), history);
+        if oracle(&history) != Ok(Some(true)) {
             continue;
         }
-        let court = RecordedCourt::<B>::new(kind, Some(&initial)).unwrap();
+        let judge = RecordedJudge::<B>::new(kind, Some(&initial)).unwrap();
         let budget = Budget::for_tests();
-        let exhibits = history.operations().to_vec();
-        for left in steps(&Shrinker::new(&court, &budget, exhibits, None)) {
+        let current = history.operations().to_vec();
+        for left in steps(&Shrinker::new(&judge, &budget, current, None)) {
             let left = History::from_operations(left);
-            let judged = judge(&left);
+            let judged = oracle(&left);
             assert_eq!(
                 judged,
                 Ok(Some(true)),
@@ -50,10 +50,10 @@ fn still_explained<B: Bundled>(kind: Kind, steps: Steps) -> usize {
 fn what_has_an_order_has_one_from_every_anchor() {
     for kind in KINDS {
         let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
-            let only = shrinker.court.only_element(&shrinker.exhibits);
-            let places = 0..shrinker.exhibits.len();
+            let only = shrinker.judge.only_element(&shrinker.current);
+            let places = 0..shrinker.current.len();
             let anchored = places.filter_map(|place| {
-                let anchor = shrinker.court.anchor(&shrinker.exhibits[place], only.as_ref())?;
+                let anchor = shrinker.judge.anchor(&shrinker.current[place], only.as_ref())?;
                 Some(shrinker.anchored_at(place, &anchor))
             });
             anchored.collect()
@@ -66,7 +66,7 @@ fn what_has_an_order_has_one_from_every_anchor() {
 fn what_has_an_order_has_one_without_what_was_read_long_before() {
     for kind in [Kind::Counter, Kind::Log] {
         let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
-            let all = &shrinker.exhibits;
+            let all = &shrinker.current;
             let folded = (1..=all.len()).filter_map(|last| shrinker.folded_before_last(all, last));
             folded.map(|folded| folded.operations).collect()
         }));
@@ -78,10 +78,10 @@ fn what_has_an_order_has_one_without_what_was_read_long_before() {
 fn what_has_an_order_has_one_without_some_elements() {
     for kind in [Kind::Set, Kind::Queue, Kind::Log] {
         let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
-            let all = &shrinker.exhibits;
-            let elements = shrinker.court.elements(all).into_iter();
+            let all = &shrinker.current;
+            let elements = shrinker.judge.elements(all).into_iter();
             let without = elements.map(|element| {
-                let (left, keep) = shrinker.court.without(all, &[element].into_iter().collect());
+                let (left, keep) = shrinker.judge.without(all, &[element].into_iter().collect());
                 select(&left, &keep)
             });
             without.collect()
@@ -93,9 +93,9 @@ fn what_has_an_order_has_one_without_some_elements() {
 #[test]
 fn what_has_an_order_has_one_from_every_moment() {
     let taken = for_bundled!(Kind::Set, B => still_explained::<B>(Kind::Set, |shrinker| {
-        let all = &shrinker.exhibits;
+        let all = &shrinker.current;
         let moments = all.iter().map(|op| op.called);
-        moments.filter_map(|moment| shrinker.court.since(all, moment)).collect()
+        moments.filter_map(|moment| shrinker.judge.since(all, moment)).collect()
     }));
     assert!(taken > 200, "{taken}");
 }

@@ -35,7 +35,7 @@ use crate::search::table::Settled;
 use crate::search::{Answer, Found, Limits, Work};
 use crate::sorting::Sorting;
 use choices::{Choice, Choices};
-use stages::{Deed, Stages};
+use stages::{Effect, Stages};
 use state::State;
 
 /// Looks for an order of the operations of a counter that starts at `initial`. Those that change it
@@ -167,7 +167,7 @@ impl Search<'_> {
                 .spares
                 .iter()
                 .map(|&at| self.stages.spares[at as usize]);
-            let mut adds: Vec<Deed> = chosen.chain(spares).collect();
+            let mut adds: Vec<Effect> = chosen.chain(spares).collect();
             adds.order_by(|add| add.call);
             let mut from = frame.state.from;
             let standing = stage.told.iter().chain(&stage.seers).copied();

@@ -13,7 +13,7 @@ use testimony_history::Value;
 
 use super::LogOp;
 use super::contents::Contents;
-use crate::decide::monotone::{By, Height, Mountain, Role, Step};
+use crate::decide::monotone::{By, Height, MonotoneObject, Role, Step};
 use crate::objects::log::model::{LogInput, LogOutput};
 use crate::spec::partition::narrow;
 
@@ -37,7 +37,7 @@ struct Silence<'a> {
 /// What a log looks like to a climber.
 pub(super) enum Growth {
     /// And whether it proves that there is no order if it cannot be climbed.
-    Mountain(Mountain, bool),
+    MonotoneObject(MonotoneObject, bool),
     /// Some element is there that nobody can have appended.
     FromNowhere,
 }
@@ -74,7 +74,7 @@ pub(super) fn growth(contents: &Contents<'_>, start: usize, ops: &[LogOp]) -> Gr
             by,
         })
     });
-    let mountain = Mountain {
+    let object = MonotoneObject {
         start: start as Height,
         steps: steps.collect(),
         roles: ops.iter().map(|op| role(op, &silence)).collect(),
@@ -82,7 +82,7 @@ pub(super) fn growth(contents: &Contents<'_>, start: usize, ops: &[LogOp]) -> Gr
         spare,
         saves: false,
     };
-    Growth::Mountain(mountain, certain)
+    Growth::MonotoneObject(object, certain)
 }
 
 impl Silent {

@@ -24,14 +24,14 @@ struct Hold {
 
 /// What the processes did.
 #[derive(Default)]
-struct Deeds {
+struct Effects {
     holds: Vec<Hold>,
     refused: Vec<u32>,
     /// The unknown acquisition called first. If it takes effect, the mutex is held for good.
     last_resort: Option<u32>,
 }
 
-/// Why [`Deeds`] cannot be told.
+/// Why [`Effects`] cannot be told.
 enum Trouble {
     Contradiction,
     /// A process did several things at once.
@@ -64,7 +64,7 @@ fn goes_on(ops: &[MutexOp]) -> bool {
 }
 
 fn judge_lives(ops: &[MutexOp], timeline: &Timeline) -> Judged {
-    let mut deeds = match Deeds::of(ops, timeline) {
+    let mut deeds = match Effects::of(ops, timeline) {
         Ok(deeds) => deeds,
         Err(Trouble::Contradiction) => return Judged::Contradiction,
         Err(Trouble::NotCovered) => return Judged::NotCovered,
@@ -107,12 +107,12 @@ fn process(op: &MutexOp) -> u64 {
     process
 }
 
-impl Deeds {
+impl Effects {
     fn of(ops: &[MutexOp], timeline: &Timeline) -> Result<Self, Trouble> {
         if !in_sequence(ops, timeline) {
             return Err(Trouble::NotCovered);
         }
-        let mut deeds = Deeds::default();
+        let mut deeds = Effects::default();
         // What each process holds, by number.
         let mut holding: FxHashMap<u64, Option<usize>> = FxHashMap::default();
         for (number, op) in (0..).zip(ops) {

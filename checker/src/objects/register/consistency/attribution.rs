@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Value};
 
-use super::versions::{Deed, Moment, NEVER, Sight, Versions};
+use super::versions::{Effect, Moment, NEVER, Observation, Versions};
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::spec::decode::Decoded;
 
@@ -44,7 +44,8 @@ impl Versions {
         let line = Line::of(self, rule);
         let mut chosen = self.clone();
         for (number, deed) in self.deeds.iter().enumerate() {
-            let (Some(end), Sight::Several | Sight::Part) = (deed.end, deed.sight) else {
+            let (Some(end), Observation::Several | Observation::Part) = (deed.end, deed.sight)
+            else {
                 continue;
             };
             let operation = &history.operations()[deed.source as usize];
@@ -57,7 +58,7 @@ impl Versions {
                 !own(version) && shows(&operation.input.input, output, value)
             };
             let version = line.choose(shown(&operation.input.input, output), end, fits)?;
-            chosen.deeds[number].sight = Sight::Version(version);
+            chosen.deeds[number].sight = Observation::Version(version);
         }
         chosen.look_again();
         Some(chosen)
@@ -122,7 +123,7 @@ impl Versions {
             version.effect = end.unwrap_or(NEVER);
             version.effect_by = version.maker.unwrap_or_default();
             version.happened = end.is_some();
-            version.before = maker.and_then(Deed::saw);
+            version.before = maker.and_then(Effect::saw);
         }
         self.find_effects();
     }

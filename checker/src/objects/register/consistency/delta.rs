@@ -7,7 +7,7 @@
 //! versions conflict so, there is one (Gibbons and Korach 1997, section 4). Calling reads earlier
 //! only takes conflicts away, so the least Δ is found by bisection.
 
-use super::versions::{Deed, Moment, NEVER, Sight, Versions};
+use super::versions::{Effect, Moment, NEVER, Observation, Versions};
 use crate::consistency::{Answers, Delta};
 
 /// When the operations of one version were under way.
@@ -105,9 +105,9 @@ fn zones(key: &Versions) -> Vec<Zone> {
 }
 
 /// What a compare-and-set of unknown outcome saw, if somebody saw what it made.
-fn seen_unnoticed(key: &Versions, deed: &Deed) -> Option<u32> {
+fn seen_unnoticed(key: &Versions, deed: &Effect) -> Option<u32> {
     match (deed.end, deed.made, deed.sight) {
-        (None, Some(made), Sight::Version(version)) => {
+        (None, Some(made), Observation::Version(version)) => {
             let made = &key.versions[made as usize];
             let known = made.effect < NEVER && key.versions[version as usize].effect < NEVER;
             (made.happened && known).then_some(version)

@@ -5,11 +5,11 @@ use std::ops::RangeInclusive;
 use super::blocks::Blocks;
 use super::order::Order;
 use super::sessions::{Asked, Touch, deeds_of};
-use super::versions::{Deed, INITIAL};
+use super::versions::{Effect, INITIAL};
 use crate::spec::partition::narrow;
 
 impl Asked<'_> {
-    /// Deeds that no one order explains, if sequential consistency is broken; and whether one
+    /// Effects that no one order explains, if sequential consistency is broken; and whether one
     /// process went back from the first to the second.
     ///
     /// A compare-and-set makes its version immediately after the one it saw, so versions that are
@@ -87,7 +87,7 @@ impl Asked<'_> {
         let mut at = 0;
         while let Some(&deed) = deeds.get(at) {
             at += 1;
-            let Deed { made, end, .. } = self.versions.deeds[deed as usize];
+            let Effect { made, end, .. } = self.versions.deeds[deed as usize];
             let (Some(made), None) = (made, end) else {
                 continue;
             };

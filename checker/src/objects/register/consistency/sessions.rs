@@ -7,7 +7,7 @@ use testimony_history::Value;
 
 use super::order::{Because, Order};
 use super::ranges::Ranges;
-use super::versions::{Deed, INITIAL, Moment, NEVER, Sight, Versions};
+use super::versions::{Effect, INITIAL, Moment, NEVER, Observation, Versions};
 use crate::consistency::tally::{
     MONOTONIC_READS, MONOTONIC_WRITES, PROMISES, READ_YOUR_WRITES, SEQUENTIAL, Tally,
     WRITES_FOLLOW_READS,
@@ -50,7 +50,7 @@ impl Tally {
             sessions: &sessions,
         };
         self.hide_answers(versions, answers, attributed);
-        let unmade = |deed: &&Deed| deed.sight == Sight::Unmade;
+        let unmade = |deed: &&Effect| deed.sight == Observation::Unmade;
         let all_hold = !asked.everything().has_circle();
         if let Some(deed) = versions.deeds.iter().find(unmade) {
             self.found(SEQUENTIAL, key, vec![deed.source], false);
@@ -74,7 +74,9 @@ impl Tally {
     /// Counts the answers that could not be checked, for each promise that they might have broken.
     fn hide_answers(&mut self, versions: &Versions, answers: &Answers, attributed: &[Versions]) {
         let unmade = versions.deeds.iter();
-        let unmade = unmade.filter(|deed| deed.sight == Sight::Unmade).count() as u64;
+        let unmade = unmade
+            .filter(|deed| deed.sight == Observation::Unmade)
+            .count() as u64;
         let hidden = unmade + versions.unattributed();
         let kept: Vec<[bool; PROMISES]> = attributed.iter().map(kept).collect();
         for promise in 0..PROMISES {
@@ -171,7 +173,7 @@ fn steps(key: &Versions, deeds: &[u32]) -> Vec<Step> {
             .made
             .filter(|&version| key.versions[version as usize].happened);
         let saw = match deed.sight {
-            Sight::Version(version) if deed.end.is_some() || made.is_some() => Some(version),
+            Observation::Version(version) if deed.end.is_some() || made.is_some() => Some(version),
             _ => None,
         };
         let touches = saw.map(Touch::Saw).into_iter().chain(made.map(Touch::Made));

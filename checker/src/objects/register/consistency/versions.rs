@@ -23,7 +23,7 @@ pub(super) const INITIAL: u32 = 0;
 
 /// What an answer shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Sight {
+pub(super) enum Observation {
     /// Nothing of the value.
     Nothing,
     /// That there is a value, or which it is not.
@@ -39,24 +39,27 @@ pub(super) enum Sight {
 
 /// An operation that may have happened.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Deed {
+pub(super) struct Effect {
     /// Its number in the history.
     pub(super) source: u32,
     pub(super) process: u64,
     pub(super) start: Moment,
     /// `None` for an unknown outcome.
     pub(super) end: Option<Moment>,
-    pub(super) sight: Sight,
+    pub(super) sight: Observation,
     /// The version that it makes if it takes effect.
     pub(super) made: Option<u32>,
 }
 
-impl Deed {
+impl Effect {
     /// The version that it saw, or sees if it takes effect.
     pub(super) fn saw(&self) -> Option<u32> {
         match self.sight {
-            Sight::Version(version) => Some(version),
-            Sight::Nothing | Sight::Part | Sight::Several | Sight::Unmade => None,
+            Observation::Version(version) => Some(version),
+            Observation::Nothing
+            | Observation::Part
+            | Observation::Several
+            | Observation::Unmade => None,
         }
     }
 }
@@ -85,7 +88,7 @@ pub(super) struct Version {
 #[derive(Clone, Debug)]
 pub(crate) struct Versions {
     /// In the order of their calls.
-    pub(super) deeds: Vec<Deed>,
+    pub(super) deeds: Vec<Effect>,
     pub(super) versions: Vec<Version>,
     /// Whether there are appends, and whether what one of them made, or found, is not known.
     pub(super) grows: bool,
@@ -110,12 +113,12 @@ impl Versions {
             let operation = &history.operations()[source as usize];
             let (start, end) = spans[source as usize];
             let deed = narrow(deeds.len());
-            deeds.push(Deed {
+            deeds.push(Effect {
                 source,
                 process: operation.process,
                 start,
                 end,
-                sight: Sight::Nothing,
+                sight: Observation::Nothing,
                 made: makers.add(operation, deed, start, end),
             });
         }
@@ -124,7 +127,7 @@ impl Versions {
             for deed in deeds.iter_mut().filter(|deed| deed.end.is_some() == known) {
                 let operation = &history.operations()[deed.source as usize];
                 deed.sight = makers.sight(operation);
-                if let (Some(made), Sight::Version(before)) = (deed.made, deed.sight) {
+                if let (Some(made), Observation::Version(before)) = (deed.made, deed.sight) {
                     makers.versions[made as usize].before = Some(before);
                 }
             }
@@ -145,14 +148,14 @@ impl Versions {
     pub(crate) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
         for deed in self.deeds.iter().filter(|deed| deed.end.is_some()) {
-            answers.all += u64::from(deed.sight != Sight::Nothing);
+            answers.all += u64::from(deed.sight != Observation::Nothing);
             match deed.sight {
-                Sight::Nothing => {}
-                Sight::Part => answers.partial += 1,
-                Sight::Several => answers.ambiguous += 1,
-                Sight::Unmade => answers.unexplained += 1,
-                Sight::Version(_) if self.seen(deed).is_none() => answers.unexplained += 1,
-                Sight::Version(_) => answers.asked += 1,
+                Observation::Nothing => {}
+                Observation::Part => answers.partial += 1,
+                Observation::Several => answers.ambiguous += 1,
+                Observation::Unmade => answers.unexplained += 1,
+                Observation::Version(_) if self.seen(deed).is_none() => answers.unexplained += 1,
+                Observation::Version(_) => answers.asked += 1,
             }
         }
         answers
@@ -163,7 +166,7 @@ impl Versions {
     pub(super) fn unattributed(&self) -> u64 {
         let found = self.deeds.iter().filter(|deed| {
             let happened = |made: u32| self.versions[made as usize].happened;
-            let hidden = matches!(deed.sight, Sight::Several | Sight::Unmade);
+            let hidden = matches!(deed.sight, Observation::Several | Observation::Unmade);
             hidden && deed.end.is_none() && deed.made.is_some_and(happened)
         });
         found.count() as u64
@@ -171,13 +174,16 @@ impl Versions {
 
     /// The version that a completed deed shows, unless its maker was called only later: such an
     /// answer is wrong, but says nothing of when its version was there.
-    pub(super) fn seen(&self, deed: &Deed) -> Option<u32> {
+    pub(super) fn seen(&self, deed: &Effect) -> Option<u32> {
         match deed.sight {
-            Sight::Version(version) => {
+            Observation::Version(version) => {
                 let start = self.versions[version as usize].start;
                 deed.end.is_some_and(|end| start <= end).then_some(version)
             }
-            Sight::Nothing | Sight::Part | Sight::Several | Sight::Unmade => None,
+            Observation::Nothing
+            | Observation::Part
+            | Observation::Several
+            | Observation::Unmade => None,
         }
     }
 
@@ -185,7 +191,7 @@ impl Versions {
     /// that other one was.
     pub(super) fn find_effects(&mut self) {
         for (number, deed) in (0..).zip(&self.deeds) {
-            if let (Some(end), Sight::Version(version)) = (deed.end, deed.sight) {
+            if let (Some(end), Observation::Version(version)) = (deed.end, deed.sight) {
                 let seen = self.seen(deed).is_some();
                 let version = &mut self.versions[version as usize];
                 version.happened = true;
@@ -314,59 +320,59 @@ impl Makers {
     }
 
     /// What an operation saw, or sees if it takes effect.
-    fn sight(&mut self, op: &Op) -> Sight {
+    fn sight(&mut self, op: &Op) -> Observation {
         let seen = match &op.outcome {
             testimony_history::Outcome::Completed(output) => Some(output),
             _ => None,
         };
         match (&op.input.input, seen) {
             (CellInput::Cas(old, _), Some(CellOutput::NotSwapped(Some(value)))) if old == value => {
-                Sight::Unmade
+                Observation::Unmade
             }
             (CellInput::Read, Some(CellOutput::Value(value)))
             | (CellInput::Cas(..), Some(CellOutput::NotSwapped(Some(value))))
             | (CellInput::Cas(value, _), Some(CellOutput::Swapped)) => self.resolve(value),
             (CellInput::Cas(value, _), None) => self.named(value),
             (_, Some(CellOutput::Was(false))) => self.resolve(&Value::Null),
-            (_, Some(CellOutput::NotSwapped(None) | CellOutput::Was(true))) => Sight::Part,
-            _ => Sight::Nothing,
+            (_, Some(CellOutput::NotSwapped(None) | CellOutput::Was(true))) => Observation::Part,
+            _ => Observation::Nothing,
         }
     }
 
     /// The version with this value.
-    fn resolve(&mut self, value: &Value) -> Sight {
+    fn resolve(&mut self, value: &Value) -> Observation {
         match self.maker_of(value) {
-            None => Sight::Unmade,
-            Some((Maker::Several, _)) => Sight::Several,
-            Some((Maker::One(version), None)) => Sight::Version(version),
+            None => Observation::Unmade,
+            Some((Maker::Several, _)) => Observation::Several,
+            Some((Maker::One(version), None)) => Observation::Version(version),
             Some((Maker::One(version), Some(rest))) => self.resolve_grown(version, value, rest),
         }
     }
 
     /// The version with this value, if that is known without anybody seeing it now.
-    fn named(&self, value: &Value) -> Sight {
+    fn named(&self, value: &Value) -> Observation {
         match (self.maker_of(value), value) {
-            (Some((Maker::One(version), None)), _) => Sight::Version(version),
+            (Some((Maker::One(version), None)), _) => Observation::Version(version),
             (Some((Maker::One(version), Some(_))), Value::Str(text))
                 if self.grown.get(&version) == Some(text) =>
             {
-                Sight::Version(version)
+                Observation::Version(version)
             }
-            _ => Sight::Several,
+            _ => Observation::Several,
         }
     }
 
     /// An append takes effect once, so it makes one text. Whatever was there before it is the
     /// version that it saw.
-    fn resolve_grown(&mut self, version: u32, value: &Value, rest: usize) -> Sight {
+    fn resolve_grown(&mut self, version: u32, value: &Value, rest: usize) -> Observation {
         let Value::Str(text) = value else {
-            return Sight::Several;
+            return Observation::Several;
         };
         let (mut text, mut rest, mut version) = (text.clone(), rest, version);
         let sight = match self.grown.get(&version) {
-            Some(known) if *known != text => return Sight::Several,
-            Some(_) => return Sight::Version(version),
-            None => Sight::Version(version),
+            Some(known) if *known != text => return Observation::Several,
+            Some(_) => return Observation::Version(version),
+            None => Observation::Version(version),
         };
         loop {
             let before = text.get(..rest).unwrap_or_default().to_owned();

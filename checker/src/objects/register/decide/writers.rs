@@ -49,7 +49,7 @@ enum Writer {
 }
 
 /// An operation that made a value that only it can have made, or saw such a value.
-pub(super) struct Sight {
+pub(super) struct Observation {
     /// By number in the partition.
     pub(super) op: u32,
     pub(super) value: Value,
@@ -57,16 +57,16 @@ pub(super) struct Sight {
 
 /// Who made and saw values that were made once.
 #[derive(Default)]
-pub(super) struct Sights {
-    pub(super) all: Vec<Sight>,
+pub(super) struct Observations {
+    pub(super) all: Vec<Observation>,
     /// The initial value, if nothing can make it again.
     pub(super) initial: Option<Value>,
 }
 
 /// Closes the only writer of each value that was seen.
-pub(super) fn close_writers(initial: &Value, ops: &mut [CellOp]) -> Result<Sights, Nobody> {
+pub(super) fn close_writers(initial: &Value, ops: &mut [CellOp]) -> Result<Observations, Nobody> {
     let writers = Writers::of(initial, ops);
-    let mut sights = Sights::default();
+    let mut sights = Observations::default();
     if writers.of_initial() == Writer::Nobody {
         sights.initial = Some(initial.clone());
     }
@@ -83,7 +83,7 @@ pub(super) fn close_writers(initial: &Value, ops: &mut [CellOp]) -> Result<Sight
     let mut made: Vec<Option<Value>> = vec![None; ops.len()];
     while let Some(Reverse(seen)) = open.pop() {
         if sights.initial.as_ref() == Some(&seen.value) {
-            sights.all.push(Sight {
+            sights.all.push(Observation {
                 op: seen.reader,
                 value: seen.value,
             });
@@ -117,11 +117,11 @@ pub(super) fn close_writers(initial: &Value, ops: &mut [CellOp]) -> Result<Sight
                         reader: writer,
                     }));
                 }
-                sights.all.push(Sight {
+                sights.all.push(Observation {
                     op: seen.reader,
                     value: seen.value.clone(),
                 });
-                sights.all.push(Sight {
+                sights.all.push(Observation {
                     op: writer,
                     value: seen.value,
                 });

@@ -29,11 +29,11 @@ struct Toggle {
 }
 
 /// An operation that completed, or may have happened: its number and its span.
-pub(super) type Deed<'a> = (u32, &'a Op, (Moment, Option<Moment>));
+pub(super) type Effect<'a> = (u32, &'a Op, (Moment, Option<Moment>));
 
 /// The stale answers about elements that come and go, in the order of their calls; `None` if there
 /// are too many to look at. O(answers · elements · log n).
-pub(super) fn stale(elements: &[(&Value, bool)], deeds: &[Deed<'_>]) -> Option<Vec<Stale>> {
+pub(super) fn stale(elements: &[(&Value, bool)], deeds: &[Effect<'_>]) -> Option<Vec<Stale>> {
     let reads = deeds
         .iter()
         .filter(|deed| deed.1.input.input == SetInput::Read);
@@ -71,7 +71,7 @@ impl<'a> Toggles<'a> {
     }
 
     /// Takes note of an operation, in the order of calls.
-    fn see(&mut self, &(source, operation, (start, end)): &Deed<'_>) {
+    fn see(&mut self, &(source, operation, (start, end)): &Effect<'_>) {
         let (element, there) = match &operation.input.input {
             SetInput::Add(element) => (element, 1),
             SetInput::Remove(element) => (element, 0),
@@ -122,7 +122,7 @@ impl<'a> Toggles<'a> {
         }
     }
 
-    fn stale(&self, &(read, operation, (start, end)): &Deed<'_>) -> Option<Stale> {
+    fn stale(&self, &(read, operation, (start, end)): &Effect<'_>) -> Option<Stale> {
         let end = end?;
         // Nobody doubts an answer for its own sake.
         let doubts = !says(operation, false);

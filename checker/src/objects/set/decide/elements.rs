@@ -12,7 +12,7 @@ const ALL: u32 = u32::MAX;
 
 /// What an operation says of its element, or does to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Deed {
+pub(super) enum Effect {
     /// It found the element there, or missing.
     Saw(bool),
     /// It changed whether the element is there, to this.
@@ -87,7 +87,7 @@ impl<'a> Elements<'a> {
 }
 
 /// What an operation says of its element, or does to it.
-pub(super) fn deed(op: &SetOp) -> Deed {
+pub(super) fn deed(op: &SetOp) -> Effect {
     let makes = match op.input {
         SetInput::Add(_) => Some(true),
         SetInput::Remove(_) => Some(false),
@@ -95,15 +95,15 @@ pub(super) fn deed(op: &SetOp) -> Deed {
     };
     let of_all = op.input == SetInput::Read;
     match (makes, &op.seen) {
-        (Some(makes), None) => Deed::MayHaveMade(makes),
-        (Some(makes), Some(SetOutput::Done)) => Deed::Made(makes),
-        (Some(makes), Some(SetOutput::Was(true))) => Deed::Changed(makes),
+        (Some(makes), None) => Effect::MayHaveMade(makes),
+        (Some(makes), Some(SetOutput::Done)) => Effect::Made(makes),
+        (Some(makes), Some(SetOutput::Was(true))) => Effect::Changed(makes),
         // An add that added nothing found the element, a remove that removed nothing did not.
-        (Some(makes), Some(SetOutput::Was(false))) => Deed::Saw(makes),
-        (None, None) => Deed::Nothing,
-        (None, Some(SetOutput::Elements(_))) if of_all => Deed::Nothing,
-        (None, Some(SetOutput::Done)) if !of_all => Deed::Nothing,
-        (None, Some(SetOutput::Was(was))) if !of_all => Deed::Saw(*was),
-        (_, Some(_)) => Deed::Nonsense,
+        (Some(makes), Some(SetOutput::Was(false))) => Effect::Saw(makes),
+        (None, None) => Effect::Nothing,
+        (None, Some(SetOutput::Elements(_))) if of_all => Effect::Nothing,
+        (None, Some(SetOutput::Done)) if !of_all => Effect::Nothing,
+        (None, Some(SetOutput::Was(was))) if !of_all => Effect::Saw(*was),
+        (_, Some(_)) => Effect::Nonsense,
     }
 }

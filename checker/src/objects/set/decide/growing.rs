@@ -14,7 +14,7 @@
 use testimony_history::Value;
 
 use super::SetOp;
-use super::elements::{Deed, Elements, deed};
+use super::elements::{Effect, Elements, deed};
 use crate::decide::timeline::{NEVER, Point, Timeline};
 use crate::objects::set::model::{Set, SetOutput};
 use crate::sorting::Sorting;
@@ -170,24 +170,24 @@ impl Growing<'_> {
         let from_start = self.elements.from_start[element as usize];
         let addition = &mut self.additions[element as usize];
         match deed(&self.ops[op as usize]) {
-            Deed::Saw(false) | Deed::Changed(true) if from_start => return None,
-            Deed::Changed(true) if addition.told => return None,
-            Deed::Changed(true) => {
+            Effect::Saw(false) | Effect::Changed(true) if from_start => return None,
+            Effect::Changed(true) if addition.told => return None,
+            Effect::Changed(true) => {
                 (addition.by, addition.told, addition.needed) = (op, true, true);
             }
-            Deed::Saw(false) => {
+            Effect::Saw(false) => {
                 let place = self.happens(op, 0)?;
                 self.additions[element as usize].not_before = place;
             }
-            Deed::Saw(true) => addition.needed = true,
-            made @ (Deed::Made(true) | Deed::MayHaveMade(true)) => {
-                addition.needed |= made == Deed::Made(true);
+            Effect::Saw(true) => addition.needed = true,
+            made @ (Effect::Made(true) | Effect::MayHaveMade(true)) => {
+                addition.needed |= made == Effect::Made(true);
                 if addition.by == NONE {
                     addition.by = op;
                 }
             }
-            Deed::MayHaveMade(false) | Deed::Nothing => {}
-            Deed::Changed(false) | Deed::Made(false) | Deed::Nonsense => return None,
+            Effect::MayHaveMade(false) | Effect::Nothing => {}
+            Effect::Changed(false) | Effect::Made(false) | Effect::Nonsense => return None,
         }
         Some(())
     }
@@ -213,10 +213,10 @@ impl Growing<'_> {
         let from_start = self.elements.from_start[element as usize];
         let adds = addition.by == op && !from_start;
         match deed(&self.ops[op as usize]) {
-            Deed::Saw(true) | Deed::Made(true) if !adds => {
+            Effect::Saw(true) | Effect::Made(true) if !adds => {
                 self.happens(op, addition.place)?;
             }
-            Deed::Nothing if self.timeline.returns[op as usize] != NEVER => {
+            Effect::Nothing if self.timeline.returns[op as usize] != NEVER => {
                 self.happens(op, 0)?;
             }
             _ => {}

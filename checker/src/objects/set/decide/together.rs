@@ -33,7 +33,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
 use super::SetOp;
-use super::elements::{Deed, Elements, deed};
+use super::elements::{Effect, Elements, deed};
 use crate::decide::agenda::Agenda;
 use crate::decide::timeline::{Event, Timeline};
 use crate::objects::set::model::{Set, SetInput, SetOutput};
@@ -60,7 +60,7 @@ const NOBODY: u32 = u32::MAX - 1;
 /// is not for this search.
 pub(super) fn search(model: &Set, ops: &[SetOp], limits: Limits<'_>) -> Option<Found> {
     let elements = Elements::of(model, ops);
-    let covered = elements.together && ops.iter().all(|op| deed(op) != Deed::Nonsense);
+    let covered = elements.together && ops.iter().all(|op| deed(op) != Effect::Nonsense);
     let timeline = covered.then(|| Timeline::of(ops))?;
     let outlooks = Outlooks::of(ops, &elements, &timeline)?;
     let Some(reads) = Reads::of(ops, &elements) else {
@@ -124,7 +124,7 @@ impl Reads {
 
 /// A read of all elements happened, just before the event at a place.
 #[derive(Clone, Copy, Debug)]
-struct Sight {
+struct Observation {
     read: u32,
     place: u32,
 }
@@ -143,7 +143,7 @@ struct Search<'a> {
     agenda: Agenda,
     frames: Vec<Frame>,
     /// When reads happened since the last frame.
-    sights: Vec<Sight>,
+    sights: Vec<Observation>,
     met: Settled,
     /// The frame before the end, once that was reached.
     last_frame: Option<u32>,
@@ -173,7 +173,7 @@ struct Frame {
     used: u32,
     /// The frame before, and when reads happened since.
     from: Option<u32>,
-    sights: Vec<Sight>,
+    sights: Vec<Observation>,
     /// Whether it was tried to let the operation return.
     returned: bool,
 }
@@ -333,7 +333,7 @@ impl<'a> Search<'a> {
     }
 
     /// When reads happened on the way to the end.
-    fn all_sights(&self) -> Vec<Sight> {
+    fn all_sights(&self) -> Vec<Observation> {
         let before = |&frame: &u32| self.frames[frame as usize].from;
         let frames: Vec<u32> = std::iter::successors(self.last_frame, before).collect();
         let sights = frames
@@ -379,7 +379,7 @@ impl<'a> Search<'a> {
             waiting: others.filter(|&other| other != read).collect(),
         };
         self.is_hopeful(before.row, &state, place).then(|| {
-            self.sights.push(Sight { read, place });
+            self.sights.push(Observation { read, place });
             self.settle(place, &mut state);
             state
         })
@@ -411,7 +411,7 @@ impl<'a> Search<'a> {
         waiting.retain(|&read| {
             let waits = self.after_sight(state.row, read) != Some(state.row);
             if !waits {
-                self.sights.push(Sight { read, place });
+                self.sights.push(Observation { read, place });
             }
             waits
         });

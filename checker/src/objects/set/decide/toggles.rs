@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::SetOp;
-use super::elements::{Deed, Elements, deed};
+use super::elements::{Effect, Elements, deed};
 use crate::decide::timeline::{Event, Point, Timeline};
 use crate::spec::partition::narrow;
 
@@ -118,21 +118,21 @@ impl Greedy<'_> {
 
     fn call(&mut self, op: u32) -> Option<()> {
         match deed(&self.ops[op as usize]) {
-            Deed::Saw(there) if there == self.here.there => self.happens(op),
-            Deed::Saw(there) => self.here.waiting[usize::from(there)].push(op),
-            Deed::Changed(there) | Deed::MayHaveMade(there) => {
+            Effect::Saw(there) if there == self.here.there => self.happens(op),
+            Effect::Saw(there) => self.here.waiting[usize::from(there)].push(op),
+            Effect::Changed(there) | Effect::MayHaveMade(there) => {
                 let by_return = (self.timeline.returns[op as usize], op);
                 self.here.changes[usize::from(there)].push(Reverse(by_return));
             }
-            Deed::Nothing if self.ops[op as usize].returned.is_some() => self.happens(op),
-            Deed::Nothing => {}
-            Deed::Made(_) | Deed::Nonsense => return None,
+            Effect::Nothing if self.ops[op as usize].returned.is_some() => self.happens(op),
+            Effect::Nothing => {}
+            Effect::Made(_) | Effect::Nonsense => return None,
         }
         Some(())
     }
 
     fn finish(&mut self, op: u32) -> Option<()> {
-        if matches!(deed(&self.ops[op as usize]), Deed::Changed(there) if there == self.here.there)
+        if matches!(deed(&self.ops[op as usize]), Effect::Changed(there) if there == self.here.there)
         {
             self.change()?;
         }

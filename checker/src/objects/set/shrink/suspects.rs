@@ -15,7 +15,7 @@ const MOST: usize = 500_000_000;
 /// The elements of the first read that contradicts what is known of them, if there is one.
 /// O(reads · elements · processes).
 pub(crate) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
-    let sights = Sights::of(initial, operations);
+    let sights = Observations::of(initial, operations);
     let mut sweep = Sweep::over(operations, &sights);
     sweep.go();
     let found = sweep.found.into_iter().min_by_key(|found| found.by);
@@ -25,7 +25,7 @@ pub(crate) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
 }
 
 /// What an operation is about; elements by number.
-enum Sight {
+enum Observation {
     /// One element.
     One(One),
     /// All of them, and found these.
@@ -43,19 +43,19 @@ struct One {
 }
 
 /// What each operation is about.
-struct Sights {
+struct Observations {
     elements: Vec<Value>,
     /// How many of the elements, the first ones, are there from the start.
     from_start: usize,
-    of: Vec<Sight>,
+    of: Vec<Observation>,
 }
 
-impl Sights {
+impl Observations {
     fn of(initial: &Value, operations: &[Recorded]) -> Self {
         let mut numbers = Numbers::default();
         let from_start = numbers.of_all(initial).len();
         let of = operations.iter().map(|it| numbers.sight(it)).collect();
-        Sights {
+        Observations {
             elements: numbers.elements,
             from_start,
             of,
@@ -71,7 +71,7 @@ struct Numbers {
 }
 
 impl Numbers {
-    fn sight(&mut self, operation: &Recorded) -> Sight {
+    fn sight(&mut self, operation: &Recorded) -> Observation {
         let Call { f, value, .. } = &operation.input;
         let answer = match &operation.outcome {
             Outcome::Completed(answer) => Some(answer),
@@ -84,7 +84,9 @@ impl Numbers {
             _ => {
                 let read = answer.filter(|_| *f == Function::Read);
                 let read = read.and_then(|answer| answer.value.as_ref());
-                return read.map_or(Sight::Nothing, |read| Sight::All(self.of_all(read)));
+                return read.map_or(Observation::Nothing, |read| {
+                    Observation::All(self.of_all(read))
+                });
             }
         };
         let told = answer.and_then(|answer| match answer.result {
@@ -97,8 +99,8 @@ impl Numbers {
             (Some(makes), Some(false)) => (Some(makes), None),
             (makes, told) => (told.filter(|_| makes.is_none()), makes),
         };
-        value.as_ref().map_or(Sight::Nothing, |element| {
-            Sight::One(One {
+        value.as_ref().map_or(Observation::Nothing, |element| {
+            Observation::One(One {
                 element: self.of_one(element),
                 found,
                 makes,
@@ -128,10 +130,10 @@ impl Numbers {
 struct Makers(Vec<[Vec<(Position, Position)>; 2]>);
 
 impl Makers {
-    fn of(operations: &[Recorded], sights: &Sights) -> Self {
+    fn of(operations: &[Recorded], sights: &Observations) -> Self {
         let mut makers = vec![[Vec::new(), Vec::new()]; sights.elements.len()];
         for (operation, sight) in operations.iter().zip(&sights.of) {
-            if let Sight::One(One {
+            if let Observation::One(One {
                 element,
                 makes: Some(there),
                 ..
@@ -170,7 +172,7 @@ struct Open {
 /// Goes through calls and returns in their order.
 struct Sweep<'a> {
     operations: &'a [Recorded],
-    sights: &'a Sights,
+    sights: &'a Observations,
     makers: Makers,
     /// Of each element: the latest call of what has ended and found or made it missing, and there.
     since: Vec<[Option<Position>; 2]>,
@@ -181,7 +183,7 @@ struct Sweep<'a> {
 
 impl<'a> Sweep<'a> {
     /// For operations in the order of their calls.
-    fn over(operations: &'a [Recorded], sights: &'a Sights) -> Self {
+    fn over(operations: &'a [Recorded], sights: &'a Observations) -> Self {
         let start = |element| {
             let there = element < sights.from_start;
             [Some(0).filter(|_| !there), Some(0).filter(|_| there)]
@@ -200,15 +202,15 @@ impl<'a> Sweep<'a> {
     fn go(&mut self) {
         for (_, has_ended, operation) in events(self.operations) {
             match &self.sights.of[operation] {
-                Sight::One(one) if has_ended => {
+                Observation::One(one) if has_ended => {
                     if let Some(there) = one.makes.or(one.found) {
                         self.is_so(operation, one.element, there);
                     }
                 }
-                Sight::One(one) => self.doubt_one(operation, *one),
-                Sight::All(_) if has_ended => self.learn(operation),
-                Sight::All(found) => self.doubt(operation, found),
-                Sight::Nothing => {}
+                Observation::One(one) => self.doubt_one(operation, *one),
+                Observation::All(_) if has_ended => self.learn(operation),
+                Observation::All(found) => self.doubt(operation, found),
+                Observation::Nothing => {}
             }
             if self.looks > MOST {
                 return;

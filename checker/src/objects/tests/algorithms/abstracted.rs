@@ -23,9 +23,9 @@ fn has_order(mix: &Mix, history: &RecordedHistory) -> bool {
     for_bundled!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
         let ops = ops::<B>(mix, history);
-        let expert = B::expert();
-        let model = expert.abstracted(&model, &ops).unwrap_or(model);
-        assert!(expert.saturates(&model, &ops), "{history:#?}");
+        let hints = B::hints();
+        let model = hints.abstracted(&model, &ops).unwrap_or(model);
+        assert!(hints.saturates(&model, &ops), "{history:#?}");
         searched_plainly(&model, &ops)
     })
 }

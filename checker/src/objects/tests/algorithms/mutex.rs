@@ -22,8 +22,8 @@ fn a_process_that_does_several_things_at_once_contradicts_nothing_by_itself() {
         op(1, acquire, 2, Some(4)),
         op(2, release, 3, None),
     ];
-    assert!(MutexExpert.decide(&Mutex, &ops).is_none());
-    let refuted = MutexExpert.decide(&Mutex, &ops[..2]);
+    assert!(MutexHints.decide(&Mutex, &ops).is_none());
+    let refuted = MutexHints.decide(&Mutex, &ops[..2]);
     assert!(refuted.is_some_and(|decided| decided.order.is_none()));
 }
 
@@ -77,7 +77,7 @@ fn acquisitions_that_nobody_notices_can_be_left_out() {
     let mut left_out = [0, 0];
     for _ in 0..20_000 {
         let ops = any_ops(&mut rng);
-        let fewer = MutexExpert.simplify(&Mutex, &ops, &budget).ops;
+        let fewer = MutexHints.simplify(&Mutex, &ops, &budget).ops;
         let legal = has_order(&ops);
         assert_eq!(has_order(&fewer), legal, "{ops:#?}");
         left_out[usize::from(legal)] += usize::from(fewer.len() < ops.len());

@@ -1,4 +1,4 @@
-//! The searches that some experts have of their own, where a value comes from several operations.
+//! The searches that some objects have of their own, where a value comes from several operations.
 
 use super::*;
 

@@ -1,4 +1,4 @@
-//! What is left of a partition that an expert has simplified can be explained exactly if all of it
+//! What is left of a partition that an object has simplified can be explained exactly if all of it
 //! can, by a search without prunings against brute force.
 
 use super::*;
@@ -48,7 +48,7 @@ fn simplified(mix: &Mix, history: &RecordedHistory) -> ([usize; 2], bool) {
     for_bundled!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
         let ops = ops::<B>(mix, history);
-        let left = B::expert().simplify(&model, &ops, &Budget::for_tests());
+        let left = B::hints().simplify(&model, &ops, &Budget::for_tests());
         let unknown = [&ops, &left.ops].map(|ops| {
             ops.iter().filter(|op| op.returned.is_none()).count()
         });

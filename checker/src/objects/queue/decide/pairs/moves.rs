@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::lane::{Deed, EMPTY, Lanes, NONE, Progress};
+use super::lane::{EMPTY, Effect, Lanes, NONE, Progress};
 use crate::decide::timeline::Point;
 use crate::spec::partition::narrow;
 
@@ -114,13 +114,13 @@ impl State {
     pub(super) fn leave(&self, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
         let waiting = self.enqueues.waiting.iter().copied();
         for at in waiting.chain(self.enqueues.called..narrow(lanes.enqueues.len())) {
-            let Deed { op, call, .. } = lanes.enqueues[at as usize];
+            let Effect { op, call, .. } = lanes.enqueues[at as usize];
             let place = call.max(self.in_from);
             tell(Point { place, op });
         }
     }
 
-    fn pair(&mut self, enqueue: Deed, dequeue: Deed, tell: &mut impl FnMut(Point)) {
+    fn pair(&mut self, enqueue: Effect, dequeue: Effect, tell: &mut impl FnMut(Point)) {
         self.in_from = self.in_from.max(enqueue.call);
         self.out_from = self.out_from.max(self.in_from).max(dequeue.call);
         for (place, op) in [(self.in_from, enqueue.op), (self.out_from, dequeue.op)] {
@@ -130,7 +130,7 @@ impl State {
 
     /// An unknown dequeue takes the value whose enqueue returns first. `None` if there is nothing
     /// to take, or nobody to take it.
-    fn take(&mut self, lanes: &Lanes, tell: &mut impl FnMut(Point)) -> Option<Deed> {
+    fn take(&mut self, lanes: &Lanes, tell: &mut impl FnMut(Point)) -> Option<Effect> {
         let number = self.unused(0, lanes.takers.len())?;
         let at = self.enqueues.first(&lanes.enqueues)?;
         let taken = lanes.enqueues[at as usize];
@@ -140,14 +140,14 @@ impl State {
         Some(taken)
     }
 
-    fn use_taker(&mut self, lanes: &Lanes) -> Deed {
+    fn use_taker(&mut self, lanes: &Lanes) -> Effect {
         let number = self.unused(0, lanes.takers.len());
         let number = number.expect("a move is listed only if what it uses is there");
         self.mark(number);
         lanes.takers[number]
     }
 
-    fn use_spare(&mut self, value: u32, lanes: &Lanes) -> Deed {
+    fn use_spare(&mut self, value: u32, lanes: &Lanes) -> Effect {
         let spares = &lanes.spares[value as usize];
         let first = lanes.first_spare[value as usize];
         let number = self.unused(first, spares.len());
@@ -171,7 +171,7 @@ impl State {
     }
 
     /// From when on a dequeue can find nothing.
-    fn empty_from(&self, finder: Deed) -> u32 {
+    fn empty_from(&self, finder: Effect) -> u32 {
         self.in_from.max(self.out_from).max(finder.call)
     }
 
@@ -340,17 +340,17 @@ impl State {
 
 impl Progress {
     /// How many operations on a value have happened.
-    fn happened(&self, of_value: &[u32], lane: &[Deed], value: u32) -> usize {
+    fn happened(&self, of_value: &[u32], lane: &[Effect], value: u32) -> usize {
         let called = of_value.partition_point(|&at| at < self.called);
         let waits = |at: &&u32| lane[**at as usize].value == value;
         called - self.waiting.iter().filter(waits).count()
     }
 
     /// Those that wait, but for each that another of its value beats.
-    pub(super) fn best(&self, lane: &[Deed], from: u32) -> Vec<u32> {
+    pub(super) fn best(&self, lane: &[Effect], from: u32) -> Vec<u32> {
         let mut ends: FxHashMap<u32, u32> = FxHashMap::default();
         let mut is_first = |&at: &u32| {
-            let Deed { value, end, .. } = lane[at as usize];
+            let Effect { value, end, .. } = lane[at as usize];
             let first = ends.entry(value).or_insert(end);
             *first = end.min(*first);
             *first == end
@@ -364,7 +364,7 @@ impl Progress {
     }
 
     /// Whether one that waits can be next as soon as another of its value, and returns sooner.
-    fn beats(&self, other: Deed, lane: &[Deed], from: u32) -> bool {
+    fn beats(&self, other: Effect, lane: &[Effect], from: u32) -> bool {
         self.waiting.iter().any(|&at| {
             let deed = lane[at as usize];
             let sooner = deed.end < other.end && deed.call.max(from) <= other.call.max(from);

@@ -2,7 +2,7 @@
 
 use testimony_history::Value;
 
-use super::{NONE, Reads, Sight};
+use super::{NONE, Observation, Reads};
 use crate::decide::timeline::{NEVER, Timeline};
 use crate::objects::set::decide::SetOp;
 use crate::objects::set::decide::elements::Elements;
@@ -68,7 +68,7 @@ impl<'a> Alone<'a> {
     /// An order in which reads of all elements happen when it was found that they can. Of several
     /// that see the same of an element, and between which nothing is done to it that was not open
     /// before, the first and the last are enough: what happens in between happens at once.
-    pub(super) fn order(&self, sights: &[Sight]) -> Answer {
+    pub(super) fn order(&self, sights: &[Observation]) -> Answer {
         let (events, looks) = moments(self.timeline, sights);
         let at = |place: u32| events.get(place as usize).copied().unwrap_or(NEVER);
         let mut points: Vec<(u32, u32)> = sights
@@ -152,13 +152,19 @@ impl<'a> Alone<'a> {
     }
 
     /// The moments at which an element has to be looked at.
-    fn looks(&self, element: u32, spans: &[Span], sights: &[Sight], looks: &[u32]) -> Vec<Span> {
+    fn looks(
+        &self,
+        element: u32,
+        spans: &[Span],
+        sights: &[Observation],
+        looks: &[u32],
+    ) -> Vec<Span> {
         let mut events: Vec<u32> = spans
             .iter()
             .flat_map(|span| [span.from, span.until])
             .collect();
         events.sort_unstable();
-        let what = |(sight, &at): (&Sight, &u32)| {
+        let what = |(sight, &at): (&Observation, &u32)| {
             let after = events.partition_point(|&event| event < at);
             (after, self.saw(sight.read, element))
         };
@@ -214,7 +220,7 @@ impl<'a> Alone<'a> {
 }
 
 /// A time at which each event happens, and each read of all elements.
-fn moments(timeline: &Timeline, sights: &[Sight]) -> (Vec<u32>, Vec<u32>) {
+fn moments(timeline: &Timeline, sights: &[Observation]) -> (Vec<u32>, Vec<u32>) {
     let (mut events, mut looks) = (Vec::new(), Vec::new());
     for place in 0..=narrow(timeline.events.len()) {
         while let Some(sight) = sights.get(looks.len())

@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 use crate::decide::timeline::{Event, Timeline};
 use crate::objects::set::decide::SetOp;
-use crate::objects::set::decide::elements::{Deed, Elements, deed};
+use crate::objects::set::decide::elements::{Effect, Elements, deed};
 use crate::search::table::Interner;
 
 /// No outlook: nothing can be so.
@@ -41,7 +41,7 @@ struct Outlook {
 struct Moment {
     /// Operations that must happen: the slot, what is done, and the place of the return. Who
     /// returns first is first.
-    open: Vec<(u32, Deed, u32)>,
+    open: Vec<(u32, Effect, u32)>,
     /// How many unknown removes and adds have been called.
     unknown: [u16; 2],
     /// The slot of the operation that has just returned.
@@ -84,7 +84,7 @@ impl Outlooks {
             let does = deed(&ops[op as usize]);
             if let (
                 Event::Call(_),
-                Deed::Changed(there) | Deed::Made(there) | Deed::MayHaveMade(there),
+                Effect::Changed(there) | Effect::Made(there) | Effect::MayHaveMade(there),
             ) = (event, does)
             {
                 outlooks.makers[element as usize][usize::from(there)].push(place);
@@ -93,8 +93,8 @@ impl Outlooks {
             let mut next = moments[moments.len() - 1].clone();
             next.returned = None;
             match (event, does) {
-                (_, Deed::Nothing | Deed::Nonsense) => {}
-                (Event::Call(_), Deed::MayHaveMade(there)) => {
+                (_, Effect::Nothing | Effect::Nonsense) => {}
+                (Event::Call(_), Effect::MayHaveMade(there)) => {
                     next.unknown[usize::from(there)] =
                         next.unknown[usize::from(there)].checked_add(1)?;
                 }
@@ -248,7 +248,7 @@ impl Moment {
     /// Who saw what is so, saw it.
     fn absorb(&self, mut way: Way) -> Way {
         for (slot, does, _) in &self.open {
-            if *does == Deed::Saw(way.there) {
+            if *does == Effect::Saw(way.there) {
                 way.done |= 1 << slot;
             }
         }
@@ -257,11 +257,11 @@ impl Moment {
 
     /// What can happen next. Of operations that do the same, only the one that returns first.
     fn go_on(&self, way: Way, open: &mut Vec<Way>) {
-        let mut tried: Vec<Deed> = Vec::new();
+        let mut tried: Vec<Effect> = Vec::new();
         for &(slot, does, _) in &self.open {
             let there = match does {
-                Deed::Changed(there) if there != way.there => there,
-                Deed::Made(there) => there,
+                Effect::Changed(there) if there != way.there => there,
+                Effect::Made(there) => there,
                 _ => continue,
             };
             if way.done >> slot & 1 == 0 && !tried.contains(&does) {
