@@ -2,18 +2,26 @@
 
 pub mod beginning;
 pub(crate) mod columns;
+pub mod examination;
+pub mod oracle;
 pub(crate) mod recorded;
+mod stream;
+pub(crate) mod typed;
 
 use testimony_history::{Answer, Call, History, Model as Kind, Outcome, RecordedHistory, Value};
 
+use crate::decide::solution::{Solution, Solved};
+use crate::objects::for_object;
+use crate::objects::object::Object;
 use crate::shrink;
-use crate::shrink::judge::{Judge, Solution, Solved, TypedJudge};
+use crate::shrink::judge::Judge;
 use crate::spec::budget::Budget;
-use crate::spec::decode::{Bundled, decode, for_bundled, verify_recorded_witness};
+use crate::spec::decode::{decode, verify_recorded_witness};
 use crate::spec::model::Model;
 use crate::spec::verdict::{Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness};
 use crate::spec::witness::WitnessError;
 use recorded::RecordedJudge;
+use typed::TypedJudge;
 
 /// Judges a history against a model. The verdict comes with its evidence, which has been verified;
 /// if it does not hold the verdict is undecided. Time is exponential in the number of operations
@@ -53,7 +61,7 @@ pub fn decide_recorded<'a>(
     history: &'a RecordedHistory,
     budget: &Budget,
 ) -> Decision<'a> {
-    for_bundled!(model, B => decide_by::<B>(model, initial, history, budget))
+    for_object!(model, B => decide_by::<B>(model, initial, history, budget))
 }
 
 /// Shrinks and explains a key of a recorded history that was found to be illegal, perhaps with the
@@ -65,7 +73,7 @@ pub(crate) fn conclude_recorded(
     (key, furthest): (&Option<Value>, Option<u32>),
     budget: &Budget,
 ) -> Verdict {
-    for_bundled!(model, B => match RecordedJudge::<B>::new(model, initial) {
+    for_object!(model, B => match RecordedJudge::<B>::new(model, initial) {
         Ok(judge) => shrink::find(&judge, history, key, furthest, budget),
         Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
     })
@@ -80,7 +88,7 @@ pub fn verify_recorded(
     history: &RecordedHistory,
     witness: &Witness,
 ) -> Result<Result<(), WitnessError>, String> {
-    for_bundled!(model, B => replay::<B>(initial, history, witness))
+    for_object!(model, B => replay::<B>(initial, history, witness))
 }
 
 /// A verdict that has been found and verified, and whose evidence is still to be put into words: an
@@ -154,7 +162,7 @@ impl<'a, I, O> Decision<'a, I, O> {
     }
 }
 
-fn replay<B: Bundled>(
+fn replay<B: Object>(
     initial: Option<&Value>,
     history: &RecordedHistory,
     witness: &Witness,
@@ -167,7 +175,7 @@ fn replay<B: Bundled>(
     ))
 }
 
-fn decide_by<'a, B: Bundled>(
+fn decide_by<'a, B: Object>(
     kind: Kind,
     initial: Option<&Value>,
     history: &'a RecordedHistory,

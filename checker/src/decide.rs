@@ -8,5 +8,6 @@ pub(crate) mod monotone;
 mod portfolio;
 mod refutation;
 pub(crate) mod rounds;
+pub(crate) mod solution;
 pub(crate) mod stretch;
 pub(crate) mod timeline;

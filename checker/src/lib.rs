@@ -73,7 +73,7 @@
 //! - [`oracle`]: brute force for a dozen operations, which shares nothing with the search.
 
 pub mod check;
-pub mod consistency;
+mod consistency;
 mod decide;
 pub mod explain;
 mod objects;
@@ -94,22 +94,22 @@ mod simulated;
 mod sorting;
 mod spec;
 
-pub use check::beginning;
 pub use check::columns::decide_compact;
 pub use check::{Decision, check, check_recorded, decide, decide_recorded, verify_recorded};
+pub use check::{beginning, examination, oracle};
 pub use explain::{Accusation, CycleEdge, Explanation, Why};
 pub use model::Model;
-pub use shrink::erasure::ELIDED;
+pub use online as stream;
+pub use shrink::reductions::ELIDED;
 pub use shrink::reductions::GIVEN;
 pub use spec::budget::Budget;
-pub use spec::{budget, model, oracle, verdict, witness};
+pub use spec::{budget, model, verdict, witness};
 pub use stream::{Stream, StreamLimits, StreamSize, StreamVerdict, Ticket, Violation};
 pub use verdict::{
     Algorithm, ConfirmedBy, Counterexample, Difficulty, Exhausted, Judgement, Note,
     PartitionWitness, Reason, Verdict, Witness,
 };
 pub use witness::{WitnessError, verify_witness};
-pub use {consistency as examination, online as stream};
 
 /// The bundled models. Each is one object; [`Keyed`](models::Keyed) makes a map of objects of it.
 pub mod models {

@@ -1,11 +1,36 @@
-//! The bundled objects, a folder each.
+//! The bundled objects, a folder each, and the table that finds them.
 
 pub(crate) mod counter;
 pub(crate) mod guesses;
 pub(crate) mod log;
 pub(crate) mod mutex;
+pub(crate) mod object;
 pub(crate) mod queue;
 pub(crate) mod register;
 pub(crate) mod set;
 #[cfg(test)]
 pub(crate) mod tests;
+
+/// The table of objects: evaluates `$body` with `$object` as the [`Object`](object::Object) of a
+/// kind.
+macro_rules! for_object {
+    ($kind:expr, $object:ident => $body:expr) => {
+        for_object!(@table $kind, $object, $body;
+            Register | CasRegister | Kv => register::model::Cell,
+            Counter => counter::model::Counter,
+            Set => set::model::Set,
+            Queue => queue::model::Queue,
+            Mutex => mutex::model::Mutex,
+            Log => log::model::Log,
+        )
+    };
+    (@table $kind:expr, $object:ident, $body:expr; $($($name:ident)|+ => $($path:ident)::+,)+) => {
+        match $kind {
+            $($(testimony_history::Model::$name)|+ => {
+                type $object = $crate::objects::$($path)::+;
+                $body
+            })+
+        }
+    };
+}
+pub(crate) use for_object;

@@ -13,32 +13,23 @@
 //! The price is evidence: a stream keeps no witness and no counterexample. What it calls illegal, a
 //! full check of the recording should confirm and explain.
 
+pub(crate) mod follow;
 mod frontier;
 mod key;
+pub(crate) mod keys;
 mod machine;
-pub(crate) mod register;
 mod replay;
-mod review;
+pub(crate) mod review;
 pub(crate) mod rows;
 mod tickets;
-mod watch;
+pub(crate) mod watch;
 
-use std::sync::Arc;
+use testimony_history::{Answer, Call, Origin, Outcome, Value};
 
-use testimony_history::{Answer, Call, Model as Kind, Origin, Outcome, Value};
-
-use crate::objects::queue::online::Queues;
-use crate::objects::queue::online::drains::Drained;
-use crate::search::table::Interner;
-use crate::spec::decode::{Bundled, canonical, for_bundled};
 use crate::spec::verdict::{Exhausted, Reason};
 use frontier::Bounds;
-use key::{Key, Terms};
-use machine::{Machine, Move};
 pub(crate) use replay::first_illegal;
-use review::Reviewed;
 pub use tickets::Tickets;
-use watch::Standing;
 
 /// A number of an event that ends an operation; they rise.
 pub(crate) type EventId = u64;
@@ -146,14 +137,8 @@ impl StreamLimits {
 }
 
 impl Stream {
-    /// A stream for one of the bundled models. Each key is an object of its own, and starts as
-    /// `initial`.
-    ///
-    /// # Errors
-    /// Says why no object starts as `initial`.
-    pub fn new(model: Kind, initial: Option<&Value>, limits: StreamLimits) -> Result<Self, String> {
-        let keys = for_bundled!(model, B => watched::<B>(model, initial, limits)?);
-        Ok(Stream { keys })
+    pub(crate) fn of(keys: Box<dyn Watched>) -> Self {
+        Stream { keys }
     }
 
     /// A process calls an operation. `after` are operations that the same process completes at the
@@ -214,26 +199,6 @@ impl Stream {
     }
 }
 
-fn watched<B: Bundled + Send>(
-    model: Kind,
-    initial: Option<&Value>,
-    limits: StreamLimits,
-) -> Result<Box<dyn Watched>, String> {
-    let object = B::starting_as(initial)?;
-    let followed: Box<dyn Following> = match model {
-        Kind::Queue => Box::new(Queues::new(initial, limits)?),
-        _ => Box::new(Keys::new(object.clone(), limits)),
-    };
-    let watched: Box<dyn Watched> = match limits.past {
-        0 => followed,
-        _ => Box::new(Reviewed::new(followed, object, limits)),
-    };
-    Ok(match model {
-        Kind::Queue => Box::new(Drained::new(watched, initial, limits.window)),
-        _ => watched,
-    })
-}
-
 /// A stream whose model is known.
 pub(crate) trait Watched: Send {
     fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket;
@@ -266,194 +231,6 @@ pub(crate) trait Following: Watched {
 pub(crate) struct Lost {
     key: Option<Value>,
     reason: Reason,
-}
-
-/// The objects of a stream.
-pub(crate) struct Keys<B: Bundled> {
-    /// What the model is as a register, if it is one.
-    terms: Option<Terms<B>>,
-    machine: Machine<B>,
-    limits: StreamLimits,
-    names: Interner<Option<Value>>,
-    objects: Vec<Key<B>>,
-    notes: Vec<Note>,
-    /// Keys of which something is held.
-    lagging: Vec<u32>,
-    /// Keys that were given up.
-    lost: Vec<u32>,
-    /// Operations ended.
-    ended: EventId,
-    found: Option<(EventId, Violation)>,
-}
-
-/// What is noted of an object.
-#[derive(Clone, Copy, Default)]
-struct Note {
-    /// It is among those of which something is held.
-    lags: bool,
-    /// It is among those that were given up.
-    is_lost: bool,
-    /// Steps spent on it.
-    steps: u64,
-}
-
-impl<B: Bundled> Keys<B> {
-    pub(crate) fn new(model: B, limits: StreamLimits) -> Self {
-        Keys {
-            terms: model.as_register().map(Arc::new),
-            machine: Machine::new(model),
-            limits,
-            names: Interner::new(),
-            objects: Vec::new(),
-            notes: Vec::new(),
-            lagging: Vec::new(),
-            lost: Vec::new(),
-            ended: 0,
-            found: None,
-        }
-    }
-
-    fn key(&mut self, call: &Call) -> u32 {
-        let (key, new) = self.names.intern(call.key.as_ref().map(canonical));
-        if new {
-            self.objects.push(Key::new(self.terms.as_ref()));
-            self.notes.push(Note::default());
-        }
-        key
-    }
-
-    /// Remembers that something is held of a key, or that it was given up.
-    fn note(&mut self, key: u32) {
-        let (object, note) = (&self.objects[key as usize], &mut self.notes[key as usize]);
-        if object.lags() && !std::mem::replace(&mut note.lags, true) {
-            self.lagging.push(key);
-        }
-        if object.is_lost() && !std::mem::replace(&mut note.is_lost, true) {
-            self.lost.push(key);
-        }
-    }
-
-    /// Remembers the violation that was found of a key, if it is the earliest.
-    fn note_violation(&mut self, key: u32) {
-        let Standing::Illegal(at, event) = *self.objects[key as usize].standing() else {
-            return;
-        };
-        if self.found.as_ref().is_none_or(|(earlier, _)| at < *earlier) {
-            let key = self.names.get(key).clone();
-            self.found = Some((at, Violation { key, event }));
-        }
-    }
-
-    fn forget_unused(&mut self) {
-        let mut to = Move::from(&self.machine);
-        for object in &mut self.objects {
-            object.move_to(&mut to);
-        }
-        self.machine = to.done();
-    }
-}
-
-fn too_late() -> Reason {
-    Reason::NotCovered("an operation was open for longer than a stream remembers".to_owned())
-}
-
-impl<B: Bundled + Send> Watched for Keys<B> {
-    fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
-        let key = self.key(call);
-        let after = after.iter().rev().find(|after| after.key == key);
-        let object = &mut self.objects[key as usize];
-        let op = match B::decode_call(process, call) {
-            Ok(input) => object.call(input, after.map(|after| after.op), self.ended),
-            Err(problem) => {
-                object.give_up(Reason::NotCovered(problem), self.ended);
-                0
-            }
-        };
-        self.note(key);
-        Ticket { key, op }
-    }
-
-    fn end(&mut self, ticket: Ticket, call: &Call, outcome: &Outcome<Answer>, event: Origin) {
-        self.ended += 1;
-        let before = self.machine.taken();
-        let object = &mut self.objects[ticket.key as usize];
-        let outcome = match outcome {
-            Outcome::Completed(answer) => B::decode_answer(call, answer).map(Outcome::Completed),
-            Outcome::Failed => Ok(Outcome::Failed),
-            Outcome::Unknown => Ok(Outcome::Unknown),
-        };
-        match outcome {
-            Ok(outcome) => {
-                let at = (self.ended, event);
-                object.end(&mut self.machine, ticket.op, outcome, at, &self.limits);
-            }
-            Err(problem) => object.give_up(Reason::NotCovered(problem), self.ended),
-        }
-        self.notes[ticket.key as usize].steps += self.machine.taken() - before;
-        if matches!(object.standing(), Standing::Illegal(..)) && self.found.is_none() {
-            self.note_violation(ticket.key);
-            self.catch_up();
-        }
-        self.note(ticket.key);
-        if self.machine.is_full() {
-            self.forget_unused();
-        }
-    }
-
-    fn catch_up(&mut self) {
-        for key in std::mem::take(&mut self.lagging) {
-            let at = key as usize;
-            let before = self.machine.taken();
-            self.objects[at].catch_up(&mut self.machine, &self.limits);
-            self.notes[at].lags = false;
-            self.notes[at].steps += self.machine.taken() - before;
-            self.note_violation(key);
-            self.note(key);
-        }
-        if self.machine.is_full() {
-            self.forget_unused();
-        }
-    }
-
-    fn found(&self) -> Option<&(EventId, Violation)> {
-        self.found.as_ref()
-    }
-
-    fn lost(&self) -> &[u32] {
-        &self.lost
-    }
-
-    fn why_lost(&self, key: u32) -> Option<Lost> {
-        let object = &self.objects[key as usize];
-        let reason = match object.standing() {
-            Standing::GivenUp(reason) => reason.clone(),
-            _ if object.is_late() => too_late(),
-            _ => return None,
-        };
-        let key = self.names.get(key).clone();
-        Some(Lost { key, reason })
-    }
-
-    fn size(&self) -> StreamSize {
-        let sum = |of: fn(&Key<B>) -> usize| self.objects.iter().map(of).sum::<usize>();
-        StreamSize {
-            keys: self.objects.len(),
-            events: sum(Key::held),
-            configurations: sum(Key::configurations),
-            bytes: self.machine.bytes() + sum(Key::bytes),
-        }
-    }
-}
-
-impl<B: Bundled + Send> Following for Keys<B> {
-    fn steps(&self, key: u32) -> u64 {
-        self.notes[key as usize].steps
-    }
-
-    fn give_up(&mut self, key: u32) {
-        self.objects[key as usize].give_up(Reason::Steps, self.ended);
-        self.note(key);
-    }
 }
 
 #[cfg(test)]

@@ -32,15 +32,13 @@ mod automaton;
 mod breadth;
 mod candidates;
 mod configuration;
-mod found;
-mod limits;
+pub(crate) mod found;
+pub(crate) mod limits;
 mod lookahead;
 mod priced_unknowns;
-mod prunings;
 pub(crate) mod table;
 mod trails;
 mod window;
-mod work;
 
 use crate::online::rows::NONE;
 use crate::spec::model::Model;
@@ -50,15 +48,13 @@ use automaton::{Automaton, StateId};
 use breadth::Breadth;
 use candidates::Lister;
 use configuration::Configuration;
-pub(crate) use found::{Answer, Found};
-pub(crate) use limits::Limits;
+use found::LOOKS_PER_STEP;
+pub(crate) use found::{Answer, Found, Work};
+pub(crate) use limits::{Limits, Prunings};
 use lookahead::Lookahead;
 pub(crate) use priced_unknowns::search_priced;
-pub(crate) use prunings::Prunings;
 use table::DeadTable;
 use window::{Alike, Window};
-use work::LOOKS_PER_STEP;
-pub(crate) use work::Work;
 
 /// Searches for an order of the operations that the model accepts, depth first.
 pub(crate) fn search<M: Model>(

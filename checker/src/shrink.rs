@@ -1,8 +1,6 @@
 //! From an illegal partition to a few operations that contradict each other, confirmed and
 //! explained.
 
-pub(crate) mod erasure;
-pub(crate) mod excerpt;
 pub(crate) mod judge;
 pub(crate) mod reductions;
 mod shrinker;
@@ -14,7 +12,7 @@ use crate::explain::Explanation;
 use crate::search::{Answer, Limits};
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
-use crate::spec::partition::narrow;
+use crate::spec::operations::{ranked, select};
 use crate::spec::verdict::{ConfirmedBy, Counterexample, Exhausted, Reason, Verdict};
 use judge::Judge;
 use shrinker::{Shrinker, Shrunk};
@@ -126,52 +124,6 @@ fn of_key<I: Clone, O: Clone>(
         }
     }
     of_key
-}
-
-/// The chosen operations. An `after` link to one left out is replaced by that one's own link.
-pub(crate) fn select<I: Clone, O: Clone>(
-    all: &[Operation<I, O>],
-    keep: &[bool],
-) -> Vec<Operation<I, O>> {
-    let mut numbers = vec![None; all.len()];
-    let mut selected: Vec<Operation<I, O>> = Vec::new();
-    for (number, operation) in all.iter().enumerate().filter(|(number, _)| keep[*number]) {
-        let mut after = operation.after;
-        while let Some(before) = after
-            && !keep[before as usize]
-        {
-            let unknown = matches!(all[before as usize].outcome, Outcome::Unknown);
-            after = if unknown {
-                None
-            } else {
-                all[before as usize].after
-            };
-        }
-        numbers[number] = Some(narrow(selected.len()));
-        let after = after.and_then(|before| numbers[before as usize]);
-        selected.push(Operation {
-            after,
-            ..operation.clone()
-        });
-    }
-    selected
-}
-
-/// The operations with positions that leave no gaps.
-fn ranked<I, O>(mut operations: Vec<Operation<I, O>>) -> Vec<Operation<I, O>> {
-    let mut used: Vec<Position> = operations
-        .iter()
-        .flat_map(|op| [Some(op.called), op.returned])
-        .flatten()
-        .collect();
-    used.sort_unstable();
-    used.dedup();
-    let rank = |position| narrow(used.partition_point(|&other| other < position));
-    for operation in &mut operations {
-        operation.called = rank(operation.called);
-        operation.returned = operation.returned.map(rank);
-    }
-    operations
 }
 
 fn confirm<I, O>(

@@ -2,10 +2,12 @@
 
 pub mod budget;
 pub(crate) mod decode;
+pub(crate) mod explanation;
 pub mod keyed;
 pub mod model;
 pub(crate) mod operations;
-pub mod oracle;
+pub(crate) mod oracle;
 pub(crate) mod partition;
+pub(crate) mod values;
 pub mod verdict;
 pub mod witness;

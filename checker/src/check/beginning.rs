@@ -9,7 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use testimony_history::{CompactHistory, Model, RecordedHistory, Value};
 
 use super::decide_recorded;
+use crate::objects::for_object;
 use crate::objects::guesses::Guesses;
+use crate::objects::object::Object;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Counterexample, Exhausted, Judgement, Reason, Verdict, Witness};
 
@@ -130,7 +132,7 @@ fn from_any(model: Model, part: &RecordedHistory, budget: &Budget) -> (Judgement
     if !plain.is_illegal() {
         return (plain.conclude(), None);
     }
-    let guesses = Guesses::of(model, part);
+    let guesses = Guesses::of(part, for_object!(model, B => B::first_values));
     let mut undecided = None;
     for value in &guesses.values {
         let decision = decide_recorded(model, Some(value), part, budget);

@@ -8,16 +8,18 @@
 mod replay;
 mod rest;
 
-use testimony_history::{CompactHistory, Model as Kind, Value};
+use testimony_history::{CompactHistory, Value};
 
 use super::{Decision, conclude_recorded};
 use crate::decide::keys::Keys;
+use crate::decide::solution::Solved;
+use crate::objects::for_object;
+use crate::objects::object::Object;
 use crate::objects::register::columns::Columns;
 use crate::objects::register::zones::{Conflict, Zoned};
-use crate::shrink::judge::Solved;
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
-use crate::spec::decode::canonical;
+use crate::spec::values::canonical;
 use crate::spec::verdict::{
     Algorithm, Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness,
 };
@@ -38,7 +40,7 @@ pub fn decide_compact<'a>(
         initial: initial.cloned(),
         budget: budget.clone(),
     };
-    if has_registers(history.model()) && !budget.stopped() {
+    if for_object!(history.model(), B => B::HAS_ZONES) && !budget.stopped() {
         check.decide_registers()
     } else {
         let excused = vec![true; check.keys.len() as usize];
@@ -187,10 +189,6 @@ fn threads_for(history: &CompactHistory, budget: &Budget) -> usize {
 
 /// What a thread must have to do: to start one takes as long as to judge some thousand operations.
 const OPERATIONS_EACH: usize = 1 << 14;
-
-fn has_registers(model: Kind) -> bool {
-    matches!(model, Kind::Register | Kind::CasRegister | Kind::Kv)
-}
 
 fn undecided(reason: Reason, steps: u64) -> Exhausted {
     Exhausted {

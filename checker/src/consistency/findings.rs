@@ -1,93 +1,74 @@
 //! What has been found on the keys looked at so far.
 
-use testimony_history::{RecordedHistory, Value};
+use std::collections::BTreeMap;
 
+use testimony_history::{Outcome, RecordedHistory, Value};
+
+use super::delta::LeastDelta;
+use super::examination::{
+    Answers, Counted, Doubt, Examination, Missing, StaleRead, Staleness, Unit,
+};
 use super::growing::Growing;
+use super::staleness::{Stale, histogram};
 use super::tally::{SEQUENTIAL, Tally};
-use super::timeless::{Search, Timeless};
-use super::{Answers, Counted, Doubt, Examination, Missing, StaleRead, Staleness, Unit};
-use crate::objects::counter::consistency::Sum;
-use crate::objects::register::consistency::attribution::Rule;
-use crate::objects::register::consistency::versions::{Moment, Versions};
-use crate::objects::register::consistency::{delta, staleness};
-use crate::objects::register::model::Cell;
+use super::time::{Moment, Span};
+use super::timeless::{Decider, Search, Timeless};
 use crate::sorting::Sorting;
-use crate::spec::decode::Decoded;
+use crate::spec::decode::{Decode, Decoded, decode};
+
+/// Examines every key of a history whose objects start as the given value.
+pub(crate) type Examiner = fn(Option<&Value>, &mut Findings<'_>) -> Result<Counted, String>;
 
 /// What has been found on the keys so far.
-pub(super) struct Findings<'a> {
-    history: &'a RecordedHistory,
+pub(crate) struct Findings<'a> {
+    pub(crate) history: &'a RecordedHistory,
+    /// Of each operation.
+    pub(crate) spans: &'a [Span],
     answers: Answers,
     stale: Vec<StaleRead>,
     /// The operation numbers of the worst stale answer: who replaced its value, and itself.
     worst: Option<((u64, u64), [u32; 2])>,
     missing: Missing,
-    delta: delta::Search,
-    sessions: Tally,
-    timeless: Search,
+    pub(crate) delta: LeastDelta,
+    pub(crate) sessions: Tally,
+    timeless: Search<'a>,
 }
 
 impl<'a> Findings<'a> {
-    pub(super) fn new(history: &'a RecordedHistory, timeless: Search) -> Self {
+    pub(crate) fn new(
+        history: &'a RecordedHistory,
+        spans: &'a [Span],
+        decide: Decider<'a>,
+    ) -> Self {
         Findings {
             history,
             answers: Answers::default(),
             stale: Vec::new(),
             worst: None,
             missing: Missing::default(),
-            delta: delta::Search::default(),
+            delta: LeastDelta::default(),
             sessions: Tally::default(),
-            timeless,
+            spans,
+            timeless: Search::new(decide),
         }
-    }
-
-    /// Looks at one more key of registers or maps.
-    pub(super) fn add(
-        &mut self,
-        key: &Option<Value>,
-        versions: &Versions,
-        history: &Decoded<Cell>,
-    ) {
-        let here = versions.answers();
-        self.count(&here);
-        for stale in staleness::stale_reads(versions) {
-            self.add_stale(key, stale);
-        }
-        self.delta.add(versions, &here);
-        let open = here.ambiguous + here.partial > 0;
-        let rules = [Rule::Latest, Rule::Settled].into_iter().filter(|_| open);
-        let attributed = rules.filter_map(|rule| versions.attributed(history, rule));
-        let attributed: Vec<Versions> = attributed.collect();
-        self.sessions.add(key, versions, &here, &attributed);
     }
 
     /// Looks at one more key of logs or sets, with these operations.
-    pub(super) fn add_growing(&mut self, key: &Option<Value>, grown: &Growing, numbers: &[u32]) {
-        let here = grown.answers();
-        self.count(&here);
+    pub(crate) fn add_growing(&mut self, key: &Option<Value>, grown: &Growing, numbers: &[u32]) {
         let missing = grown.missing();
         self.missing.elements += missing.elements;
         self.missing.of += missing.of;
-        let mut lag = 0;
-        for stale in grown.stale() {
-            lag = lag.max(stale.lag);
-            self.add_stale(key, stale);
-        }
-        self.delta.at_least(
-            Moment::try_from(lag).unwrap_or(Moment::MAX),
-            here.unexplained > 0,
-        );
+        self.add_answers(key, &grown.answers(), grown.stale());
         if grown.judge(key, &mut self.sessions) {
             self.without_times(key, numbers);
         }
     }
 
-    /// Looks at one more counter, with these operations.
-    pub(super) fn add_sum(&mut self, key: &Option<Value>, sum: &Sum, numbers: &[u32]) {
-        let here = sum.answers();
-        self.count(&here);
+    /// Counts the answers of a key whose Δ is only known to be at least its greatest lag.
+    pub(crate) fn add_answers(&mut self, key: &Option<Value>, here: &Answers, stale: Vec<Stale>) {
+        self.count(here);
         let mut lag = 0;
-        for stale in sum.stale() {
+        for stale in stale {
             lag = lag.max(stale.lag);
             self.add_stale(key, stale);
         }
@@ -95,13 +76,22 @@ impl<'a> Findings<'a> {
             Moment::try_from(lag).unwrap_or(Moment::MAX),
             here.unexplained > 0,
         );
-        if sum.judge(key, &mut self.sessions) {
-            self.without_times(key, numbers);
+    }
+
+    /// Calls `look` with each key, the decoded history, and the numbers of the key's operations.
+    pub(crate) fn each_key<B: Decode>(
+        &mut self,
+        look: impl Fn(&mut Self, &Option<Value>, &Decoded<B>, &[u32]),
+    ) -> Result<(), String> {
+        let decoded = decode::<B>(self.history)?;
+        for (key, numbers) in by_key::<B>(&decoded) {
+            look(self, key, &decoded, &numbers);
         }
+        Ok(())
     }
 
     /// Finds out by search whether a key is sequentially consistent.
-    fn without_times(&mut self, key: &Option<Value>, numbers: &[u32]) {
+    pub(crate) fn without_times(&mut self, key: &Option<Value>, numbers: &[u32]) {
         match self.timeless.judge(self.history, numbers) {
             Timeless::Explained => {}
             Timeless::Broken(operations) => {
@@ -112,7 +102,7 @@ impl<'a> Findings<'a> {
         }
     }
 
-    fn count(&mut self, here: &Answers) {
+    pub(crate) fn count(&mut self, here: &Answers) {
         self.answers.all += here.all;
         self.answers.asked += here.asked;
         self.answers.ambiguous += here.ambiguous;
@@ -120,7 +110,7 @@ impl<'a> Findings<'a> {
         self.answers.unexplained += here.unexplained;
     }
 
-    fn add_stale(&mut self, key: &Option<Value>, stale: staleness::Stale) {
+    pub(crate) fn add_stale(&mut self, key: &Option<Value>, stale: Stale) {
         let operations = self.history.operations();
         let [replacer, reader] = [stale.by, stale.read].map(|op| &operations[op as usize]);
         let badness = (stale.lag, stale.versions);
@@ -137,7 +127,7 @@ impl<'a> Findings<'a> {
         });
     }
 
-    pub(super) fn conclude(mut self, unit: Unit, counted: Counted) -> Examination {
+    pub(crate) fn conclude(mut self, unit: Unit, counted: Counted) -> Examination {
         if counted != Counted::Versions {
             self.delta.at_least(0, false);
         }
@@ -149,7 +139,7 @@ impl<'a> Findings<'a> {
         });
         let worst = self.worst.into_iter().flat_map(|(_, pair)| pair);
         let staleness = Staleness {
-            histogram: staleness::histogram(&reads),
+            histogram: histogram(&reads),
             worst: worst.map(|op| operations[op as usize].clone()).collect(),
             reads,
         };
@@ -163,4 +153,22 @@ impl<'a> Findings<'a> {
             guarantees: self.sessions.conclude(self.history),
         }
     }
+}
+
+/// The operations that may have happened, by key, in the order of their calls.
+fn by_key<B: Decode>(history: &Decoded<B>) -> BTreeMap<&Option<Value>, Vec<u32>> {
+    let mut numbers: rustc_hash::FxHashMap<&Option<Value>, usize> = Default::default();
+    let mut lists: Vec<(&Option<Value>, Vec<u32>)> = Vec::new();
+    for (number, operation) in (0..).zip(history.operations()) {
+        if operation.outcome == Outcome::Failed {
+            continue;
+        }
+        let key = &operation.input.key;
+        let list = *numbers.entry(key).or_insert_with(|| {
+            lists.push((key, Vec::new()));
+            lists.len() - 1
+        });
+        lists[list].1.push(number);
+    }
+    lists.into_iter().collect()
 }

@@ -10,10 +10,10 @@ mod behind;
 mod places;
 mod promises;
 
-use super::{Answers, Missing, Span};
-use crate::objects::register::consistency::sessions::acts_of_sessions;
-use crate::objects::register::consistency::staleness::Stale;
-use crate::objects::register::consistency::versions::{Moment, NEVER};
+use super::examination::{Answers, Missing};
+use super::staleness::Stale;
+use super::tally::acts_of_sessions;
+use super::time::{Moment, NEVER, Span};
 use crate::spec::partition::narrow;
 
 /// An element that is there for good once it is there.

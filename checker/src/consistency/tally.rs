@@ -2,7 +2,7 @@
 
 use testimony_history::{RecordedHistory, Value};
 
-use super::{Answer, Doubt, Example, Guarantees};
+use super::examination::{Answer, Doubt, Example, Guarantees};
 
 /// The promises, in the order of [`Guarantees`].
 pub(crate) const SEQUENTIAL: usize = 0;
@@ -116,4 +116,17 @@ impl Count {
         };
         Answer::Unknown { why, tested }
     }
+}
+
+/// The acts of each session, in order: of one process, up to its first unknown outcome. Each act is
+/// given by its process and whether it completed.
+pub(crate) fn acts_of_sessions(acts: impl Iterator<Item = (u64, bool)>) -> Vec<Vec<u32>> {
+    let mut acts: Vec<(u64, u32, bool)> = (0..)
+        .zip(acts)
+        .map(|(number, (process, completed))| (process, number, completed))
+        .collect();
+    acts.sort_unstable();
+    let same = |a: &(u64, u32, bool), b: &(u64, u32, bool)| a.0 == b.0 && a.2;
+    let numbers = |acts: &[(u64, u32, bool)]| acts.iter().map(|act| act.1).collect();
+    acts.chunk_by(same).map(numbers).collect()
 }

@@ -3,9 +3,8 @@
 //! steps.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{History, Model as Kind, Outcome, RecordedHistory, Value};
+use testimony_history::{History, Outcome, RecordedHistory};
 
-use crate::check::decide_recorded;
 use crate::spec::budget::Budget;
 use crate::spec::partition::narrow;
 use crate::spec::verdict::Verdict;
@@ -20,10 +19,13 @@ const EXAMPLE_STEPS: u64 = 20_000;
 /// What took longer to find is shown as it is: to make it small would take seconds.
 const HARD_STEPS: u64 = 20_000;
 
+/// Judges a history, and counts the steps. An illegal history gets no verdict unless the flag asks
+/// for its counterexample.
+pub(crate) type Decider<'a> = &'a dyn Fn(&RecordedHistory, &Budget, bool) -> (Option<Verdict>, u64);
+
 /// The searches, over all keys.
-pub(super) struct Search {
-    model: Kind,
-    initial: Option<Value>,
+pub(super) struct Search<'a> {
+    decide: Decider<'a>,
     steps_left: u64,
     /// Whether a key was found that has no such order. One example is enough: to make one small
     /// takes far longer than to find another.
@@ -42,11 +44,10 @@ pub(super) enum Timeless {
     Open,
 }
 
-impl Search {
-    pub(super) fn new(model: Kind, initial: Option<&Value>) -> Self {
+impl<'a> Search<'a> {
+    pub(super) fn new(decide: Decider<'a>) -> Self {
         Search {
-            model,
-            initial: initial.cloned(),
+            decide,
             steps_left: STEPS_MAX,
             has_example: false,
         }
@@ -64,12 +65,9 @@ impl Search {
             threads: 1,
         };
         let timeless = without_times(history, numbers);
-        let initial = self.initial.as_ref();
-        let judge = |steps| decide_recorded(self.model, initial, &timeless, &within(steps));
-        let mut decision = judge(self.steps_left);
-        let steps = decision.steps();
+        let (mut verdict, steps) = (self.decide)(&timeless, &within(self.steps_left), false);
         self.steps_left = self.steps_left.saturating_sub(steps);
-        if decision.is_illegal() {
+        if verdict.is_none() {
             if std::mem::replace(&mut self.has_example, true) {
                 return Timeless::BrokenToo;
             }
@@ -77,12 +75,12 @@ impl Search {
                 return Timeless::Broken(numbers.to_vec());
             }
             // To be made small for no more than it took to find.
-            decision = judge(EXAMPLE_STEPS + 2 * steps);
+            (verdict, _) = (self.decide)(&timeless, &within(EXAMPLE_STEPS + 2 * steps), true);
         }
-        match decision.conclude().verdict {
-            Verdict::Linearizable(_) => Timeless::Explained,
-            Verdict::Undecided(_) => Timeless::Open,
-            Verdict::Illegal(found) => {
+        match verdict {
+            Some(Verdict::Linearizable(_)) => Timeless::Explained,
+            Some(Verdict::Undecided(_)) | None => Timeless::Open,
+            Some(Verdict::Illegal(found)) => {
                 let places: FxHashMap<u64, u32> = numbers
                     .iter()
                     .map(|&op| (history.operations()[op as usize].call.index, op))

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use testimony_history::{History, Operation, Outcome};
 
 use super::Explanation;
+use crate::spec::explanation::{ALL_STUCK, TRIED_STUCK};
 use crate::spec::model::Model;
 
 /// The most configurations looked at, and the most work, where one takes the cube of the
@@ -23,10 +24,6 @@ struct Attempt<S> {
     completed: usize,
     state: S,
 }
-
-/// How such an explanation ends.
-pub(super) const ALL_STUCK: &str = "Every other order gets stuck as early or earlier.";
-pub(super) const TRIED_STUCK: &str = "No order that was tried gets further.";
 
 /// Explains by the longest order that works. `sentence` says what the operation with a number did,
 /// in the past tense, and `step` what it did in that order; `state` is a clause that describes a

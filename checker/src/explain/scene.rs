@@ -1,45 +1,11 @@
-//! Why a history of a queue, a lock, a counter, a set or a log contradicts itself: known patterns.
-//!
-//! A pattern names few operations, and no order explains these whatever the others did. Where no
-//! pattern fits, nothing is said here.
+//! The operations of a counterexample, as an object looks through them for a known contradiction.
 
-use testimony_history::{
-    Answer, Call, Function, Model as Kind, Operation, Outcome, RecordedHistory, Value,
-};
+use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
 use super::words::Words;
 use super::{CycleEdge, Explanation, Why};
-use crate::spec::operations::precedes;
-
-/// The most operations that are looked through for a pattern: some compare every two of them with
-/// every third.
-const MOST: usize = 200;
-
-/// Explains an illegal history of one object, if a known pattern fits. `initial` is what the object
-/// starts as; null is empty, and 0 of a counter.
-pub(crate) fn explain(
-    kind: Kind,
-    initial: &Value,
-    history: &RecordedHistory,
-    words: &Words<'_>,
-) -> Option<Explanation> {
-    if history.operations().len() > MOST {
-        return None;
-    }
-    let scene = Scene {
-        operations: history.operations(),
-        initial,
-        words,
-    };
-    match kind {
-        Kind::Queue => crate::objects::queue::explain::explain(&scene),
-        Kind::Mutex => crate::objects::mutex::explain::explain(&scene),
-        Kind::Counter => crate::objects::counter::explain::explain(&scene),
-        Kind::Set => crate::objects::set::explain::explain(&scene),
-        Kind::Log => crate::objects::log::explain::explain(&scene),
-        Kind::Register | Kind::CasRegister | Kind::Kv => None,
-    }
-}
+use crate::spec::operations::{answer, precedes, result};
+use crate::spec::values::items;
 
 /// What is known, and how to speak of it. Operations are numbers.
 pub(crate) struct Scene<'a> {
@@ -66,16 +32,12 @@ impl Scene<'_> {
 
     /// The answer, if the operation certainly happened.
     pub(crate) fn answer(&self, op: usize) -> Option<&Answer> {
-        match &self.operations[op].outcome {
-            Outcome::Completed(answer) => Some(answer),
-            Outcome::Failed | Outcome::Unknown => None,
-        }
+        answer(&self.operations[op])
     }
 
     /// What the operation was told; null is nothing.
     pub(crate) fn result(&self, op: usize) -> Option<&Value> {
-        let result = self.answer(op)?.result.as_ref();
-        result.filter(|result| **result != Value::Null)
+        result(&self.operations[op])
     }
 
     /// The argument, null if there is none.
@@ -94,10 +56,7 @@ impl Scene<'_> {
 
     /// What the object starts with.
     pub(crate) fn start(&self) -> &[Value] {
-        match self.initial {
-            Value::List(elements) => elements,
-            _ => &[],
-        }
+        items(self.initial)
     }
 
     /// How often a value is there at the start.
@@ -166,63 +125,4 @@ pub(crate) fn pairs(of: &[usize]) -> impl Iterator<Item = (usize, usize)> {
     of.iter()
         .flat_map(move |&a| of.iter().map(move |&b| (a, b)))
         .filter(|(a, b)| a != b)
-}
-
-#[cfg(test)]
-pub(crate) mod testing {
-    //! Histories in a few words.
-
-    use testimony_history::{History, Model as Kind, ReadOptions, RecordedHistory, Value, read};
-
-    use crate::explain::Explanation;
-    use crate::explain::words::Words;
-
-    /// Explains a history whose events are the lines `process type f value [more fields]`, one
-    /// tenth of a second apart.
-    pub(crate) fn explained(kind: Kind, initial: &str, lines: &str) -> Option<Explanation> {
-        let history = history(kind, lines);
-        let initial = Value::parse(initial).unwrap();
-        super::explain(kind, &initial, &history, &Words::new(kind, &history))
-    }
-
-    /// Explains a counterexample that shows only the operations with these calls, by line.
-    pub(crate) fn explained_of(kind: Kind, lines: &str, calls: &[u64]) -> Option<Explanation> {
-        let all = history(kind, lines);
-        let shown = all.operations().iter();
-        let shown = shown.filter(|op| calls.contains(&op.call.index)).cloned();
-        let shown = History::from_operations(shown.collect());
-        let words = Words::of_original(kind, &shown, &all);
-        super::explain(kind, &Value::Null, &shown, &words)
-    }
-
-    pub(crate) fn history(kind: Kind, lines: &str) -> RecordedHistory {
-        history_at(kind, 100_000_000, lines)
-    }
-
-    /// The history of such lines, so many nanoseconds apart.
-    pub(crate) fn history_at(kind: Kind, apart: usize, lines: &str) -> RecordedHistory {
-        let mut text = "{\"testimony\":1}\n".to_owned();
-        let lines = lines.lines().map(str::trim).filter(|line| !line.is_empty());
-        for (number, line) in lines.enumerate() {
-            let mut parts = line.splitn(5, ' ');
-            let mut part = || parts.next().unwrap_or("null");
-            let (process, what, f, value, more) = (part(), part(), part(), part(), part());
-            let more = if more == "null" {
-                String::new()
-            } else {
-                format!(",{more}")
-            };
-            let time = number * apart;
-            text += &format!(
-                "{{\"process\":{process},\"type\":\"{what}\",\"f\":\"{f}\",\"value\":{value},\"time\":{time}{more}}}\n"
-            );
-        }
-        let recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();
-        recording.history(kind).unwrap().0
-    }
-
-    /// The headline alone.
-    pub(crate) fn headline(kind: Kind, lines: &str) -> String {
-        explained(kind, "null", lines).map_or_else(|| "none".to_owned(), |found| found.headline)
-    }
 }

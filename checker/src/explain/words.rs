@@ -1,25 +1,23 @@
 //! Operations and times in words.
 
-mod deeds;
 mod times;
-mod values;
+pub(crate) mod values;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{
-    Answer, Call, Function, Model as Kind, Naming, Operation, Origin, Outcome, Position,
-    RecordedHistory, Value,
+    Answer, Call, Function, Naming, Operation, Origin, Outcome, Position, RecordedHistory, Value,
 };
 
 use super::NAMED;
-use deeds::{did_to_set, with_result};
+use super::wording::Wording;
+use crate::spec::operations::Recorded;
 use times::{decimals, seconds};
-use values::with_gaps;
 pub(crate) use values::{plain, short};
 
 /// How to speak of the operations of one small history: as they were recorded, also where a
 /// counterexample has relaxed them.
 pub(crate) struct Words<'a> {
-    kind: Kind,
+    wording: Wording,
     operations: Vec<&'a Operation<Call, Answer>>,
     /// The same as they are in the counterexample.
     relaxed: &'a [Operation<Call, Answer>],
@@ -36,13 +34,13 @@ pub(crate) struct Words<'a> {
 impl<'a> Words<'a> {
     /// Words for the operations of a history as they are in it.
     #[cfg(test)]
-    pub(crate) fn new(kind: Kind, history: &'a RecordedHistory) -> Self {
-        Words::of_original(kind, history, history)
+    pub(crate) fn new(wording: Wording, history: &'a RecordedHistory) -> Self {
+        Words::of_original(wording, history, history)
     }
 
     /// Words for the operations of a history, as they are in the original.
     pub(crate) fn of_original(
-        kind: Kind,
+        wording: Wording,
         history: &'a RecordedHistory,
         original: &'a RecordedHistory,
     ) -> Self {
@@ -62,7 +60,7 @@ impl<'a> Words<'a> {
                 .flat_map(|op| op.end.into_iter().chain([op.call])),
         );
         Words {
-            kind,
+            wording,
             operations,
             relaxed: history.operations(),
             original: original.operations(),
@@ -90,6 +88,16 @@ impl<'a> Words<'a> {
     /// The operation as it was recorded.
     pub(crate) fn recorded(&self, op: usize) -> &'a Operation<Call, Answer> {
         self.operations[op]
+    }
+
+    /// The operation as the counterexample has it.
+    pub(crate) fn relaxed(&self, op: usize) -> &'a Recorded {
+        &self.relaxed[op]
+    }
+
+    /// Whether an operation is the one that stands for all before it.
+    pub(crate) fn is_anchor(&self, op: usize) -> bool {
+        self.anchor == Some(self.relaxed[op].call.index)
     }
 
     /// The whole history as it was recorded.
@@ -154,11 +162,7 @@ impl<'a> Words<'a> {
 
     /// Whether the object had elements that are left out.
     pub(crate) fn elides(&self) -> bool {
-        let puts = |op: &Operation<Call, Answer>| match op.input.f {
-            Function::Enqueue | Function::Append => true,
-            Function::Add => self.kind == Kind::Set,
-            _ => false,
-        };
+        let puts = |op: &Operation<Call, Answer>| (self.wording.inserts)(&op.input.f);
         self.left_out().any(puts) || self.elides_answers()
     }
 
@@ -178,15 +182,7 @@ impl<'a> Words<'a> {
     /// The object: "register", or the key of a map.
     pub(crate) fn object(&self) -> String {
         let key = self.operations.first().and_then(|op| op.input.key.as_ref());
-        let noun = match self.kind {
-            Kind::Register | Kind::CasRegister => "register",
-            Kind::Kv => "key",
-            Kind::Counter => "counter",
-            Kind::Set => "set",
-            Kind::Queue => "queue",
-            Kind::Mutex => "mutex",
-            Kind::Log => "log",
-        };
+        let noun = self.wording.noun;
         key.map_or_else(|| noun.to_owned(), |key| format!("{noun} {}", plain(key)))
     }
 
@@ -196,7 +192,7 @@ impl<'a> Words<'a> {
         let from = self.time(&operation.call);
         match (&operation.outcome, operation.returned, &operation.end) {
             (Outcome::Completed(_), Some(_), Some(end)) => {
-                let last = if self.sum(op).is_some() {
+                let last = if (self.wording.merged)(self, op).is_some() {
                     "the last "
                 } else {
                     ""
@@ -210,13 +206,10 @@ impl<'a> Words<'a> {
     /// Who did what: "p3 read x=1".
     pub(crate) fn deed(&self, op: usize) -> String {
         let process = self.operations[op].process;
-        match self.sum(op) {
-            Some(sum) => {
-                let counter = self.it(op);
-                format!("additions to {counter}, the last by p{process}, came to {sum}")
-            }
-            None => format!("p{process} {}", self.did(op)),
-        }
+        (self.wording.merged)(self, op).unwrap_or_else(|| {
+            let did = (self.wording.predicate)(self, op).unwrap_or_else(|| self.did(op));
+            format!("p{process} {did}")
+        })
     }
 
     /// The same of one among operations that are told in an order that works. A compare-and-set
@@ -231,15 +224,6 @@ impl<'a> Words<'a> {
             }
             None => self.sentence(op),
         }
-    }
-
-    /// What additions came to that this one stands for.
-    fn sum(&self, op: usize) -> Option<&'a Value> {
-        let (recorded, relaxed) = (self.operations[op], &self.relaxed[op]);
-        let joined = self.kind == Kind::Counter
-            && recorded.input != relaxed.input
-            && self.anchor != Some(relaxed.call.index);
-        relaxed.input.value.as_ref().filter(|_| joined)
     }
 
     /// Who: "p3".
@@ -341,13 +325,8 @@ impl<'a> Words<'a> {
         };
         let told = answer.and_then(|answer| answer.result.as_ref());
         let it = self.it(op);
-        if self.kind == Kind::Set
-            && let Some(did) = did_to_set(&call.f, &shown, &it, told)
-        {
-            return did;
-        }
         match &call.f {
-            Function::Read => self.read(op, answer, argument),
+            Function::Read => self.read(op, answer),
             Function::Write => format!("wrote {}", self.value(op, argument)),
             Function::Cas => self.cas(op, argument, answer),
             Function::Contains => match told {
@@ -386,23 +365,17 @@ impl<'a> Words<'a> {
         }
     }
 
-    fn it(&self, op: usize) -> String {
-        match (&self.operations[op].input.key, self.kind) {
-            (Some(key), Kind::Kv) => plain(key),
+    /// The object of an operation: "the queue", "x".
+    pub(crate) fn it(&self, op: usize) -> String {
+        match &self.operations[op].input.key {
+            Some(key) if self.wording.named_by_key => plain(key),
             _ => format!("the {}", self.object()),
         }
     }
 
-    fn read(&self, op: usize, answer: Option<&Answer>, offset: &Value) -> String {
+    fn read(&self, op: usize, answer: Option<&Answer>) -> String {
         match answer {
             None => format!("read {}", self.it(op)),
-            Some(Answer {
-                result: Some(element),
-                ..
-            }) if self.kind == Kind::Log => {
-                let (element, it) = (short(element), self.it(op));
-                format!("read {element} at offset {offset} of {it}")
-            }
             Some(Answer { value, .. }) => {
                 let value = value.as_ref().unwrap_or(&Value::Null);
                 format!(
@@ -428,11 +401,6 @@ impl<'a> Words<'a> {
         let kept: Vec<Value> = kept.cloned().collect();
         if kept.len() == whole.len() {
             return None;
-        }
-        if self.kind == Kind::Log
-            && let Some(shown) = with_gaps(whole, &kept)
-        {
-            return Some(shown);
         }
         let is_end = whole.ends_with(&kept);
         let mut shown: Vec<String> = kept.iter().map(ToString::to_string).collect();
@@ -481,5 +449,12 @@ impl<'a> Words<'a> {
             Some(_) => format!("tried to swap {it} from {pair} and was told that it did not match"),
             None => format!("tried to swap {it} from {pair}"),
         }
+    }
+}
+
+fn with_result(deed: String, told: Option<&Value>) -> String {
+    match told {
+        Some(result) if *result != Value::Null => format!("{deed}, which made it {result}"),
+        _ => deed,
     }
 }

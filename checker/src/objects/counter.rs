@@ -1,8 +1,53 @@
 //! Counters.
 
-pub(crate) mod consistency;
+mod beginning;
+mod consistency;
 mod decide;
 pub(crate) mod divisor;
-pub(crate) mod explain;
+mod explain;
 pub(crate) mod leap;
 pub mod model;
+mod shrink;
+
+use testimony_history::Model as Kind;
+
+use super::guesses::Guesses;
+use super::object::Object;
+use crate::consistency::findings::Examiner;
+use crate::decide::hints::Hints;
+use crate::explain::wording::Wording;
+use crate::online::follow::Follow;
+use crate::shrink::reductions::Reductions;
+use crate::spec::operations::Recorded;
+use decide::CounterHints;
+use model::Counter;
+
+impl Object for Counter {
+    fn wording(_kind: Kind) -> Wording {
+        Wording {
+            contradiction: explain::explain,
+            merged: explain::merged,
+            ..Wording::of("counter")
+        }
+    }
+
+    fn state_in_words(state: &i128) -> String {
+        state.to_string()
+    }
+
+    fn hints() -> &'static dyn Hints<Self> {
+        &CounterHints
+    }
+
+    fn reductions(&self, _kind: Kind) -> Box<dyn Reductions> {
+        Box::new(self.clone())
+    }
+
+    fn first_values(operations: &[&Recorded]) -> Guesses {
+        beginning::guesses(operations)
+    }
+
+    const EXAMINER: Option<Examiner> = Some(consistency::examine);
+}
+
+impl Follow for Counter {}

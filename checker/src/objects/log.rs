@@ -1,7 +1,52 @@
 //! Append-only logs.
 
+mod beginning;
 mod consistency;
 mod decide;
-pub(crate) mod explain;
+mod explain;
 pub mod model;
 pub(crate) mod shrink;
+
+use testimony_history::{Model as Kind, Value};
+
+use super::guesses::Guesses;
+use super::object::Object;
+use crate::consistency::findings::Examiner;
+use crate::decide::hints::Hints;
+use crate::explain::wording::{NameAnchor, Wording};
+use crate::online::follow::Follow;
+use crate::shrink::reductions::Reductions;
+use decide::LogHints;
+use model::{Log, LogState};
+use shrink::folding::Recorded;
+
+impl Object for Log {
+    fn wording(_kind: Kind) -> Wording {
+        Wording {
+            contradiction: explain::explain,
+            predicate: explain::predicate,
+            anchor: NameAnchor::UnlessKnown,
+            ..Wording::of("log")
+        }
+    }
+
+    fn state_in_words(state: &LogState) -> String {
+        Value::list(state.to_vec()).to_string()
+    }
+
+    fn hints() -> &'static dyn Hints<Self> {
+        &LogHints
+    }
+
+    fn reductions(&self, _kind: Kind) -> Box<dyn Reductions> {
+        Box::new(self.clone())
+    }
+
+    fn first_values(operations: &[&Recorded]) -> Guesses {
+        beginning::guesses(operations)
+    }
+
+    const EXAMINER: Option<Examiner> = Some(consistency::examine);
+}
+
+impl Follow for Log {}

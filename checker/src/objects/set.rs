@@ -1,7 +1,73 @@
 //! Sets.
 
+mod beginning;
 mod consistency;
 mod decide;
-pub(crate) mod explain;
+mod explain;
 pub mod model;
 pub(crate) mod shrink;
+
+use testimony_history::{Function, Model as Kind, Value};
+
+use super::guesses::Guesses;
+use super::object::Object;
+use crate::consistency::findings::Examiner;
+use crate::decide::hints::Hints;
+use crate::explain::wording::{NameAnchor, Wording};
+use crate::online::follow::Follow;
+use crate::shrink::reductions::Reductions;
+use decide::SetHints;
+use model::{Set, SetInput, SetOutput, SetState};
+use shrink::late_start::Recorded;
+
+impl Object for Set {
+    fn wording(_kind: Kind) -> Wording {
+        Wording {
+            contradiction: explain::explain,
+            predicate: explain::predicate,
+            inserts: |f| *f == Function::Add,
+            anchor: NameAnchor::UnlessKnown,
+            ..Wording::of("set")
+        }
+    }
+
+    fn state_in_words(state: &Self::State) -> String {
+        Value::list(state.iter().cloned()).to_string()
+    }
+
+    fn hints() -> &'static dyn Hints<Self> {
+        &SetHints
+    }
+
+    fn reductions(&self, _kind: Kind) -> Box<dyn Reductions> {
+        Box::new(self.clone())
+    }
+
+    fn first_values(operations: &[&Recorded]) -> Guesses {
+        beginning::guesses(operations)
+    }
+
+    const EXAMINER: Option<Examiner> = Some(consistency::examine);
+}
+
+impl Follow for Set {
+    /// What happens to an element matters to who is about the same one.
+    fn matters(input: &SetInput, other: &SetInput) -> bool {
+        input.element() == other.element()
+    }
+
+    /// A read of all needs each element that it saw, and no other.
+    fn needs(
+        state: &SetState,
+        _input: &SetInput,
+        seen: Option<&SetOutput>,
+    ) -> Option<Vec<SetInput>> {
+        let Some(SetOutput::Elements(seen)) = seen else {
+            return None;
+        };
+        let (more, less) = state.differences(seen);
+        let more = more.into_iter().cloned().map(SetInput::Add);
+        let less = less.into_iter().cloned().map(SetInput::Remove);
+        Some(more.chain(less).collect())
+    }
+}

@@ -6,3 +6,4 @@ pub(crate) mod excerpts;
 mod explained;
 pub(crate) mod folded;
 mod laws;
+pub(crate) mod lines;

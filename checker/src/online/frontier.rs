@@ -13,10 +13,10 @@
 
 mod closure;
 
+use super::follow::Follow;
 use super::machine::{Label, Machine, Move};
 use super::rows;
 use super::rows::{NONE, Rows};
-use crate::spec::decode::Bundled;
 use closure::Closure;
 
 /// More configurations, or more steps at one return, than were allowed.
@@ -109,7 +109,7 @@ impl Frontier {
     }
 
     /// An operation is called that must happen, and returns at the event `returns`.
-    pub(super) fn call<M: Bundled>(
+    pub(super) fn call<M: Follow>(
         &mut self,
         machine: &mut Machine<M>,
         link: Link,
@@ -139,7 +139,7 @@ impl Frontier {
     }
 
     /// An operation is called that may happen at any later time, or never.
-    pub(super) fn call_optional<M: Bundled>(
+    pub(super) fn call_optional<M: Follow>(
         &mut self,
         machine: &Machine<M>,
         after: Option<u64>,
@@ -166,7 +166,7 @@ impl Frontier {
     }
 
     /// An operation returns: only configurations in which it has happened remain.
-    pub(super) fn end<M: Bundled>(
+    pub(super) fn end<M: Follow>(
         &mut self,
         machine: &mut Machine<M>,
         op: u64,
@@ -238,7 +238,7 @@ impl Frontier {
     }
 
     /// Moves to another machine.
-    pub(super) fn move_to<M: Bundled>(&mut self, to: &mut Move<'_, M>) {
+    pub(super) fn move_to<M: Follow>(&mut self, to: &mut Move<'_, M>) {
         for slot in self.slots.iter_mut().flatten() {
             slot.label = to.label(slot.label);
             slot.ahead = to.label(slot.ahead);
@@ -253,7 +253,7 @@ impl Frontier {
 }
 
 /// Lets every open pure operation happen that is legal. Whether there was one.
-fn absorb<M: Bundled>(slots: &[Option<Slot>], machine: &mut Machine<M>, row: &mut [u32]) -> bool {
+fn absorb<M: Follow>(slots: &[Option<Slot>], machine: &mut Machine<M>, row: &mut [u32]) -> bool {
     let (mut again, mut any) = (true, false);
     while std::mem::take(&mut again) {
         for (number, slot) in slots.iter().enumerate() {

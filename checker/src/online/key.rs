@@ -1,47 +1,37 @@
-//! One object of a stream: a register is watched by its zones as long as they cover it, everything
-//! else by search.
-
-use std::sync::Arc;
+//! One key of a stream: followed by its object's fast path as long as that covers it, and by search
+//! from then on.
 
 use rustc_hash::FxHashMap;
 use testimony_history::{Origin, Outcome};
 
+use super::follow::{FastPath, Follow, Handover, Judged};
 use super::machine::{Machine, Move};
-use super::register::AsRegister;
-use super::watch::{Earlier, Fate, Standing, Watch};
+use super::watch::{Standing, Watch};
 use super::{EventId, StreamLimits};
-use crate::objects::register::online::{Did, Judged, Past, Zoned};
-use crate::spec::decode::Bundled;
 use crate::spec::model::Model;
 use crate::spec::verdict::Reason;
 
-/// How a model's operations are a register's.
-pub(super) type Terms<M> = Arc<AsRegister<<M as Model>::Input, <M as Model>::Output>>;
-
 /// An object that is watched.
-pub(super) enum Key<M: Bundled> {
-    ByZones(Terms<M>, Zoned),
+pub(crate) enum Key<M: Follow> {
+    Fast(Box<dyn FastPath<M>>),
     BySearch(Box<Watch<M>>, Numbers),
 }
 
 /// An event: its number, and the caller's name for it.
 type At = (EventId, Origin);
 
-impl<M: Bundled> Key<M> {
-    /// An object that nobody has called.
-    pub(super) fn new(terms: Option<&Terms<M>>) -> Self {
-        match terms {
-            Some(terms) => {
-                let zoned = Zoned::new(terms.initial.clone());
-                Key::ByZones(Arc::clone(terms), zoned)
-            }
+impl<M: Follow> Key<M> {
+    /// A key before its first call.
+    pub(super) fn new(fast: Option<Box<dyn FastPath<M>>>) -> Self {
+        match fast {
+            Some(fast) => Key::Fast(fast),
             None => Key::BySearch(Box::new(Watch::new()), Numbers::default()),
         }
     }
 
     pub(super) fn standing(&self) -> &Standing {
         match self {
-            Key::ByZones(..) => &Standing::Fine,
+            Key::Fast(..) => &Standing::Fine,
             Key::BySearch(watch, _) => watch.standing(),
         }
     }
@@ -49,7 +39,7 @@ impl<M: Bundled> Key<M> {
     /// Whether an operation that hung for too long did return in the end.
     pub(super) fn is_late(&self) -> bool {
         match self {
-            Key::ByZones(_, zoned) => zoned.is_late(),
+            Key::Fast(fast) => fast.is_late(),
             Key::BySearch(watch, numbers) => watch.is_late() || numbers.late,
         }
     }
@@ -62,7 +52,7 @@ impl<M: Bundled> Key<M> {
     /// Whether there is anything that catching up could find out.
     pub(super) fn lags(&self) -> bool {
         match self {
-            Key::ByZones(..) => false,
+            Key::Fast(..) => false,
             Key::BySearch(watch, _) => watch.lags(),
         }
     }
@@ -70,14 +60,14 @@ impl<M: Bundled> Key<M> {
     /// Events that are held, or what takes their place.
     pub(super) fn held(&self) -> usize {
         match self {
-            Key::ByZones(_, zoned) => zoned.held(),
+            Key::Fast(fast) => fast.size().events,
             Key::BySearch(watch, _) => watch.held(),
         }
     }
 
     pub(super) fn configurations(&self) -> usize {
         match self {
-            Key::ByZones(_, zoned) => zoned.possible_values(),
+            Key::Fast(fast) => fast.size().configurations,
             Key::BySearch(watch, _) => watch.configurations(),
         }
     }
@@ -85,7 +75,7 @@ impl<M: Bundled> Key<M> {
     /// Bytes in use, apart from what values own.
     pub(super) fn bytes(&self) -> usize {
         match self {
-            Key::ByZones(_, zoned) => zoned.bytes(),
+            Key::Fast(fast) => fast.size().bytes,
             Key::BySearch(watch, numbers) => watch.bytes() + numbers.bytes(),
         }
     }
@@ -93,11 +83,10 @@ impl<M: Bundled> Key<M> {
     /// An operation is called, after the event `last`; answers its number. `after` is the number of
     /// an earlier one that the same process completes at the same time.
     pub(super) fn call(&mut self, input: M::Input, after: Option<u64>, last: EventId) -> u64 {
-        if let Key::ByZones(terms, zoned) = self {
-            let access = (terms.access)(&input);
-            if let Some(op) = access.and_then(|access| zoned.call(access, after)) {
-                return op;
-            }
+        if let Key::Fast(fast) = self
+            && let Some(op) = fast.call(&input, after)
+        {
+            return op;
         }
         let (watch, numbers) = self.by_search(last);
         let after = after.and_then(|after| numbers.of(after));
@@ -115,14 +104,14 @@ impl<M: Bundled> Key<M> {
         limits: &StreamLimits,
     ) {
         let mut illegal = false;
-        if let Key::ByZones(terms, zoned) = self {
-            let heard = match &outcome {
-                Outcome::Completed(output) => Outcome::Completed((terms.seen)(output.clone())),
-                Outcome::Failed => Outcome::Failed,
-                Outcome::Unknown => Outcome::Unknown,
-            };
-            match zoned.end(op, &heard) {
-                Judged::Legal => return self.bound(at.0, limits),
+        if let Key::Fast(fast) = self {
+            match fast.end(op, &outcome) {
+                Judged::Legal => {
+                    if let Err(reason) = fast.trim(limits.window) {
+                        self.give_up(reason, at.0);
+                    }
+                    return;
+                }
                 Judged::Illegal => illegal = true,
                 Judged::NotCovered => {}
             }
@@ -143,23 +132,10 @@ impl<M: Bundled> Key<M> {
         }
     }
 
-    /// Lets reads go that have been open for too long, and gives up if that does not help.
-    fn bound(&mut self, last: EventId, limits: &StreamLimits) {
-        let Key::ByZones(_, zoned) = self else {
-            return;
-        };
-        while zoned.window() > limits.window / 2 && zoned.let_go() {}
-        if zoned.held() > limits.window {
-            let unknown = "more writes with unknown outcomes than a stream remembers";
-            let (watch, _) = self.by_search(last);
-            watch.give_up(Reason::NotCovered(unknown.to_owned()));
-        }
-    }
-
     /// Finds out whether everything so far is legal.
     pub(super) fn catch_up(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
         match self {
-            Key::ByZones(..) => {}
+            Key::Fast(..) => {}
             Key::BySearch(watch, _) => watch.catch_up(machine, limits),
         }
     }
@@ -172,28 +148,28 @@ impl<M: Bundled> Key<M> {
     /// Moves to another machine.
     pub(super) fn move_to(&mut self, to: &mut Move<'_, M>) {
         match self {
-            Key::ByZones(..) => {}
+            Key::Fast(..) => {}
             Key::BySearch(watch, _) => watch.move_to(to),
         }
     }
 
     /// Hands over to the search, if that has not been done. All up to the event `last` is legal.
     fn by_search(&mut self, last: EventId) -> (&mut Watch<M>, &mut Numbers) {
-        if let Key::ByZones(terms, zoned) = self {
-            let (past, done) = zoned.past();
-            let numbers = Numbers::after(zoned, &past, &done);
-            let earlier = past.into_iter().map(|past| earlier(terms, past)).collect();
+        if let Key::Fast(fast) = self {
+            let handover = fast.hand_over();
+            let numbers = Numbers::after(&handover, fast.is_late());
+            let earlier = handover.earlier.into_iter().map(|(_, it)| it).collect();
             *self = Key::BySearch(Box::new(Watch::resume(earlier, last)), numbers);
         }
         match self {
             Key::BySearch(watch, numbers) => (watch, numbers),
-            Key::ByZones(..) => unreachable!("it has just been handed over"),
+            Key::Fast(..) => unreachable!("it has just been handed over"),
         }
     }
 }
 
-/// Holds a contradiction between zones against the search.
-fn confirm<M: Bundled>(
+/// Holds a contradiction that the fast path found against the search.
+fn confirm<M: Follow>(
     watch: &mut Watch<M>,
     machine: &mut Machine<M>,
     at: At,
@@ -202,37 +178,18 @@ fn confirm<M: Bundled>(
     watch.catch_up(machine, limits);
     match watch.standing() {
         Standing::Illegal(..) => {}
-        // The search finds it too hard; zones never do.
+        // The search finds it too hard; the fast path never does.
         Standing::GivenUp(Reason::Steps) => watch.condemn(at),
         Standing::GivenUp(_) => {}
         Standing::Fine => watch.give_up(Reason::EvidenceFailed(
-            "the search does not find what zones call a contradiction".to_owned(),
+            "the search does not find what the fast path calls a contradiction".to_owned(),
         )),
-    }
-}
-
-/// An operation of the past in the terms of the model.
-fn earlier<M: Bundled>(terms: &AsRegister<M::Input, M::Output>, past: Past) -> Earlier<M> {
-    let (input, output) = match past.did {
-        Did::Write(value) => (terms.write)(value),
-        Did::Read(value) => (terms.read)(value.unwrap_or_default()),
-    };
-    let fate = match (past.returned, past.op) {
-        (Some(_), _) => Fate::Completed(output),
-        (None, Some(_)) => Fate::Open,
-        (None, None) => Fate::Unknown,
-    };
-    Earlier {
-        input,
-        fate,
-        called: past.called,
-        returned: past.returned,
     }
 }
 
 /// How the operations that a caller was told of are numbered by the watch that took over.
 #[derive(Debug, Default)]
-pub(super) struct Numbers {
+pub(crate) struct Numbers {
     /// Those that were open then; `None` if the watch takes them for done.
     open: FxHashMap<u64, Option<u64>>,
     /// The first that was called since, and its number.
@@ -252,15 +209,20 @@ enum Number {
 }
 
 impl Numbers {
-    fn after(zoned: &Zoned, past: &[Past], done: &[u64]) -> Self {
+    fn after<M: Model>(handover: &Handover<M>, late: bool) -> Self {
+        let Handover {
+            earlier,
+            done,
+            next,
+        } = handover;
         let watched = (0..)
-            .zip(past)
-            .filter_map(|(number, past)| Some((past.op?, Some(number))));
+            .zip(earlier)
+            .filter_map(|(number, past)| Some((past.0?, Some(number))));
         Numbers {
             open: watched.chain(done.iter().map(|&op| (op, None))).collect(),
-            since: zoned.next(),
-            first: past.len() as u64,
-            late: zoned.is_late(),
+            since: *next,
+            first: earlier.len() as u64,
+            late,
         }
     }
 

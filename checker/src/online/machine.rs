@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
+use super::follow::{Follow, Place};
 use crate::search::table::Interner;
-use crate::spec::decode::{Bundled, Place};
 
 /// A state's number.
 pub(super) type StateId = u32;
@@ -18,7 +18,7 @@ const ILLEGAL: u32 = u32::MAX;
 const SMALL: usize = 4 << 20;
 
 /// The states and operations that are in use, numbered, and the steps between them.
-pub(super) struct Machine<M: Bundled> {
+pub(super) struct Machine<M: Follow> {
     model: Arc<M>,
     labels: Interner<(M::Input, Option<M::Output>)>,
     pure: Vec<bool>,
@@ -33,7 +33,7 @@ pub(super) struct Machine<M: Bundled> {
     full: usize,
 }
 
-impl<M: Bundled> Machine<M> {
+impl<M: Follow> Machine<M> {
     /// A machine that knows only the initial state, which has number 0.
     pub(super) fn new(model: M) -> Self {
         let mut machine = Machine::knowing_nothing(Arc::new(model));
@@ -165,14 +165,14 @@ impl<M: Bundled> Machine<M> {
 }
 
 /// Moves what is in use to a machine that knows nothing else.
-pub(super) struct Move<'m, M: Bundled> {
+pub(super) struct Move<'m, M: Follow> {
     from: &'m Machine<M>,
     to: Machine<M>,
     states: FxHashMap<StateId, StateId>,
     labels: FxHashMap<Label, Label>,
 }
 
-impl<'m, M: Bundled> Move<'m, M> {
+impl<'m, M: Follow> Move<'m, M> {
     pub(super) fn from(from: &'m Machine<M>) -> Self {
         let mut to = Machine::knowing_nothing(Arc::clone(&from.model));
         to.state(from.states.get(0).clone());

@@ -4,9 +4,9 @@
 //! shortest illegal prefix by bisection takes a judgement of millions of operations for each of
 //! twenty cuts; a stream gets there in one pass.
 
-use testimony_history::{Answer, Call, Model as Kind, Operation, Origin, Outcome, Position, Value};
+use testimony_history::{Answer, Call, Operation, Origin, Outcome, Position};
 
-use super::{Stream, StreamLimits, Ticket};
+use super::{Stream, StreamLimits, Ticket, Watched};
 use crate::spec::budget::Budget;
 use crate::spec::partition::narrow;
 
@@ -28,12 +28,11 @@ type Event = (Position, bool, u32);
 /// The end of the shortest illegal prefix of operations, if a stream finds one before it gives up.
 /// O(n log n) time, and that of the search for each event.
 pub(crate) fn first_illegal(
-    kind: Kind,
-    initial: &Value,
+    watcher: &dyn Fn(StreamLimits) -> Box<dyn Watched>,
     operations: &[Operation<Call, Answer>],
     budget: &Budget,
 ) -> Option<Position> {
-    let mut stream = Stream::new(kind, Some(initial), LIMITS).ok()?;
+    let mut stream = Stream::of(watcher(LIMITS));
     let mut tickets: Vec<Ticket> = Vec::with_capacity(operations.len());
     for events in events(operations).chunks(AT_ONCE) {
         for &(position, is_end, number) in events {

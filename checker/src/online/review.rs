@@ -13,11 +13,13 @@ use testimony_history::{Answer, Call, Origin, Outcome, Position, Value};
 
 use super::watch::{Fate, Standing};
 use super::{EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched};
+use crate::decide::hints::Hints;
 use crate::decide::rounds::{Finding, Rounds};
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
-use crate::spec::decode::{Bundled, canonical, owned_bytes};
+use crate::spec::decode::Decode;
 use crate::spec::partition::{Op, Partition, narrow, retain};
+use crate::spec::values::{canonical, owned_bytes};
 use crate::spec::verdict::Reason;
 
 /// A key is judged when it has grown by one part in so many since the last time.
@@ -35,9 +37,9 @@ const USUAL_BYTES: usize = 128;
 const MORE_BYTES: u64 = 8;
 
 /// A stream that judges the keys whole which it cannot follow.
-pub(super) struct Reviewed<B: Bundled> {
+pub(super) struct Reviewed<B: Decode> {
     followed: Box<dyn Following>,
-    model: B,
+    object: Reviewer<B>,
     limits: StreamLimits,
     /// What each key was told, by its number; `None` if that was too much to remember.
     stories: Vec<Option<Story<B>>>,
@@ -47,8 +49,14 @@ pub(super) struct Reviewed<B: Bundled> {
     found: Option<(EventId, Violation)>,
 }
 
+/// What judges a key whole.
+struct Reviewer<B: Decode> {
+    model: B,
+    hints: &'static dyn Hints<B>,
+}
+
 /// What was told of one key.
-struct Story<B: Bundled> {
+struct Story<B: Decode> {
     key: Option<Value>,
     told: Vec<Told<B::Input, B::Output>>,
     /// Those that have not ended, by the number in their ticket.
@@ -74,11 +82,16 @@ struct Told<I, O> {
     after: Option<u32>,
 }
 
-impl<B: Bundled> Reviewed<B> {
-    pub(super) fn new(followed: Box<dyn Following>, model: B, limits: StreamLimits) -> Self {
+impl<B: Decode> Reviewed<B> {
+    pub(super) fn new(
+        followed: Box<dyn Following>,
+        model: B,
+        hints: &'static dyn Hints<B>,
+        limits: StreamLimits,
+    ) -> Self {
         Reviewed {
             followed,
-            model,
+            object: Reviewer { model, hints },
             limits,
             stories: Vec::new(),
             ended: 0,
@@ -176,7 +189,7 @@ impl<B: Bundled> Reviewed<B> {
             if let Some(story) = &mut self.stories[*key as usize]
                 && story.is_due(in_the_end)
             {
-                story.judge(&self.model, &budget);
+                story.judge(&self.object, &budget);
                 note(&mut self.found, story);
             }
         }
@@ -194,7 +207,7 @@ impl<B: Bundled> Reviewed<B> {
         }
         let budget = self.budget(1);
         if let Some(story) = &mut self.stories[key as usize] {
-            story.judge(&self.model, &budget);
+            story.judge(&self.object, &budget);
             note(&mut self.found, story);
             if matches!(story.standing, Standing::GivenUp(_)) {
                 story.patience *= 4;
@@ -216,7 +229,7 @@ impl<B: Bundled> Reviewed<B> {
 }
 
 /// Notes the violation of a key, if it has one and it is the earliest.
-fn note<B: Bundled>(found: &mut Option<(EventId, Violation)>, story: &Story<B>) {
+fn note<B: Decode>(found: &mut Option<(EventId, Violation)>, story: &Story<B>) {
     if let Standing::Illegal(at, event) = story.standing
         && found.as_ref().is_none_or(|(first, _)| at < *first)
     {
@@ -232,7 +245,7 @@ fn event_position(ended: EventId) -> Option<Position> {
         .filter(|position| *position < Position::MAX)
 }
 
-impl<B: Bundled> Story<B> {
+impl<B: Decode> Story<B> {
     fn of(key: Option<Value>) -> Self {
         Story {
             key,
@@ -283,30 +296,30 @@ impl<B: Bundled> Story<B> {
     }
 
     /// Finds out whether all is legal, and if not, since when.
-    fn judge(&mut self, model: &B, budget: &Budget) {
+    fn judge(&mut self, object: &Reviewer<B>, budget: &Budget) {
         self.judged = self.events();
-        self.standing = match self.is_legal(model, Position::MAX, budget) {
+        self.standing = match self.is_legal(object, Position::MAX, budget) {
             Ok(true) => {
                 let ends = self.told.iter().map(|op| op.ended);
                 let last = ends.filter(|ended| *ended < Position::MAX).max();
                 self.legal = last.unwrap_or(self.legal);
                 Standing::Fine
             }
-            Ok(false) => self.first_illegal(model, budget),
+            Ok(false) => self.first_illegal(object, budget),
             Err(reason) => Standing::GivenUp(reason),
         };
     }
 
     /// The event that made it illegal. Where a prefix cannot be decided a later one is named, which
     /// is illegal for certain.
-    fn first_illegal(&self, model: &B, budget: &Budget) -> Standing {
+    fn first_illegal(&self, object: &Reviewer<B>, budget: &Budget) -> Standing {
         let is_new = |op: &&Told<_, _>| op.ended > self.legal && op.ended < Position::MAX;
         let mut ends: Vec<&Told<_, _>> = self.told.iter().filter(is_new).collect();
         ends.order_by(|op| op.ended);
         let (mut legal, mut illegal) = (0, ends.len().saturating_sub(1));
         while legal < illegal {
             let middle = legal + (illegal - legal) / 2;
-            match self.is_legal(model, ends[middle].ended, budget) {
+            match self.is_legal(object, ends[middle].ended, budget) {
                 Ok(false) => illegal = middle,
                 Ok(true) | Err(_) => legal = middle + 1,
             }
@@ -320,14 +333,19 @@ impl<B: Bundled> Story<B> {
     }
 
     /// Whether some order explains everything until then; why nobody knows.
-    fn is_legal(&self, model: &B, until: Position, budget: &Budget) -> Result<bool, Reason> {
+    fn is_legal(
+        &self,
+        object: &Reviewer<B>,
+        until: Position,
+        budget: &Budget,
+    ) -> Result<bool, Reason> {
         let partition = Partition {
             key: None,
             ops: self.prefix(until),
         };
         let rounds = Rounds {
-            model,
-            hints: &*B::hints(),
+            model: &object.model,
+            hints: object.hints,
             partitions: &[partition],
             budget,
         };
@@ -374,7 +392,7 @@ impl<I, O> Told<I, O> {
     }
 }
 
-impl<B: Bundled + Send> Watched for Reviewed<B> {
+impl<B: Decode> Watched for Reviewed<B> {
     fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
         let ticket = self.followed.call(process, call, after);
         self.remember(ticket, process, call, after);
@@ -433,5 +451,18 @@ impl<B: Bundled + Send> Watched for Reviewed<B> {
             bytes: followed.bytes + self.bytes,
             ..followed
         }
+    }
+}
+
+/// Adds reviews to what follows the keys, unless the limits allow no memory of the past.
+pub(crate) fn reviewed<B: Decode>(
+    followed: Box<dyn Following>,
+    object: B,
+    hints: &'static dyn Hints<B>,
+    limits: StreamLimits,
+) -> Box<dyn Watched> {
+    match limits.past {
+        0 => followed,
+        _ => Box::new(Reviewed::new(followed, object, hints, limits)),
     }
 }

@@ -5,12 +5,16 @@ use std::env;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{
-    Answer, Call, Function, History, Operation, Origin, Outcome, Position, RecordedHistory, Value,
+    Answer, Call, Function, History, Model as Kind, Operation, Origin, Outcome, Position,
+    RecordedHistory, Value,
 };
 
+use super::key::Key;
+use super::keys::Keys;
 use super::*;
 use crate::objects::register::model::Cell;
 use crate::simulated::{Fault, Schedule, simulate};
+use crate::spec::decode::Decode;
 use crate::{Budget, Verdict, check_recorded};
 
 fn count() -> u64 {
@@ -96,7 +100,7 @@ impl<'a> Telling<'a> {
         let cell = Cell::starting_as(Some(&schedule.initial)).unwrap();
         let mut keys = Keys::new(cell, StreamLimits::default());
         if !by_zones {
-            keys.terms = None;
+            keys.fast = None;
         }
         Telling {
             keys,
@@ -126,7 +130,7 @@ impl<'a> Telling<'a> {
     }
 
     fn is_by_zones(&self) -> bool {
-        let by_zones = |object: &Key<Cell>| matches!(object, Key::ByZones(..));
+        let by_zones = |object: &Key<Cell>| matches!(object, Key::Fast(..));
         self.keys.objects.iter().all(by_zones)
     }
 }
@@ -253,7 +257,7 @@ impl Register {
     }
 
     fn is_by_zones(&self) -> bool {
-        matches!(self.0.objects[0], Key::ByZones(..))
+        matches!(self.0.objects[0], Key::Fast(..))
     }
 }
 

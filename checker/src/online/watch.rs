@@ -34,24 +34,23 @@
 //! violations stay violations. If it does end after all, its answer can no longer be checked: from
 //! then on the object can be illegal or undecided, and not linearizable.
 
-mod earlier;
+pub(crate) mod earlier;
 
 use std::collections::VecDeque;
 
 use testimony_history::{Origin, Outcome};
 
+use super::follow::{Follow, Place};
 use super::frontier::{Frontier, Link, TooMany};
 use super::machine::{Machine, Move};
 use super::{EventId, StreamLimits};
-use crate::spec::decode::{Bundled, Place};
 use crate::spec::verdict::Reason;
-pub(super) use earlier::Earlier;
 
 /// Fewer events than this are held without a probe.
 const HELD: usize = 256;
 
 /// One object.
-pub(super) struct Watch<M: Bundled> {
+pub(crate) struct Watch<M: Follow> {
     standing: Standing,
     /// Explains everything before the first event held, and rests on nothing that is not known to
     /// be part of a legal prefix.
@@ -107,7 +106,7 @@ struct Tracked<I, O> {
 }
 
 /// What became of an operation, as far as it is known.
-pub(super) enum Fate<O> {
+pub(crate) enum Fate<O> {
     Open,
     Completed(O),
     Failed,
@@ -128,7 +127,7 @@ impl From<TooMany> for Trouble {
     }
 }
 
-impl<M: Bundled> Watch<M> {
+impl<M: Follow> Watch<M> {
     /// An object that nobody has called.
     pub(super) fn new() -> Self {
         Watch {

@@ -13,11 +13,11 @@
 use super::automaton::{Automaton, StateId};
 use super::candidates::Lister;
 use super::configuration::Configuration;
+use super::found::LOOKS_PER_STEP;
 use super::lookahead::Lookahead;
 use super::table::DeadTable;
 use super::trails::Trails;
 use super::window::Window;
-use super::work::LOOKS_PER_STEP;
 use super::{Answer, Found, Limits, Prunings, Work, honest};
 use crate::online::rows::NONE;
 use crate::spec::model::Model;

@@ -5,14 +5,16 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
-use crate::check::recorded::RecordedJudge;
+use crate::check::oracle::judge_recorded;
+use crate::check::typed::TypedJudge;
 use crate::objects::counter::model::{Counter, CounterInput, CounterOutput};
+use crate::objects::for_object;
+use crate::objects::object::Object;
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
-use crate::shrink::judge::Part;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::budget::Budget;
-use crate::spec::decode::{Bundled, for_bundled};
-use crate::spec::oracle;
+use crate::spec::decode::decode_by_key;
+use crate::spec::partition::Part;
 
 fn all_prunings() -> impl Iterator<Item = Prunings> {
     (0..32).map(|bits| Prunings {
@@ -41,17 +43,14 @@ fn answers<M: Model>(
     [deep.answer, wide.answer]
 }
 
-fn parts<B: Bundled>(kind: Kind, history: &RecordedHistory) -> Vec<Part<B>> {
-    let judge = RecordedJudge::<B>::new(kind, None);
-    judge.and_then(|judge| judge.split(history)).unwrap()
+fn parts<B: Object>(history: &RecordedHistory) -> Vec<Part<B>> {
+    decode_by_key::<B>(history).unwrap()
 }
 
-fn agrees<B: Bundled>(kind: Kind, history: &RecordedHistory, seed: u64) {
+fn agrees<B: Object>(kind: Kind, history: &RecordedHistory, seed: u64) {
     let model = B::starting_as(None).unwrap();
-    let expected = oracle::judge_recorded(kind, None, history)
-        .unwrap()
-        .unwrap();
-    let parts = parts::<B>(kind, history);
+    let expected = judge_recorded(kind, None, history).unwrap().unwrap();
+    let parts = parts::<B>(history);
     for prunings in all_prunings() {
         let mut found = [true; 2];
         for part in &parts {
@@ -112,7 +111,7 @@ fn every_combination_of_prunings_agrees_with_brute_force() {
         for seed in 0..150 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let (history, _) = simulate(&small(kind, &mut rng), &mut rng);
-            for_bundled!(kind, B => agrees::<B>(kind, &history, seed));
+            for_object!(kind, B => agrees::<B>(kind, &history, seed));
         }
     }
 }
@@ -139,16 +138,16 @@ fn combinations_of_prunings_agree_where_more_than_64_operations_are_open() {
                 initial: Value::Null,
             };
             let (history, faulty) = simulate(&schedule, &mut rng);
-            decided += for_bundled!(kind, B => agree::<B>(kind, &history, faulty, seed));
+            decided += for_object!(kind, B => agree::<B>(&history, faulty, seed));
         }
     }
     assert!(decided >= 50, "only {decided} searches came to an end");
 }
 
 /// Returns how many of the searches with different prunings came to an end.
-fn agree<B: Bundled>(kind: Kind, history: &RecordedHistory, faulty: bool, seed: u64) -> usize {
+fn agree<B: Object>(history: &RecordedHistory, faulty: bool, seed: u64) -> usize {
     let model = B::starting_as(None).unwrap();
-    let parts = parts::<B>(kind, history);
+    let parts = parts::<B>(history);
     let ops = &parts[0].ops;
     let budget = Budget::for_tests();
     let limits = || Limits {
@@ -264,7 +263,7 @@ fn the_search_in_breadth_finds_its_way_back_through_a_long_history() {
         let read = history.invoke(0, CounterInput::Read);
         history.complete(read, CounterOutput::Value(130 * (round + 1)));
     }
-    let judge = crate::shrink::judge::TypedJudge {
+    let judge = TypedJudge {
         model: &Counter::new(0),
     };
     let parts = judge.split(&history.finish());
@@ -308,7 +307,7 @@ fn looking_ahead_saves_most_of_the_steps_where_texts_grow() {
     for wrong in [false, true] {
         let history = appending(5, wrong);
         let model = Cell::default();
-        let judge = crate::shrink::judge::TypedJudge { model: &model };
+        let judge = TypedJudge { model: &model };
         let ops = &judge.split(&history)[0].ops;
         let budget = Budget::for_tests();
         let limits = Limits {

@@ -1,10 +1,102 @@
-//! Weaker forms of recorded operations, by their meaning. A weaker form is legal wherever the
-//! strong one is, and leads to the same state, so an order that explains the strong one explains
-//! the weak.
+//! The steps by which the history of one kind of object shrinks. Every step is *sound*: an order
+//! that explains the operations before it gives one that explains them after it.
 
-use testimony_history::{Answer, Call, Function, Model as Kind, Operation, Outcome, Value};
+use std::ops::Range;
 
-use crate::spec::decode::canonical;
+use rustc_hash::FxHashSet;
+use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
+
+use crate::spec::operations::{Recorded, result, returned_value};
+use crate::spec::values::is_empty;
+
+/// The sound steps of one object, on the operations of one key. An object without any is shrunk by
+/// the steps that hold for every model.
+pub(crate) trait Reductions<I = Call, O = Answer> {
+    /// A weaker form of a completed operation: legal wherever that is, and with the same effect.
+    fn weaker(&self, _operation: &Operation<I, O>) -> Option<Relaxed<I, O>> {
+        None
+    }
+    /// A form of an operation of unknown outcome that needs no other operation before it.
+    fn looser(&self, _operation: &Operation<I, O>) -> Option<Relaxed<I, O>> {
+        None
+    }
+    /// The state after an operation, if the operation alone tells it. `only` is what
+    /// [`only_element`](Reductions::only_element) found.
+    fn anchor(&self, _operation: &Operation<I, O>, _only: Option<&Value>) -> Option<Anchor<I, O>> {
+        None
+    }
+    /// An outcome with which a completed operation is legal in every state.
+    fn anywhere(&self, _operation: &Operation<I, O>) -> Option<Outcome<O>> {
+        None
+    }
+    /// The one element that is left, where an anchor needs to know that it is the only one.
+    fn only_element(&self, _operations: &[Operation<I, O>]) -> Option<Value> {
+        None
+    }
+    /// The operations since a moment, and a few that lead to every state possible by then.
+    fn since(
+        &self,
+        _operations: &[Operation<I, O>],
+        _moment: Position,
+    ) -> Option<Vec<Operation<I, O>>> {
+        None
+    }
+    /// The elements that can be left out, in the order in which they appear.
+    fn elements(&self, _operations: &[Operation<I, O>]) -> Vec<Value> {
+        Vec::new()
+    }
+    /// The operations without some of their [`elements`](Reductions::elements).
+    fn without(
+        &self,
+        _operations: &[Operation<I, O>],
+        _gone: &FxHashSet<Value>,
+    ) -> Option<Vec<Operation<I, O>>> {
+        None
+    }
+    /// The places of an object whose elements keep their order.
+    fn places(&self, _operations: &[Operation<I, O>]) -> Range<usize> {
+        0..0
+    }
+    /// The operations on the elements at some of these [`places`](Reductions::places).
+    fn excerpt(
+        &self,
+        _operations: &[Operation<I, O>],
+        _places: &Range<usize>,
+    ) -> Option<Vec<Operation<I, O>>> {
+        None
+    }
+    /// Whether [`folded`](Reductions::folded) ever does anything.
+    fn folds(&self) -> bool {
+        false
+    }
+    /// Merges, or leaves out, operations that no answer tells apart. The one whose call has the
+    /// index `apart` stays as it is.
+    fn folded(&self, _operations: &[Operation<I, O>], _apart: Option<u64>) -> Option<Folded<I, O>> {
+        None
+    }
+    /// Where one pass over the operations sees a contradiction. The shrinker judges it first.
+    fn lead(&self, _operations: &[Operation<I, O>]) -> Option<Lead> {
+        None
+    }
+}
+
+/// The steps of an object of which only the model is known.
+pub(crate) struct NoReductions;
+
+impl<I, O> Reductions<I, O> for NoReductions {}
+
+/// What probably suffices for a contradiction; operations by their place.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Lead {
+    /// This operation, which is illegal whatever the others did.
+    Alone(usize),
+    /// The operations from an anchor to a later answer.
+    Between(usize, usize),
+    /// The operations on these elements.
+    Elements(Vec<Value>),
+    /// The excerpt of these places.
+    Places(Range<usize>),
+}
 
 /// An operation's input and outcome, relaxed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,82 +105,6 @@ pub(crate) struct Relaxed<I, O> {
     pub(crate) outcome: Outcome<O>,
     /// What was relaxed, for people.
     pub(crate) text: &'static str,
-}
-
-/// The weaker forms of a completed operation.
-pub(crate) fn weaker(
-    kind: Kind,
-    operation: &Operation<Call, Answer>,
-) -> Vec<Relaxed<Call, Answer>> {
-    let (call, Outcome::Completed(answer)) = (&operation.input, &operation.outcome) else {
-        return Vec::new();
-    };
-    match (&call.f, answer) {
-        (
-            Function::Cas,
-            Answer {
-                swapped: Some(true),
-                ..
-            },
-        ) => {
-            let written = |input| Relaxed {
-                input,
-                outcome: Outcome::Completed(Answer::default()),
-                text: AS_WRITE,
-            };
-            as_write(call).map(written).into_iter().collect()
-        }
-        (
-            Function::Add,
-            Answer {
-                result: Some(sum @ Value::Int(_)),
-                ..
-            },
-        ) if kind == Kind::Kv => {
-            let input = Call {
-                f: Function::Write,
-                key: call.key.clone(),
-                value: Some(sum.clone()),
-            };
-            vec![Relaxed {
-                input,
-                outcome: Outcome::Completed(Answer::default()),
-                text: "an increment that was told the number, taken as a write of it",
-            }]
-        }
-        (
-            Function::Acquire,
-            Answer {
-                result: Some(Value::Int(_)),
-                ..
-            },
-        ) => {
-            vec![silent(call, "its fencing token is left out")]
-        }
-        (
-            Function::Remove
-            | Function::Add
-            | Function::Increment
-            | Function::Decrement
-            | Function::Append,
-            Answer {
-                result: Some(result),
-                ..
-            },
-        ) if *result != Value::Null => vec![silent(call, "its result is left out")],
-        _ => Vec::new(),
-    }
-}
-
-/// An operation of unknown outcome as one that could have taken effect whatever was before.
-pub(crate) fn looser(operation: &Operation<Call, Answer>) -> Option<Relaxed<Call, Answer>> {
-    let is_open = operation.outcome == Outcome::Unknown && operation.input.f == Function::Cas;
-    let input = is_open.then(|| as_write(&operation.input)).flatten()?;
-    Some(Relaxed {
-        input,
-        outcome: Outcome::Unknown,
-        text: "a compare-and-set, taken as one that would have matched any value",
-    })
 }
 
 /// What is known after an operation, whatever was before.
@@ -102,197 +118,68 @@ pub(crate) enum Anchor<I, O> {
 /// What the notes of a counterexample say of the operation that stands for all before it, where
 /// that is by what it saw. The counterexample has it as what would have led there.
 pub const GIVEN: &str = "what it saw is taken as given, so that nothing before it matters";
-const OVERWRITES: &str = "nothing before it matters";
+pub(crate) const OVERWRITES: &str = "nothing before it matters";
 
-/// What is known after a completed operation on an object that starts as `initial`, if anything is.
-/// `only` is the one element that ever changes, if there is just one.
-pub(crate) fn anchor(
-    kind: Kind,
-    initial: &Value,
-    operation: &Operation<Call, Answer>,
-    only: Option<&Value>,
-) -> Option<Anchor<Call, Answer>> {
-    let (call, Outcome::Completed(answer)) = (&operation.input, &operation.outcome) else {
-        return None;
-    };
-    match kind {
-        Kind::Register | Kind::CasRegister | Kind::Kv => {
-            let (value, text) = known_after(call, answer)?;
-            let anchored = if value == *initial {
-                Anchor::Start
-            } else {
-                let outcome = Outcome::Completed(Answer::default());
-                let removes = value == Value::Null && kind == Kind::Kv;
-                let (f, value) = if removes {
-                    (Function::Remove, None)
-                } else {
-                    (Function::Write, Some(value))
-                };
-                let input = Call {
-                    f,
-                    key: call.key.clone(),
-                    value,
-                };
-                Anchor::State(Relaxed {
-                    input,
-                    outcome,
-                    text,
-                })
-            };
-            Some(anchored)
+/// What the notes of a counterexample say of an operation that is told without some elements: its
+/// answer names the others only, and its offset counts without them.
+pub const ELIDED: &str = "elements that play no part are left out of its answer, or in it if the set started with them, \
+    and offsets count without them";
+
+/// The note of an addition that stands for several.
+pub(crate) const JOINED: &str =
+    "with it are counted other additions that no answer here tells apart from it";
+
+/// The note of an update that stands for all earlier ones of its element.
+pub(crate) const LATEST: &str = "what was done to this element before is left out";
+
+/// Operations that say less, and that no order explains only if none explains those they are from.
+#[derive(Debug)]
+pub(crate) struct Folded<I, O> {
+    /// All of them; which are left is said by `keep`.
+    pub(crate) operations: Vec<Operation<I, O>>,
+    pub(crate) keep: Vec<bool>,
+    /// What is to be said of each that is another now.
+    pub(crate) text: &'static str,
+    /// Whether an order that explains what is left also gives one of all.
+    pub(crate) exact: bool,
+}
+
+impl Relaxed<Call, Answer> {
+    /// Another call on the same key, which completed and returned nothing.
+    pub(crate) fn instead_of(
+        call: &Call,
+        f: Function,
+        value: Option<Value>,
+        text: &'static str,
+    ) -> Self {
+        Relaxed {
+            input: Call {
+                f,
+                key: call.key.clone(),
+                value,
+            },
+            outcome: Outcome::Completed(Answer::default()),
+            text,
         }
-        Kind::Mutex => (call.f == Function::Release).then_some(Anchor::Start),
-        Kind::Counter => counted(initial, call, answer),
-        Kind::Queue => {
-            let empty = call.f == Function::Dequeue && is_empty(answer.value.as_ref());
-            (empty && is_empty(Some(initial))).then_some(Anchor::Start)
-        }
-        Kind::Set | Kind::Log => {
-            let all = call.f == Function::Read && call.value.is_none();
-            let empty = is_empty(answer.value.as_ref()) && is_empty(Some(initial));
-            let start = (all && empty).then_some(Anchor::Start);
-            let only = only.filter(|_| kind == Kind::Set);
-            let of_only = only.and_then(|only| only_of_a_set(only, call, answer));
-            of_only.or(start)
-        }
+    }
+
+    /// An update without the result that it returned, if it returned one.
+    pub(crate) fn without_result(operation: &Recorded) -> Option<Self> {
+        let call = &operation.input;
+        result(operation).filter(|_| !matches!(call.f, Function::Read | Function::Contains))?;
+        Some(Relaxed::instead_of(
+            call,
+            call.f.clone(),
+            call.value.clone(),
+            "its result is left out",
+        ))
     }
 }
 
-/// What happened for certain, told so that it can have happened whatever was before, if there is a
-/// way to say that.
-pub(crate) fn anywhere(kind: Kind, operation: &Operation<Call, Answer>) -> Option<Outcome<Answer>> {
-    let is_legal = match operation.input.f {
-        Function::Write => true,
-        Function::Add => kind == Kind::Set,
-        Function::Remove => matches!(kind, Kind::Set | Kind::Kv),
-        _ => false,
-    };
-    is_legal.then(|| unanswered(&operation.outcome))
-}
-
-/// What a set is after an operation if no other element ever changes. That is told as what was done
-/// to the element, also where the set is as at the start: then people see both who contradict each
-/// other.
-fn only_of_a_set(only: &Value, call: &Call, answer: &Answer) -> Option<Anchor<Call, Answer>> {
-    let has = |elements: &[Value]| elements.iter().any(|element| canonical(element) == *only);
-    let (there, text) = match (&call.f, &answer.result, &answer.value) {
-        (Function::Add, ..) => (true, OVERWRITES),
-        (Function::Remove, ..) => (false, OVERWRITES),
-        (Function::Contains, Some(Value::Bool(there)), _) => (*there, GIVEN),
-        (Function::Read, _, Some(Value::List(elements))) => (has(elements), GIVEN),
-        _ => return None,
-    };
-    let input = Call {
-        f: if there {
-            Function::Add
-        } else {
-            Function::Remove
-        },
-        key: call.key.clone(),
-        value: Some(only.clone()),
-    };
-    Some(Anchor::State(Relaxed {
-        input,
-        outcome: Outcome::Completed(Answer::default()),
-        text,
-    }))
-}
-
-/// What a counter is after an operation that told: as much more than at the start.
-fn counted(initial: &Value, call: &Call, answer: &Answer) -> Option<Anchor<Call, Answer>> {
-    let told = if call.f == Function::Read {
-        &answer.value
-    } else {
-        &answer.result
-    };
-    let (Some(Value::Int(told)), Value::Int(start)) = (told, or_zero(initial)) else {
-        return None;
-    };
-    let more = told.checked_sub(start)?;
-    if more == 0 {
-        return Some(Anchor::Start);
-    }
-    let value = Some(Value::Int(more));
-    let input = Call {
-        f: Function::Add,
-        key: call.key.clone(),
-        value,
-    };
-    let outcome = Outcome::Completed(Answer::default());
-    Some(Anchor::State(Relaxed {
-        input,
-        outcome,
-        text: GIVEN,
-    }))
-}
-
-fn or_zero(initial: &Value) -> Value {
-    if *initial == Value::Null {
-        Value::Int(0)
-    } else {
-        initial.clone()
-    }
-}
-
-/// The value of a cell after an operation.
-fn known_after(call: &Call, answer: &Answer) -> Option<(Value, &'static str)> {
-    match (&call.f, &call.value) {
-        (Function::Read, _) => Some((answer.value.clone()?, GIVEN)),
-        (Function::Write, Some(value)) => Some((value.clone(), OVERWRITES)),
-        (Function::Cas, Some(Value::List(pair))) if answer.swapped == Some(true) => {
-            Some((pair.get(1)?.clone(), GIVEN))
-        }
-        (Function::Cas, _) => Some((answer.actual.clone()?, GIVEN)),
-        (Function::Remove, _) => Some((Value::Null, OVERWRITES)),
-        (Function::Add, _) => {
-            let sum = answer.result.clone().filter(|sum| *sum != Value::Null);
-            Some((sum?, GIVEN))
-        }
-        (Function::Contains, _) if answer.result == Some(Value::Bool(false)) => {
-            Some((Value::Null, GIVEN))
-        }
-        _ => None,
-    }
-}
-
-fn is_empty(value: Option<&Value>) -> bool {
-    match value {
-        Some(Value::Null) => true,
-        Some(Value::List(items)) => items.is_empty(),
-        _ => false,
-    }
-}
-
-fn silent(call: &Call, text: &'static str) -> Relaxed<Call, Answer> {
-    let outcome = Outcome::Completed(Answer::default());
-    Relaxed {
-        input: call.clone(),
-        outcome,
-        text,
-    }
-}
-
-/// What is said of a compare-and-set that was weakened.
-pub(crate) const AS_WRITE: &str = "a compare-and-set that matched, taken as a write";
-
-/// A compare-and-set that matched, as a write.
-pub(crate) fn as_write(call: &Call) -> Option<Call> {
-    let Some(Value::List(pair)) = &call.value else {
-        return None;
-    };
-    let new = pair.get(1)?.clone();
-    Some(Call {
-        f: Function::Write,
-        key: call.key.clone(),
-        value: Some(new),
-    })
-}
-
-/// The outcome without what was answered.
-pub(crate) fn unanswered(outcome: &Outcome<Answer>) -> Outcome<Answer> {
-    match outcome {
-        Outcome::Completed(_) => Outcome::Completed(Answer::default()),
-        Outcome::Failed => Outcome::Failed,
-        Outcome::Unknown => Outcome::Unknown,
+impl Anchor<Call, Answer> {
+    /// The start, after an operation that found a collection as empty as it began.
+    pub(crate) fn if_empty(initial: &[Value], operation: &Recorded) -> Option<Self> {
+        let saw_nothing = operation.input.value.is_none() && is_empty(returned_value(operation));
+        (saw_nothing && initial.is_empty()).then_some(Anchor::Start)
     }
 }

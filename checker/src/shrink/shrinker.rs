@@ -41,13 +41,11 @@ mod tests;
 use rustc_hash::FxHashSet;
 use testimony_history::{History, Operation, Outcome, Position};
 
-use super::judge::{Judge, Solved};
-use super::reductions::{Anchor, Relaxed};
-use super::select;
-use crate::objects::log::shrink::folding::JOINED;
-use crate::objects::set::shrink::late_start::LATEST;
+use super::judge::Judge;
+use super::reductions::{Anchor, JOINED, LATEST, Lead, Reductions, Relaxed};
+use crate::decide::solution::Solved;
 use crate::spec::budget::Budget;
-use crate::spec::operations::{open, prefix};
+use crate::spec::operations::{open, prefix, select};
 use crate::spec::verdict::Note;
 use locality::LOCALIZE;
 
@@ -106,6 +104,7 @@ enum Forget {
 /// A history being shrunk.
 pub(super) struct Shrinker<'a, I, O> {
     judge: &'a dyn Judge<I, O>,
+    reductions: &'a dyn Reductions<I, O>,
     budget: &'a Budget,
     spent: u64,
     /// What all phases have spent, and may spend.
@@ -137,6 +136,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let most = MOST.max(current.len() as u64 * STEPS_PER_OPERATION * LOCALIZE);
         Shrinker {
             judge,
+            reductions: judge.reductions(),
             budget,
             spent: 0,
             spent_in_all: 0,
@@ -155,14 +155,15 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// What is left in the end, and what was relaxed.
     pub(super) fn shrink(mut self) -> Shrunk<I, O> {
-        if let Some(place) = self.judge.self_contradictory(&self.current) {
+        let lead = self.reductions.lead(&self.current);
+        if let Some(Lead::Alone(place)) = lead {
             self.accept(vec![Operation {
                 after: None,
                 ..self.current[place].clone()
             }]);
         }
-        let Some(whole) = self.take_leap() else {
-            return self.shrink_all();
+        let Some(whole) = self.take_leap(lead.as_ref()) else {
+            return self.shrink_all(lead);
         };
         let from_leap = self.shrink_nearby();
         if from_leap.operations.len() <= FEW {
@@ -173,14 +174,14 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             notes: Vec::new(),
             anchor: None,
         });
-        let from_all = self.shrink_all();
+        let from_all = self.shrink_all(lead);
         let is_better = from_all.operations.len() < from_leap.operations.len();
         if is_better { from_all } else { from_leap }
     }
 
-    fn shrink_all(&mut self) -> Shrunk<I, O> {
+    fn shrink_all(&mut self, lead: Option<Lead>) -> Shrunk<I, O> {
         if self.current.len() > LONG {
-            self.localize();
+            self.localize(lead);
         }
         self.shrink_nearby()
     }
@@ -191,7 +192,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             return self.shrunk();
         };
         self.steps_each = STEPS_EACH.max(first.saturating_mul(TIMES_FIRST));
-        let folding = if self.judge.folds() { FOLDING } else { 1 };
+        let folding = if self.reductions.folds() { FOLDING } else { 1 };
         self.steps_all = STEPS_ALL.max(first.saturating_mul(TIMES_FIRST_ALL * folding));
         self.afresh().take_suspects();
         self.afresh().excerpt();
@@ -209,7 +210,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         // What begins at the beginning is easier to follow than a start in the middle, unless long,
         // or about one element: of that two answers are enough, whatever it was before.
         let is_brief = from_start.operations.len() <= SMALL && from_start.anchor.is_none();
-        if is_brief && self.judge.only_element(&from_start.operations).is_none() {
+        if is_brief
+            && self
+                .reductions
+                .only_element(&from_start.operations)
+                .is_none()
+        {
             return from_start;
         }
         self.go_back_to(start);
@@ -259,7 +265,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             self.current = fewer;
             self.notes.extend(notes);
             // What is certain can be folded, what is open often cannot.
-            if self.judge.folds() {
+            if self.reductions.folds() {
                 self.relax_groups(Forget::Answer);
                 self.fold();
             }
@@ -367,12 +373,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// Starts at the last operation after which the state is known and the rest is still illegal.
     /// Whether there is one.
     fn anchor(&mut self) -> bool {
-        let only = self.judge.only_element(&self.current);
+        let only = self.reductions.only_element(&self.current);
         for place in (0..self.current.len()).rev() {
             if self.is_tired() {
                 return false;
             }
-            if let Some(anchor) = self.judge.anchor(&self.current[place], only.as_ref())
+            if let Some(anchor) = self.reductions.anchor(&self.current[place], only.as_ref())
                 && self.start_at(place, &anchor)
             {
                 return true;
@@ -427,7 +433,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                     operation.outcome = weaker.outcome.clone();
                 }
                 _ if !overlaps(operation) => {}
-                Anchor::State(_) if let Some(outcome) = self.judge.anywhere(operation) => {
+                Anchor::State(_) if let Some(outcome) = self.reductions.anywhere(operation) => {
                     operation.outcome = outcome;
                 }
                 _ => open(operation),
@@ -488,7 +494,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
                 continue;
             } else if forget == Forget::Outcome {
                 open(&mut relaxed[place]);
-            } else if let Some(weaker) = self.judge.weaker(&relaxed[place]).pop() {
+            } else if let Some(weaker) = self.reductions.weaker(&relaxed[place]) {
                 notes.push(weaken(&mut relaxed[place], weaker));
             } else {
                 continue;
@@ -517,7 +523,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let indices: Vec<u64> = self.current.iter().map(|op| op.call.index).collect();
         for index in indices {
             if let Some(place) = self.place_of(index)
-                && let Some(looser) = self.judge.looser(&self.current[place])
+                && let Some(looser) = self.reductions.looser(&self.current[place])
                 && !self.is_tired()
             {
                 let mut operations = self.current.clone();
@@ -564,7 +570,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             if !self.is_free(place) {
                 continue;
             }
-            for weaker in self.judge.weaker(&self.current[place]) {
+            if let Some(weaker) = self.reductions.weaker(&self.current[place]) {
                 let mut operations = self.current.clone();
                 let note = weaken(&mut operations[place], weaker);
                 if self.accept(operations) {

@@ -1,8 +1,8 @@
-//! What of a history was known at a time.
+//! Reads the operations of a history, and cuts parts out of it.
 
-use testimony_history::{Operation, Outcome, Position};
+use testimony_history::{Answer, Call, Operation, Outcome, Position, Value};
 
-use crate::shrink::select;
+use super::partition::narrow;
 
 /// Makes an operation's outcome unknown.
 pub(crate) fn open<I, O>(operation: &mut Operation<I, O>) {
@@ -34,4 +34,89 @@ pub(crate) fn prefix<I: Clone, O: Clone>(
     let mut prefix = select(operations, &keep);
     prefix.iter_mut().filter(|op| is_open(op)).for_each(open);
     prefix
+}
+
+/// An operation as it was recorded.
+pub(crate) type Recorded = Operation<Call, Answer>;
+
+/// The chosen operations. An `after` link to one left out is replaced by that one's own link.
+pub(crate) fn select<I: Clone, O: Clone>(
+    all: &[Operation<I, O>],
+    keep: &[bool],
+) -> Vec<Operation<I, O>> {
+    let mut numbers = vec![None; all.len()];
+    let mut selected: Vec<Operation<I, O>> = Vec::new();
+    for (number, operation) in all.iter().enumerate().filter(|(number, _)| keep[*number]) {
+        let mut after = operation.after;
+        while let Some(before) = after
+            && !keep[before as usize]
+        {
+            let unknown = matches!(all[before as usize].outcome, Outcome::Unknown);
+            after = if unknown {
+                None
+            } else {
+                all[before as usize].after
+            };
+        }
+        numbers[number] = Some(narrow(selected.len()));
+        let after = after.and_then(|before| numbers[before as usize]);
+        selected.push(Operation {
+            after,
+            ..operation.clone()
+        });
+    }
+    selected
+}
+
+/// The operations with positions that leave no gaps.
+pub(crate) fn ranked<I, O>(mut operations: Vec<Operation<I, O>>) -> Vec<Operation<I, O>> {
+    let mut used: Vec<Position> = operations
+        .iter()
+        .flat_map(|op| [Some(op.called), op.returned])
+        .flatten()
+        .collect();
+    used.sort_unstable();
+    used.dedup();
+    let rank = |position| narrow(used.partition_point(|&other| other < position));
+    for operation in &mut operations {
+        operation.called = rank(operation.called);
+        operation.returned = operation.returned.map(rank);
+    }
+    operations
+}
+
+/// The answer of an operation that completed.
+pub(crate) fn answer<I, O>(operation: &Operation<I, O>) -> Option<&O> {
+    match &operation.outcome {
+        Outcome::Completed(answer) => Some(answer),
+        Outcome::Failed | Outcome::Unknown => None,
+    }
+}
+
+/// The `result` of an operation that completed, unless it is null.
+pub(crate) fn result(operation: &Recorded) -> Option<&Value> {
+    let result = answer(operation)?.result.as_ref();
+    result.filter(|result| **result != Value::Null)
+}
+
+/// The `value` that a completed operation returned.
+pub(crate) fn returned_value(operation: &Recorded) -> Option<&Value> {
+    answer(operation)?.value.as_ref()
+}
+
+/// The outcome without what was answered.
+pub(crate) fn unanswered(outcome: &Outcome<Answer>) -> Outcome<Answer> {
+    match outcome {
+        Outcome::Completed(_) => Outcome::Completed(Answer::default()),
+        Outcome::Failed => Outcome::Failed,
+        Outcome::Unknown => Outcome::Unknown,
+    }
+}
+
+/// [`select`] by a condition.
+pub(crate) fn filter<I: Clone, O: Clone>(
+    all: &[Operation<I, O>],
+    keep: impl FnMut(&Operation<I, O>) -> bool,
+) -> Vec<Operation<I, O>> {
+    select(all, &all.iter().map(keep).collect::<Vec<_>>())
 }

@@ -3,10 +3,8 @@
 
 use std::collections::HashSet;
 
-use testimony_history::{History, Model as Kind, Operation, Outcome, RecordedHistory, Value};
+use testimony_history::{History, Operation, Outcome, Value};
 
-use super::decode::{Bundled, decode, for_bundled};
-use super::keyed::Keyed;
 use super::model::Model;
 
 /// The most operations (failed ones excluded) that the oracle takes on.
@@ -36,19 +34,6 @@ pub fn is_linearizable<M: Model>(
         }
     }
     Some(true)
-}
-
-/// [`is_linearizable`] for a recorded history and a bundled model; the error says why the model
-/// cannot read it.
-pub fn judge_recorded(
-    model: Kind,
-    initial: Option<&Value>,
-    history: &RecordedHistory,
-) -> Result<Option<bool>, String> {
-    for_bundled!(model, B => {
-        let model = Keyed(<B as Bundled>::starting_as(initial)?);
-        Ok(is_linearizable(&model, &decode::<B>(history)?))
-    })
 }
 
 /// Whether the operations of `part` that are not in `done` can follow in some order.

@@ -6,6 +6,7 @@
 use rustc_hash::FxHashMap;
 use testimony_history::{History, Operation, Outcome, Position, Value};
 
+use super::model::Model;
 use crate::sorting::Sorting;
 
 /// One operation that may have happened, as a judge sees it.
@@ -223,3 +224,6 @@ pub(crate) fn retain<I: Clone, O: Clone>(mut ops: Vec<Op<I, O>>, keep: &[bool]) 
     ops.retain(|_| keep.next() == Some(&true));
     ops
 }
+
+/// A part of a history in the terms of a model.
+pub(crate) type Part<M> = Partition<<M as Model>::Input, <M as Model>::Output>;

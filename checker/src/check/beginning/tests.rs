@@ -5,8 +5,8 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{Answer, Call, Function, Model as Kind, Operation, Origin, Outcome};
 
 use super::*;
+use crate::check::oracle::judge_recorded;
 use crate::objects::tests::arbitrary::{KINDS, history};
-use crate::spec::oracle::judge_recorded;
 
 const SEEDS: u64 = 3_000;
 

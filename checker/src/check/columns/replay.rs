@@ -6,14 +6,14 @@ use std::borrow::Cow;
 use testimony_history::compact::{CompactHistory, Fate, NEVER, ValueId};
 use testimony_history::{Operation, Origin, Outcome, Value};
 
-use crate::spec::decode::{Bundled, decode_row};
+use crate::spec::decode::{Decode, decode_row};
 use crate::spec::witness::{Meaning, Replay, WitnessError};
 
 /// Whether the orders of some keys explain some operations (`numbers`): they have every completed
 /// one once, unknown ones at most once, and no others; and each is as real time allows and as an
 /// object that begins as `object` answers. An error says what does not hold. O(n), but for `after`
 /// links.
-pub(crate) fn objects<B: Bundled>(
+pub(crate) fn objects<B: Decode>(
     object: &B,
     history: &CompactHistory,
     numbers: &[u32],
@@ -60,7 +60,7 @@ struct InColumns<'h, B> {
     history: &'h CompactHistory,
 }
 
-impl<B: Bundled> Meaning<usize, ()> for InColumns<'_, B> {
+impl<B: Decode> Meaning<usize, ()> for InColumns<'_, B> {
     type State = B::State;
 
     fn init(&self) -> B::State {

@@ -11,10 +11,12 @@ use super::replay;
 use crate::check::in_the_file;
 use crate::check::recorded::RecordedJudge;
 use crate::decide::keys::Keys;
-use crate::shrink::judge::{Part, Solution, Solved};
+use crate::decide::solution::{Solution, Solved};
+use crate::objects::for_object;
+use crate::objects::object::Object;
 use crate::spec::budget::Budget;
-use crate::spec::decode::{Bundled, decode_row, for_bundled};
-use crate::spec::partition::{Op, Partition, malformed, too_many};
+use crate::spec::decode::decode_row;
+use crate::spec::partition::{Op, Part, Partition, malformed, too_many};
 use crate::spec::verdict::Reason;
 
 /// The operations on some keys of a history.
@@ -51,10 +53,10 @@ impl<'a> Rest<'a> {
         initial: Option<&Value>,
         budget: &Budget,
     ) -> Result<Solution, Reason> {
-        for_bundled!(self.history.model(), B => self.solve_by::<B>(initial, budget))
+        for_object!(self.history.model(), B => self.solve_by::<B>(initial, budget))
     }
 
-    fn solve_by<B: Bundled>(
+    fn solve_by<B: Object>(
         &self,
         initial: Option<&Value>,
         budget: &Budget,
@@ -83,7 +85,7 @@ impl<'a> Rest<'a> {
     }
 
     /// The operations by key, smallest key first, as judges take them.
-    fn parts<B: Bundled>(&self) -> Result<Vec<Part<B>>, String> {
+    fn parts<B: Object>(&self) -> Result<Vec<Part<B>>, String> {
         self.malformed().map_or(Ok(()), Err)?;
         let mut parts: Vec<Part<B>> = Vec::new();
         let mut part_of = vec![0; self.keys.len() as usize];

@@ -7,8 +7,8 @@
 use rustc_hash::FxHashMap;
 
 use super::{Growing, Shown};
-use crate::objects::register::consistency::staleness::Stale;
-use crate::objects::register::consistency::versions::{Moment, NEVER};
+use crate::consistency::staleness::Stale;
+use crate::consistency::time::{Moment, NEVER};
 
 /// Since when elements were surely there, the first ones first.
 struct Arrivals<'a> {

@@ -5,7 +5,7 @@
 //! the length of that beginning.
 
 use super::{Act, Growing, Observation};
-use crate::objects::register::consistency::versions::{DAWN, Moment};
+use crate::consistency::time::{DAWN, Moment};
 use crate::sorting::Sorting;
 
 /// At which offset each entry is.

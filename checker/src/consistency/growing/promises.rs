@@ -23,7 +23,7 @@ use testimony_history::Value;
 
 use super::places::Places;
 use super::{Act, Growing, Observation, Shown};
-use crate::consistency::Doubt;
+use crate::consistency::examination::Doubt;
 use crate::consistency::tally::{
     MONOTONIC_READS, MONOTONIC_WRITES, READ_YOUR_WRITES, SEQUENTIAL, Tally, WRITES_FOLLOW_READS,
 };

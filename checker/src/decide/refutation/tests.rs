@@ -7,16 +7,17 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
-use crate::check::recorded::RecordedJudge;
+use crate::check::typed::TypedJudge;
 use crate::decide::rounds::{Finding, Rounds};
 use crate::objects::counter::model::{Counter, CounterInput, CounterOutput};
+use crate::objects::for_object;
+use crate::objects::object::Object;
 use crate::objects::register::model::Cell;
 use crate::search::{Answer, search};
 use crate::seeds::seeds;
-use crate::shrink::judge::TypedJudge;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::budget::Budget;
-use crate::spec::decode::{Bundled, for_bundled};
+use crate::spec::decode::decode_by_key;
 use crate::spec::partition::Partition;
 
 const CELLS: [Kind; 3] = [Kind::Register, Kind::CasRegister, Kind::Kv];
@@ -41,14 +42,9 @@ fn drawn(kind: Kind, operations: usize, rng: &mut impl Rng) -> Schedule {
 type Part<B> = Partition<<B as Model>::Input, <B as Model>::Output>;
 
 /// The model and the only partition, simplified as before a search; nothing where that settles it.
-fn prepared<B: Bundled>(
-    kind: Kind,
-    initial: &Value,
-    history: &RecordedHistory,
-) -> Option<(B, Part<B>)> {
+fn prepared<B: Object>(initial: &Value, history: &RecordedHistory) -> Option<(B, Part<B>)> {
     let model = B::starting_as(Some(initial)).unwrap();
-    let judge = RecordedJudge::<B>::new(kind, Some(initial)).unwrap();
-    let mut part = judge.split(history).unwrap().pop()?;
+    let mut part = decode_by_key::<B>(history).unwrap().pop()?;
     let simplified = B::hints().simplify(&model, &part.ops, &Budget::for_tests());
     part.ops = simplified.ops;
     simplified.impossible.is_none().then_some(())?;
@@ -64,12 +60,8 @@ fn limits(budget: &Budget) -> Limits<'_> {
 }
 
 /// How many windows of a history are refuted, and whether it has an order: then none is.
-fn refuted<B: Bundled>(
-    schedule: &Schedule,
-    history: &RecordedHistory,
-    name: &str,
-) -> (usize, bool) {
-    let Some((model, part)) = prepared::<B>(schedule.model, &schedule.initial, history) else {
+fn refuted<B: Object>(schedule: &Schedule, history: &RecordedHistory, name: &str) -> (usize, bool) {
+    let Some((model, part)) = prepared::<B>(&schedule.initial, history) else {
         return (0, false);
     };
     let budget = Budget::for_tests();
@@ -85,7 +77,7 @@ fn refuted<B: Bundled>(
     };
     let refuter = Refuter {
         model: &model,
-        hints: &*B::hints(),
+        hints: B::hints(),
         ops: &part.ops,
     };
     let last = (0..narrow(part.ops.len())).filter(|&op| part.ops[op as usize].returned.is_some());
@@ -114,8 +106,7 @@ fn never_refutes_what_has_an_order(kinds: &[Kind], seeds: Range<u64>) {
         }
         let (history, _) = simulate(&schedule, &mut rng);
         let name = format!("{kind}, seed {seed}");
-        let (refuted, has_order) =
-            for_bundled!(kind, B => refuted::<B>(&schedule, &history, &name));
+        let (refuted, has_order) = for_object!(kind, B => refuted::<B>(&schedule, &history, &name));
         all_refuted += refuted;
         legal += u64::from(has_order);
     }
@@ -221,7 +212,7 @@ fn a_stale_read_of_a_counter_with_different_adds_and_many_unknown_outcomes_is_fo
         let model = Counter::new(0);
         let outcome = Rounds {
             model: &model,
-            hints: &*Counter::hints(),
+            hints: Counter::hints(),
             partitions: &TypedJudge { model: &model }.split(&history),
             budget: &Budget::for_tests(),
         }
@@ -253,8 +244,7 @@ fn a_local_contradiction_takes_few_steps_however_long_the_history() {
             ..drawn(Kind::CasRegister, 4000, &mut rng)
         };
         let (history, _) = simulate(&schedule, &mut rng);
-        let Some((model, part)) = prepared::<Cell>(Kind::CasRegister, &Value::Null, &history)
-        else {
+        let Some((model, part)) = prepared::<Cell>(&Value::Null, &history) else {
             continue;
         };
         let budget = Budget::for_tests();

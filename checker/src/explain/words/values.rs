@@ -32,7 +32,7 @@ pub(crate) fn plain(key: &Value) -> String {
 
 /// The elements of a list that were kept, with dots in the place of others; `None` if they stand
 /// there in another order. Where they can stand in several places there are others on both sides.
-pub(super) fn with_gaps(whole: &[Value], kept: &[Value]) -> Option<String> {
+pub(crate) fn with_gaps(whole: &[Value], kept: &[Value]) -> Option<String> {
     let first = places(whole.iter(), kept.iter())?;
     let mut last = places(whole.iter().rev(), kept.iter().rev())?;
     last.iter_mut()

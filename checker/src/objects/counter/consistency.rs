@@ -8,14 +8,15 @@
 use testimony_history::{Operation, Outcome, Value};
 
 use super::model::{Counter, CounterInput, CounterOutput};
+use crate::consistency::examination::{Answers, Counted, Doubt};
+use crate::consistency::findings::Findings;
+use crate::consistency::staleness::Stale;
 use crate::consistency::tally::{
     MONOTONIC_READS, MONOTONIC_WRITES, READ_YOUR_WRITES, SEQUENTIAL, Tally, WRITES_FOLLOW_READS,
+    acts_of_sessions,
 };
-use crate::consistency::{Answers, Doubt, Span};
-use crate::objects::register::consistency::sessions::acts_of_sessions;
-use crate::objects::register::consistency::staleness::Stale;
-use crate::objects::register::consistency::versions::Moment;
-use crate::spec::decode::Decoded;
+use crate::consistency::time::{Moment, Span};
+use crate::spec::decode::{Decode, Decoded};
 use crate::spec::keyed::KeyedInput;
 
 type Op = Operation<KeyedInput<CounterInput>, CounterOutput>;
@@ -46,7 +47,7 @@ pub(crate) struct Sum {
 
 impl Sum {
     /// The counter whose operations have these numbers, in the order of their calls.
-    pub(crate) fn of(
+    pub(super) fn of(
         counter: &Counter,
         history: &Decoded<Counter>,
         numbers: &[u32],
@@ -98,7 +99,7 @@ impl Sum {
     }
 
     /// How many answers show what.
-    pub(crate) fn answers(&self) -> Answers {
+    pub(super) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
         for act in self.acts.iter().filter(|act| act.found.is_some()) {
             answers.all += 1;
@@ -118,7 +119,7 @@ impl Sum {
 
     /// The answers below what had surely been added before they were asked for, in the order of
     /// their calls. What others merely read is no evidence: theirs may be too much. O(n log n).
-    pub(crate) fn stale(&self) -> Vec<Stale> {
+    pub(super) fn stale(&self) -> Vec<Stale> {
         let adds = self.acts.iter().filter(|act| act.amount > 0);
         let mut ends: Vec<(Moment, u32, i128)> = adds
             .filter_map(|act| Some((act.end?, act.source, act.amount)))
@@ -161,7 +162,7 @@ impl Sum {
     /// nothing, a sum is a number of adds: which ones may be chosen so that its session's own are
     /// among them if there are enough, or those that were chosen before. Otherwise, and for the
     /// other two promises, nobody can tell.
-    pub(crate) fn judge(&self, name: &Option<Value>, tally: &mut Tally) -> bool {
+    pub(super) fn judge(&self, name: &Option<Value>, tally: &mut Tally) -> bool {
         let mut adds = self.acts.iter().filter(|act| act.amount > 0);
         let unit = adds.next().map_or(1, |act| act.amount);
         let told = |act: &Act| act.amount > 0 && act.found.is_some();
@@ -258,4 +259,20 @@ fn found(operation: &Op) -> Option<i128> {
         Outcome::Completed(CounterOutput::Value(value)) => Some(value - amount(operation)),
         Outcome::Completed(CounterOutput::Done) | Outcome::Failed | Outcome::Unknown => None,
     }
+}
+
+/// Examines every key.
+pub(super) fn examine(
+    initial: Option<&Value>,
+    found: &mut Findings<'_>,
+) -> Result<Counted, String> {
+    let counter = Counter::starting_as(initial)?;
+    found.each_key::<Counter>(|found, key, all, numbers| {
+        let sum = Sum::of(&counter, all, numbers, found.spans);
+        found.add_answers(key, &sum.answers(), sum.stale());
+        if sum.judge(key, &mut found.sessions) {
+            found.without_times(key, numbers);
+        }
+    })?;
+    Ok(Counted::Adds)
 }

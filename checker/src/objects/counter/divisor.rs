@@ -7,10 +7,10 @@
 use testimony_history::{Answer, Call, Operation, Outcome};
 
 use super::model::{Counter, CounterInput, CounterOutput};
-use crate::spec::decode::Bundled;
+use crate::spec::decode::Decode;
 
 /// The greatest divisor of all numbers; 0 if they are all 0. O(n), and the digits of the first.
-pub(crate) fn common(numbers: impl IntoIterator<Item = i128>) -> i128 {
+pub(super) fn common(numbers: impl IntoIterator<Item = i128>) -> i128 {
     let mut divisor = 0_i128;
     for number in numbers {
         let mut other = number;
@@ -25,26 +25,26 @@ pub(crate) fn common(numbers: impl IntoIterator<Item = i128>) -> i128 {
 }
 
 /// Whether nobody can get from one number to another in steps that have this divisor.
-pub(crate) fn separates(divisor: i128, from: i128, to: i128) -> bool {
+pub(super) fn separates(divisor: i128, from: i128, to: i128) -> bool {
     divisor > 1 && (to - from) % divisor != 0
 }
 
 /// The greatest divisor of all that may have been added.
-pub(crate) fn of_additions(operations: &[Operation<Call, Answer>]) -> i128 {
+pub(super) fn of_additions(operations: &[Operation<Call, Answer>]) -> i128 {
     let possible = operations.iter().filter(|op| op.outcome != Outcome::Failed);
     common(possible.filter_map(added))
 }
 
 /// The first operation that was told a number at which a counter that began at `initial` cannot
 /// have been. Alone, without any other addition, it contradicts itself as well.
-pub(crate) fn unreachable(initial: i128, operations: &[Operation<Call, Answer>]) -> Option<usize> {
+pub(super) fn unreachable(initial: i128, operations: &[Operation<Call, Answer>]) -> Option<usize> {
     let divisor = of_additions(operations);
     let is_off = |op| told(op).is_some_and(|told| separates(divisor, initial, told));
     operations.iter().position(is_off)
 }
 
 /// How much an operation adds, if anything.
-pub(crate) fn added(operation: &Operation<Call, Answer>) -> Option<i128> {
+pub(super) fn added(operation: &Operation<Call, Answer>) -> Option<i128> {
     match Counter::decode_call(operation.process, &operation.input) {
         Ok(CounterInput::Add(amount)) => Some(amount),
         Ok(CounterInput::Read) | Err(_) => None,
@@ -52,7 +52,7 @@ pub(crate) fn added(operation: &Operation<Call, Answer>) -> Option<i128> {
 }
 
 /// The value that an operation was told to have left.
-pub(crate) fn told(operation: &Operation<Call, Answer>) -> Option<i128> {
+pub(super) fn told(operation: &Operation<Call, Answer>) -> Option<i128> {
     let Outcome::Completed(answer) = &operation.outcome else {
         return None;
     };

@@ -7,8 +7,9 @@ use super::leap::Bounds;
 use super::model::number;
 use crate::explain::Explanation;
 use crate::explain::scene::Scene;
+use crate::explain::words::Words;
 
-pub(crate) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
+pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let counter = Counter::new(scene)?;
     counter
         .told
@@ -169,11 +170,22 @@ impl<'a> Counter<'a> {
     }
 }
 
+/// What the additions came to that one operation stands for.
+pub(super) fn merged(words: &Words<'_>, op: usize) -> Option<String> {
+    let call = &words.relaxed(op).input;
+    let is_merged = *call != words.recorded(op).input && !words.is_anchor(op);
+    let sum = call.value.as_ref().filter(|_| is_merged)?;
+    let (counter, last) = (words.it(op), words.process(op));
+    Some(format!(
+        "additions to {counter}, the last by {last}, came to {sum}"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use testimony_history::Model::Counter;
 
-    use crate::explain::scene::testing::{explained, headline};
+    use crate::objects::tests::lines::{explained, headline};
 
     #[test]
     fn a_lost_addition() {

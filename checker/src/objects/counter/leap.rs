@@ -2,12 +2,11 @@
 //! look at the additions between a few pairs finds most contradictions of a counter, with all that
 //! takes part.
 
-use testimony_history::{Answer, Call, Operation, Outcome, Position};
+use testimony_history::{Outcome, Position};
 
 use super::divisor::{added, told};
 use crate::sorting::Sorting;
-
-type Recorded = Operation<Call, Answer>;
+use crate::spec::operations::Recorded;
 
 /// With how many of the answers that came last before it each one is compared.
 const EARLIER: usize = 4;
@@ -41,7 +40,7 @@ pub(crate) struct Bounds {
 
 impl Bounds {
     /// Those of a value that is known.
-    pub(crate) fn at(value: i128) -> Self {
+    pub(super) fn at(value: i128) -> Self {
         Bounds {
             least: value,
             most: value,
@@ -49,19 +48,19 @@ impl Bounds {
     }
 
     /// Counts an addition that is certainly in the value, or may be.
-    pub(crate) fn add(&mut self, amount: i128, is_certain: bool) {
+    pub(super) fn add(&mut self, amount: i128, is_certain: bool) {
         self.least += if is_certain { amount } else { amount.min(0) };
         self.most += if is_certain { amount } else { amount.max(0) };
     }
 
-    pub(crate) fn contains(self, value: i128) -> bool {
+    pub(super) fn contains(self, value: i128) -> bool {
         (self.least..=self.most).contains(&value)
     }
 }
 
 /// The places of an answer, and of a later one that is too far from it, among operations on one key
 /// in the order of their calls: those with the fewest additions between them. O(n · processes).
-pub(crate) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
+pub(super) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
     let counter = Counter::of(operations);
     let mut by_return = counter.told.clone();
     by_return.order_by(|told| told.returned);
@@ -152,7 +151,7 @@ mod tests {
     use testimony_history::Model;
 
     use super::*;
-    use crate::explain::scene::testing::history;
+    use crate::objects::tests::lines::history;
 
     #[test]
     fn two_answers_that_no_addition_explains_are_found() {

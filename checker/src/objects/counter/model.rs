@@ -2,10 +2,9 @@
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::CounterHints;
-use crate::decide::hints::Hints;
-use crate::spec::decode::{Bundled, unknown_word};
+use crate::spec::decode::Decode;
 use crate::spec::model::Model;
+use crate::spec::values::unknown_word;
 
 /// A counter.
 #[derive(Clone, Debug, Default)]
@@ -74,7 +73,7 @@ impl Model for Counter {
     }
 }
 
-impl Bundled for Counter {
+impl Decode for Counter {
     fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
         match initial {
             None | Some(Value::Null) => Ok(Counter::new(0)),
@@ -107,14 +106,6 @@ impl Bundled for Counter {
         told.map_or(Ok(CounterOutput::Done), |told| {
             number(told).map(CounterOutput::Value)
         })
-    }
-
-    fn state_in_words(state: &i128) -> String {
-        state.to_string()
-    }
-
-    fn hints() -> Box<dyn Hints<Self>> {
-        Box::new(CounterHints)
     }
 }
 

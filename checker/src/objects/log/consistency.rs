@@ -4,10 +4,11 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Operation, Outcome, Value};
 
 use super::model::{Log, LogInput, LogOutput};
-use crate::consistency::Span;
+use crate::consistency::examination::Counted;
+use crate::consistency::findings::Findings;
 use crate::consistency::growing::{Act, Growing, Observation, Shown};
-use crate::objects::register::consistency::versions::Moment;
-use crate::spec::decode::Decoded;
+use crate::consistency::time::{Moment, Span};
+use crate::spec::decode::{Decode, Decoded};
 use crate::spec::keyed::KeyedInput;
 use crate::spec::partition::narrow;
 
@@ -33,7 +34,7 @@ struct Elements<'a> {
 
 impl Growing {
     /// The key of a log whose operations have these numbers, in the order of their calls.
-    pub(crate) fn of_log(
+    pub(super) fn of_log(
         log: &Log,
         history: &Decoded<Log>,
         numbers: &[u32],
@@ -192,4 +193,17 @@ fn place(act: &Act, operation: &Op, sight: &Observation) -> Option<(u32, u64)> {
         LogInput::ReadAt(offset) => shown.one.map(|(entry, _)| (entry, *offset)),
         LogInput::Read => None,
     }
+}
+
+/// Examines every key.
+pub(super) fn examine(
+    initial: Option<&Value>,
+    found: &mut Findings<'_>,
+) -> Result<Counted, String> {
+    let log = Log::starting_as(initial)?;
+    found.each_key::<Log>(|found, key, all, numbers| {
+        let grown = Growing::of_log(&log, all, numbers, found.spans);
+        found.add_growing(key, &grown, numbers);
+    })?;
+    Ok(Counted::Elements)
 }

@@ -9,9 +9,14 @@ use testimony_history::{Function, Operation, Value};
 
 use crate::explain::Explanation;
 use crate::explain::scene::{Scene, count, pairs, times};
+use crate::explain::words::Words;
+use crate::explain::words::values::{short, with_gaps};
+use crate::spec::explanation::NAMED;
+use crate::spec::operations::{answer, returned_value};
+use crate::spec::values::items;
 use appends::Appends;
 
-pub(crate) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
+pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let recorded = |op: usize| Operation {
         after: None,
         ..scene.words.recorded(op).clone()
@@ -339,11 +344,34 @@ fn at_most(scene: &Scene<'_>, op: usize) -> Option<u64> {
     }
 }
 
+/// A read of one offset, or of a long log of which few elements play a part.
+pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
+    let read = words.recorded(op);
+    let answer = answer(read).filter(|_| read.input.f == Function::Read)?;
+    if let Some(element) = &answer.result {
+        let offset = read.input.value.as_ref().unwrap_or(&Value::Null);
+        return Some(format!(
+            "read {} at offset {offset} of {}",
+            short(element),
+            words.it(op)
+        ));
+    }
+    let (whole, kept) = (
+        items(answer.value.as_ref()?),
+        items(returned_value(words.relaxed(op))?),
+    );
+    let is_elided = whole.len() > NAMED.max(kept.len());
+    Some(format!(
+        "read {}",
+        with_gaps(whole, kept).filter(|_| is_elided)?
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use testimony_history::Model::Log;
 
-    use crate::explain::scene::testing::{explained, headline};
+    use crate::objects::tests::lines::{explained, headline};
 
     const TWO: &str = "1 invoke append 5\n1 ok append 5\n2 invoke append 6\n2 ok append 6\n";
 

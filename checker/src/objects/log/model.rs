@@ -7,12 +7,11 @@ use std::sync::Arc;
 use rustc_hash::{FxBuildHasher, FxHashSet};
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::LogHints;
-use crate::decide::hints::Hints;
-use crate::spec::decode::{
-    Bundled, argument, canonical, elements, owned_bytes, starting_elements, unknown_word,
-};
+use crate::spec::decode::Decode;
 use crate::spec::model::Model;
+use crate::spec::values::{
+    argument, canonical, elements, owned_bytes, starting_elements, unknown_word,
+};
 
 /// A log whose elements have offsets 0, 1, 2 and so on.
 #[derive(Clone, Debug, Default)]
@@ -58,7 +57,7 @@ pub(crate) struct Abstraction {
     pub(crate) others: Vec<LogState>,
 }
 
-struct Node {
+pub(crate) struct Node {
     before: LogState,
     /// An earlier state, so that any is reached in O(log n) jumps (Myers 1983).
     jump: LogState,
@@ -116,6 +115,13 @@ impl Abstraction {
 }
 
 impl LogState {
+    /// The elements, the first one first.
+    pub(super) fn to_vec(&self) -> Vec<Value> {
+        let mut elements: Vec<Value> = self.backwards().map(|node| node.element.clone()).collect();
+        elements.reverse();
+        elements
+    }
+
     /// The number of elements.
     pub fn length(&self) -> u64 {
         self.0.as_ref().map_or(0, |node| node.length)
@@ -138,7 +144,7 @@ impl LogState {
     }
 
     /// The elements, the last first.
-    fn backwards(&self) -> impl Iterator<Item = &Node> {
+    pub(crate) fn backwards(&self) -> impl Iterator<Item = &Node> {
         std::iter::successors(self.0.as_deref(), |node| node.before.0.as_deref())
     }
 
@@ -304,7 +310,7 @@ impl Model for Log {
     }
 }
 
-impl Bundled for Log {
+impl Decode for Log {
     fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
         Ok(Log::new(starting_elements(initial)?))
     }
@@ -332,16 +338,6 @@ impl Bundled for Log {
                 Some(offset) => Ok(LogOutput::Offset(offset_of(offset)?)),
             },
         }
-    }
-
-    fn state_in_words(state: &LogState) -> String {
-        let mut elements: Vec<Value> = state.backwards().map(|node| node.element.clone()).collect();
-        elements.reverse();
-        Value::list(elements).to_string()
-    }
-
-    fn hints() -> Box<dyn Hints<Self>> {
-        Box::new(LogHints)
     }
 }
 

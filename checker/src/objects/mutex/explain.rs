@@ -5,7 +5,7 @@ use testimony_history::{Function, Value};
 use crate::explain::Explanation;
 use crate::explain::scene::{Scene, pairs};
 
-pub(crate) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
+pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let lock = Lock::new(scene);
     lock.held_twice()
         .or_else(|| lock.token_repeated())
@@ -192,7 +192,7 @@ impl<'a> Lock<'a> {
 mod tests {
     use testimony_history::Model::Mutex;
 
-    use crate::explain::scene::testing::headline;
+    use crate::objects::tests::lines::headline;
 
     #[test]
     fn one_holds_it() {

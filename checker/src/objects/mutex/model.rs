@@ -2,10 +2,9 @@
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::MutexHints;
-use crate::decide::hints::Hints;
-use crate::spec::decode::{Bundled, unknown_word};
+use crate::spec::decode::Decode;
 use crate::spec::model::Model;
+use crate::spec::values::unknown_word;
 
 /// A mutex that starts free. It is not reentrant, and only the holder releases it. Fencing tokens,
 /// where told, must increase.
@@ -103,7 +102,7 @@ impl Model for Mutex {
     }
 }
 
-impl Bundled for Mutex {
+impl Decode for Mutex {
     fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
         match initial {
             None | Some(Value::Null) => Ok(Mutex),
@@ -129,19 +128,5 @@ impl Bundled for Mutex {
             (_, None | Some(Value::Null | Value::Bool(true))) => Ok(MutexOutput::Released),
             (_, Some(other)) => Err(format!("its `result` {other} has no meaning")),
         }
-    }
-
-    fn state_in_words(state: &MutexState) -> String {
-        let token = state
-            .token
-            .map_or(String::new(), |token| format!(", highest token {token}"));
-        match state.holder {
-            Some(process) => format!("held by p{process}{token}"),
-            None => format!("free{token}"),
-        }
-    }
-
-    fn hints() -> Box<dyn Hints<Self>> {
-        Box::new(MutexHints)
     }
 }

@@ -1,15 +1,13 @@
 //! Releases by somebody who had never acquired the lock. What others did has nothing to do with it.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+use testimony_history::{Function, Outcome, Value};
 
-use crate::spec::operations::precedes;
-
-type Recorded = Operation<Call, Answer>;
+use crate::spec::operations::{Recorded, precedes};
 
 /// The first completed release of a process that cannot have acquired the lock by then. Alone it
 /// contradicts itself as well. O(n), where times are fine enough to tell who came first.
-pub(crate) fn release(operations: &[Recorded]) -> Option<usize> {
+pub(super) fn release(operations: &[Recorded]) -> Option<usize> {
     let mut first: FxHashMap<u64, usize> = FxHashMap::default();
     for (place, operation) in operations.iter().enumerate() {
         if may_acquire(operation) {
@@ -38,7 +36,7 @@ mod tests {
     use testimony_history::Model::Mutex;
 
     use super::*;
-    use crate::explain::scene::testing::history_at;
+    use crate::objects::tests::lines::history_at;
 
     /// At a time of their own each, and all at one time.
     fn found(lines: &[&str]) -> [Option<usize>; 2] {

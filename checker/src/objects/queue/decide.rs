@@ -11,7 +11,7 @@ mod order;
 mod pairs;
 mod spare;
 mod sweep;
-pub(crate) mod turns;
+mod turns;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Position, Value};

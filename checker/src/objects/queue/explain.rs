@@ -12,7 +12,7 @@ use crate::explain::scene::{Scene, pairs};
 const OTHER_TURNS: &str =
     "What was enqueued before these values was dequeued before them, and what came later, later.";
 
-pub(crate) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
+pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let queue = Queue::new(scene);
     if queue.is_excerpt {
         return queue.in_turn();
@@ -399,7 +399,7 @@ fn taken<'a>(scene: &'a Scene<'_>, op: usize) -> Option<&'a Value> {
 mod tests {
     use testimony_history::Model::Queue;
 
-    use crate::explain::scene::testing::{explained, headline};
+    use crate::objects::tests::lines::{explained, headline};
 
     const ONE_TWO: &str =
         "1 invoke enqueue 1\n1 ok enqueue 1\n1 invoke enqueue 2\n1 ok enqueue 2\n";

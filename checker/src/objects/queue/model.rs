@@ -5,12 +5,9 @@ use std::sync::Arc;
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::QueueHints;
-use crate::decide::hints::Hints;
-use crate::spec::decode::{
-    Bundled, argument, canonical, list_bytes, starting_elements, unknown_word,
-};
+use crate::spec::decode::Decode;
 use crate::spec::model::Model;
+use crate::spec::values::{argument, canonical, list_bytes, starting_elements, unknown_word};
 
 /// A queue without bounds.
 #[derive(Clone, Debug, Default)]
@@ -123,7 +120,7 @@ impl Model for Queue {
     }
 }
 
-impl Bundled for Queue {
+impl Decode for Queue {
     fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
         Ok(Queue::new(starting_elements(initial)?))
     }
@@ -146,13 +143,5 @@ impl Bundled for Queue {
             (Function::Dequeue, Some(value)) => Ok(QueueOutput::Value(canonical(value))),
             _ => Ok(QueueOutput::Done),
         }
-    }
-
-    fn state_in_words(state: &Self::State) -> String {
-        Value::list(state.iter().cloned()).to_string()
-    }
-
-    fn hints() -> Box<dyn Hints<Self>> {
-        Box::new(QueueHints)
     }
 }

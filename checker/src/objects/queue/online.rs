@@ -5,13 +5,13 @@
 pub(crate) mod drains;
 mod loose;
 
-use testimony_history::{Answer, Call, Origin, Outcome, Value};
+use testimony_history::{Answer, Call, Origin, Outcome};
 
 use super::model::Queue;
+use crate::online::keys::Keys;
 use crate::online::{
-    EventId, Following, Keys, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched,
+    EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched,
 };
-use crate::spec::decode::Bundled;
 use loose::LooseQueue;
 
 /// What a queue proper may spend: a part of what a loose one may.
@@ -25,16 +25,16 @@ pub(crate) struct Queues {
 }
 
 impl Queues {
-    pub(crate) fn new(initial: Option<&Value>, limits: StreamLimits) -> Result<Self, String> {
+    pub(super) fn new(queue: &Queue, limits: StreamLimits) -> Self {
         let less = StreamLimits {
             configurations: limits.configurations.div_ceil(PART),
             steps: limits.steps.div_ceil(PART as u64),
             ..limits
         };
-        Ok(Queues {
-            loose: Some(Keys::new(LooseQueue::starting_as(initial)?, limits)),
-            proper: Keys::new(Queue::starting_as(initial)?, less),
-        })
+        Queues {
+            loose: Some(Keys::new(LooseQueue(queue.clone()), limits)),
+            proper: Keys::new(queue.clone(), less),
+        }
     }
 
     fn decisive(&self) -> &dyn Following {

@@ -1,4 +1,54 @@
 //! How the history of a queue shrinks.
+//!
+//! Take an order of a history, and drop from it every operation on some values, with the unknown
+//! dequeues that took one: the queue still gives what it was given, in that order. The values that
+//! it starts with cannot be left out.
 
-pub(crate) mod suspects;
+mod suspects;
 pub(crate) mod turns;
+
+use std::ops::Range;
+
+use rustc_hash::FxHashSet;
+use testimony_history::{Answer, Call, Function, Value};
+
+use super::model::Queue;
+use crate::shrink::reductions::{Anchor, Lead, Reductions};
+use crate::spec::operations::{Recorded, filter, returned_value};
+use crate::spec::values::{canonical, distinct};
+use turns::{Turns, moved};
+
+impl Reductions for Queue {
+    fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
+        let found_empty = operation.input.f == Function::Dequeue
+            && returned_value(operation) == Some(&Value::Null);
+        (found_empty && self.starts_empty()).then_some(Anchor::Start)
+    }
+
+    fn elements(&self, operations: &[Recorded]) -> Vec<Value> {
+        distinct(operations.iter().filter_map(moved), self.initial())
+    }
+
+    fn without(&self, operations: &[Recorded], gone: &FxHashSet<Value>) -> Option<Vec<Recorded>> {
+        let is_gone = |value: &Value| gone.contains(&canonical(value));
+        Some(filter(operations, |op| !moved(op).is_some_and(is_gone)))
+    }
+
+    /// Its turns, where values repeat; where they do not, to leave out values says more.
+    fn places(&self, operations: &[Recorded]) -> Range<usize> {
+        if self.starts_empty() && turns::repeats(operations) {
+            0..Turns::of(operations).len()
+        } else {
+            0..0
+        }
+    }
+
+    fn excerpt(&self, operations: &[Recorded], places: &Range<usize>) -> Option<Vec<Recorded>> {
+        Some(Turns::of(operations).excerpt(operations, places))
+    }
+
+    fn lead(&self, operations: &[Recorded]) -> Option<Lead> {
+        let suspects = suspects::suspects(operations);
+        (!suspects.is_empty()).then_some(Lead::Elements(suspects))
+    }
+}

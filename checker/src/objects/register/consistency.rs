@@ -1,11 +1,53 @@
 //! Staleness and session guarantees of a register, from the versions of its value.
 
-pub(crate) mod attribution;
+mod attribution;
 mod blocks;
-pub(crate) mod delta;
+mod delta;
 mod order;
 mod ranges;
 mod sequence;
-pub(crate) mod sessions;
-pub(crate) mod staleness;
-pub(crate) mod versions;
+mod sessions;
+mod staleness;
+mod versions;
+
+use testimony_history::{Function, Value};
+
+use super::model::Cell;
+use crate::consistency::examination::Counted;
+use crate::consistency::findings::Findings;
+use crate::spec::decode::Decode;
+use attribution::Rule;
+use versions::Versions;
+
+/// Examines every key.
+pub(super) fn examine(
+    initial: Option<&Value>,
+    found: &mut Findings<'_>,
+) -> Result<Counted, String> {
+    let cell = Cell::starting_as(initial)?;
+    if found
+        .history
+        .operations()
+        .iter()
+        .any(|op| op.input.f == Function::Add)
+    {
+        return Err(ADDS.to_owned());
+    }
+    found.each_key::<Cell>(|found, key, history, numbers| {
+        let versions = &Versions::of(cell.initial(), history, numbers, found.spans);
+        let here = versions.answers();
+        found.count(&here);
+        for stale in staleness::stale_reads(versions) {
+            found.add_stale(key, stale);
+        }
+        found.delta.add(versions, &here);
+        let open = here.ambiguous + here.partial > 0;
+        let rules = [Rule::Latest, Rule::Settled].into_iter().filter(|_| open);
+        let attributed = rules.filter_map(|rule| versions.attributed(history, rule));
+        let attributed: Vec<Versions> = attributed.collect();
+        found.sessions.add(key, versions, &here, &attributed);
+    })?;
+    Ok(Counted::Versions)
+}
+
+const ADDS: &str = "staleness and session guarantees are not checked for keys that are incremented";

@@ -18,8 +18,9 @@ use std::collections::BTreeMap;
 use petgraph::algo::dijkstra;
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::EdgeRef;
-use testimony_history::{Answer, Call, Function, Operation, RecordedHistory, Value};
+use testimony_history::{Answer, Call, Function, Operation, Value};
 
+use crate::explain::scene::Scene;
 use crate::explain::words::{Words, short};
 use crate::explain::{CycleEdge, Explanation, Why};
 use circle::tell;
@@ -42,12 +43,12 @@ struct Group {
 }
 
 /// Explains an illegal history of one cell, if the groups of its values contradict one another.
-pub(crate) fn explain(
-    initial: &Value,
-    history: &RecordedHistory,
-    words: &Words<'_>,
-) -> Option<Explanation> {
-    let operations = history.operations();
+pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
+    let Scene {
+        operations,
+        initial,
+        words,
+    } = *scene;
     if operations.iter().any(|op| op.input.f == Function::Append) {
         return growth::explain(operations, words);
     }
@@ -384,7 +385,7 @@ mod tests {
     use testimony_history::{Model, ReadOptions, read};
 
     use super::*;
-    use crate::explain::scene::testing::history;
+    use crate::objects::tests::lines::{history, known, wording};
 
     /// The explanation of a history whose lines are `process type f key-less-fields`.
     fn explained(model: Model, events: &[(u64, &str, &str)]) -> Option<Explanation> {
@@ -396,7 +397,12 @@ mod tests {
         }
         let recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();
         let (history, _) = recording.history(model).unwrap();
-        explain(&Value::Null, &history, &Words::new(model, &history))
+        known(
+            model,
+            &Value::Null,
+            &history,
+            &Words::new(wording(model), &history),
+        )
     }
 
     const WRITE_1: &str = r#""f":"write","value":1"#;

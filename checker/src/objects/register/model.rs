@@ -6,11 +6,9 @@ use rustc_hash::FxHashSet;
 use testimony_history::compact::{Action, Fate, Row, ValueId, Values};
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::CellHints;
-use crate::decide::hints::Hints;
-use crate::online::register::{Access, AsRegister};
-use crate::spec::decode::{Bundled, argument, canonical, owned_bytes, truth, unknown_word};
+use crate::spec::decode::Decode;
 use crate::spec::model::Model;
+use crate::spec::values::{argument, canonical, owned_bytes, truth, unknown_word};
 
 /// A cell with a value; absent is `null`, and writing `null` makes it so.
 #[derive(Clone, Debug, Default)]
@@ -274,7 +272,7 @@ fn number(value: &Value) -> Result<i64, String> {
     }
 }
 
-impl Bundled for Cell {
+impl Decode for Cell {
     fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
         Ok(Cell::new(initial.map(canonical).unwrap_or_default()))
     }
@@ -346,37 +344,5 @@ impl Bundled for Cell {
             _ => return None,
         };
         Some((input, seen))
-    }
-
-    fn state_in_words(state: &Value) -> String {
-        state.to_string()
-    }
-
-    fn as_register(&self) -> Option<AsRegister<CellInput, CellOutput>> {
-        Some(AsRegister {
-            initial: self.initial.clone(),
-            access: |input| match input {
-                CellInput::Read => Some(Access::Read),
-                CellInput::Write(value) => Some(Access::Write(value)),
-                CellInput::Cas(..)
-                | CellInput::Contains
-                | CellInput::Remove
-                | CellInput::Append(_)
-                | CellInput::Add(_) => None,
-            },
-            seen: |output| match output {
-                CellOutput::Value(value) => Some(value),
-                CellOutput::Done
-                | CellOutput::Swapped
-                | CellOutput::NotSwapped(_)
-                | CellOutput::Was(_) => None,
-            },
-            read: |value| (CellInput::Read, CellOutput::Value(value)),
-            write: |value| (CellInput::Write(value), CellOutput::Done),
-        })
-    }
-
-    fn hints() -> Box<dyn Hints<Self>> {
-        Box::new(CellHints)
     }
 }

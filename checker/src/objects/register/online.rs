@@ -57,8 +57,13 @@ use std::collections::VecDeque;
 use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Value};
 
-use crate::online::register::Access;
+use super::model::{Cell, CellInput, CellOutput};
+use crate::online::StreamSize;
+use crate::online::follow::{FastPath, Handover, Judged};
+use crate::online::watch::Fate;
+use crate::online::watch::earlier::Earlier;
 use crate::sorting::Sorting;
+use crate::spec::verdict::Reason;
 use line::{Line, Moment, Zone};
 
 /// A register whose values are told apart by when they were written.
@@ -100,23 +105,15 @@ struct Written {
     began: Option<Moment>,
 }
 
-/// What an event makes of the history so far.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Judged {
-    Legal,
-    Illegal,
-    NotCovered,
-}
-
 /// An operation that stands for some of a register's past, with when it happened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Past {
-    pub(crate) did: Did,
+    did: Did,
     /// Its number, if it is open.
-    pub(crate) op: Option<u64>,
-    pub(crate) called: Moment,
+    op: Option<u64>,
+    called: Moment,
     /// If it neither returned nor is open, its outcome is unknown.
-    pub(crate) returned: Option<Moment>,
+    returned: Option<Moment>,
 }
 
 /// What an operation of the past did.
@@ -129,7 +126,7 @@ pub(crate) enum Did {
 
 impl Zoned {
     /// A register that nobody has called.
-    pub(crate) fn new(initial: Value) -> Self {
+    pub(super) fn new(initial: Value) -> Self {
         let start = Written {
             writer: None,
             called: 0,
@@ -146,105 +143,22 @@ impl Zoned {
         }
     }
 
-    /// The number of the next operation.
-    pub(crate) fn next(&self) -> u64 {
-        self.next
-    }
-
-    /// Whether an operation that hung for too long did return in the end.
-    pub(crate) fn is_late(&self) -> bool {
-        self.late
-    }
-
-    /// How many values may be there now.
-    pub(crate) fn possible_values(&self) -> usize {
-        self.line.len()
-    }
-
     /// How much is held because of open reads.
-    pub(crate) fn window(&self) -> usize {
+    fn window(&self) -> usize {
         self.line.len() + self.reads.len()
     }
 
     /// How much is held.
-    pub(crate) fn held(&self) -> usize {
+    fn held(&self) -> usize {
         self.values.len() + self.reads.len()
     }
 
     /// Bytes in use, apart from what values own.
-    pub(crate) fn bytes(&self) -> usize {
+    fn bytes(&self) -> usize {
         self.line.bytes()
             + self.open.capacity() * size_of::<(u64, Doing)>()
             + self.values.capacity() * size_of::<(Value, Written)>()
             + self.reads.capacity() * size_of::<(u64, Moment)>()
-    }
-
-    /// An operation is called; answers its number, or `None` if it is not covered. `after` is an
-    /// earlier one that comes first although positions do not say so.
-    pub(crate) fn call(&mut self, access: Access<'_>, after: Option<u64>) -> Option<u64> {
-        if after.is_some_and(|after| self.open.contains_key(&after)) {
-            return None;
-        }
-        let called = self.now + 1;
-        let doing = match access {
-            Access::Read => {
-                self.reads.push_back((self.next, called));
-                Doing::Read { called }
-            }
-            Access::Write(value) => {
-                if self.values.contains_key(value) {
-                    return None;
-                }
-                let written = Written {
-                    writer: Some(self.next),
-                    called,
-                    began: None,
-                };
-                self.values.insert(value.clone(), written);
-                Doing::Write {
-                    value: value.clone(),
-                    called,
-                    seen: false,
-                }
-            }
-        };
-        self.now = called;
-        self.open.insert(self.next, doing);
-        self.next += 1;
-        Some(self.next - 1)
-    }
-
-    /// An operation ends. Unless that is legal, all is as it was before.
-    pub(crate) fn end(&mut self, op: u64, outcome: &Outcome<Option<Value>>) -> Judged {
-        let Some(doing) = self.open.remove(&op) else {
-            self.late |= !matches!(outcome, Outcome::Unknown);
-            return Judged::Legal;
-        };
-        let judged = match (&doing, outcome) {
-            (Doing::Read { .. }, Outcome::Failed | Outcome::Unknown) => Judged::Legal,
-            (Doing::Read { called }, Outcome::Completed(Some(value))) => self.saw(value, *called),
-            (Doing::Write { value, called, .. }, Outcome::Completed(None)) => {
-                self.wrote(op, value, *called)
-            }
-            (Doing::Write { seen: true, .. }, Outcome::Failed) => Judged::Illegal,
-            (Doing::Write { value, .. }, Outcome::Failed) => {
-                self.values.remove(value);
-                Judged::Legal
-            }
-            (Doing::Write { value, .. }, Outcome::Unknown) => {
-                self.ended(op, value);
-                Judged::Legal
-            }
-            (Doing::Read { .. }, Outcome::Completed(None))
-            | (Doing::Write { .. }, Outcome::Completed(Some(_))) => Judged::NotCovered,
-        };
-        if judged == Judged::Legal {
-            self.now += 1;
-            self.move_horizon();
-        } else {
-            self.open.insert(op, doing);
-        }
-        judged
     }
 
     /// A read that was called at a moment has seen a value.
@@ -315,7 +229,7 @@ impl Zoned {
     }
 
     /// Takes the outcome of the oldest open read as unknown for good. Whether there was one.
-    pub(crate) fn let_go(&mut self) -> bool {
+    fn let_go(&mut self) -> bool {
         let Some((op, _)) = self.reads.front() else {
             return false;
         };
@@ -326,7 +240,7 @@ impl Zoned {
 
     /// A history of which the same may follow as of the one that was told, in the order of calls;
     /// and the open writes that it takes for done, since their values were read.
-    pub(crate) fn past(&self) -> (Vec<Past>, Vec<u64>) {
+    fn past(&self) -> (Vec<Past>, Vec<u64>) {
         let mut past = Vec::new();
         for Zone { f, s, value } in self.line.iter() {
             // Of the initial value nobody wrote more than that it was there from the start.
@@ -372,5 +286,131 @@ impl Past {
             called,
             returned: Some(returned),
         }
+    }
+}
+
+impl FastPath<Cell> for Zoned {
+    fn call(&mut self, input: &CellInput, after: Option<u64>) -> Option<u64> {
+        if after.is_some_and(|after| self.open.contains_key(&after)) {
+            return None;
+        }
+        let called = self.now + 1;
+        let doing = match input {
+            CellInput::Read => {
+                self.reads.push_back((self.next, called));
+                Doing::Read { called }
+            }
+            CellInput::Write(value) => {
+                if self.values.contains_key(value) {
+                    return None;
+                }
+                let written = Written {
+                    writer: Some(self.next),
+                    called,
+                    began: None,
+                };
+                self.values.insert(value.clone(), written);
+                Doing::Write {
+                    value: value.clone(),
+                    called,
+                    seen: false,
+                }
+            }
+            _ => return None,
+        };
+        self.now = called;
+        self.open.insert(self.next, doing);
+        self.next += 1;
+        Some(self.next - 1)
+    }
+
+    fn end(&mut self, op: u64, outcome: &Outcome<CellOutput>) -> Judged {
+        let Some(doing) = self.open.remove(&op) else {
+            self.late |= !matches!(outcome, Outcome::Unknown);
+            return Judged::Legal;
+        };
+        let judged = match (&doing, outcome) {
+            (Doing::Read { .. }, Outcome::Failed | Outcome::Unknown) => Judged::Legal,
+            (Doing::Read { called }, Outcome::Completed(CellOutput::Value(value))) => {
+                self.saw(value, *called)
+            }
+            (Doing::Write { value, called, .. }, Outcome::Completed(CellOutput::Done)) => {
+                self.wrote(op, value, *called)
+            }
+            (Doing::Write { seen: true, .. }, Outcome::Failed) => Judged::Illegal,
+            (Doing::Write { value, .. }, Outcome::Failed) => {
+                self.values.remove(value);
+                Judged::Legal
+            }
+            (Doing::Write { value, .. }, Outcome::Unknown) => {
+                self.ended(op, value);
+                Judged::Legal
+            }
+            (_, Outcome::Completed(_)) => Judged::NotCovered,
+        };
+        if judged == Judged::Legal {
+            self.now += 1;
+            self.move_horizon();
+        } else {
+            self.open.insert(op, doing);
+        }
+        judged
+    }
+
+    fn is_late(&self) -> bool {
+        self.late
+    }
+
+    /// Lets reads go that have been open for too long.
+    fn trim(&mut self, window: usize) -> Result<(), Reason> {
+        while self.window() > window / 2 && self.let_go() {}
+        if self.held() > window {
+            let unknown = "more writes with unknown outcomes than a stream remembers";
+            return Err(Reason::NotCovered(unknown.to_owned()));
+        }
+        Ok(())
+    }
+
+    fn size(&self) -> StreamSize {
+        StreamSize {
+            keys: 1,
+            events: self.held(),
+            configurations: self.line.len(),
+            bytes: self.bytes(),
+        }
+    }
+
+    fn hand_over(&self) -> Handover<Cell> {
+        let (past, done) = self.past();
+        Handover {
+            earlier: past
+                .into_iter()
+                .map(|past| (past.op, earlier(past)))
+                .collect(),
+            done,
+            next: self.next,
+        }
+    }
+}
+
+/// An operation of the past in the terms of the model.
+fn earlier(past: Past) -> Earlier<Cell> {
+    let (input, output) = match past.did {
+        Did::Write(value) => (CellInput::Write(value), CellOutput::Done),
+        Did::Read(value) => (
+            CellInput::Read,
+            CellOutput::Value(value.unwrap_or_default()),
+        ),
+    };
+    let fate = match (past.returned, past.op) {
+        (Some(_), _) => Fate::Completed(output),
+        (None, Some(_)) => Fate::Open,
+        (None, None) => Fate::Unknown,
+    };
+    Earlier {
+        input,
+        fate,
+        called: past.called,
+        returned: past.returned,
     }
 }

@@ -139,7 +139,7 @@ enum Clash {
 
 impl Zones {
     /// For so many registers, values and rows.
-    pub(crate) fn new(registers: u32, values: usize, rows: usize) -> Self {
+    pub(super) fn new(registers: u32, values: usize, rows: usize) -> Self {
         let mut clusters = vec![Cluster::EMPTY; values + registers as usize];
         for (register, cluster) in (0..registers).zip(&mut clusters) {
             *cluster = Cluster::initial(register);
@@ -156,11 +156,11 @@ impl Zones {
     }
 
     /// A register has an operation that a row cannot say.
-    pub(crate) fn excuse(&mut self, register: u32) {
+    pub(super) fn excuse(&mut self, register: u32) {
         self.out_of_play[register as usize] = true;
     }
 
-    pub(crate) fn is_excused(&self, register: u32) -> bool {
+    pub(super) fn is_excused(&self, register: u32) -> bool {
         self.out_of_play[register as usize]
     }
 
@@ -171,7 +171,7 @@ impl Zones {
 
     /// Takes the next row that no [`Stretch`] took; one that neither saw nor made anything is not
     /// to be told. A value that is written twice puts its register out of play.
-    pub(crate) fn tell(&mut self, number: u32, row: Row) {
+    pub(super) fn tell(&mut self, number: u32, row: Row) {
         let mut cluster = |value| (value != NONE).then(|| self.cluster(row.register, value));
         let (made, saw) = (cluster(row.made), cluster(row.saw));
         let Some(at) = made.or(saw) else { return };

@@ -6,10 +6,12 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Operation, Outcome, Position, Value};
 
 use super::model::{Set, SetInput, SetOutput};
-use crate::consistency::Span;
+use crate::consistency::examination::Counted;
+use crate::consistency::findings::Findings;
 use crate::consistency::growing::{Act, Growing, Observation, Shown};
-use crate::objects::register::consistency::staleness::Stale;
-use crate::spec::decode::Decoded;
+use crate::consistency::staleness::Stale;
+use crate::consistency::time::Span;
+use crate::spec::decode::{Decode, Decoded};
 use crate::spec::keyed::KeyedInput;
 use crate::spec::partition::narrow;
 use toggles::Effect;
@@ -27,7 +29,7 @@ struct Elements<'a> {
 
 impl Growing {
     /// The key of a set whose operations have these numbers, in the order of their calls.
-    pub(crate) fn of_set(
+    pub(super) fn of_set(
         set: &Set,
         history: &Decoded<Set>,
         numbers: &[u32],
@@ -181,4 +183,17 @@ impl<'a> Elements<'a> {
             ..Shown::nothing()
         })
     }
+}
+
+/// Examines every key.
+pub(super) fn examine(
+    initial: Option<&Value>,
+    found: &mut Findings<'_>,
+) -> Result<Counted, String> {
+    let set = Set::starting_as(initial)?;
+    found.each_key::<Set>(|found, key, all, numbers| {
+        let grown = Growing::of_set(&set, all, numbers, found.spans);
+        found.add_growing(key, &grown, numbers);
+    })?;
+    Ok(Counted::Elements)
 }

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+use testimony_history::{Function, Outcome, Value};
 
 use crate::explain::Explanation;
 use crate::explain::scene::{Scene, count, pairs};
-use crate::spec::decode::canonical;
+use crate::explain::words::Words;
+use crate::explain::words::values::short;
+use crate::spec::operations::{Recorded, result};
+use crate::spec::values::canonical;
 
-type Recorded = Operation<Call, Answer>;
-
-pub(crate) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
+pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let reads = scene.certain(&Function::Read);
     let twice = reads.iter().find_map(|&op| listed_twice(scene, op));
     twice.or_else(|| {
@@ -291,11 +292,36 @@ fn may_change(operation: &Recorded, f: &Function, element: &Value) -> bool {
     operation.input.f == *f && about.as_ref() == Some(element) && told != Some(&Value::Bool(false))
 }
 
+/// What was done to one element of a set.
+pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
+    let operation = words.recorded(op);
+    let (f, set) = (&operation.input.f, words.it(op));
+    let element = short(operation.input.value.as_ref().unwrap_or(&Value::Null));
+    let told = match result(operation) {
+        Some(Value::Bool(told)) => Some(*told),
+        _ => None,
+    };
+    Some(match (f, told) {
+        (Function::Contains, Some(true)) => format!("found {element} in {set}"),
+        (Function::Contains, Some(false)) => format!("did not find {element} in {set}"),
+        (Function::Contains, None) => format!("asked for {element} in {set}"),
+        (Function::Remove, Some(true)) => format!("removed {element} from {set}, where it was"),
+        (Function::Remove, Some(false)) => {
+            format!("removed {element} from {set}, where it was not")
+        }
+        (Function::Remove, None) => format!("removed {element} from {set}"),
+        (Function::Add, Some(true)) => format!("added {element} to {set}, where it was not"),
+        (Function::Add, Some(false)) => format!("added {element} to {set}, where it was"),
+        (Function::Add, None) => format!("added {element} to {set}"),
+        _ => return None,
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use testimony_history::Model::Set;
 
-    use crate::explain::scene::testing::{explained, explained_of, headline};
+    use crate::objects::tests::lines::{explained, explained_of, headline};
 
     #[test]
     fn an_element_is_lost() {

@@ -7,10 +7,9 @@ use std::sync::Arc;
 
 use testimony_history::{Answer, Call, Function, Value};
 
-use super::decide::SetHints;
-use crate::decide::hints::Hints;
-use crate::spec::decode::{Bundled, argument, elements, starting_elements, truth, unknown_word};
+use crate::spec::decode::Decode;
 use crate::spec::model::Model;
+use crate::spec::values::{argument, elements, starting_elements, truth, unknown_word};
 pub(crate) use members::Members;
 
 /// A set.
@@ -125,7 +124,7 @@ impl Model for Set {
     }
 }
 
-impl Bundled for Set {
+impl Decode for Set {
     fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
         Ok(Set::new(starting_elements(initial)?))
     }
@@ -149,33 +148,5 @@ impl Bundled for Set {
             }
             _ => Ok(truth(answer.result.as_ref())?.map_or(SetOutput::Done, SetOutput::Was)),
         }
-    }
-
-    /// What happens to an element matters to who is about the same one.
-    fn matters(input: &SetInput, other: &SetInput) -> bool {
-        input.element() == other.element()
-    }
-
-    /// A read of all needs each element that it saw, and no other.
-    fn needs(
-        state: &SetState,
-        _input: &SetInput,
-        seen: Option<&SetOutput>,
-    ) -> Option<Vec<SetInput>> {
-        let Some(SetOutput::Elements(seen)) = seen else {
-            return None;
-        };
-        let (more, less) = state.differences(seen);
-        let more = more.into_iter().cloned().map(SetInput::Add);
-        let less = less.into_iter().cloned().map(SetInput::Remove);
-        Some(more.chain(less).collect())
-    }
-
-    fn state_in_words(state: &Self::State) -> String {
-        Value::list(state.iter().cloned()).to_string()
-    }
-
-    fn hints() -> Box<dyn Hints<Self>> {
-        Box::new(SetHints)
     }
 }

@@ -15,16 +15,17 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{Function, Model as Kind, RecordedHistory, Value};
 
-use crate::check::recorded::RecordedJudge;
+use crate::check::oracle::judge_recorded;
 use crate::decide::equal_timestamps;
 use crate::decide::hints::{Decided, Hints};
+use crate::objects::for_object;
 use crate::objects::mutex::decide::MutexHints;
 use crate::objects::mutex::model::{Mutex, MutexInput, MutexOutput};
+use crate::objects::object::Object;
 use crate::search::{Answer, Limits, Prunings, search};
 use crate::spec::budget::Budget;
-use crate::spec::decode::{Bundled, for_bundled};
+use crate::spec::decode::{Decode, decode_by_key};
 use crate::spec::model::Model;
-use crate::spec::oracle;
 use crate::spec::partition::Op;
 use crate::spec::verdict::{Algorithm, PartitionWitness, Verdict, Witness};
 use drawn::{Mix, Wish, draw, mutate};
@@ -38,9 +39,8 @@ fn count() -> u64 {
 }
 
 /// The operations of a history of one object.
-fn ops<B: Bundled>(mix: &Mix, history: &RecordedHistory) -> Vec<Op<B::Input, B::Output>> {
-    let judge = RecordedJudge::<B>::new(mix.model, Some(&mix.initial));
-    let parts = judge.and_then(|judge| judge.split(history));
+fn ops<B: Object>(history: &RecordedHistory) -> Vec<Op<B::Input, B::Output>> {
+    let parts = decode_by_key::<B>(history);
     let parts = parts.expect("it can be read");
     parts.into_iter().flat_map(|part| part.ops).collect()
 }
@@ -52,17 +52,17 @@ fn decided(mix: &Mix, history: &RecordedHistory) -> Option<Decided> {
 
 /// The same, if the search takes no more than these steps.
 fn decided_within(steps: u64, mix: &Mix, history: &RecordedHistory) -> Option<Decided> {
-    for_bundled!(mix.model, B => {
+    for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
-        let (hints, ops) = (B::hints(), ops::<B>(mix, history));
-        equal_timestamps::decide(&*hints, &model, &ops).or_else(|| {
+        let (hints, ops) = (B::hints(), ops::<B>(history));
+        equal_timestamps::decide(hints, &model, &ops).or_else(|| {
             let budget = Budget::for_tests();
             let limits = Limits {
                 steps,
                 bytes: budget.bytes,
                 budget: &budget,
             };
-            let (found, algorithm) = equal_timestamps::search(&*hints, &model, &ops, limits)?;
+            let (found, algorithm) = equal_timestamps::search(hints, &model, &ops, limits)?;
             let steps = found.work.steps;
             let order = match found.answer {
                 Answer::Order(order) => {
@@ -84,9 +84,9 @@ fn searched(mix: &Mix, history: &RecordedHistory, steps: u64) -> Option<bool> {
         bytes: budget.bytes,
         budget: &budget,
     };
-    for_bundled!(mix.model, B => {
+    for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
-        match search(&model, &ops::<B>(mix, history), Prunings::ALL, limits).answer {
+        match search(&model, &ops::<B>(history), Prunings::ALL, limits).answer {
             Answer::Order(_) => Some(true),
             Answer::NoOrder => Some(false),
             Answer::GaveUp(_) => None,
@@ -205,7 +205,7 @@ fn agrees(
         let mix = Mix::small(model, wish, told, start, &mut rng);
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
-            let truth = || oracle::judge_recorded(model, Some(&mix.initial), &history).ok()?;
+            let truth = || judge_recorded(model, Some(&mix.initial), &history).ok()?;
             tally.judge(&mix, &history, algorithm, seed, truth);
         }
     }

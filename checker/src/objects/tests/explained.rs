@@ -2,11 +2,11 @@
 
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
-use testimony_history::Model as Kind;
 
 use super::arbitrary::{KINDS, history, initial};
+use super::lines::{known, wording};
+use crate::check::oracle::judge_recorded;
 use crate::explain::words::Words;
-use crate::spec::oracle::judge_recorded;
 
 #[test]
 fn what_is_explained_is_illegal() {
@@ -15,13 +15,10 @@ fn what_is_explained_is_illegal() {
         for seed in 0..20_000 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let history = history(kind, &mut rng);
-            let words = Words::new(kind, &history);
+            let words = Words::new(wording(kind), &history);
             let initial = initial(kind, &mut rng);
             let judged = judge_recorded(kind, Some(&initial), &history).unwrap();
-            let found = match kind {
-                Kind::Kv => crate::objects::register::explain::explain(&initial, &history, &words),
-                _ => crate::explain::scene::explain(kind, &initial, &history, &words),
-            };
+            let found = known(kind, &initial, &history, &words);
             illegal += u32::from(judged == Some(false));
             explained += u32::from(found.is_some());
             if let Some(found) = found {

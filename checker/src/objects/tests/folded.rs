@@ -4,10 +4,13 @@ use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{Function, History, Model as Kind, Outcome, RecordedHistory, Value};
 
+use crate::check::oracle::judge_recorded;
+use crate::objects::for_object;
 use crate::objects::log::shrink::folding::*;
-use crate::shrink::select;
+use crate::objects::object::Object;
 use crate::simulated::{Fault, Schedule, simulate};
-use crate::spec::oracle;
+use crate::spec::decode::Decode;
+use crate::spec::operations::select;
 
 /// A dozen operations of a few processes, of few different values and with ties, on an object that
 /// may make one mistake.
@@ -58,7 +61,7 @@ fn hardly_seen(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
 
 pub(crate) fn is_explained(model: Kind, initial: &Value, operations: Vec<Recorded>) -> bool {
     let history = History::from_operations(operations);
-    let judged = oracle::judge_recorded(model, Some(initial), &history);
+    let judged = judge_recorded(model, Some(initial), &history);
     judged.expect("it makes sense").expect("it is small")
 }
 
@@ -68,7 +71,9 @@ fn compare(model: Kind, seed: u64) -> Option<(bool, usize)> {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
     let (initial, history) = drawn(model, rng);
     let all = hardly_seen(&history, rng);
-    let folded = folded(model, &initial, &all, None)?;
+    let reductions =
+        for_object!(model, B => B::starting_as(Some(&initial)).ok()?.reductions(model));
+    let folded = reductions.folded(&all, None)?;
     let left = select(&folded.operations, &folded.keep);
     let before = is_explained(model, &initial, all.clone());
     let after = is_explained(model, &initial, left.clone());

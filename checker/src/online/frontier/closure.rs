@@ -5,22 +5,22 @@
 //! in which operations are in parts as late as possible.
 //!
 //! - *For another.* An operation that does not return now happens only if it can matter to another
-//!   one that is open ([`Bundled::matters`]). If it matters to none of those that follow it in its
+//!   one that is open ([`Follow::matters`]). If it matters to none of those that follow it in its
 //!   part, it can change places with them and happen after the return.
 //! - *All at once.* Some objects have parts that operations change one by one, and others see all
-//!   together, like the elements of a set ([`Bundled::needs`]). What changes a part for the sake of
+//!   together, like the elements of a set ([`Follow::needs`]). What changes a part for the sake of
 //!   who sees it is done right before that, for all parts at once. Whatever else happens between
 //!   two such sights is about one part, and can be moved in front of it. So nobody has to try every
 //!   selection of the changes that are open.
 
 use super::{Bounds, Class, Frontier, Slot, TooMany, absorb, may_happen};
+use crate::online::follow::Follow;
 use crate::online::machine::{Label, Machine, StateId};
 use crate::online::rows;
 use crate::online::rows::{NONE, Rows};
-use crate::spec::decode::Bundled;
 
 /// The configurations reachable before one return.
-pub(super) struct Closure<'f, M: Bundled> {
+pub(super) struct Closure<'f, M: Follow> {
     slots: &'f [Option<Slot>],
     classes: &'f [Class],
     machine: &'f mut Machine<M>,
@@ -43,7 +43,7 @@ struct Reasons {
     optional: bool,
 }
 
-impl<'f, M: Bundled> Closure<'f, M> {
+impl<'f, M: Follow> Closure<'f, M> {
     pub(super) fn of(
         frontier: &'f Frontier,
         machine: &'f mut Machine<M>,

@@ -4,11 +4,12 @@ use testimony_history::Origin;
 
 use super::{Event, Fate, HELD, Tracked, Watch};
 use crate::online::EventId;
+use crate::online::follow::Follow;
 use crate::sorting::Sorting;
-use crate::spec::decode::Bundled;
+use crate::spec::model::Model;
 
 /// An operation that was called before an object was watched.
-pub(crate) struct Earlier<M: Bundled> {
+pub(crate) struct Earlier<M: Model> {
     pub(crate) input: M::Input,
     pub(crate) fate: Fate<M::Output>,
     /// When it was called and when it returned, as numbers that rise.
@@ -16,7 +17,7 @@ pub(crate) struct Earlier<M: Bundled> {
     pub(crate) returned: Option<u64>,
 }
 
-impl<M: Bundled> Watch<M> {
+impl<M: Follow> Watch<M> {
     /// An object on which some operations have been called, given in the order of their calls. They
     /// are numbered from 0, and make a legal history, which ended with the event `legal`.
     pub(crate) fn resume(earlier: Vec<Earlier<M>>, legal: EventId) -> Self {

@@ -5,15 +5,16 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
-use crate::check::recorded::RecordedJudge;
+use crate::check::oracle::judge_recorded;
+use crate::check::typed::TypedJudge;
+use crate::objects::for_object;
+use crate::objects::object::Object;
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::search::tests::small;
 use crate::seeds::seeds;
-use crate::shrink::judge::TypedJudge;
 use crate::simulated::{Schedule, simulate};
 use crate::spec::budget::Budget;
-use crate::spec::decode::{Bundled, for_bundled};
-use crate::spec::oracle;
+use crate::spec::decode::decode_by_key;
 use crate::spec::partition::narrow;
 
 fn limits(budget: &Budget) -> Limits<'_> {
@@ -25,16 +26,15 @@ fn limits(budget: &Budget) -> Limits<'_> {
 }
 
 /// Whether some partition is refuted; the same with each pruning, or with more of them.
-fn is_refuted<B: Bundled>(kind: Kind, history: &RecordedHistory) -> bool {
+fn is_refuted<B: Object>(history: &RecordedHistory) -> bool {
     let model = B::starting_as(None).unwrap();
-    let judge = RecordedJudge::<B>::new(kind, None).unwrap();
     let budget = Budget::for_tests();
     let alike = Prunings {
         alike: true,
         ..Prunings::NONE
     };
     let refuted = [Prunings::NONE, alike, Prunings::ALL].map(|prunings| {
-        let parts = judge.split(history).unwrap();
+        let parts = decode_by_key::<B>(history).unwrap();
         parts.iter().any(|part| {
             let start = vec![model.init()];
             let found = search_priced(&model, start, &part.ops, prunings, limits(&budget));
@@ -56,8 +56,8 @@ fn what_brute_force_explains_is_never_refuted_and_most_others_are() {
                 ..small(kind, &mut rng)
             };
             let (history, _) = simulate(&schedule, &mut rng);
-            let legal = oracle::judge_recorded(kind, None, &history).unwrap();
-            let is_refuted = for_bundled!(kind, B => is_refuted::<B>(kind, &history));
+            let legal = judge_recorded(kind, None, &history).unwrap();
+            let is_refuted = for_object!(kind, B => is_refuted::<B>(&history));
             let name = format!("{kind}, seed {seed}: {history:#?}");
             assert!(!is_refuted || legal == Some(false), "{name}");
             refuted += usize::from(is_refuted);

@@ -8,8 +8,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Operation, Outcome, Value};
 
 use super::{SMALL, STEPS_PER_OPERATION, Shrinker};
-use crate::shrink::erasure::ELIDED;
-use crate::shrink::select;
+use crate::shrink::reductions::{ELIDED, Lead};
+use crate::spec::operations::select;
+use crate::spec::values::distinct;
 use crate::spec::verdict::Note;
 
 /// The most elements of one operation that are suspected.
@@ -34,7 +35,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     pub(super) fn halve(&mut self) {
         let mut in_halves = true;
         loop {
-            let elements = self.judge.elements(&self.current);
+            let elements = self.reductions.elements(&self.current);
             if elements.len() <= MANY {
                 return;
             }
@@ -66,7 +67,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         if self.is_tired() {
             return;
         }
-        let elements = self.judge.elements(&self.current);
+        let elements = self.reductions.elements(&self.current);
         let usual = self.steps_all;
         self.steps_all = usual.max(self.enough_for(elements.len()));
         self.erase_all_but_few(&elements);
@@ -86,7 +87,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         // What nothing gets past is most likely about an element of its own, unless it is a read of
         // them all.
         let last = self.current.iter().max_by_key(|op| op.returned);
-        let own = last.map_or_else(Vec::new, |op| self.judge.elements(slice::from_ref(op)));
+        let own = last.map_or_else(Vec::new, |op| self.reductions.elements(slice::from_ref(op)));
         let suspects = if own.len() <= FEW { &*own } else { &[] };
         for element in suspects.iter().chain(elements.iter().rev()) {
             if self.is_tired() {
@@ -113,9 +114,9 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         if self.current.len() <= SMALL {
             return;
         }
-        let mut cut = self.judge.places(&self.current).len().div_ceil(2);
+        let mut cut = self.reductions.places(&self.current).len().div_ceil(2);
         while cut > 0 && !self.is_tired() {
-            let Range { start, end } = self.judge.places(&self.current);
+            let Range { start, end } = self.reductions.places(&self.current);
             let shorter = end - start > cut
                 && (self.take_excerpt(start + cut..end) || self.take_excerpt(start..end - cut));
             if !shorter {
@@ -124,39 +125,39 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         }
     }
 
-    /// Goes over to the excerpt, or the elements, that one look suggests.
-    pub(super) fn take_clash(&mut self) -> bool {
-        let places = self.judge.clash(&self.current);
-        places.is_some_and(|places| self.take_excerpt(places)) || self.take_suspects()
+    /// Goes over to the elements or the places that a lead names.
+    pub(super) fn follow(&mut self, lead: Option<Lead>) -> bool {
+        match lead {
+            Some(Lead::Places(places)) => self.take_excerpt(places),
+            Some(Lead::Elements(kept)) => {
+                let gone = distinct(self.reductions.elements(&self.current).iter(), &kept);
+                self.erase_these(&gone.into_iter().collect())
+            }
+            Some(Lead::Alone(_) | Lead::Between(..)) | None => false,
+        }
     }
 
     /// Goes over to the elements that most likely contradict each other.
-    pub(super) fn take_suspects(&mut self) -> bool {
-        let suspects = self.judge.suspects(&self.current);
-        if suspects.is_empty() {
-            return false;
-        }
-        let mut gone = self.judge.elements(&self.current);
-        gone.retain(|element| !suspects.contains(element));
-        self.erase_these(&gone.into_iter().collect())
+    pub(super) fn take_suspects(&mut self) {
+        let lead = self.reductions.lead(&self.current);
+        self.follow(lead.filter(|lead| matches!(lead, Lead::Elements(_))));
     }
 
     fn take_excerpt(&mut self, places: Range<usize>) -> bool {
         self.spent += self.current.len() as u64 * STEPS_PER_OPERATION;
-        let left = self.judge.excerpt(&self.current, &places);
+        let left = self.reductions.excerpt(&self.current, &places);
         left.is_some_and(|left| self.accept_changed(self.noticed(&left), ELIDED))
     }
 
     fn erase_these(&mut self, gone: &FxHashSet<Value>) -> bool {
         self.spent += self.current.len() as u64 * STEPS_PER_OPERATION;
-        let (left, keep) = self.judge.without(&self.current, gone);
-        let changed = keep.contains(&false) || left != self.current;
-        changed && self.accept_changed(select(&left, &keep), ELIDED)
+        let left = self.reductions.without(&self.current, gone);
+        left.is_some_and(|left| left != self.current && self.accept_changed(left, ELIDED))
     }
 
     /// Takes as one, or leaves out, what nobody can tell apart, if the rest is illegal too.
     pub(super) fn fold(&mut self) {
-        if let Some(folded) = self.judge.folded(&self.current, self.anchor) {
+        if let Some(folded) = self.reductions.folded(&self.current, self.anchor) {
             let left = select(&folded.operations, &folded.keep);
             self.accept_changed(left, folded.text);
         }
@@ -169,7 +170,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         operations: &[Operation<I, O>],
     ) -> (Vec<Operation<I, O>>, Vec<Note>) {
         let noticed = self.noticed(operations);
-        let folded = self.judge.folded(&noticed, self.anchor);
+        let folded = self.reductions.folded(&noticed, self.anchor);
         let Some(folded) = folded.filter(|folded| folded.exact) else {
             return (noticed, Vec::new());
         };

@@ -4,10 +4,8 @@
 use testimony_history::{Operation, Position, Value};
 
 use super::{LONG, SMALL, STEPS_EACH, STEPS_PER_OPERATION, Shrinker, TIMES_FIRST, TIMES_FIRST_ALL};
-use crate::objects::log::shrink::folding::Folded;
-use crate::objects::set::shrink::late_start::LATEST;
-use crate::shrink::select;
-use crate::spec::operations::prefix;
+use crate::shrink::reductions::{Folded, LATEST, Lead};
+use crate::spec::operations::{prefix, select};
 use crate::spec::verdict::Note;
 
 /// How many looks at all operations this may cost.
@@ -23,9 +21,9 @@ const NEARBY: usize = 4096;
 
 impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Goes over to few operations that are illegal, if it finds some.
-    pub(super) fn localize(&mut self) {
+    pub(super) fn localize(&mut self, lead: Option<Lead>) {
         self.allow(0);
-        if self.take_clash() {
+        if self.follow(lead) {
             self.drop_pure();
         } else {
             self.halve();
@@ -47,13 +45,15 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     /// Starts at an answer that a later one contradicts, and ends there, if one look finds two.
     /// Answers what there was before.
-    pub(super) fn take_leap(&mut self) -> Option<Vec<Operation<I, O>>> {
-        let (first, then) = self.judge.leap(&self.current)?;
+    pub(super) fn take_leap(&mut self, lead: Option<&Lead>) -> Option<Vec<Operation<I, O>>> {
+        let &Lead::Between(first, then) = lead? else {
+            return None;
+        };
         let index = self.current[first].call.index;
         let until = self.current[then].returned?;
         self.start_within(self.prefix(until), |shrinker| {
             shrinker.place_of(index).is_some_and(|place| {
-                let anchor = shrinker.judge.anchor(&shrinker.current[place], None);
+                let anchor = shrinker.reductions.anchor(&shrinker.current[place], None);
                 anchor.is_some_and(|anchor| shrinker.start_at(place, &anchor))
             })
         })
@@ -115,14 +115,14 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Starts as late as possible with whatever may have been there by then. Of one element some
     /// operation tells what was there, and then an anchor leaves less.
     pub(super) fn start_late(&mut self) {
-        if self.current.len() <= SMALL || self.judge.only_element(&self.current).is_some() {
+        if self.current.len() <= SMALL || self.reductions.only_element(&self.current).is_some() {
             return;
         }
         let calls: Vec<Position> = self.current.iter().map(|op| op.called).collect();
         let mut last = NEAREST;
         while last < calls.len() && !self.is_tired() {
             let moment = calls[calls.len() - last];
-            let Some(since) = self.judge.since(&self.current, moment) else {
+            let Some(since) = self.reductions.since(&self.current, moment) else {
                 return;
             };
             let since = self.noticed(&since);
@@ -147,7 +147,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// leaves open what overlaps it; what a counter of ten busy clients is off by can then always
     /// be made up for.
     fn fold_nearby(&mut self) -> bool {
-        let Some(until) = self.until.filter(|_| self.judge.folds()) else {
+        let Some(until) = self.until.filter(|_| self.reductions.folds()) else {
             return false;
         };
         let Some(nearby) = self.folded_before_last(&self.prefix(until), NEARBY) else {
@@ -173,7 +173,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         let since = all.get(all.len().checked_sub(last)?)?.called;
         let keep = |op: &Operation<I, O>| op.called >= since || !self.judge.is_pure(op);
         let keep: Vec<bool> = all.iter().map(keep).collect();
-        let folded = self.judge.folded(&select(all, &keep), None)?;
+        let folded = self.reductions.folded(&select(all, &keep), None)?;
         Some(Folded {
             operations: select(&folded.operations, &folded.keep),
             ..folded
@@ -195,7 +195,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Starts at an anchor called since a position. What returned before that may be missing: such
     /// an anchor drops it.
     fn anchor_near_the_end(&mut self, since: Position) -> bool {
-        let only = self.judge.only_element(&self.current);
+        let only = self.reductions.only_element(&self.current);
         let mut after = NEAREST;
         while after < self.current.len() && !self.is_tired() {
             if self.anchor_before(after, since, only.as_ref()) {
@@ -215,7 +215,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         let briefest = places
             .filter(|&place| self.current[place].called >= since)
             .filter(|&place| length(&self.current[place]).is_some())
-            .filter_map(|place| Some((place, self.judge.anchor(&self.current[place], only)?)))
+            .filter_map(|place| Some((place, self.reductions.anchor(&self.current[place], only)?)))
             .min_by_key(|(place, _)| length(&self.current[*place]));
         briefest.is_some_and(|(place, anchor)| self.start_at(place, &anchor))
     }

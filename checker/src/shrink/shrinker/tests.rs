@@ -6,20 +6,20 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{Answer, Call, Model as Kind, RecordedHistory};
 
 use super::*;
+use crate::check::oracle::judge_recorded;
 use crate::check::recorded::RecordedJudge;
+use crate::objects::for_object;
+use crate::objects::object::Object;
 use crate::objects::tests::arbitrary::{KINDS, history, initial};
-use crate::spec::decode::{Bundled, for_bundled};
-use crate::spec::oracle::judge_recorded;
+use crate::spec::operations::Recorded;
 
 const SEEDS: u64 = 20_000;
-
-type Recorded = Operation<Call, Answer>;
 
 /// What some steps make of operations that have an order.
 type Steps = fn(&Shrinker<'_, Call, Answer>) -> Vec<Vec<Recorded>>;
 
 /// Takes steps from each history that has an order; how many they were.
-fn still_explained<B: Bundled>(kind: Kind, steps: Steps) -> usize {
+fn still_explained<B: Object>(kind: Kind, steps: Steps) -> usize {
     let mut taken = 0;
     for seed in 0..SEEDS {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
@@ -49,11 +49,11 @@ fn still_explained<B: Bundled>(kind: Kind, steps: Steps) -> usize {
 #[test]
 fn what_has_an_order_has_one_from_every_anchor() {
     for kind in KINDS {
-        let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
-            let only = shrinker.judge.only_element(&shrinker.current);
+        let taken = for_object!(kind, B => still_explained::<B>(kind, |shrinker| {
+            let only = shrinker.reductions.only_element(&shrinker.current);
             let places = 0..shrinker.current.len();
             let anchored = places.filter_map(|place| {
-                let anchor = shrinker.judge.anchor(&shrinker.current[place], only.as_ref())?;
+                let anchor = shrinker.reductions.anchor(&shrinker.current[place], only.as_ref())?;
                 Some(shrinker.anchored_at(place, &anchor))
             });
             anchored.collect()
@@ -65,7 +65,7 @@ fn what_has_an_order_has_one_from_every_anchor() {
 #[test]
 fn what_has_an_order_has_one_without_what_was_read_long_before() {
     for kind in [Kind::Counter, Kind::Log] {
-        let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
+        let taken = for_object!(kind, B => still_explained::<B>(kind, |shrinker| {
             let all = &shrinker.current;
             let folded = (1..=all.len()).filter_map(|last| shrinker.folded_before_last(all, last));
             folded.map(|folded| folded.operations).collect()
@@ -77,12 +77,11 @@ fn what_has_an_order_has_one_without_what_was_read_long_before() {
 #[test]
 fn what_has_an_order_has_one_without_some_elements() {
     for kind in [Kind::Set, Kind::Queue, Kind::Log] {
-        let taken = for_bundled!(kind, B => still_explained::<B>(kind, |shrinker| {
+        let taken = for_object!(kind, B => still_explained::<B>(kind, |shrinker| {
             let all = &shrinker.current;
-            let elements = shrinker.judge.elements(all).into_iter();
-            let without = elements.map(|element| {
-                let (left, keep) = shrinker.judge.without(all, &[element].into_iter().collect());
-                select(&left, &keep)
+            let elements = shrinker.reductions.elements(all).into_iter();
+            let without = elements.filter_map(|element| {
+                shrinker.reductions.without(all, &[element].into_iter().collect())
             });
             without.collect()
         }));
@@ -92,10 +91,10 @@ fn what_has_an_order_has_one_without_some_elements() {
 
 #[test]
 fn what_has_an_order_has_one_from_every_moment() {
-    let taken = for_bundled!(Kind::Set, B => still_explained::<B>(Kind::Set, |shrinker| {
+    let taken = for_object!(Kind::Set, B => still_explained::<B>(Kind::Set, |shrinker| {
         let all = &shrinker.current;
         let moments = all.iter().map(|op| op.called);
-        moments.filter_map(|moment| shrinker.judge.since(all, moment)).collect()
+        moments.filter_map(|moment| shrinker.reductions.since(all, moment)).collect()
     }));
     assert!(taken > 200, "{taken}");
 }

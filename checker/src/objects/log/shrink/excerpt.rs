@@ -14,12 +14,11 @@ use std::ops::Range;
 use testimony_history::{Function, Outcome, Value};
 
 use super::folding::{Recorded, is_append, offset, value, whole};
-use crate::shrink::select;
-use crate::spec::operations::open;
+use crate::spec::operations::{open, select};
 pub(crate) use clash::clash;
 
 /// The offsets behind `start` that answers speak of. O(n).
-pub(crate) fn offsets(start: usize, operations: &[Recorded]) -> Range<usize> {
+pub(super) fn offsets(start: usize, operations: &[Recorded]) -> Range<usize> {
     let end = |operation: &Recorded| {
         let told = place(operation).map(|place| place + 1);
         told.or_else(|| Some(whole(operation)?.len()))

@@ -1,13 +1,7 @@
-//! Folding: what nobody who is left can tell apart is taken as one, and what all who are left came
-//! after is left out. So a read that misses one of a hundred additions is two operations.
+//! Leaves out the beginning of a log, which all operations that are left came after.
 //!
 //! Let an order of the history be given, each operation at a moment between its call and its
 //! return.
-//!
-//! *Additions to a counter* that are told nothing, and of which whoever was told a number certainly
-//! saw all or none: nobody stands between them in the order. Let all of them happen at the moment
-//! of one; then that one may as well add the sum. And where the sum has a place, each of them has
-//! one, at any moment of its own.
 //!
 //! *The beginning of a log*, of which all reads saw the same, and that ends before the first offset
 //! told. Let *n* of these elements be equal. Their appends were told nothing and were called before
@@ -20,130 +14,18 @@
 //! nobody saw any element, but offsets were told, all appends that were told nothing are alike.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{
-    Answer, Call, Function, Model as Kind, Operation, Outcome, Position, Value,
-};
+use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
 
-use crate::objects::counter::model::number;
-use crate::shrink::erasure::ELIDED;
+use crate::shrink::reductions::{ELIDED, Folded};
 use crate::sorting::Sorting;
-use crate::spec::decode::canonical;
-
-/// Operations that say less, and that no order explains only if none explains those they are from.
-#[derive(Debug)]
-pub(crate) struct Folded<I, O> {
-    /// All of them; which are left is said by `keep`.
-    pub(crate) operations: Vec<Operation<I, O>>,
-    pub(crate) keep: Vec<bool>,
-    /// What is to be said of each that is another now.
-    pub(crate) text: &'static str,
-    /// Whether an order that explains what is left also gives one of all.
-    pub(crate) exact: bool,
-}
+use crate::spec::operations::{answer, result};
+use crate::spec::values::canonical;
 
 pub(crate) type Recorded = Operation<Call, Answer>;
 
-pub(crate) const JOINED: &str =
-    "with it are counted other additions that no answer here tells apart from it";
-
-/// Folds operations on one key of an object that starts as `initial`, if there is anything to fold.
-/// The one whose call has the index `apart` is left as it is. O(n log n).
-pub(crate) fn folded(
-    kind: Kind,
-    initial: &Value,
-    operations: &[Recorded],
-    apart: Option<u64>,
-) -> Option<Folded<Call, Answer>> {
-    match kind {
-        Kind::Counter => join_additions(operations, apart),
-        Kind::Log => {
-            let start = length(initial);
-            Log { start, operations }.without_beginning()
-        }
-        _ => None,
-    }
-}
-
-pub(crate) fn answer(operation: &Recorded) -> Option<&Answer> {
-    match &operation.outcome {
-        Outcome::Completed(answer) => Some(answer),
-        Outcome::Failed | Outcome::Unknown => None,
-    }
-}
-
-/// What an operation was told as its result.
-fn told(operation: &Recorded) -> Option<&Value> {
-    let result = answer(operation)?.result.as_ref();
-    result.filter(|result| **result != Value::Null)
-}
-
-fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<Call, Answer>> {
-    let tells = |op: &&Recorded| told(op).is_some() || op.input.f == Function::Read;
-    let seers = || {
-        operations
-            .iter()
-            .filter(|op| answer(op).is_some())
-            .filter(tells)
-    };
-    let mut calls: Vec<Position> = seers().map(|op| op.called).collect();
-    let mut returns: Vec<Position> = seers().filter_map(|op| op.returned).collect();
-    calls.sort_unstable();
-    returns.sort_unstable();
-    // By how many had been told a number before: the operation that stands for all, and their sum.
-    let mut sums: FxHashMap<usize, (usize, i128)> = FxHashMap::default();
-    let mut keep = vec![true; operations.len()];
-    for (place, operation) in operations.iter().enumerate() {
-        let (Some(returned), Some(amount)) = (operation.returned, silently_added(operation)) else {
-            continue;
-        };
-        let before = returns.partition_point(|&other| other < operation.called);
-        let not_after = calls.partition_point(|&other| other <= returned);
-        if before != not_after || Some(operation.call.index) == apart {
-            continue;
-        }
-        let (last, sum) = sums.entry(before).or_insert((place, 0));
-        *sum += amount;
-        if *last != place {
-            let later = operations[*last].returned < Some(returned);
-            let gone = if later {
-                std::mem::replace(last, place)
-            } else {
-                place
-            };
-            keep[gone] = false;
-        }
-    }
-    if !keep.contains(&false) {
-        return None;
-    }
-    let mut operations = operations.to_vec();
-    for (place, sum) in sums.into_values() {
-        let call = &mut operations[place].input;
-        if silent_amount(call) != Some(sum) {
-            (call.f, call.value) = (Function::Add, Some(Value::Int(i64::try_from(sum).ok()?)));
-        }
-    }
-    Some(Folded {
-        operations,
-        keep,
-        text: JOINED,
-        exact: true,
-    })
-}
-
-/// How much was certainly added by an operation that was told nothing.
-fn silently_added(operation: &Recorded) -> Option<i128> {
-    answer(operation)?;
-    silent_amount(&operation.input).filter(|_| told(operation).is_none())
-}
-
-fn silent_amount(call: &Call) -> Option<i128> {
-    match &call.f {
-        Function::Increment => Some(1),
-        Function::Decrement => Some(-1),
-        Function::Add => number(call.value.as_ref()?).ok(),
-        _ => None,
-    }
+/// Folds the operations of a log that starts with `start` elements. O(n log n).
+pub(super) fn folded(start: usize, operations: &[Recorded]) -> Option<Folded<Call, Answer>> {
+    Log { start, operations }.without_beginning()
 }
 
 struct Log<'a> {
@@ -202,7 +84,7 @@ impl<'a> Log<'a> {
     fn beginning(&self) -> Option<Beginning<'a>> {
         let null = |op: &Recorded| is_append(op) && op.input.value.as_ref() == Some(&Value::Null);
         let offsets = self.operations.iter().filter(|op| is_append(op));
-        let offsets = offsets.filter_map(|op| Some((offset(told(op)?)?, op.returned?)));
+        let offsets = offsets.filter_map(|op| Some((offset(result(op)?)?, op.returned?)));
         let first = offsets.min();
         let reads = || {
             self.operations
@@ -220,7 +102,7 @@ impl<'a> Log<'a> {
             let length = reads().map(|(other, _)| same(other)).min()?;
             (Some(seen.get(self.start..)?), length.min(most), by)
         } else {
-            let asked = |op: &Recorded| op.input.f == Function::Read && told(op).is_some();
+            let asked = |op: &Recorded| op.input.f == Function::Read && result(op).is_some();
             let (offset, by) = first.filter(|_| !self.operations.iter().any(asked))?;
             (None, offset, by)
         };
@@ -233,7 +115,9 @@ impl<'a> Log<'a> {
     fn spare(&self, beginning: &Beginning<'_>) -> FxHashMap<Option<Value>, Vec<usize>> {
         let mut spare: FxHashMap<Option<Value>, Vec<usize>> = FxHashMap::default();
         for (place, operation) in self.operations.iter().enumerate() {
-            if is_append(operation) && told(operation).is_none() && operation.called <= beginning.by
+            if is_append(operation)
+                && result(operation).is_none()
+                && operation.called <= beginning.by
             {
                 let element = operation.input.value.as_ref().map(canonical);
                 let element = element.filter(|_| beginning.seen.is_some());
@@ -272,20 +156,12 @@ impl<'a> Log<'a> {
     }
 }
 
-/// How many elements a log starts with.
-pub(crate) fn length(initial: &Value) -> usize {
-    match initial {
-        Value::List(elements) => elements.len(),
-        _ => 0,
-    }
-}
-
-pub(crate) fn is_append(operation: &Recorded) -> bool {
+pub(super) fn is_append(operation: &Recorded) -> bool {
     operation.input.f == Function::Append
 }
 
 /// What a read of a whole log saw.
-pub(crate) fn whole(operation: &Recorded) -> Option<&[Value]> {
+pub(super) fn whole(operation: &Recorded) -> Option<&[Value]> {
     let all = operation
         .input
         .value
@@ -298,13 +174,13 @@ pub(crate) fn whole(operation: &Recorded) -> Option<&[Value]> {
     }
 }
 
-pub(crate) fn offset(value: &Value) -> Option<usize> {
+pub(super) fn offset(value: &Value) -> Option<usize> {
     match value {
         Value::Int(offset) => usize::try_from(*offset).ok(),
         _ => None,
     }
 }
 
-pub(crate) fn value(offset: usize) -> Option<Value> {
+pub(super) fn value(offset: usize) -> Option<Value> {
     i64::try_from(offset).ok().map(Value::Int)
 }

@@ -60,10 +60,10 @@ struct Contents {
 const HELD: u32 = u32::MAX;
 
 impl Drained {
-    pub(crate) fn new(queues: Box<dyn Watched>, initial: Option<&Value>, window: usize) -> Self {
+    pub(crate) fn new(queues: Box<dyn Watched>, initial: &[Value], window: usize) -> Self {
         Drained {
             queues,
-            initial: elements(initial).count() as u64,
+            initial: initial.len() as u64,
             window,
             held: VecDeque::new(),
             numbers: 0,

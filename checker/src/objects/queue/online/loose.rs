@@ -53,12 +53,14 @@ use rustc_hash::FxHasher;
 use testimony_history::{Answer, Call, Value};
 
 use crate::objects::queue::model::{Queue, QueueInput, QueueOutput};
-use crate::spec::decode::{Bundled, Place, list_bytes};
+use crate::online::follow::{Follow, Place};
+use crate::spec::decode::Decode;
 use crate::spec::model::Model;
+use crate::spec::values::list_bytes;
 
 /// The queue.
 #[derive(Clone, Debug)]
-pub(super) struct LooseQueue(Queue);
+pub(super) struct LooseQueue(pub(super) Queue);
 
 /// What is asked of it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -264,7 +266,7 @@ impl Model for LooseQueue {
     }
 }
 
-impl Bundled for LooseQueue {
+impl Decode for LooseQueue {
     fn starting_as(initial: Option<&Value>) -> Result<Self, String> {
         Queue::starting_as(initial).map(LooseQueue)
     }
@@ -282,11 +284,9 @@ impl Bundled for LooseQueue {
     fn decode_answer(call: &Call, answer: &Answer) -> Result<QueueOutput, String> {
         Queue::decode_answer(call, answer)
     }
+}
 
-    fn state_in_words(state: &Contents) -> String {
-        Value::list(state.entries.all.iter().map(|entry| entry.value.clone())).to_string()
-    }
-
+impl Follow for LooseQueue {
     fn ahead(
         input: &LooseInput,
         seen: Option<&QueueOutput>,

@@ -7,9 +7,9 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Function, Position, Value};
 
 use super::turns::moved;
-use crate::shrink::excerpt::Recorded;
 use crate::sorting::Sorting;
-use crate::spec::decode::canonical;
+use crate::spec::operations::Recorded;
+use crate::spec::values::canonical;
 
 /// The call and the return of an operation; the last position if it never returned.
 type Span = (Position, Position);
@@ -31,7 +31,7 @@ struct Passage<'a> {
 
 /// The first element that was dequeued more often than somebody can have enqueued it by then; or
 /// else the first two that clash. O(n log n).
-pub(crate) fn suspects(operations: &[Recorded]) -> Vec<Value> {
+pub(super) fn suspects(operations: &[Recorded]) -> Vec<Value> {
     let stays = stays(operations);
     let suspects = taken_too_often(&stays).map(|element| vec![element]);
     suspects.unwrap_or_else(|| out_of_order(&stays))

@@ -16,8 +16,7 @@ use std::ops::Range;
 use rustc_hash::FxHashSet;
 use testimony_history::{Function, Outcome, Position, Value};
 
-use crate::shrink::excerpt::Recorded;
-use crate::shrink::select;
+use crate::spec::operations::{Recorded, select};
 
 /// The turns of a queue, by the number of values that came before each.
 pub(crate) struct Turns {
@@ -35,7 +34,7 @@ enum Effect {
 
 impl Turns {
     /// The turns of operations that are in the order of their calls. O(n log n).
-    pub(crate) fn of(operations: &[Recorded]) -> Self {
+    pub(super) fn of(operations: &[Recorded]) -> Self {
         let taken = ends(Effect::Dequeue, operations);
         let mut starts = ends(Effect::Enqueue, operations);
         starts.retain(|end| *end > 0 && taken.binary_search(end).is_ok());
@@ -46,12 +45,12 @@ impl Turns {
         Turns { starts }
     }
 
-    pub(crate) fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.starts.len()
     }
 
     /// The operations of some turns.
-    pub(crate) fn excerpt(&self, operations: &[Recorded], turns: &Range<usize>) -> Vec<Recorded> {
+    pub(super) fn excerpt(&self, operations: &[Recorded], turns: &Range<usize>) -> Vec<Recorded> {
         let first = self.starts.get(turns.start).copied().unwrap_or(usize::MAX);
         let end = self.starts.get(turns.end).copied().unwrap_or(usize::MAX);
         let (mut put, mut taken) = (0, 0);
@@ -71,7 +70,7 @@ impl Turns {
 }
 
 /// Whether some value went in more than once.
-pub(crate) fn repeats(operations: &[Recorded]) -> bool {
+pub(super) fn repeats(operations: &[Recorded]) -> bool {
     let enqueues = operations.iter().filter(|op| deed(op) == Effect::Enqueue);
     let mut seen = FxHashSet::default();
     let mut values = enqueues.filter_map(|op| op.input.value.as_ref());

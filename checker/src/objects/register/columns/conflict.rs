@@ -4,9 +4,10 @@
 use testimony_history::compact::CompactHistory;
 use testimony_history::{Answer, Call, Operation, RecordedHistory};
 
+use crate::objects::register::shrink::{AS_WRITE, as_write};
 use crate::objects::register::zones::Conflict;
-use crate::shrink::reductions;
 use crate::sorting::Sorting;
+use crate::spec::operations::unanswered;
 use crate::spec::verdict::{Note, Verdict};
 
 /// Row `n` of a conflict is operation `n`.
@@ -39,7 +40,7 @@ impl Conflict {
                     .map(|op| op.call.index)
                     .any(|index| index == operation)
                 {
-                    let text = reductions::AS_WRITE.to_owned();
+                    let text = AS_WRITE.to_owned();
                     found.notes.push(Note { operation, text });
                 }
             }
@@ -52,8 +53,8 @@ impl Conflict {
 
 /// A compare-and-set as a write of its new value, with the outcome that it has.
 fn weaken(operation: &mut Operation<Call, Answer>) {
-    if let Some(input) = reductions::as_write(&operation.input) {
+    if let Some(input) = as_write(&operation.input) {
         operation.input = input;
-        operation.outcome = reductions::unanswered(&operation.outcome);
+        operation.outcome = unanswered(&operation.outcome);
     }
 }

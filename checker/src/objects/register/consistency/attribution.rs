@@ -10,7 +10,8 @@ use std::cmp::Reverse;
 use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Value};
 
-use super::versions::{Effect, Moment, NEVER, Observation, Versions};
+use super::versions::{Effect, Observation, Versions};
+use crate::consistency::time::{Moment, NEVER};
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::spec::decode::Decoded;
 
@@ -37,7 +38,7 @@ struct Line {
 impl Versions {
     /// The key with a version for every completed answer that shows a value, or which value it is
     /// not. Nothing if that cannot be had, or if there are appends.
-    pub(crate) fn attributed(&self, history: &Decoded<Cell>, rule: Rule) -> Option<Self> {
+    pub(super) fn attributed(&self, history: &Decoded<Cell>, rule: Rule) -> Option<Self> {
         if self.grows {
             return None;
         }

@@ -7,8 +7,10 @@
 //! versions conflict so, there is one (Gibbons and Korach 1997, section 4). Calling reads earlier
 //! only takes conflicts away, so the least Δ is found by bisection.
 
-use super::versions::{Effect, Moment, NEVER, Observation, Versions};
-use crate::consistency::{Answers, Delta};
+use super::versions::{Effect, Observation, Versions};
+use crate::consistency::delta::LeastDelta;
+use crate::consistency::examination::Answers;
+use crate::consistency::time::{Moment, NEVER};
 
 /// When the operations of one version were under way.
 #[derive(Clone, Copy, Debug)]
@@ -27,18 +29,10 @@ impl Zone {
     }
 }
 
-/// The least Δ of the keys looked at so far.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Search {
-    least: Moment,
-    hopeless: bool,
-    inexact: bool,
-}
-
-impl Search {
+impl LeastDelta {
     /// Looks at one more key. O(n log n), and as much again for each bit of Δ and every version
     /// that is part of a conflict.
-    pub(crate) fn add(&mut self, key: &Versions, answers: &Answers) {
+    pub(super) fn add(&mut self, key: &Versions, answers: &Answers) {
         self.hopeless |= answers.unexplained > 0;
         self.inexact |= answers.ambiguous + answers.partial + key.unattributed() > 0 || key.grows;
         let mut zones = zones(key);
@@ -65,22 +59,6 @@ impl Search {
             }
         }
         self.least = enough;
-    }
-
-    /// No Δ below this one is enough, or none at all.
-    pub(crate) fn at_least(&mut self, least: Moment, hopeless: bool) {
-        self.least = self.least.max(least);
-        self.hopeless |= hopeless;
-        self.inexact = true;
-    }
-
-    pub(crate) fn conclude(self) -> Delta {
-        let least = self.least.unsigned_abs();
-        match self {
-            Search { hopeless: true, .. } => Delta::Never,
-            Search { inexact: true, .. } => Delta::AtLeast(least),
-            Search { .. } => Delta::Least(least),
-        }
     }
 }
 

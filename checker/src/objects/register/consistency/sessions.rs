@@ -7,12 +7,13 @@ use testimony_history::Value;
 
 use super::order::{Because, Order};
 use super::ranges::Ranges;
-use super::versions::{Effect, INITIAL, Moment, NEVER, Observation, Versions};
+use super::versions::{Effect, INITIAL, Observation, Versions};
+use crate::consistency::examination::{Answers, Doubt};
 use crate::consistency::tally::{
     MONOTONIC_READS, MONOTONIC_WRITES, PROMISES, READ_YOUR_WRITES, SEQUENTIAL, Tally,
     WRITES_FOLLOW_READS,
 };
-use crate::consistency::{Answers, Doubt};
+use crate::consistency::time::{Moment, NEVER};
 use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
 
@@ -33,7 +34,7 @@ pub(super) struct Step {
 impl Tally {
     /// Looks at one more key, and at what it would be with a version for each answer that leaves
     /// that open. O(n log n).
-    pub(crate) fn add(
+    pub(super) fn add(
         &mut self,
         key: &Option<Value>,
         versions: &Versions,
@@ -138,19 +139,6 @@ fn kept(versions: &Versions) -> [bool; PROMISES] {
         kept[WRITES_FOLLOW_READS] = !asked.with_reads(Touch::Saw).has_circle();
     }
     kept
-}
-
-/// The acts of each session, in order: of one process, up to its first unknown outcome. Each act is
-/// given by its process and whether it completed.
-pub(crate) fn acts_of_sessions(acts: impl Iterator<Item = (u64, bool)>) -> Vec<Vec<u32>> {
-    let mut acts: Vec<(u64, u32, bool)> = (0..)
-        .zip(acts)
-        .map(|(number, (process, completed))| (process, number, completed))
-        .collect();
-    acts.sort_unstable();
-    let same = |a: &(u64, u32, bool), b: &(u64, u32, bool)| a.0 == b.0 && a.2;
-    let numbers = |acts: &[(u64, u32, bool)]| acts.iter().map(|act| act.1).collect();
-    acts.chunk_by(same).map(numbers).collect()
 }
 
 /// The steps of each process on a key, in order.

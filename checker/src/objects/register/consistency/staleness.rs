@@ -9,17 +9,9 @@
 //! What others merely read is no evidence that a version was replaced: their answers may be the
 //! stale ones. That a value was seen at all is evidence that it had been made.
 
-use super::versions::{Moment, NEVER, Versions};
-use crate::consistency::{Bucket, StaleRead};
-
-/// A stale answer: numbers of operations in the history.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Stale {
-    pub(crate) read: u32,
-    pub(crate) by: u32,
-    pub(crate) lag: u64,
-    pub(crate) versions: u64,
-}
+use super::versions::Versions;
+use crate::consistency::staleness::Stale;
+use crate::consistency::time::{Moment, NEVER};
 
 /// A version was made: called at `start` or later, and surely there at `end`.
 #[derive(Clone, Copy)]
@@ -31,7 +23,7 @@ struct Update {
 }
 
 /// The stale answers of a key, in the order of their calls. O(n log n).
-pub(crate) fn stale_reads(key: &Versions) -> Vec<Stale> {
+pub(super) fn stale_reads(key: &Versions) -> Vec<Stale> {
     let mut updates = updates(key);
     updates.sort_unstable_by_key(|update| (update.start, update.end, update.version));
     let earliest = earliest_from(&updates);
@@ -143,39 +135,4 @@ impl Fenwick {
         }
         sum
     }
-}
-
-/// Lags in buckets of 1, 2, 5, 10, ..., without the empty ones at either end.
-pub(crate) fn histogram(reads: &[StaleRead]) -> Vec<Bucket> {
-    let mut buckets: Vec<Bucket> = Vec::new();
-    for read in reads.iter().rev() {
-        while buckets.last().is_none_or(|bucket| bucket.below <= read.lag) {
-            let (from, below) = buckets
-                .last()
-                .map_or_else(|| around(read.lag), |bucket| around(bucket.below));
-            buckets.push(Bucket {
-                from,
-                below,
-                reads: 0,
-            });
-        }
-        if let Some(bucket) = buckets.last_mut() {
-            bucket.reads += 1;
-        }
-    }
-    buckets
-}
-
-/// The round numbers around a lag.
-fn around(lag: u64) -> (u64, u64) {
-    let mut power = 1_u64;
-    while lag / power >= 10 {
-        power *= 10;
-    }
-    let (from, below) = match lag / power {
-        0..=1 => (1, 2),
-        2..=4 => (2, 5),
-        _ => (5, 10),
-    };
-    (from * power, power.saturating_mul(below))
 }

@@ -5,18 +5,13 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 use testimony_history::{Operation, Value};
 
-use crate::consistency::{Answers, Span};
+use crate::consistency::examination::Answers;
+use crate::consistency::time::{DAWN, Moment, NEVER, Span};
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::sorting::Sorting;
 use crate::spec::decode::Decoded;
 use crate::spec::keyed::KeyedInput;
 use crate::spec::partition::narrow;
-
-/// A point on the axis that everything is measured on.
-pub(crate) type Moment = i64;
-/// Before everything; after everything.
-pub(crate) const DAWN: Moment = Moment::MIN;
-pub(crate) const NEVER: Moment = Moment::MAX;
 
 /// The version that was there from the start.
 pub(super) const INITIAL: u32 = 0;
@@ -101,7 +96,7 @@ type Op = Operation<KeyedInput<CellInput>, CellOutput>;
 
 impl Versions {
     /// The key whose operations have these numbers, in the order of their calls.
-    pub(crate) fn of(
+    pub(super) fn of(
         initial: &Value,
         history: &Decoded<Cell>,
         numbers: &[u32],
@@ -145,7 +140,7 @@ impl Versions {
     }
 
     /// How many answers show what.
-    pub(crate) fn answers(&self) -> Answers {
+    pub(super) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
         for deed in self.deeds.iter().filter(|deed| deed.end.is_some()) {
             answers.all += u64::from(deed.sight != Observation::Nothing);

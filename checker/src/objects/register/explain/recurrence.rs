@@ -153,13 +153,13 @@ mod tests {
     use testimony_history::Model;
 
     use super::*;
-    use crate::explain::scene::testing::history;
+    use crate::objects::tests::lines::{history, wording};
     use crate::seeds::seeds;
     use crate::simulated::{Fault, Schedule, simulate};
 
     fn explained(lines: &str) -> Option<Explanation> {
         let history = history(Model::CasRegister, lines);
-        let words = Words::new(Model::CasRegister, &history);
+        let words = Words::new(wording(Model::CasRegister), &history);
         explain(&Value::Null, history.operations(), &words)
     }
 
@@ -218,7 +218,7 @@ mod tests {
                 initial: Value::Int(1),
             };
             let (history, faulty) = simulate(&schedule, &mut rng);
-            let words = Words::new(schedule.model, &history);
+            let words = Words::new(wording(schedule.model), &history);
             let explanation = explain(&schedule.initial, history.operations(), &words);
             assert!(
                 faulty || explanation.is_none(),

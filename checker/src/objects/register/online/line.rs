@@ -7,7 +7,7 @@ use std::collections::vec_deque::Iter;
 use testimony_history::Value;
 
 /// A moment in the register's time. No two events have one moment.
-pub(super) type Moment = u64;
+pub(crate) type Moment = u64;
 
 /// The zone of a value that an operation is known to have written.
 #[derive(Clone, Debug, PartialEq, Eq)]

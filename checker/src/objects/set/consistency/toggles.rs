@@ -8,8 +8,8 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Value};
 
 use super::{Op, says};
-use crate::objects::register::consistency::staleness::Stale;
-use crate::objects::register::consistency::versions::{Moment, NEVER};
+use crate::consistency::staleness::Stale;
+use crate::consistency::time::{Moment, NEVER};
 use crate::objects::set::model::{SetInput, SetOutput};
 
 /// The most looks at an element of an answer: a few seconds of them.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rustc_hash::FxBuildHasher;
 use testimony_history::Value;
 
-use crate::spec::decode::owned_bytes;
+use crate::spec::values::owned_bytes;
 
 /// One element in so many ends a run.
 const USUAL_RUN: u64 = 32;
@@ -45,7 +45,7 @@ impl Members {
     }
 
     /// The elements that a sorted list has more, and those that it lacks.
-    pub(super) fn differences<'a>(&'a self, list: &'a [Value]) -> (Vec<&'a Value>, Vec<&'a Value>) {
+    pub(crate) fn differences<'a>(&'a self, list: &'a [Value]) -> (Vec<&'a Value>, Vec<&'a Value>) {
         let (mut more, mut less) = (Vec::new(), Vec::new());
         let mut list = list.iter().peekable();
         for member in self.iter() {
@@ -159,7 +159,7 @@ mod tests {
     use rand_chacha::ChaCha8Rng;
 
     use super::*;
-    use crate::spec::decode::list_bytes;
+    use crate::spec::values::list_bytes;
 
     fn members(numbers: &[i64]) -> Members {
         let values: Vec<Value> = numbers.iter().copied().map(Value::Int).collect();

@@ -10,17 +10,13 @@
 use rustc_hash::FxHashMap;
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
 
-use crate::shrink::reductions::unanswered;
-use crate::shrink::select;
-use crate::spec::decode::canonical;
+use crate::spec::operations::{select, unanswered};
+use crate::spec::values::canonical;
 
 pub(crate) type Recorded = Operation<Call, Answer>;
 
-/// What is said of those that were kept.
-pub(crate) const LATEST: &str = "what was done to this element before is left out";
-
 /// The operations of a set since a moment, and those that tell what it can have been by then. O(n).
-pub(crate) fn since(
+pub(super) fn since(
     operations: &[Recorded],
     moment: Position,
     is_pure: impl Fn(&Recorded) -> bool,

@@ -6,15 +6,15 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Call, Function, Outcome, Position, Value};
 
 use super::late_start::Recorded;
-use crate::spec::decode::canonical;
 use crate::spec::partition::narrow;
+use crate::spec::values::canonical;
 
 /// The most answers to "is it there?" that are looked at: about a second of them.
 const MOST: usize = 500_000_000;
 
 /// The elements of the first read that contradicts what is known of them, if there is one.
 /// O(reads · elements · processes).
-pub(crate) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
+pub(super) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
     let sights = Observations::of(initial, operations);
     let mut sweep = Sweep::over(operations, &sights);
     sweep.go();

@@ -2,6 +2,8 @@
 //! without prunings against brute force.
 
 use super::*;
+use crate::check::oracle::judge_recorded;
+use crate::spec::decode::Decode;
 
 const TEXTS: Wish = |_, die| {
     let text = |die| Value::str(["a", "b", "ab", "ba"][die as usize % 4]);
@@ -20,9 +22,9 @@ const ELEMENTS: Wish = |_, die| match die {
 
 /// Whether the operations have an order, if states of the model are taken for one.
 fn has_order(mix: &Mix, history: &RecordedHistory) -> bool {
-    for_bundled!(mix.model, B => {
+    for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
-        let ops = ops::<B>(mix, history);
+        let ops = ops::<B>(history);
         let hints = B::hints();
         let model = hints.abstracted(&model, &ops).unwrap_or(model);
         assert!(hints.saturates(&model, &ops), "{history:#?}");
@@ -42,7 +44,7 @@ fn says_the_same(model: Kind, wish: Wish, initial: &Value) {
         let mix = Mix::small(model, wish, told, initial, &mut rng);
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
-            let truth = oracle::judge_recorded(model, Some(initial), &history);
+            let truth = judge_recorded(model, Some(initial), &history);
             let has_order = has_order(&mix, &history);
             assert_eq!(truth, Ok(Some(has_order)), "seed {seed}: {history:#?}");
             illegal += u64::from(!has_order);

@@ -2,6 +2,8 @@
 //! can, by a search without prunings against brute force.
 
 use super::*;
+use crate::check::oracle::judge_recorded;
+use crate::spec::decode::Decode;
 
 const FEW_VALUES: Wish = |_, die| {
     let (old, new) = (i64::from(die % 4), i64::from(die / 4 % 4));
@@ -45,9 +47,9 @@ const FEW_ELEMENTS: Wish = |_, die| match die {
 
 /// The unknown operations of a partition, before and after, and whether what is left has an order.
 fn simplified(mix: &Mix, history: &RecordedHistory) -> ([usize; 2], bool) {
-    for_bundled!(mix.model, B => {
+    for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
-        let ops = ops::<B>(mix, history);
+        let ops = ops::<B>(history);
         let left = B::hints().simplify(&model, &ops, &Budget::for_tests());
         let unknown = [&ops, &left.ops].map(|ops| {
             ops.iter().filter(|op| op.returned.is_none()).count()
@@ -70,7 +72,7 @@ fn is_left_as_it_was(model: Kind, wish: Wish, initial: &Value) -> f64 {
         };
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
-            let truth = oracle::judge_recorded(model, Some(initial), &history);
+            let truth = judge_recorded(model, Some(initial), &history);
             let ([before, after], has_order) = simplified(&mix, &history);
             assert_eq!(truth, Ok(Some(has_order)), "seed {seed}: {history:#?}");
             unknown += before;

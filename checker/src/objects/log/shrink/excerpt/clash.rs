@@ -9,7 +9,8 @@ use std::ops::Range;
 use rustc_hash::FxHashMap;
 use testimony_history::{Function, Position, Value};
 
-use crate::objects::log::shrink::folding::{Recorded, answer, is_append, offset, whole};
+use crate::objects::log::shrink::folding::{Recorded, is_append, offset, whole};
+use crate::spec::operations::answer;
 
 /// An element that was seen at an offset by some time.
 #[derive(Clone, Copy)]

@@ -5,9 +5,9 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{Model as Kind, RecordedHistory};
 
 use super::*;
-use crate::objects::log::shrink::folding::length;
 use crate::objects::tests::excerpts::Tally;
 use crate::objects::tests::folded::{drawn, is_explained};
+use crate::spec::values::items;
 
 /// The operations, of which some appends were not told their offset.
 fn partly_told(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
@@ -29,7 +29,7 @@ fn whatever_explains_a_log_explains_its_excerpts() {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (initial, history) = drawn(Kind::Log, rng);
         let operations = partly_told(&history, rng);
-        let start = length(&initial);
+        let start = items(&initial).len();
         let all = offsets(start, &operations);
         if all.is_empty() {
             continue;
@@ -52,7 +52,7 @@ fn a_clash_is_found_at_a_look() {
         let all = history.operations();
         let keep: Vec<bool> = all.iter().map(|op| whole(op).is_none()).collect();
         let operations = &select(all, &keep)[..];
-        let start = length(&initial);
+        let start = items(&initial).len();
         let legal = is_explained(Kind::Log, &initial, operations.to_vec());
         illegal += u32::from(!legal);
         let Some(places) = clash(start, operations) else {

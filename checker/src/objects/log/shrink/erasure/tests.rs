@@ -2,10 +2,10 @@
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_history::History;
+use testimony_history::{History, Model as Kind};
 
 use super::*;
-use crate::spec::oracle;
+use crate::check::oracle::judge_recorded;
 
 const OPERATIONS: u32 = 8;
 
@@ -69,7 +69,7 @@ fn next(number: u32, log: &mut Vec<Value>, rng: &mut impl Rng) -> (Call, Answer)
 
 fn is_explained(operations: Vec<Operation<Call, Answer>>) -> bool {
     let history = History::from_operations(operations);
-    let judged = oracle::judge_recorded(Kind::Log, None, &history);
+    let judged = judge_recorded(Kind::Log, None, &history);
     judged.expect("it makes sense").expect("it is small")
 }
 
@@ -81,14 +81,12 @@ fn a_log_without_some_elements_is_explained_as_well() {
         let operations = explained(rng);
         assert!(is_explained(operations.clone()), "seed {seed}");
         let mut gone: FxHashSet<Value> = FxHashSet::default();
-        for element in elements(Kind::Log, &Value::Null, &operations) {
+        for element in elements(&[], &operations) {
             if rng.random_bool(0.5) {
                 gone.insert(element);
             }
         }
-        let (mut left, keep) = without(Kind::Log, &Value::Null, &operations, &gone);
-        let mut keep = keep.into_iter();
-        left.retain(|_| keep.next().unwrap_or_default());
+        let left = without(&operations, &gone);
         let places =
             |op: &Operation<Call, Answer>| op.input.f == Function::Append && !told(op).is_empty();
         shorter += u32::from(!gone.is_empty() && left.iter().any(places));

@@ -1,0 +1,20 @@
+//! Starts a stream for a bundled model.
+
+use testimony_history::{Model as Kind, Value};
+
+use crate::objects::for_object;
+use crate::objects::object::Object;
+use crate::online::{Stream, StreamLimits};
+use crate::spec::decode::Decode;
+
+impl Stream {
+    /// A stream for one of the bundled models. Each key is an object of its own, and starts as
+    /// `initial`.
+    ///
+    /// # Errors
+    /// Says why no object starts as `initial`.
+    pub fn new(model: Kind, initial: Option<&Value>, limits: StreamLimits) -> Result<Self, String> {
+        let keys = for_object!(model, B => B::starting_as(initial)?.watcher(limits));
+        Ok(Stream::of(keys))
+    }
+}

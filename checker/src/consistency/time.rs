@@ -1,0 +1,58 @@
+//! The axis on which lags are measured: nanoseconds, or events where times cannot be trusted.
+
+use testimony_history::{Outcome, RecordedHistory};
+
+use super::examination::Unit;
+use crate::spec::operations::Recorded;
+
+/// A point on the axis that everything is measured on.
+pub(crate) type Moment = i64;
+
+/// Before everything; after everything.
+pub(crate) const DAWN: Moment = Moment::MIN;
+
+pub(crate) const NEVER: Moment = Moment::MAX;
+
+/// When an operation was called and when it ended, on the axis that everything is measured on.
+pub(crate) type Span = (Moment, Option<Moment>);
+
+/// The spans of all operations. An unknown operation has no end.
+pub(crate) fn spans(history: &RecordedHistory) -> (Unit, Vec<Span>) {
+    let operations = history.operations();
+    let by_time: Option<Vec<Span>> = operations.iter().map(timed).collect();
+    if let Some(spans) = by_time
+        && never_backwards(history, &spans)
+    {
+        return (Unit::Nanoseconds, spans);
+    }
+    let ranked = |op: &Recorded| (op.called.into(), ended(op).map(Into::into));
+    (Unit::Events, operations.iter().map(ranked).collect())
+}
+
+fn ended(operation: &Recorded) -> Option<testimony_history::Position> {
+    match operation.outcome {
+        Outcome::Completed(_) => operation.returned,
+        Outcome::Failed | Outcome::Unknown => None,
+    }
+}
+
+/// Nothing if an event that counts has no time.
+fn timed(operation: &Recorded) -> Option<Span> {
+    let moment = |time: Option<u64>| i64::try_from(time?).ok().filter(|&at| at < i64::MAX / 4);
+    let start = moment(operation.call.time)?;
+    if ended(operation).is_none() {
+        return Some((start, None));
+    }
+    Some((start, Some(moment(operation.end?.time)?)))
+}
+
+/// Whether times agree with positions, so that an order by time is one by position as well.
+fn never_backwards(history: &RecordedHistory, spans: &[Span]) -> bool {
+    let mut events: Vec<(u32, Moment)> = Vec::with_capacity(spans.len() * 2);
+    for (operation, span) in history.operations().iter().zip(spans) {
+        events.push((operation.called, span.0));
+        events.extend(ended(operation).zip(span.1));
+    }
+    events.sort_unstable();
+    events.windows(2).all(|pair| pair[0].1 <= pair[1].1)
+}

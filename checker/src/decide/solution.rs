@@ -1,0 +1,113 @@
+//! What the algorithms answer about the partitions of a history, named by their keys.
+
+use std::collections::BTreeSet;
+
+use testimony_history::Value;
+
+use super::equal_timestamps;
+use super::hints::Hints;
+use super::rounds::{Finding, Rounds};
+use crate::search;
+use crate::search::found::{Found, Work};
+use crate::search::limits::{Limits, Prunings};
+use crate::spec::budget::Budget;
+use crate::spec::model::Model;
+use crate::spec::partition::Partition;
+use crate::spec::verdict::{Algorithm, ConfirmedBy, Exhausted, Reason};
+
+/// The verdict on all partitions before its evidence is checked, and its cost.
+pub(crate) struct Solution {
+    pub(crate) decision: Solved,
+    pub(crate) work: Work,
+    pub(crate) algorithms: BTreeSet<Algorithm>,
+    pub(crate) partitions: usize,
+}
+
+/// The decision itself; operations by number in the history.
+pub(crate) enum Solved {
+    Orders(Vec<(Option<Value>, Vec<u32>)>),
+    /// The partition with this key has none. The operation whose return nothing gets past, if it is
+    /// known.
+    Illegal(Option<Value>, Option<u32>),
+    Undecided(Exhausted),
+}
+
+pub(crate) fn solve<M: Model>(
+    model: &M,
+    hints: &dyn Hints<M>,
+    partitions: &[Partition<M::Input, M::Output>],
+    budget: &Budget,
+) -> Solution {
+    let outcome = Rounds {
+        model,
+        hints,
+        partitions,
+        budget,
+    }
+    .run();
+    let key = |part: usize| partitions[part].key.clone();
+    let decision = match outcome.finding {
+        Finding::Orders(orders) => {
+            let named = orders.into_iter().enumerate();
+            Solved::Orders(named.map(|(part, order)| (key(part), order)).collect())
+        }
+        Finding::Illegal(part, furthest) => Solved::Illegal(key(part), furthest),
+        Finding::Undecided(why) => Solved::Undecided(why),
+    };
+    let (work, algorithms) = (outcome.work, outcome.algorithms);
+    Solution {
+        decision,
+        work,
+        algorithms,
+        partitions: partitions.len(),
+    }
+}
+
+/// The operations that simplification leaves; failed ones never matter, and reads whose answer
+/// nobody learnt do not either.
+pub(crate) fn left_by<M: Model>(
+    model: &M,
+    hints: &dyn Hints<M>,
+    partitions: &[Partition<M::Input, M::Output>],
+    operations: usize,
+    budget: &Budget,
+) -> Vec<bool> {
+    let mut matters = vec![false; operations];
+    for partition in partitions {
+        for op in hints.simplify(model, &partition.ops, budget).ops {
+            let unseen = op.returned.is_none() && model.is_pure(&op.input, None);
+            matters[op.source as usize] = !unseen;
+        }
+    }
+    matters
+}
+
+pub(crate) fn judge_again<M: Model>(
+    model: &M,
+    hints: &dyn Hints<M>,
+    partitions: &[Partition<M::Input, M::Output>],
+    by: ConfirmedBy,
+    limits: Limits<'_>,
+) -> Option<Found> {
+    let [Partition { ops, .. }] = partitions else {
+        return None;
+    };
+    if by == ConfirmedBy::Search {
+        let found = equal_timestamps::search_plainly(hints, model, ops, limits);
+        if let Some(found) = found.filter(|found| found.is_decided()) {
+            return Some(found);
+        }
+    }
+    let abstracted = hints.abstracted(model, ops);
+    let model = abstracted.as_ref().unwrap_or(model);
+    Some(match by {
+        ConfirmedBy::Search => search::search_breadth(model, ops, Prunings::PLAIN, limits),
+        ConfirmedBy::PrunedSearch => search::search_breadth(model, ops, Prunings::ALL, limits),
+        ConfirmedBy::ThriftySearch if hints.saturates(model, ops) => {
+            search::search_priced(model, vec![model.init()], ops, Prunings::NONE, limits)
+        }
+        ConfirmedBy::ThriftySearch | ConfirmedBy::Oracle | ConfirmedBy::Finder => {
+            Found::gave_up(None, Reason::Steps)
+        }
+    })
+}

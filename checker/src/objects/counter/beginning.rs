@@ -1,0 +1,51 @@
+//! What a counter may have held before its first recorded operation.
+
+use std::collections::BTreeSet;
+
+use testimony_history::{Function, Value};
+
+use crate::objects::guesses::{Guesses, MOST, added};
+use crate::spec::operations::{Recorded, answer};
+
+/// The first number that is told is the initial one, what was added before, and some of what was
+/// being added.
+pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
+    let told = |op: &&&Recorded| told_of_counter(op).is_some();
+    let Some(first) = operations.iter().find(told) else {
+        return Guesses::all([]);
+    };
+    let (Some(number), Some(end)) = (told_of_counter(first), first.returned) else {
+        return Guesses::all([]);
+    };
+    let mut sums = BTreeSet::from([0_i64]);
+    for op in operations {
+        let Some(added) = added(op).filter(|_| op.called <= end && op.call != first.call) else {
+            continue;
+        };
+        let surely = op.returned.is_some_and(|returned| returned < first.called);
+        let with = sums.iter().map(|sum| sum.saturating_add(added));
+        let with: BTreeSet<i64> = with.collect();
+        if surely {
+            sums = with;
+        } else {
+            sums.extend(with);
+        }
+        if sums.len() > MOST {
+            break;
+        }
+    }
+    Guesses::all(
+        sums.iter()
+            .map(|sum| Value::Int(number.saturating_sub(*sum))),
+    )
+}
+
+/// The number that was there when an operation took effect.
+fn told_of_counter(op: &Recorded) -> Option<i64> {
+    let answer = answer(op)?;
+    match (&answer.value, &answer.result) {
+        (Some(Value::Int(read)), _) if op.input.f == Function::Read => Some(*read),
+        (_, Some(Value::Int(balance))) => balance.checked_sub(added(op)?),
+        _ => None,
+    }
+}

@@ -1,0 +1,123 @@
+//! How the history of a counter shrinks: additions that no answer tells apart are taken as one. So
+//! a read that misses one of a hundred additions is two operations.
+//!
+//! Let an order of the history be given, each operation at a moment between its call and its
+//! return.
+//!
+//! *Additions to a counter* that are told nothing, and of which whoever was told a number certainly
+//! saw all or none: nobody stands between them in the order. Let all of them happen at the moment
+//! of one; then that one may as well add the sum. And where the sum has a place, each of them has
+//! one, at any moment of its own.
+
+use rustc_hash::FxHashMap;
+use testimony_history::{Answer, Call, Function, Position, Value};
+
+use super::divisor;
+use super::leap::leap;
+use super::model::{Counter, number};
+use crate::shrink::reductions::{Anchor, Folded, GIVEN, JOINED, Lead, Reductions, Relaxed};
+use crate::spec::operations::{Recorded, answer, result};
+
+impl Reductions for Counter {
+    fn weaker(&self, operation: &Recorded) -> Option<Relaxed<Call, Answer>> {
+        Relaxed::without_result(operation)
+    }
+
+    /// An operation that returned the number becomes the addition that leads there from the start.
+    fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
+        let more = i64::try_from(divisor::told(operation)? - self.initial()).ok()?;
+        let addition = Relaxed::instead_of(
+            &operation.input,
+            Function::Add,
+            Some(Value::Int(more)),
+            GIVEN,
+        );
+        Some(if more == 0 {
+            Anchor::Start
+        } else {
+            Anchor::State(addition)
+        })
+    }
+
+    fn folds(&self) -> bool {
+        true
+    }
+
+    fn folded(&self, operations: &[Recorded], apart: Option<u64>) -> Option<Folded<Call, Answer>> {
+        join_additions(operations, apart)
+    }
+
+    fn lead(&self, operations: &[Recorded]) -> Option<Lead> {
+        let alone = divisor::unreachable(self.initial(), operations).map(Lead::Alone);
+        alone.or_else(|| leap(operations).map(|(first, then)| Lead::Between(first, then)))
+    }
+}
+
+fn join_additions(operations: &[Recorded], apart: Option<u64>) -> Option<Folded<Call, Answer>> {
+    let tells = |op: &&Recorded| result(op).is_some() || op.input.f == Function::Read;
+    let seers = || {
+        operations
+            .iter()
+            .filter(|op| answer(op).is_some())
+            .filter(tells)
+    };
+    let mut calls: Vec<Position> = seers().map(|op| op.called).collect();
+    let mut returns: Vec<Position> = seers().filter_map(|op| op.returned).collect();
+    calls.sort_unstable();
+    returns.sort_unstable();
+    // By how many had been told a number before: the operation that stands for all, and their sum.
+    let mut sums: FxHashMap<usize, (usize, i128)> = FxHashMap::default();
+    let mut keep = vec![true; operations.len()];
+    for (place, operation) in operations.iter().enumerate() {
+        let (Some(returned), Some(amount)) = (operation.returned, silently_added(operation)) else {
+            continue;
+        };
+        let before = returns.partition_point(|&other| other < operation.called);
+        let not_after = calls.partition_point(|&other| other <= returned);
+        if before != not_after || Some(operation.call.index) == apart {
+            continue;
+        }
+        let (last, sum) = sums.entry(before).or_insert((place, 0));
+        *sum += amount;
+        if *last != place {
+            let later = operations[*last].returned < Some(returned);
+            let gone = if later {
+                std::mem::replace(last, place)
+            } else {
+                place
+            };
+            keep[gone] = false;
+        }
+    }
+    if !keep.contains(&false) {
+        return None;
+    }
+    let mut operations = operations.to_vec();
+    for (place, sum) in sums.into_values() {
+        let call = &mut operations[place].input;
+        if silent_amount(call) != Some(sum) {
+            (call.f, call.value) = (Function::Add, Some(Value::Int(i64::try_from(sum).ok()?)));
+        }
+    }
+    Some(Folded {
+        operations,
+        keep,
+        text: JOINED,
+        exact: true,
+    })
+}
+
+/// How much was certainly added by an operation that was told nothing.
+fn silently_added(operation: &Recorded) -> Option<i128> {
+    answer(operation)?;
+    silent_amount(&operation.input).filter(|_| result(operation).is_none())
+}
+
+fn silent_amount(call: &Call) -> Option<i128> {
+    match &call.f {
+        Function::Increment => Some(1),
+        Function::Decrement => Some(-1),
+        Function::Add => number(call.value.as_ref()?).ok(),
+        _ => None,
+    }
+}

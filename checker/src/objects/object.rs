@@ -1,0 +1,52 @@
+//! What the engines ask of a bundled object.
+
+use testimony_history::Model as Kind;
+
+use super::guesses::Guesses;
+use crate::consistency::findings::Examiner;
+use crate::decide::hints::{Hints, NoHints};
+use crate::explain::wording::Wording;
+use crate::online::follow::Follow;
+use crate::online::keys::Keys;
+use crate::online::review::reviewed;
+use crate::online::{StreamLimits, Watched};
+use crate::shrink::reductions::{NoReductions, Reductions};
+use crate::spec::operations::Recorded;
+
+/// A bundled object. The first two methods are all that it needs: the provided ones are right for
+/// every model, and an object replaces them to be decided faster, or explained better.
+pub(crate) trait Object: Follow {
+    /// How sentences speak of it.
+    fn wording(kind: Kind) -> Wording;
+
+    /// A state in words, to follow "the object is ...".
+    fn state_in_words(state: &Self::State) -> String;
+
+    /// Its own algorithms and simplifications.
+    fn hints() -> &'static dyn Hints<Self> {
+        &NoHints
+    }
+
+    /// Its own ways to make a counterexample smaller.
+    fn reductions(&self, _kind: Kind) -> Box<dyn Reductions> {
+        Box::new(NoReductions)
+    }
+
+    /// What follows its keys while a history is written.
+    fn watcher(&self, limits: StreamLimits) -> Box<dyn Watched> {
+        let followed = Box::new(Keys::new(self.clone(), limits));
+        reviewed(followed, self.clone(), Self::hints(), limits)
+    }
+
+    /// What it may have started as, given its operations in the order of their returns. Without
+    /// guesses, an illegal history that leaves its beginning open is undecided.
+    fn first_values(_operations: &[&Recorded]) -> Guesses {
+        Guesses::default()
+    }
+
+    /// Measures staleness and session guarantees, if the object has reads.
+    const EXAMINER: Option<Examiner> = None;
+
+    /// Whether its histories in columns go to the zones of registers first.
+    const HAS_ZONES: bool = false;
+}

@@ -1,0 +1,97 @@
+//! What a model may tell a stream, so that fewer configurations are kept.
+
+use std::borrow::Cow;
+
+use testimony_history::Outcome;
+
+use super::StreamSize;
+use super::watch::earlier::Earlier;
+use crate::spec::decode::Decode;
+use crate::spec::model::Model;
+use crate::spec::verdict::Reason;
+
+/// Where an operation stands among the others of its object, while a history is being written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Place {
+    /// Its number, in the order of the calls.
+    pub(crate) op: u64,
+    /// The last return before its call, by number.
+    pub(crate) since: u64,
+    /// Its own return; the greatest number if nobody knows of one.
+    pub(crate) until: u64,
+}
+
+/// A model that a stream can follow. The provided methods are right for every model.
+pub(crate) trait Follow: Decode {
+    /// An input that says where its operation stands among others, for an object that leaves open
+    /// in which order some of them came. All others take it as it is.
+    fn placed<'a>(&self, input: &'a Self::Input, _place: Place) -> Cow<'a, Self::Input> {
+        Cow::Borrowed(input)
+    }
+
+    /// The same operation where it happens only for the sake of others that return before it, for
+    /// an object that can tell whether they need that.
+    fn ahead(
+        _input: &Self::Input,
+        _seen: Option<&Self::Output>,
+    ) -> Option<(Self::Input, Option<Self::Output>)> {
+        None
+    }
+
+    /// Whether it can matter to another operation that one happens before it, other than by what
+    /// that [needs](Follow::needs).
+    fn matters(_input: &Self::Input, _other: &Self::Input) -> bool {
+        true
+    }
+
+    /// What has to be done before an operation can happen that sees all parts of an object, if no
+    /// two of these inputs are about the same part: each of them once, in any order. `None` of all
+    /// other operations.
+    fn needs(
+        _state: &Self::State,
+        _input: &Self::Input,
+        _seen: Option<&Self::Output>,
+    ) -> Option<Vec<Self::Input>> {
+        None
+    }
+
+    /// A way to follow one key without a search, if the object has one.
+    fn fast_path(&self) -> Option<Box<dyn FastPath<Self>>> {
+        None
+    }
+}
+
+/// Follows one key without a search, and hands it over to the search at the first event that it
+/// does not find legal.
+pub(crate) trait FastPath<M: Model>: Send {
+    /// Numbers a call; `None` if it is not covered.
+    fn call(&mut self, input: &M::Input, after: Option<u64>) -> Option<u64>;
+    /// Ends an operation. Unless that is legal, nothing changes.
+    fn end(&mut self, op: u64, outcome: &Outcome<M::Output>) -> Judged;
+    /// Forgets what it can beyond `window` events; an error if it still holds more.
+    fn trim(&mut self, window: usize) -> Result<(), Reason>;
+    /// Whether an operation that hung for too long did return in the end.
+    fn is_late(&self) -> bool;
+    /// How much it holds.
+    fn size(&self) -> StreamSize;
+    /// A short history that allows the same future as the one so far.
+    fn hand_over(&self) -> Handover<M>;
+}
+
+/// What an event makes of the history so far.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Judged {
+    Legal,
+    Illegal,
+    NotCovered,
+}
+
+/// What the search needs to go on where a [`FastPath`] stopped.
+pub(crate) struct Handover<M: Model> {
+    /// In the order of their calls, each with its number if it is still open.
+    pub(crate) earlier: Vec<(Option<u64>, Earlier<M>)>,
+    /// Open operations that are known to have taken effect.
+    pub(crate) done: Vec<u64>,
+    /// The number of the next call.
+    pub(crate) next: u64,
+}

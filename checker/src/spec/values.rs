@@ -1,0 +1,95 @@
+//! Recorded values as models take them: canonical, of the right shape, and with their size.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashSet;
+use testimony_history::{Call, Value};
+
+/// The value with the entries of every map in one order: JSON objects have none.
+pub(crate) fn canonical(value: &Value) -> Value {
+    value.canonical()
+}
+
+/// The bytes that a value owns beyond its own size.
+pub(crate) fn owned_bytes(value: &Value) -> usize {
+    const HEADER: usize = 2 * size_of::<usize>();
+    match value {
+        Value::Null | Value::Bool(_) | Value::Int(_) => 0,
+        Value::Number(text) | Value::Str(text) => HEADER + text.len(),
+        Value::List(items) => HEADER + list_bytes(items.iter()),
+        Value::Map(entries) => entries
+            .iter()
+            .map(|(name, value)| size_of::<(Arc<str>, Value)>() + name.len() + owned_bytes(value))
+            .sum::<usize>(),
+    }
+}
+
+/// The bytes of the items of a list.
+pub(crate) fn list_bytes<'a>(items: impl IntoIterator<Item = &'a Value>) -> usize {
+    items
+        .into_iter()
+        .map(|item| size_of::<Value>() + owned_bytes(item))
+        .sum()
+}
+
+pub(crate) fn argument(call: &Call) -> Result<Value, String> {
+    call.value
+        .as_ref()
+        .map(canonical)
+        .ok_or_else(|| "it has no `value`".to_owned())
+}
+
+pub(crate) fn truth(result: Option<&Value>) -> Result<Option<bool>, String> {
+    match result {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::Bool(truth)) => Ok(Some(*truth)),
+        Some(other) => Err(format!("its `result` {other} is neither true nor false")),
+    }
+}
+
+pub(crate) fn elements(value: Option<&Value>) -> Result<Vec<Value>, String> {
+    match value {
+        None => Err("it has no `value`".to_owned()),
+        Some(Value::Null) => Ok(Vec::new()),
+        Some(Value::List(items)) => Ok(items.iter().map(canonical).collect()),
+        Some(other) => Err(format!("{other} is no list")),
+    }
+}
+
+pub(crate) fn starting_elements(initial: Option<&Value>) -> Result<Vec<Value>, String> {
+    elements(Some(initial.unwrap_or(&Value::Null)))
+        .map_err(|problem| format!("the initial value: {problem}"))
+}
+
+pub(crate) fn unknown_word(call: &Call) -> String {
+    format!("the model has no function `{}`", call.f)
+}
+
+/// The items of a list; any other value has none.
+pub(crate) fn items(value: &Value) -> &[Value] {
+    match value {
+        Value::List(items) => items,
+        _ => &[],
+    }
+}
+
+/// Whether a value is null or an empty list.
+pub(crate) fn is_empty(value: Option<&Value>) -> bool {
+    match value {
+        Some(Value::Null) => true,
+        Some(Value::List(items)) => items.is_empty(),
+        _ => false,
+    }
+}
+
+/// Each of the values once, in their order, but for null and the `excepted` ones.
+pub(crate) fn distinct<'a>(
+    values: impl Iterator<Item = &'a Value>,
+    excepted: &[Value],
+) -> Vec<Value> {
+    let mut seen: FxHashSet<Value> = excepted.iter().cloned().chain([Value::Null]).collect();
+    values
+        .map(canonical)
+        .filter(|value| seen.insert(value.clone()))
+        .collect()
+}
