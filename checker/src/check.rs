@@ -15,6 +15,7 @@ use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::shrink;
 use crate::shrink::judge::Judge;
+use crate::shrink::log::ShrinkLog;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode, verify_recorded_witness};
 use crate::spec::model::Model;
@@ -72,9 +73,10 @@ pub(crate) fn conclude_recorded(
     history: &RecordedHistory,
     (key, furthest): (&Option<Value>, Option<u32>),
     budget: &Budget,
+    log: Option<&mut ShrinkLog>,
 ) -> Verdict {
     for_object!(model, B => match RecordedJudge::<B>::new(model, initial) {
-        Ok(judge) => shrink::find(&judge, history, key, furthest, budget),
+        Ok(judge) => shrink::find(&judge, history, key, furthest, budget, log),
         Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
     })
 }
@@ -98,8 +100,10 @@ pub struct Decision<'a, I = Call, O = Answer> {
     judgement: Judgement<I, O>,
     is_illegal: bool,
     /// Makes the verdict, if that of the judgement is not final.
-    conclude: Option<Box<dyn FnOnce() -> Verdict<I, O> + 'a>>,
+    conclude: Option<Conclude<'a, I, O>>,
 }
+
+type Conclude<'a, I, O> = Box<dyn FnOnce(Option<&mut ShrinkLog>) -> Verdict<I, O> + 'a>;
 
 impl<'a, I, O> Decision<'a, I, O> {
     /// A decision with its verdict.
@@ -119,14 +123,14 @@ impl<'a, I, O> Decision<'a, I, O> {
         Decision {
             judgement,
             is_illegal: false,
-            conclude: Some(Box::new(move || Verdict::Linearizable(witness()))),
+            conclude: Some(Box::new(move |_| Verdict::Linearizable(witness()))),
         }
     }
 
     /// A decision that the history is illegal.
     pub(crate) fn illegal(
         judgement: Judgement<I, O>,
-        conclude: impl FnOnce() -> Verdict<I, O> + 'a,
+        conclude: impl FnOnce(Option<&mut ShrinkLog>) -> Verdict<I, O> + 'a,
     ) -> Self {
         Decision {
             judgement,
@@ -154,9 +158,20 @@ impl<'a, I, O> Decision<'a, I, O> {
     /// bounded in steps; a raised stop flag makes the counterexample larger, not the verdict
     /// another.
     pub fn conclude(self) -> Judgement<I, O> {
+        self.conclude_into(None)
+    }
+
+    /// [`conclude`](Decision::conclude), and what the shrinker did; nothing unless the history is
+    /// illegal.
+    pub fn conclude_with_log(self) -> (Judgement<I, O>, ShrinkLog) {
+        let mut log = ShrinkLog::default();
+        (self.conclude_into(Some(&mut log)), log)
+    }
+
+    fn conclude_into(self, log: Option<&mut ShrinkLog>) -> Judgement<I, O> {
         let mut judgement = self.judgement;
         if let Some(conclude) = self.conclude {
-            judgement.verdict = conclude();
+            judgement.verdict = conclude(log);
         }
         judgement
     }
@@ -221,7 +236,9 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
         Solved::Illegal(key, furthest) => {
             let verdict = Verdict::Undecided(not_concluded(&key, furthest));
             let budget = budget.clone();
-            let conclude = move || shrink::find(&*judge, history, &key, furthest, &budget);
+            let conclude = move |log: Option<&mut ShrinkLog>| {
+                shrink::find(&*judge, history, &key, furthest, &budget, log)
+            };
             Decision::illegal(judgement(verdict), conclude)
         }
     }

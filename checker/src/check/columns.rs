@@ -17,6 +17,7 @@ use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::objects::register::columns::Columns;
 use crate::objects::register::zones::{Conflict, Zoned};
+use crate::shrink::log::{Pass, ShrinkLog};
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
 use crate::spec::values::canonical;
@@ -116,10 +117,14 @@ impl<'a> ColumnCheck<'a> {
         let judgement = self.judgement(excused);
         let key = self.keys.value(self.history, conflict.register);
         let operations = self.keys.operations(conflict.register);
-        let conclude = move || {
+        let conclude = move |mut log: Option<&mut ShrinkLog>| {
             let (model, initial) = (self.history.model(), self.initial.as_ref());
             let small = conflict.history(self.history);
-            let verdict = conclude_recorded(model, initial, &small, (&key, None), &self.budget);
+            if let Some(log) = &mut log {
+                log.row(Pass::SUSPECTS).removed = (operations - small.operations().len()) as u64;
+            }
+            let verdict =
+                conclude_recorded(model, initial, &small, (&key, None), &self.budget, log);
             conflict.note(verdict, self.history, operations)
         };
         Decision::illegal(judgement, conclude)
@@ -154,10 +159,10 @@ impl<'a> ColumnCheck<'a> {
             }
             Solved::Illegal(key, furthest) => {
                 let numbers = rest.numbers;
-                Decision::illegal(judgement, move || {
+                Decision::illegal(judgement, move |log| {
                     let rest = self.history.select(&numbers);
                     let (model, initial) = (self.history.model(), self.initial.as_ref());
-                    conclude_recorded(model, initial, &rest, (&key, furthest), &self.budget)
+                    conclude_recorded(model, initial, &rest, (&key, furthest), &self.budget, log)
                 })
             }
         }

@@ -42,6 +42,7 @@ use rustc_hash::FxHashSet;
 use testimony_history::{History, Operation, Outcome, Position};
 
 use super::judge::Judge;
+use super::log::{Pass, ShrinkLog};
 use super::reductions::{Anchor, JOINED, LATEST, Lead, Reductions, Relaxed};
 use crate::decide::solution::Solved;
 use crate::spec::budget::Budget;
@@ -121,6 +122,9 @@ pub(super) struct Shrinker<'a, I, O> {
     anchor: Option<u64>,
     /// The end of a prefix that is probably illegal.
     until: Option<Position>,
+    /// The pass that is running.
+    pass: Pass,
+    pub(super) log: ShrinkLog,
 }
 
 impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
@@ -142,7 +146,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             spent_in_all: 0,
             most,
             searched: 0,
-            // Who allows little for the verdict does not want to wait for its reasons either.
+            // A small step budget limits shrinking, too.
             searched_most: SEARCHED_MOST.min(budget.steps.saturating_mul(TIMES_FIRST_ALL)),
             steps_each,
             steps_all,
@@ -150,11 +154,13 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             notes,
             anchor,
             until,
+            pass: Pass::SUSPECTS,
+            log: ShrinkLog::default(),
         }
     }
 
     /// What is left in the end, and what was relaxed.
-    pub(super) fn shrink(mut self) -> Shrunk<I, O> {
+    pub(super) fn shrink(&mut self) -> Shrunk<I, O> {
         let lead = self.reductions.lead(&self.current);
         if let Some(Lead::Alone(place)) = lead {
             self.accept(vec![Operation {
@@ -203,6 +209,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.afresh().start_late();
         let start = self.shrunk();
         if self.current.len() > HOPELESS {
+            self.log.row(Pass::RELAX).out_of_budget = true;
             return start;
         }
         self.afresh().relax();
@@ -233,9 +240,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// What it takes to find all that is left illegal, without a limit; `None` if it was stopped.
     fn judged_again(&mut self) -> Option<u64> {
+        self.pass = Pass::MEASURE;
         self.without_limits();
         let all = History::from_operations(self.current.clone());
-        let is_illegal = !self.budget.stopped() && self.is_illegal(&all);
+        let is_illegal = self.is_illegal(&all);
         is_illegal.then_some(self.spent)
     }
 
@@ -259,10 +267,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn relax(&mut self) {
-        while !self.is_tired() {
+        self.pass = Pass::RELAX;
+        while !self.is_out_of_budget() {
             let before = self.current.clone();
             let (fewer, notes) = self.fewer(&self.current);
             self.current = fewer;
+            self.count_removed(Pass::UNNOTICED, before.len());
             self.notes.extend(notes);
             // What is certain can be folded, what is open often cannot.
             if self.reductions.folds() {
@@ -280,9 +290,19 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
-    fn is_tired(&self) -> bool {
+    fn is_out_of_budget(&mut self) -> bool {
         let enough = self.spent_in_all >= self.most || self.searched >= self.searched_most;
-        enough || self.spent >= self.steps_all || self.budget.stopped()
+        let is_over = enough || self.spent >= self.steps_all || self.budget.stopped();
+        if is_over {
+            self.log.row(self.pass).out_of_budget = true;
+        }
+        is_over
+    }
+
+    fn count_removed(&mut self, pass: Pass, before: usize) {
+        if before > self.current.len() {
+            self.log.row(pass).removed += (before - self.current.len()) as u64;
+        }
     }
 
     /// Goes over to other operations if they are illegal too.
@@ -298,11 +318,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
         let before = std::mem::replace(&mut self.current, history.into_operations());
         self.note_opened(&before);
+        self.count_removed(self.pass, before.len());
         Some(before)
     }
 
     fn is_illegal(&mut self, history: &History<I, O>) -> bool {
-        if self.is_tired() {
+        if self.is_out_of_budget() {
             return false;
         }
         let left = match self.steps_each {
@@ -323,6 +344,14 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.spent += steps;
         self.spent_in_all += steps;
         self.searched += solution.work.steps;
+        let row = self.log.row(self.pass);
+        row.tried += 1;
+        row.steps += steps;
+        match solution.decision {
+            Solved::Illegal(..) => row.accepted += 1,
+            Solved::Orders(_) => row.refused += 1,
+            Solved::Undecided(_) => row.undecided += 1,
+        }
         matches!(solution.decision, Solved::Illegal(..))
     }
 
@@ -342,11 +371,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// shorter one. Most often it ends near the end, so ever more is cut off until too much is, and
     /// then the place is found by bisection.
     fn cut(&mut self) {
+        self.pass = Pass::CUT;
         let mut ends: Vec<Position> = self.current.iter().filter_map(|op| op.returned).collect();
         ends.sort_unstable();
         ends.dedup();
         let (mut legal, mut illegal, mut step) = (0, ends.len(), 1);
-        while legal + 1 < illegal && !self.is_tired() {
+        while legal + 1 < illegal && !self.is_out_of_budget() {
             let middle = match legal {
                 0 => illegal.saturating_sub(step).max(1),
                 _ => legal.midpoint(illegal),
@@ -373,9 +403,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// Starts at the last operation after which the state is known and the rest is still illegal.
     /// Whether there is one.
     fn anchor(&mut self) -> bool {
+        self.pass = Pass::ANCHOR;
         let only = self.reductions.only_element(&self.current);
         for place in (0..self.current.len()).rev() {
-            if self.is_tired() {
+            if self.is_out_of_budget() {
                 return false;
             }
             if let Some(anchor) = self.reductions.anchor(&self.current[place], only.as_ref())
@@ -456,16 +487,20 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Drops pure operations and relaxes others, in ever smaller groups.
     fn relax_groups(&mut self, forget: Forget) {
+        self.pass = match forget {
+            Forget::Answer => Pass::WEAKEN,
+            Forget::Outcome => Pass::RELAX,
+        };
         let mut size = self.current.len().div_ceil(2).max(1);
         loop {
             let mut start = 0;
-            while start < self.current.len() && !self.is_tired() {
+            while start < self.current.len() && !self.is_out_of_budget() {
                 let end = (start + size).min(self.current.len());
                 if !self.relax_group(start..end, forget) {
                     start += size;
                 }
             }
-            if size == 1 || self.is_tired() {
+            if size == 1 || self.is_out_of_budget() {
                 return;
             }
             size = size.div_ceil(2);
@@ -520,11 +555,12 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Takes unknown operations as ones that need nobody before them, where that leaves fewer.
     fn loosen_each(&mut self) {
+        self.pass = Pass::WEAKEN;
         let indices: Vec<u64> = self.current.iter().map(|op| op.call.index).collect();
         for index in indices {
             if let Some(place) = self.place_of(index)
                 && let Some(looser) = self.reductions.looser(&self.current[place])
-                && !self.is_tired()
+                && !self.is_out_of_budget()
             {
                 let mut operations = self.current.clone();
                 let note = weaken(&mut operations[place], looser);
@@ -563,8 +599,9 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn weaken_each(&mut self) {
+        self.pass = Pass::WEAKEN;
         for place in 0..self.current.len() {
-            if self.is_tired() {
+            if self.is_out_of_budget() {
                 return;
             }
             if !self.is_free(place) {

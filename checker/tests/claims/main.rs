@@ -20,6 +20,7 @@ mod ranked;
 mod relaxed;
 mod released_api;
 mod seeds;
+mod shrink_log;
 mod simulated;
 mod small;
 mod stopping;

@@ -8,6 +8,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Operation, Outcome, Value};
 
 use super::{SMALL, STEPS_PER_OPERATION, Shrinker};
+use crate::shrink::log::Pass;
 use crate::shrink::reductions::{ELIDED, Lead};
 use crate::spec::operations::select;
 use crate::spec::values::distinct;
@@ -33,6 +34,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// operations at most, and half as much each next time. Several lost elements, and one dequeue
     /// fewer that may have taken them, are more than two: then smaller parts are left out.
     pub(super) fn halve(&mut self) {
+        self.pass = Pass::ELEMENTS;
         let mut in_halves = true;
         loop {
             let elements = self.reductions.elements(&self.current);
@@ -51,20 +53,23 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         HALVES.iter().any(|half| {
             let gone = (0..quarters.len()).filter(|quarter| !half.contains(quarter));
             let gone = gone.flat_map(|quarter| quarters[quarter]).cloned();
-            !self.is_tired() && self.erase_these(&gone.collect())
+            !self.is_out_of_budget() && self.erase_these(&gone.collect())
         })
     }
 
     fn leave_out_a_part(&mut self, elements: &[Value]) -> bool {
         PARTS.iter().any(|parts| {
             let mut parts = elements.chunks(elements.len().div_ceil(*parts));
-            parts.any(|part| !self.is_tired() && self.erase_these(&part.iter().cloned().collect()))
+            parts.any(|part| {
+                !self.is_out_of_budget() && self.erase_these(&part.iter().cloned().collect())
+            })
         })
     }
 
     /// Leaves out elements: all but one, if one will do, or else in ever smaller groups.
     pub(super) fn erase(&mut self) {
-        if self.is_tired() {
+        self.pass = Pass::ELEMENTS;
+        if self.is_out_of_budget() {
             return;
         }
         let elements = self.reductions.elements(&self.current);
@@ -90,7 +95,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         let own = last.map_or_else(Vec::new, |op| self.reductions.elements(slice::from_ref(op)));
         let suspects = if own.len() <= FEW { &*own } else { &[] };
         for element in suspects.iter().chain(elements.iter().rev()) {
-            if self.is_tired() {
+            if self.is_out_of_budget() {
                 return;
             }
             let gone = all.iter().filter(|other| *other != element).cloned();
@@ -100,7 +105,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
             }
         }
         let mut size = elements.len().div_ceil(2);
-        while size > 0 && !self.is_tired() {
+        while size > 0 && !self.is_out_of_budget() {
             for group in elements.chunks(size) {
                 self.erase_these(&group.iter().cloned().collect());
             }
@@ -111,11 +116,12 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Goes over to an excerpt, if the operations are too many to take in at once: first to a half
     /// of what is left, if one will do, then cuts ever less from either end.
     pub(super) fn excerpt(&mut self) {
+        self.pass = Pass::EXCERPT;
         if self.current.len() <= SMALL {
             return;
         }
         let mut cut = self.reductions.places(&self.current).len().div_ceil(2);
-        while cut > 0 && !self.is_tired() {
+        while cut > 0 && !self.is_out_of_budget() {
             let Range { start, end } = self.reductions.places(&self.current);
             let shorter = end - start > cut
                 && (self.take_excerpt(start + cut..end) || self.take_excerpt(start..end - cut));
@@ -127,6 +133,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     /// Goes over to the elements or the places that a lead names.
     pub(super) fn follow(&mut self, lead: Option<Lead>) -> bool {
+        self.pass = Pass::SUSPECTS;
         match lead {
             Some(Lead::Places(places)) => self.take_excerpt(places),
             Some(Lead::Elements(kept)) => {
@@ -157,6 +164,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     /// Takes as one, or leaves out, what nobody can tell apart, if the rest is illegal too.
     pub(super) fn fold(&mut self) {
+        self.pass = Pass::FOLD;
         if let Some(folded) = self.reductions.folded(&self.current, self.anchor) {
             let left = select(&folded.operations, &folded.keep);
             self.accept_changed(left, folded.text);

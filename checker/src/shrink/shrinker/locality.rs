@@ -4,6 +4,7 @@
 use testimony_history::{Operation, Position, Value};
 
 use super::{LONG, SMALL, STEPS_EACH, STEPS_PER_OPERATION, Shrinker, TIMES_FIRST, TIMES_FIRST_ALL};
+use crate::shrink::log::Pass;
 use crate::shrink::reductions::{Folded, LATEST, Lead};
 use crate::spec::operations::{prefix, select};
 use crate::spec::verdict::Note;
@@ -66,9 +67,11 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         part: Vec<Operation<I, O>>,
         start: impl FnOnce(&mut Self) -> bool,
     ) -> Option<Vec<Operation<I, O>>> {
+        let cut_off = self.current.len() - part.len();
         let whole = std::mem::replace(&mut self.current, part);
         if start(self) {
             self.note_opened(&whole);
+            self.log.row(Pass::CUT).removed += cut_off as u64;
             return Some(whole);
         }
         self.current = whole;
@@ -78,6 +81,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Drops all that changed nothing at once: what is left of a queue are often thousands of looks
     /// at an empty one, and then a contradiction needs no anchor.
     fn drop_pure(&mut self) {
+        self.pass = Pass::RELAX;
         let changes = |op: &Operation<I, O>| !self.judge.is_pure(op);
         let keep: Vec<bool> = self.current.iter().map(changes).collect();
         if keep.contains(&false) {
@@ -115,12 +119,13 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Starts as late as possible with whatever may have been there by then. Of one element some
     /// operation tells what was there, and then an anchor leaves less.
     pub(super) fn start_late(&mut self) {
+        self.pass = Pass::LATE_START;
         if self.current.len() <= SMALL || self.reductions.only_element(&self.current).is_some() {
             return;
         }
         let calls: Vec<Position> = self.current.iter().map(|op| op.called).collect();
         let mut last = NEAREST;
-        while last < calls.len() && !self.is_tired() {
+        while last < calls.len() && !self.is_out_of_budget() {
             let moment = calls[calls.len() - last];
             let Some(since) = self.reductions.since(&self.current, moment) else {
                 return;
@@ -147,6 +152,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// leaves open what overlaps it; what a counter of ten busy clients is off by can then always
     /// be made up for.
     fn fold_nearby(&mut self) -> bool {
+        self.pass = Pass::FOLD;
         let Some(until) = self.until.filter(|_| self.reductions.folds()) else {
             return false;
         };
@@ -154,7 +160,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
             return false;
         };
         let mut last = LONG;
-        while last < nearby.operations.len() && !self.is_tired() {
+        while last < nearby.operations.len() && !self.is_out_of_budget() {
             let fewer = self.folded_before_last(&nearby.operations, last);
             if fewer.is_some_and(|fewer| self.accept_changed(fewer.operations, fewer.text)) {
                 return true;
@@ -181,6 +187,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     }
 
     fn cut_and_anchor(&mut self) {
+        self.pass = Pass::CUT;
         self.without_limits();
         let is_cut = self
             .until
@@ -195,9 +202,10 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Starts at an anchor called since a position. What returned before that may be missing: such
     /// an anchor drops it.
     fn anchor_near_the_end(&mut self, since: Position) -> bool {
+        self.pass = Pass::ANCHOR;
         let only = self.reductions.only_element(&self.current);
         let mut after = NEAREST;
-        while after < self.current.len() && !self.is_tired() {
+        while after < self.current.len() && !self.is_out_of_budget() {
             if self.anchor_before(after, since, only.as_ref()) {
                 return true;
             }

@@ -1,0 +1,122 @@
+//! What the shrinker did, and why it stopped.
+
+use std::fmt;
+
+/// How a counterexample came to its size. It prints as a table.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ShrinkLog {
+    /// The passes that had something to try, in the order in which they first ran.
+    pub passes: Vec<PassLog>,
+    /// Why each operation of the counterexample stays; the first 50.
+    pub kept: Vec<Kept>,
+}
+
+/// The work of one pass, over all of its runs.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PassLog {
+    /// A short name.
+    pub name: &'static str,
+    /// What the pass does.
+    pub does: &'static str,
+    /// Candidates that it had checked.
+    pub tried: u64,
+    /// Candidates that were still illegal.
+    pub accepted: u64,
+    /// Candidates that were linearizable.
+    pub refused: u64,
+    /// Candidates whose check ran out of steps.
+    pub undecided: u64,
+    /// Operations that it removed. The shrinker may start over and keep the smaller result, so an
+    /// operation can count more than once.
+    pub removed: u64,
+    /// Steps spent on its candidates.
+    pub steps: u64,
+    /// Whether the budget or the stop flag cut it short.
+    pub out_of_budget: bool,
+}
+
+/// An operation of a counterexample.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Kept {
+    /// The `index` of its invocation.
+    pub operation: u64,
+    /// The operation as it was recorded.
+    pub sentence: String,
+    /// Why it stays.
+    pub reason: &'static str,
+}
+
+/// A kind of sound step: its name, and what it does.
+#[derive(Clone, Copy)]
+pub(crate) struct Pass(&'static str, &'static str);
+
+impl Pass {
+    pub(crate) const SUSPECTS: Pass = Pass("suspects", "keep only what the object suspects");
+    pub(crate) const ELEMENTS: Pass = Pass("elements", "leave out all operations on some elements");
+    pub(crate) const EXCERPT: Pass = Pass("excerpt", "keep some offsets or turns");
+    pub(crate) const CUT: Pass = Pass("cut", "cut to the shortest illegal prefix");
+    pub(crate) const ANCHOR: Pass = Pass("anchor", "start at an operation that tells the state");
+    pub(crate) const LATE_START: Pass = Pass(
+        "late-start",
+        "start later, with every state possible by then",
+    );
+    pub(crate) const FOLD: Pass = Pass("fold", "merge updates that no answer tells apart");
+    pub(crate) const UNNOTICED: Pass = Pass(
+        "unnoticed",
+        "drop what no answer depends on; needs no check",
+    );
+    pub(crate) const RELAX: Pass =
+        Pass("relax", "drop reads, and make outcomes of updates unknown");
+    pub(crate) const WEAKEN: Pass = Pass("weaken", "replace an operation by a weaker one");
+    pub(crate) const MEASURE: Pass = Pass("measure", "check all that is left, to set the budget");
+}
+
+impl ShrinkLog {
+    pub(crate) fn row(&mut self, Pass(name, does): Pass) -> &mut PassLog {
+        let known = self.passes.iter().position(|row| row.name == name);
+        let place = known.unwrap_or_else(|| {
+            self.passes.push(PassLog {
+                name,
+                does,
+                ..PassLog::default()
+            });
+            self.passes.len() - 1
+        });
+        &mut self.passes[place]
+    }
+}
+
+impl fmt::Display for ShrinkLog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(
+            f,
+            "pass        tried  accepted  refused  undecided  removed      steps"
+        )?;
+        for row in &self.passes {
+            let end = if row.out_of_budget {
+                " (out of budget)"
+            } else {
+                ""
+            };
+            writeln!(
+                f,
+                "{:<10} {:>6} {:>9} {:>8} {:>10} {:>8} {:>10}  {}{end}",
+                row.name,
+                row.tried,
+                row.accepted,
+                row.refused,
+                row.undecided,
+                row.removed,
+                row.steps,
+                row.does
+            )?;
+        }
+        writeln!(f, "\nwhy each operation stays")?;
+        self.kept
+            .iter()
+            .try_for_each(|kept| writeln!(f, "  {}: {}", kept.sentence, kept.reason))
+    }
+}
