@@ -55,7 +55,7 @@ pub(crate) struct Shown {
     pub(crate) node: Option<String>,
     /// Whether it is one of those that contradict each other.
     pub(crate) marked: bool,
-    /// What of it the contradiction does without, and what else there is to be said.
+    /// Its error, and the omitted operations that it stands for.
     pub(crate) note: Option<String>,
     /// Its invocation in the recording.
     pub(crate) invocation: Origin,
@@ -329,7 +329,9 @@ fn shown(found: &Counterexample, chosen: &[&Recorded], records: &Records<'_>) ->
             }
         })
         .collect();
-    shown.sort_by_key(|shown| shown.called);
+    shown.sort_by_key(|shown| (shown.called, !shown.marked));
+    // The dequeues of a drain are one row, marked if any of them is.
+    shown.dedup_by(|next, first| first.call.f.is_drain() && first.invocation == next.invocation);
     for (number, shown) in (1..).zip(&mut shown) {
         shown.number = number;
     }
@@ -377,7 +379,7 @@ fn why(why: Why, from: &Shown, to: &Shown) -> String {
     match why {
         Why::RealTime => format!("{earlier} had ended before {later} was called"),
         Why::ReadsFrom => format!("{later} saw what {earlier} had written"),
-        Why::WriteOrder if from.call.f == Function::Dequeue => {
+        Why::WriteOrder if from.call.f == Function::Dequeue || from.call.f.is_drain() => {
             format!("what {earlier} took had been enqueued before what {later} took")
         }
         Why::WriteOrder if length(from) < length(to) => {

@@ -1,14 +1,13 @@
 //! A history as it is loaded from a path: a file in any format, or a run's folder.
 
-use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use testimony_history::compact::{Action, Fate, ValueId};
 use testimony_history::{
     Answer, Call, CompactError, CompactHistory, CompactOptions, CompactRecording, Conventions,
-    Event, Format, Model, Operation, Origin, ReadError, RecordedHistory, Recording, Value, Warning,
-    read_by, read_compact_by, spelled_alike,
+    Event, Format, Model, Operation, Process, ReadError, RecordedHistory, Recording, Value,
+    Warning, read_by, read_compact_by, spelled_alike,
 };
 use testimony_report::check_report::MANY;
 
@@ -217,15 +216,22 @@ impl HistoryFile {
     ) {
         let operations = operations.into_iter();
         let origins = operations.flat_map(|op| [Some(op.call), op.end]).flatten();
-        let origins: Vec<Origin> = origins.collect();
-        let lines: HashMap<u64, u32> = origins.iter().map(|it| (it.index, it.line)).collect();
-        if let Ok(mut events) = self.source.events(origins, &self.understood) {
-            count_time_from(self.zero, &mut events);
-            self.recording
-                .lines
-                .extend(events.iter().map(|event| lines[&event.index]));
-            self.recording.events.extend(events);
+        let Ok(recalled) = self.source.events(origins.collect(), &self.understood) else {
+            return;
+        };
+        let Recording { events, lines, .. } = &mut self.recording;
+        // Events of an earlier recall would stand there twice, and no longer pair.
+        let named = events
+            .iter()
+            .take_while(|event| matches!(event.process, Process::Named(_)))
+            .count();
+        events.truncate(named);
+        lines.truncate(named);
+        for (event, line) in recalled {
+            events.push(event);
+            lines.push(line);
         }
+        count_time_from(self.zero, &mut events[named..]);
     }
 }
 

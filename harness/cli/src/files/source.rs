@@ -116,14 +116,17 @@ impl Source {
         Ok(bytes)
     }
 
-    /// Certain events, by where they stand. Of JSON lines only their lines are read closely.
+    /// Reads some events again, each with its line. In JSON lines it parses only those lines.
     pub(crate) fn events(
         &self,
         mut origins: Vec<Origin>,
         understood: &Understood,
-    ) -> io::Result<Vec<Event>> {
+    ) -> io::Result<Vec<(Event, u32)>> {
         origins.sort_by_key(|origin| (origin.line, origin.index));
-        origins.dedup();
+        let indices: BTreeSet<u64> = origins.iter().map(|origin| origin.index).collect();
+        // The dequeues of a drain share its line, and only the first has its index.
+        origins.dedup_by_key(|origin| origin.line);
+        let lines: BTreeSet<u32> = origins.iter().map(|origin| origin.line).collect();
         let mut start = Vec::new();
         self.open()?.take(4096).read_to_end(&mut start)?;
         let format = understood.options.format;
@@ -133,12 +136,14 @@ impl Source {
             && let Ok(events) = self.lines(&origins)
             && events.len() == origins.len()
         {
-            return Ok(events);
+            return Ok(events.into_iter().zip(lines).collect());
         }
         let recording = understood.read(&self.bytes()?).map_err(io::Error::other)?;
-        let indices: BTreeSet<u64> = origins.iter().map(|origin| origin.index).collect();
-        let wanted = |event: &Event| indices.contains(&event.index);
-        Ok(recording.events.into_iter().filter(wanted).collect())
+        let wanted = |(event, line): &(Event, u32)| {
+            indices.contains(&event.index) || (event.f.is_drain() && lines.contains(line))
+        };
+        let events = recording.events.into_iter().zip(recording.lines);
+        Ok(events.filter(wanted).collect())
     }
 
     /// The events on certain lines, which rise.

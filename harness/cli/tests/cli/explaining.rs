@@ -161,7 +161,51 @@ fn an_operation_that_ended_is_not_shown_as_open() {
     );
     let said = on(&["check"], "h.jsonl", &queue, 1).stdout;
     assert!(!said.contains("→ ?") && !said.contains("open"), "{said}");
-    has(&said, &["when it ended does not matter here"]);
+    let rows = rows(&said);
+    assert!(
+        rows.contains(&"p0 enqueue \"b\" 0.300 0.400".to_owned()),
+        "{said}"
+    );
+}
+
+/// The rows of the table of operations, from the process on.
+fn rows(said: &str) -> Vec<String> {
+    let row = |line: &str| {
+        let mut words = line.trim_start_matches([' ', '>']).split_whitespace();
+        words.next()?.parse::<usize>().ok()?;
+        Some(words.collect::<Vec<_>>().join(" "))
+    };
+    said.lines().filter_map(row).collect()
+}
+
+#[test]
+fn a_drain_is_shown_as_the_one_operation_that_was_recorded() {
+    let queue = lines(
+        "queue",
+        &[
+            (0, "invoke", "enqueue", ",\"value\":1"),
+            (0, "ok", "enqueue", ""),
+            (0, "invoke", "enqueue", ",\"value\":2"),
+            (0, "ok", "enqueue", ""),
+            (0, "invoke", "enqueue", ",\"value\":3"),
+            (0, "ok", "enqueue", ""),
+            (1, "invoke", "drain", ""),
+            (1, "ok", "drain", ",\"value\":[1,3,2]"),
+            (0, "invoke", "enqueue", ",\"value\":4"),
+            (0, "ok", "enqueue", ""),
+        ],
+    );
+    let edn = on(&["convert", "-", "--to", "edn"], "h.jsonl", &queue, 0).stdout;
+    for content in [queue, edn] {
+        let said = on(&["check"], "h", &content, 1).stdout;
+        let mut rows = rows(&said);
+        assert!(
+            rows.contains(&"p0 enqueue 3 0.500 0.600".to_owned()),
+            "{said}"
+        );
+        rows.retain(|row| row.starts_with("p1"));
+        assert_eq!(rows, ["p1 drain → [1,3,2] 0.700 0.800"], "{said}");
+    }
 }
 
 /// The answer of an addition may be all that is known of a counter.

@@ -1,8 +1,7 @@
 //! Operations as they were recorded, whatever a counterexample has made of them to be small.
 //!
-//! A proof is smaller where an answer is left out, or where nobody asks when a call returned.
-//! People would then look for a time-out that never was. They see what their file says, with a note
-//! where it does not matter.
+//! The shrinker drops answers and returns that the proof does not need. A reader would then look
+//! for a time-out that never happened, so only `counterexample.jsonl` has the weakened operations.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -15,7 +14,7 @@ use super::Recorded;
 use crate::blame::denied;
 use crate::words::phrase;
 
-/// What a counterexample notes of other operations, which nobody sees by looking at this one.
+/// Notes about operations that were left out: without them the table would not add up.
 const OF_OTHERS: [&str; 3] = [
     NOTHING_BEFORE,
     "what was done to this element before is left out",
@@ -24,6 +23,8 @@ const OF_OTHERS: [&str; 3] = [
 const NOTHING_BEFORE: &str = "nothing before it matters";
 const JOINED: &str = "with it are counted other additions that no answer here tells apart from it";
 
+/// A list is shown whole up to this many characters, which fit a table.
+const LIST_MAX: usize = 32;
 /// Characters of an error in a note.
 const ERROR_MAX: usize = 60;
 
@@ -33,6 +34,8 @@ pub(super) struct Records<'a> {
     events: HashMap<u64, &'a Event>,
     /// By the index of the invocation.
     operations: HashMap<u64, Recorded>,
+    /// The invocation of the drain that a dequeue was unfolded from, by the index of the dequeue.
+    drains: HashMap<u64, u64>,
     /// Where each event stands among them, by its index.
     positions: HashMap<u64, Position>,
     /// The updates that are blamed and were recorded as failed.
@@ -44,7 +47,11 @@ impl<'a> Records<'a> {
     pub(super) fn of(found: &Counterexample, model: Option<Model>, all: &'a Recording) -> Self {
         let operations = found.operations.operations();
         let denied = denied::blamed(found);
-        let calls = operations.iter().map(|it| it.call.index);
+        let drains = drains(operations, all);
+        let calls = operations
+            .iter()
+            .map(|it| it.call.index)
+            .chain(drains.values().copied());
         let events = events_of(&calls.chain(denied.iter().copied()).collect(), &all.events);
         let mut paired = paired(&events, model);
         // A recording that was numbered anew has others under these numbers.
@@ -63,14 +70,19 @@ impl<'a> Records<'a> {
             denied: denied.collect(),
             events: events.iter().map(|event| (event.index, *event)).collect(),
             operations: paired,
+            drains,
         }
     }
 
     /// An operation of the counterexample as it was recorded, or as it is there if the recording
     /// does not have it.
     pub(super) fn recorded<'b>(&'b self, operation: &'b Recorded) -> &'b Recorded {
-        let recorded = self.operations.get(&operation.call.index);
-        recorded.unwrap_or(operation)
+        self.find(operation).unwrap_or(operation)
+    }
+
+    fn find(&self, operation: &Recorded) -> Option<&Recorded> {
+        let index = &operation.call.index;
+        self.operations.get(self.drains.get(index).unwrap_or(index))
     }
 
     /// Where an operation was called, and where it returned if it did.
@@ -101,16 +113,17 @@ impl<'a> Records<'a> {
         let notes = found.notes.iter().filter(|note| note.operation == index);
         let mut notes: Vec<String> = notes.map(|note| note.text.clone()).collect();
         notes.retain(|text| text != ELIDED);
-        if let Some(recorded) = self.operations.get(&index) {
+        if let Some(recorded) = self.find(operation) {
             notes.retain(|text| text == GIVEN || OF_OTHERS.contains(&text.as_str()));
             for note in &mut notes {
                 match (note.as_str(), &operation.input.value) {
                     (GIVEN, _) => NOTHING_BEFORE.clone_into(note),
-                    (JOINED, Some(sum)) => *note = format!("{JOINED}: {sum} in all"),
+                    (JOINED, Some(sum)) => {
+                        *note = format!("with additions not shown: {sum} in all")
+                    }
                     _ => {}
                 }
             }
-            notes.extend(idle(recorded, operation).map(str::to_owned));
             notes.extend(self.error(recorded));
         }
         (!notes.is_empty()).then(|| notes.join("; "))
@@ -132,25 +145,6 @@ pub(crate) fn node<'a>(
     (!nodes.is_empty()).then(|| nodes.join(" → "))
 }
 
-/// What of an operation the contradiction does without.
-fn idle(recorded: &Recorded, kept: &Recorded) -> Option<&'static str> {
-    let Outcome::Completed(answer) = &recorded.outcome else {
-        return None;
-    };
-    let is_told = *answer != Answer::default();
-    let asked = |operation: &Recorded| (operation.input.f.clone(), operation.input.value.clone());
-    let asks_the_same = asked(recorded) == asked(kept);
-    match &kept.outcome {
-        // It stands for what was known then by its answer.
-        Outcome::Completed(_) if !asks_the_same => None,
-        Outcome::Completed(kept) if !is_told || *kept != Answer::default() => None,
-        Outcome::Completed(_) if recorded.input.f == Function::Acquire => None,
-        Outcome::Completed(_) => Some("what it was answered does not matter here"),
-        _ if is_told => Some("when it ended and what it was answered do not matter here"),
-        _ => Some("when it ended does not matter here"),
-    }
-}
-
 /// The events of the operations that were called at these indices, in the order of the file. A
 /// counterexample may have forgotten how they ended.
 pub(super) fn events_of<'a>(calls: &HashSet<u64>, all: &'a [Event]) -> Vec<&'a Event> {
@@ -163,16 +157,58 @@ pub(super) fn events_of<'a>(calls: &HashSet<u64>, all: &'a [Event]) -> Vec<&'a E
     all.iter().filter(is_wanted).collect()
 }
 
-/// The operations that some events are, by the index of the invocation.
+/// Finds the drain of each dequeue that has no event of its own. Such a dequeue keeps the line and
+/// the time of its drain.
+fn drains(operations: &[Recorded], all: &Recording) -> HashMap<u64, u64> {
+    let events = all.events.iter().zip(&all.lines);
+    let drains: Vec<_> = events
+        .filter(|(event, _)| event.kind == Kind::Invoke && event.f.is_drain())
+        .collect();
+    if drains.is_empty() {
+        return HashMap::new();
+    }
+    let indices: HashSet<u64> = all.events.iter().map(|event| event.index).collect();
+    let drain_of = |dequeue: &Recorded| {
+        let call = dequeue.call;
+        let mut there = drains
+            .iter()
+            .filter(|(event, line)| (**line, event.time) == (call.line, call.time));
+        let (drain, _) = there.next()?;
+        // Several drains on one line, without times, cannot be told apart.
+        there.next().is_none().then_some((call.index, drain.index))
+    };
+    let unfolded = operations
+        .iter()
+        .filter(|it| !indices.contains(&it.call.index));
+    unfolded.filter_map(drain_of).collect()
+}
+
+/// Pairs some events into operations, by the index of the invocation. A drain stays one operation.
 pub(super) fn paired(events: &[&Event], model: Option<Model>) -> HashMap<u64, Recorded> {
-    let excerpt = Recording {
+    let mut excerpt = Recording {
         events: events.iter().copied().cloned().collect(),
         order: Order::Lines,
         ..Recording::default()
     };
+    // Pairing would unfold a drain; as a dequeue it keeps its list.
+    let drains = excerpt.events.iter_mut().filter(|event| event.f.is_drain());
+    let rename = |event: &mut Event| {
+        (
+            event.index,
+            std::mem::replace(&mut event.f, Function::Dequeue),
+        )
+    };
+    let mut drains: HashMap<u64, Function> = drains.map(rename).collect();
     let history = model.and_then(|model| excerpt.history(model).ok());
-    let operations = history.iter().flat_map(|(history, _)| history.operations());
-    let by_call = operations.map(|operation| (operation.call.index, operation.clone()));
+    let operations = history
+        .into_iter()
+        .flat_map(|(history, _)| history.into_operations());
+    let by_call = operations.map(|mut operation| {
+        if let Some(drain) = drains.remove(&operation.call.index) {
+            operation.input.f = drain;
+        }
+        (operation.call.index, operation)
+    });
     by_call.collect()
 }
 
@@ -219,10 +255,11 @@ pub(super) fn shortened(recorded: &Recorded, kept: &Recorded) -> (Outcome<Answer
     let (Outcome::Completed(answer), Some(left)) = (&mut outcome, elements(kept)) else {
         return (outcome, 0);
     };
-    let Some(Value::List(whole)) = &answer.value else {
+    let Some(list @ Value::List(whole)) = &answer.value else {
         return (outcome, 0);
     };
-    if whole.len() <= NAMED || recorded.input.f != Function::Read {
+    let is_short = whole.len() <= NAMED || list.to_string().chars().count() <= LIST_MAX;
+    if is_short || recorded.input.f != Function::Read {
         return (outcome, 0);
     }
     let there: HashSet<&Value> = whole.iter().collect();

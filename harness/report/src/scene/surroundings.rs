@@ -58,7 +58,12 @@ impl Scene {
             .map(|event| event.index)
             .collect();
         let near = near(found, &of_key, |&index| index).iter();
-        let calls: HashSet<u64> = near.chain(&found.explanation.marked).copied().collect();
+        let marked = self
+            .operations
+            .iter()
+            .filter(|shown| shown.marked)
+            .map(|shown| shown.invocation.index);
+        let calls: HashSet<u64> = near.copied().chain(marked).collect();
         let paired = paired(&events_of(&calls, &recording.events), Some(model));
         let happened = paired.values().filter(|it| it.outcome != Outcome::Failed);
         let mut operations: Vec<Shown> = happened.map(|it| self.recognise(Shown::of(it))).collect();
