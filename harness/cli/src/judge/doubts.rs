@@ -15,7 +15,9 @@ mod unlearnt;
 use std::iter;
 
 use testimony_checker::beginning::{AnyBeginning, check_from_any};
-use testimony_checker::{Exhausted, Judgement, Reason, Verdict, decide_recorded};
+use testimony_checker::{
+    Budget, Counterexample, Exhausted, Judgement, Reason, Verdict, decide_recorded,
+};
 use testimony_history::compact::Fate;
 use testimony_history::{RecordedHistory, Value, spelled_alike};
 
@@ -23,6 +25,7 @@ use crate::files::history_file::HistoryFile;
 use crate::files::keys;
 use crate::files::reading::Beginning;
 use crate::judge::judging::{self, Judged};
+use crate::judge::plainest::Standing;
 use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -32,10 +35,7 @@ use crate::shell::stopwatch::Stopwatch;
 /// # Errors
 /// Where the violation would rest on what was recorded in a way that cannot be judged.
 pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
-    // Only the contradiction that is told is doubted, so no other key is accused beside it.
-    let judged = judging::judge(file, limits, |file| {
-        !is_open(file) && !callers::are_named(file)
-    });
+    let mut judged = judging::judge(file, limits, standing);
     let Verdict::Illegal(found) = &judged.judgement.verdict else {
         return Ok(judged);
     };
@@ -43,10 +43,12 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
     if !is_open(file) {
         return Ok(judged);
     }
-    let whole = file.history.expand();
-    balances::heed(file, &whole, limits)?;
     let watch = Stopwatch::start();
-    let mut judged = weigh(file, &whole, judged, limits);
+    if !judged.keys.is_certain {
+        let whole = file.history.expand();
+        balances::heed(file, &whole, limits)?;
+        judged = weigh(file, &whole, judged, limits);
+    }
     let excusable = clocks::may_excuse(judged.examination.as_ref());
     if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
         let said = excusable.then(|| clocks::explain(file, limits)).flatten();
@@ -56,6 +58,47 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
         explain_seconds: judged.explain_seconds + watch.seconds(),
         ..judged
     })
+}
+
+/// Raises the same doubts against one key of several, before a report tells or names it.
+fn standing(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Standing {
+    if callers::heed(file, found).is_err() {
+        return Standing::Doubted;
+    }
+    if !is_open(file) {
+        return Standing::Certain;
+    }
+    let part = file
+        .history
+        .select(&file.history.on_key(found.key.as_ref()));
+    let is_illegal = |history: &RecordedHistory| match file.beginning {
+        Beginning::Known => {
+            decide_recorded(file.model(), file.initial.as_ref(), history, budget).is_illegal()
+        }
+        Beginning::Unstated | Beginning::Any => {
+            let any = check_from_any(file.model(), history, budget);
+            matches!(any.judgement.verdict, Verdict::Illegal(_))
+        }
+    };
+    let unlearnt = unlearnt::calls(file).unwrap_or_default();
+    let has_unlearnt = part
+        .operations()
+        .iter()
+        .any(|it| unlearnt.contains(&it.call.index));
+    let others = other_readings(file, &part).map(|(history, _)| history);
+    let mut others = others.chain(balances::corrected(file, &part));
+    if has_unlearnt || !others.all(|history| is_illegal(&history)) {
+        return Standing::Doubted;
+    }
+    if file.beginning == Beginning::Known {
+        return Standing::Certain;
+    }
+    let any = check_from_any(file.model(), &part, budget);
+    match any.judgement.verdict {
+        Verdict::Illegal(_) if any.beginnings.is_empty() => Standing::Certain,
+        Verdict::Illegal(_) => Standing::FromAnotherBeginning,
+        Verdict::Linearizable(_) | Verdict::Undecided(_) => Standing::Doubted,
+    }
 }
 
 /// Whether the file leaves anything open. Most do not, and a long one takes several times its
@@ -197,7 +240,10 @@ fn judge_key(
     }
     file.history = keys::only(&file.history, found.key.as_ref());
     file.initial = beginning.map(|(_, value)| value.clone());
-    let mut again = judging::judge(file, limits, |_| false);
+    let mut again = judging::judge(file, limits, standing);
+    if let Verdict::Illegal(told) = &mut again.judgement.verdict {
+        judged.keys.name_others(told);
+    }
     let whole = &judged.judgement;
     (again.judgement.operations, again.judgement.partitions) = (whole.operations, whole.partitions);
     Judged {

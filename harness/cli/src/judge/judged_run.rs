@@ -14,6 +14,7 @@ use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::{Closing, Leftovers, PAGE, RunFolder, SIMULATED_LAB};
 use crate::judge::judging::{self, Judged};
+use crate::judge::plainest::Standing;
 use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -48,7 +49,7 @@ impl JudgedRun {
         require_recovery: Option<Duration>,
     ) -> Result<Self, Failure> {
         let mut file = HistoryFile::load(folder.path(), &as_recorded(&leftovers.plan))?;
-        let judged = judging::judge(&mut file, limits, |_| true);
+        let judged = judging::judge(&mut file, limits, |_, _, _| Standing::Certain);
         JudgedRun::with((folder, leftovers), file, judged, limits, require_recovery)
     }
 

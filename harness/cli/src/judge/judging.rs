@@ -16,7 +16,7 @@ use testimony_report::denied::Denied;
 use testimony_report::{Timings, behind, evidence, neighbours};
 
 use crate::files::history_file::HistoryFile;
-use crate::judge::plainest;
+use crate::judge::plainest::{Comparison, Scrutiny};
 use crate::shell::args::Limits;
 use crate::shell::deadline::Deadline;
 use crate::shell::stopwatch::Stopwatch;
@@ -26,6 +26,7 @@ pub(crate) struct Judged {
     pub(crate) judgement: Judgement,
     /// How bad it is and what still holds, of an illegal history; or why that is not known.
     pub(crate) examination: Option<Result<Examination, String>>,
+    pub(crate) keys: Comparison,
     /// From the parsed history to the verdict.
     pub(crate) check_seconds: f64,
     /// Shrinking, explaining and examining.
@@ -51,24 +52,20 @@ impl Judged {
     }
 }
 
-/// Judges a history. If it is illegal and `is_certain` of how it was read, other keys are asked for
-/// an easier contradiction.
-pub(crate) fn judge(
-    file: &mut HistoryFile,
-    limits: &Limits,
-    is_certain: fn(&HistoryFile) -> bool,
-) -> Judged {
+/// Judges a history. If several keys are illegal, it tells the plainest contradiction that stands
+/// up to `scrutiny`.
+pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits, scrutiny: Scrutiny) -> Judged {
     let watch = Stopwatch::start();
     let Decided {
         mut judgement,
         examination,
         check_seconds,
     } = decide(file, limits);
-    let (mut denied, mut also) = (None, None);
+    let (mut denied, mut keys) = (None, Comparison::default());
     if let Verdict::Illegal(found) = &mut judgement.verdict {
-        if judgement.partitions > 1 && is_certain(file) {
+        if judgement.partitions > 1 && found.key.is_some() {
             let (budget, _deadline) = limits.with_what_is_left(watch.seconds());
-            also = plainest::prefer_easiest(found, &file.history, file.initial.as_ref(), &budget);
+            keys = Comparison::of(found, file, scrutiny, &budget);
         }
         denied = Denied::of(found, &file.history, file.initial.as_ref());
         let updates = denied.iter().flat_map(|denied| &denied.updates);
@@ -95,10 +92,11 @@ pub(crate) fn judge(
         if let Some(denied) = denied {
             denied.blame(found, &file.recording.events);
         }
-        found.explanation.sentences.extend(also);
+        keys.name_others(found);
     }
     Judged {
         judgement,
+        keys,
         examination: examination.filter(|_| is_illegal),
         check_seconds,
         explain_seconds: watch.seconds() - check_seconds,

@@ -1,57 +1,125 @@
-//! Chooses the contradiction to tell where several keys are illegal.
+//! Chooses the contradiction to tell where several keys are illegal: one with a plain sentence, and
+//! of those the smallest.
 
 use testimony_checker::{Budget, Counterexample, Verdict, decide_compact};
 use testimony_history::{CompactHistory, Value};
+use testimony_report::counted;
 
+use crate::files::history_file::HistoryFile;
 use crate::files::keys::{KEYS_MAX, listed};
 
-/// A better example is a courtesy, and its cost is bounded the same on every machine: so many
-/// operations of other keys are judged, each key within so many steps.
+/// The verdict is known already, so the comparison is bounded, alike on every machine: this many
+/// operations of other keys, and this many steps for each key.
 const OPERATIONS_MAX: usize = 20_000;
-
 const STEPS_MAX: u64 = 20_000;
 
-/// Puts the easiest contradiction in the place of the one that was found first: one with a plain
-/// sentence, and of these the shortest. A sentence about the other illegal keys, if there are any.
-pub(crate) fn prefer_easiest(
-    found: &mut Counterexample,
-    history: &CompactHistory,
-    initial: Option<&Value>,
-    budget: &Budget,
-) -> Option<String> {
-    let first = found.key.clone()?;
-    let budget = Budget {
-        steps: budget.steps.min(STEPS_MAX),
-        threads: 1,
-        ..budget.clone()
-    };
-    let mut left = OPERATIONS_MAX;
-    let rivals = history
-        .by_key()
-        .into_iter()
-        .filter(|(key, _)| *key != first)
-        .filter_map(|(_, numbers)| {
-            left = left.checked_sub(numbers.len())?;
-            let part = CompactHistory::of(history.model(), &history.select(&numbers));
-            match decide_compact(initial, &part, &budget).conclude().verdict {
-                Verdict::Illegal(rival) => Some(*rival),
-                Verdict::Linearizable(_) | Verdict::Undecided(_) => None,
-            }
-        });
-    let mut others = Vec::new();
-    for mut rival in rivals.take(KEYS_MAX) {
-        if difficulty(&rival) < difficulty(found) {
-            std::mem::swap(found, &mut rival);
+/// Whether a key is illegal however the file is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    /// It is, and its counterexample shows why.
+    Certain,
+    /// It is, but its counterexample assumes an initial value that the file does not state.
+    FromAnotherBeginning,
+    /// Another reading may explain it, so the report must not accuse it.
+    Doubted,
+}
+
+/// Finds the standing of the key that a counterexample is about.
+pub(crate) type Scrutiny = fn(&HistoryFile, &Counterexample, &Budget) -> Standing;
+
+/// The outcome of comparing the keys.
+#[derive(Debug, Default)]
+pub(crate) struct Comparison {
+    /// Whether the chosen counterexample was found to be [`Standing::Certain`].
+    pub(crate) is_certain: bool,
+    illegal: Vec<Value>,
+    /// Keys that got no verdict within the bounds.
+    unchecked: usize,
+}
+
+impl Comparison {
+    /// Checks the other keys, and replaces `found` if one has a plainer contradiction.
+    pub(crate) fn of(
+        found: &mut Counterexample,
+        file: &HistoryFile,
+        scrutiny: Scrutiny,
+        budget: &Budget,
+    ) -> Self {
+        let budget = Budget {
+            steps: budget.steps.min(STEPS_MAX),
+            threads: 1,
+            ..budget.clone()
+        };
+        let mut comparison = Comparison::default();
+        let rivals = comparison.rivals(found, file, &budget);
+        if rivals.is_empty() {
+            return comparison;
         }
-        others.extend(rival.key);
+        let mut stands = |it: &Counterexample| {
+            let standing = scrutiny(file, it, &budget);
+            if standing != Standing::Doubted {
+                comparison.illegal.extend(it.key.clone());
+            }
+            standing == Standing::Certain
+        };
+        let mut is_certain = stands(found);
+        for rival in rivals {
+            if stands(&rival) && (!is_certain || difficulty(&rival) < difficulty(found)) {
+                *found = rival;
+                is_certain = true;
+            }
+        }
+        comparison.illegal.sort();
+        Comparison {
+            is_certain,
+            ..comparison
+        }
     }
-    others.sort();
-    (!others.is_empty()).then(|| {
-        format!(
-            "Also not linearizable: {} (`testimony explain` with --key tells of one).",
+
+    /// The counterexamples of the other keys.
+    fn rivals(
+        &mut self,
+        first: &Counterexample,
+        file: &HistoryFile,
+        budget: &Budget,
+    ) -> Vec<Counterexample> {
+        let (mut rivals, mut left) = (Vec::new(), OPERATIONS_MAX);
+        let keys = file.history.by_key().into_iter();
+        for (_, numbers) in keys.filter(|(key, _)| Some(key) != first.key.as_ref()) {
+            if rivals.len() == KEYS_MAX || numbers.len() > left {
+                self.unchecked += 1;
+                continue;
+            }
+            left -= numbers.len();
+            let part = CompactHistory::of(file.model(), &file.history.select(&numbers));
+            match decide_compact(file.initial.as_ref(), &part, budget)
+                .conclude()
+                .verdict
+            {
+                Verdict::Illegal(rival) => rivals.push(*rival),
+                Verdict::Undecided(_) => self.unchecked += 1,
+                Verdict::Linearizable(_) => {}
+            }
+        }
+        rivals
+    }
+
+    /// Names the other illegal keys in the explanation of the one that is told.
+    pub(crate) fn name_others(&self, told: &mut Counterexample) {
+        let mut others = self.illegal.clone();
+        others.retain(|key| Some(key) != told.key.as_ref());
+        if others.is_empty() {
+            return;
+        }
+        let unchecked = match self.unchecked {
+            0 => String::new(),
+            keys => format!("; {} not checked", counted(keys as u64, "more key")),
+        };
+        told.explanation.sentences.push(format!(
+            "Also not linearizable: {} (`testimony explain --key` shows one{unchecked}).",
             listed(&others)
-        )
-    })
+        ));
+    }
 }
 
 fn difficulty(found: &Counterexample) -> (bool, usize) {

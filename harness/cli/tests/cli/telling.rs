@@ -58,6 +58,52 @@ fn the_easiest_key_is_told_and_the_others_are_named() {
         .complains(&["no key d, but \"a\", \"b\", \"c\""]);
 }
 
+/// A table does not say what its keys started as, so `c` may well have been 5.
+#[test]
+fn a_foreign_file_names_only_keys_that_no_reading_excuses() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let operations = [
+        "read,c,,5",
+        "write,a,1,",
+        "write,a,2,",
+        "read,a,,1",
+        "write,d,6,",
+        "read,d,,null",
+    ];
+    let rows = operations
+        .iter()
+        .zip(1..)
+        .map(|(it, at)| format!("{at},{it},{at}0,{at}5,true\n"));
+    let rows = String::from_iter(rows);
+    file(
+        folder,
+        "h.csv",
+        format!("client,op,key,value,output,start,end,ok\n{rows}"),
+    );
+    for command in ["check", "explain"] {
+        let said = typed(folder, &format!("{command} h.csv")).exits_with(1);
+        let other = if said.stdout.contains("on key a") {
+            "d"
+        } else {
+            "a"
+        };
+        said.says(&[&format!("Also not linearizable: \"{other}\" (")]);
+    }
+    typed(folder, "check h.csv --key c").exits_with(3);
+}
+
+#[test]
+fn keys_that_were_not_checked_are_counted() {
+    let folder = tempfile::tempdir().unwrap();
+    let keys: Vec<String> = (0..12).map(|key| format!("k{key}")).collect();
+    let reads: Vec<_> = keys.iter().map(|key| ("read", &**key, json!(5))).collect();
+    file(folder.path(), "h", history(&reads, None));
+    typed(folder.path(), "check h --json")
+        .exits_with(1)
+        .says(&["3 more keys not checked"]);
+}
+
 #[test]
 fn people_see_times_from_the_first_event_and_evidence_keeps_those_of_the_file() {
     let folder = tempfile::tempdir().unwrap();

@@ -23,8 +23,7 @@ pub(super) fn heed(
     history: &RecordedHistory,
     limits: &Limits,
 ) -> Result<(), Failure> {
-    let after = are_told(file).then(|| after_additions(history)).flatten();
-    if !after.is_some_and(|after| is_linearizable(file, &after, limits)) {
+    if !corrected(file, history).is_some_and(|after| is_linearizable(file, &after, limits)) {
         return Ok(());
     }
     Err(Failure::usage(anyhow!(
@@ -34,8 +33,11 @@ pub(super) fn heed(
     )))
 }
 
-/// The history with the new balances, if they fit 64 bits.
-fn after_additions(history: &RecordedHistory) -> Option<RecordedHistory> {
+/// The history with the new balances, if it has balances and they fit 64 bits.
+pub(super) fn corrected(file: &HistoryFile, history: &RecordedHistory) -> Option<RecordedHistory> {
+    if !are_told(file) {
+        return None;
+    }
     let mut operations = history.operations().to_vec();
     for operation in &mut operations {
         let Some(added) = added(operation) else {

@@ -9,7 +9,7 @@ use crate::files::history_file::HistoryFile;
 use crate::shell::failure::Failure;
 
 /// Whether the file has such processes.
-pub(super) fn are_named(file: &HistoryFile) -> bool {
+fn are_named(file: &HistoryFile) -> bool {
     let calls = |warning: &Warning| matches!(warning, Warning::NamedCaller { .. });
     file.recording.warnings.iter().any(calls)
 }
