@@ -150,7 +150,7 @@ fn write_to_any(
         Format::JsonLines => jsonl::write(recording, &mut out),
         Format::Edn => edn::write(recording, &mut out),
         _ => {
-            let message = format!("{} is a format that is only read", format.name());
+            let message = format!("{} can be read but not written", format.name());
             Err(io::Error::new(io::ErrorKind::Unsupported, message))
         }
     }

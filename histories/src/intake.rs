@@ -114,7 +114,7 @@ pub enum CompactError {
     #[error(transparent)]
     History(#[from] HistoryError),
     /// Neither the options nor the header say what it is a history of, nor do its functions.
-    #[error("the file does not say what it is a history of")]
+    #[error("the file names no model")]
     NoModel,
 }
 

@@ -224,11 +224,11 @@ impl Scene {
     pub(crate) fn omitted(&self) -> Vec<String> {
         let operations = |number: usize| phrase::counted(number as u64, "operation");
         let unseen = (self.unseen > 0).then(|| {
-            let what = "whose outcome is open and whose effect no answer shows";
+            let what = "whose outcome is unknown and whose effect no answer shows";
             format!("Not shown: {} {what}.", operations(self.unseen))
         });
         let hidden = (self.hidden > 0)
-            .then(|| format!("Not shown, for want of room: {}.", operations(self.hidden)));
+            .then(|| format!("Not shown, to save space: {}.", operations(self.hidden)));
         unseen.into_iter().chain(hidden).collect()
     }
 
@@ -377,15 +377,15 @@ fn why(why: Why, from: &Shown, to: &Shown) -> String {
     let said = |shown: &Shown| format!("p{}'s {}", shown.process, shown.call.f);
     let (earlier, later) = (said(from), said(to));
     match why {
-        Why::RealTime => format!("{earlier} had ended before {later} was called"),
-        Why::ReadsFrom => format!("{later} saw what {earlier} had written"),
+        Why::RealTime => format!("{earlier} returned before {later} was called"),
+        Why::ReadsFrom => format!("{later} saw the value of {earlier}"),
         Why::WriteOrder if from.call.f == Function::Dequeue || from.call.f.is_drain() => {
-            format!("what {earlier} took had been enqueued before what {later} took")
+            format!("{earlier} took an older element than {later}")
         }
         Why::WriteOrder if length(from) < length(to) => {
             format!("{earlier} found fewer elements than {later}")
         }
-        Why::WriteOrder => format!("the value of {earlier} was replaced by that of {later}"),
+        Why::WriteOrder => format!("the value of {later} replaced that of {earlier}"),
     }
 }
 

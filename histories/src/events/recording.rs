@@ -278,8 +278,8 @@ impl fmt::Display for Warning {
             ),
             Warning::NamedCaller { name, line, times } => write!(
                 f,
-                "line {line}: process {name:?} calls, but has a name, and only processes with \
-                 numbers are judged ({times} such invocations passed over)"
+                "line {line}: process {name:?} calls, but has a name, and only numbered processes \
+                 are checked ({times} such invocations passed over)"
             ),
             Warning::NamedClients { clients } => {
                 f.write_str("clients with names: ")?;
@@ -291,18 +291,19 @@ impl fmt::Display for Warning {
             }
             Warning::UnlearntArguments { line, calls } => write!(
                 f,
-                "line {line}: nobody learnt the value of this call, which may have taken effect ({} \
-                 such); record what a client sends in the value of its call",
+                "line {line}: this call has no recorded value and may have taken effect ({} such \
+                 calls); record the argument in the invocation",
                 calls.len()
             ),
             Warning::SilentCas { line, times } => write!(
                 f,
-                "line {line}: a failed cas was taken to say only that it did not happen ({times} \
+                "line {line}: a failed cas was read as having no effect and no answer ({times} \
                  such); if its error means that the value was another one: --failed-cas mismatch"
             ),
             Warning::ValueDiffers { line, times } => write!(
                 f,
-                "line {line}: the completion's value is not its invocation's, which counts \
+                "line {line}: the completion's value differs from the invocation's; the \
+                 invocation's counts \
                  ({times} such completions)"
             ),
             Warning::KeyedValues => f.write_str(
@@ -340,22 +341,23 @@ impl Warning {
             ),
             Warning::NoSuccess { line, times } => write!(
                 f,
-                "line {line}: the operation is not said to have succeeded; an update counts as unknown, \
+                "line {line}: the operation has no status of success; an update counts as unknown, \
                  and a read is left out ({times} such operations)"
             ),
             Warning::SuccessUntold { line } => write!(
                 f,
-                "line {line}: nothing says which operations succeeded; those that ended without an \
+                "line {line}: the file does not say which operations succeeded; those that ended \
+                 without an \
                  error count as completed"
             ),
             Warning::NamesUnread { names } => write!(f, "not read: {}", names.join(", ")),
             Warning::TimesCountedFrom { zero } => {
                 write!(f, "times are shown from the first event, at {zero} ns")
             }
-            Warning::NothingTold => f.write_str("no answer was recorded that tells anything"),
+            Warning::NothingTold => f.write_str("no recorded answer constrains the order"),
             Warning::TimesWithoutUnit { line, unit } => write!(
                 f,
-                "line {line}: nothing tells the unit of the times; they are shown as {unit}"
+                "line {line}: the times have no unit; they are shown as {unit}"
             ),
             Warning::CallsOverlap {
                 client,
@@ -363,8 +365,8 @@ impl Warning {
                 times,
             } => write!(
                 f,
-                "line {line}: client {client} does several things at a time; each counts as done by a \
-                 process of its own ({times} such operations)"
+                "line {line}: client {client} has overlapping operations; each counts as a \
+                 separate process ({times} such operations)"
             ),
             Warning::MostlyConcurrent {
                 concurrent,

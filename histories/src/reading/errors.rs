@@ -53,12 +53,12 @@ pub enum ReadProblem {
     #[error("nesting deeper than 128")]
     TooDeep,
     /// A key that stands twice in one map.
-    #[error("the key {0:?} stands here for the second time")]
+    #[error("the key {0:?} appears twice")]
     DuplicateKey(Box<str>),
     /// Several reads and writes as one.
     #[error(
-        "this is a history of transactions, which are not judged here; Elle judges them \
-         (to judge it as something else all the same, rename the function)"
+        "this is a history of transactions, which Testimony does not check; Elle does (to check \
+         it against another model, rename the function)"
     )]
     Transactions,
     /// A call without a key, where others have one.
@@ -84,7 +84,7 @@ pub enum ReadProblem {
     #[error("an operation needs {0:?}, under that name or another usual one")]
     MissingPart(&'static str),
     /// A duration beside dates, which may count anything.
-    #[error("nothing tells the unit of this duration; put it into the name, such as latency_ms")]
+    #[error("this duration has no unit; put the unit into its name, such as latency_ms")]
     DurationWithoutUnit,
     /// A mandatory key that is absent.
     #[error("an event needs {0:?}")]
@@ -153,7 +153,7 @@ pub enum ReadProblem {
     },
     /// Times that are to be widened by an error in seconds, and do not say what they count.
     #[error(
-        "nothing tells the unit of these times; for a clock error it has to be known: name the columns \
+        "these times have no unit, and --clock-error needs one: name the columns \
          start_ms and end_ms, or say --columns start_ms=start,end_ms=end"
     )]
     TimesWithoutUnit,
@@ -162,7 +162,7 @@ pub enum ReadProblem {
     EndsBeforeItStarts,
     /// A client that does several things at a time, and holds a lock.
     #[error(
-        "the client does another thing at the same time, so that it is not known who holds the lock; \
+        "operations of this client overlap, so the holder of the lock is unknown; \
          give each thread a name of its own"
     )]
     HoldersOverlap,
@@ -181,7 +181,7 @@ impl ReadError {
             }
             ReadProblem::NotKeyed(_) => Some("--keyed no"),
             ReadProblem::KeyMissing { .. } => {
-                Some("--keyed yes (and mend this line), or --keyed no")
+                Some("--keyed yes (and fix this line), or --keyed no")
             }
             // So begins what Windows saves as "Unicode", and what its shell writes with `>`.
             ReadProblem::NotUtf8 if self.place == (Place { line: 1, column: 1 }) => {

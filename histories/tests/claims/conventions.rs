@@ -275,7 +275,8 @@ fn transactions_are_named_as_such() {
         "0 invoke transfer {:from 1 :to 2 :amount 5}",
     ] {
         assert!(
-            refusal(Model::Register, events).contains("transactions, which are not judged here"),
+            refusal(Model::Register, events)
+                .contains("transactions, which Testimony does not check"),
             "{events}"
         );
     }

@@ -100,7 +100,7 @@ const MALFORMED: &[(&str, &str)] = &[
     ),
     (
         "{:process 0, :type :ok, :f :a, :f :b}",
-        "line 1, column 32: the key \"f\" stands here",
+        "line 1, column 32: the key \"f\" appears twice",
     ),
     (
         "{:process 0, :type :ok}",

@@ -131,7 +131,7 @@ fn a_wrong_header_is_refused() {
         ),
         (
             r#"{"testimony":1,"run":"a","run":"a"}"#,
-            "column 26: the key \"run\" stands here for",
+            "column 26: the key \"run\" appears twice",
         ),
     ] {
         let message = refused(text);
@@ -198,15 +198,15 @@ const MALFORMED: &[(&str, &str)] = &[
     ),
     (
         r#"{"process":0,"type":"ok","f":"read","f":"read"}"#,
-        "37: the key \"f\" stands here",
+        "37: the key \"f\" appears twice",
     ),
     (
         r#"{"process":0,"type":"ok","f":"a","z":1,"z":1}"#,
-        "40: the key \"z\" stands here f",
+        "40: the key \"z\" appears twice",
     ),
     (
         r#"{"process":0,"type":"ok","f":"a","value":{"z":1,"z":1}}"#,
-        "49: the key \"z\" st",
+        "49: the key \"z\" appears twice",
     ),
     (
         r#"{"process":0,"type":"ok","f":"a","value":tru}"#,

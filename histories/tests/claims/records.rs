@@ -210,7 +210,7 @@ fn who_holds_a_lock_has_to_be_told() {
            {"op":"release","start":2,"end":3,"ok":true}"#,
     );
     assert!(
-        told.starts_with("line 2, column 1") && told.contains("who holds the lock"),
+        told.starts_with("line 2, column 1") && told.contains("holder of the lock"),
         "{told}"
     );
 }
@@ -617,7 +617,7 @@ fn answers_are_found_where_people_put_them() {
 #[test]
 fn a_duration_beside_dates_has_a_unit() {
     let text = r#"{"op":"put","value":1,"start":1767261600.0,"latency":5,"ok":true}"#;
-    assert!(refused(text).contains("nothing tells the unit of this duration"));
+    assert!(refused(text).contains("this duration has no unit"));
     assert_eq!(
         reads(&text.replace("latency", "latency_ms")).events.len(),
         2

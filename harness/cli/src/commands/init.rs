@@ -29,8 +29,8 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
         .map_err(Failure::usage)?;
     let first = match arguments.target {
         InitKind::Raft => "",
-        InitKind::Own => "say in it how your system is started and asked, then ",
-        InitKind::External => "say in it where your cluster is and how it is asked, then ",
+        InitKind::Own => "fill in how to start and call your system, then ",
+        InitKind::External => "fill in where your cluster is and how to call it, then ",
     };
     terminal::tell(&format!(
         "{}: {first}run it with `testimony run {0}`",

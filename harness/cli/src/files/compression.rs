@@ -125,11 +125,10 @@ impl<R: Read> Unpacked<R> {
         match error.kind() {
             io::ErrorKind::Interrupted => error,
             io::ErrorKind::UnexpectedEof => io::Error::other(format!(
-                "the compressed data breaks off; `{command}` unpacks what there is, which can be \
-                 read"
+                "the compressed data breaks off; `{command}` unpacks the readable part"
             )),
             _ => io::Error::other(format!(
-                "the compressed data is damaged behind {} bytes of text: {error}",
+                "the compressed data is damaged after {} bytes of text: {error}",
                 self.bytes
             )),
         }

@@ -20,9 +20,12 @@ pub(crate) fn named(history: &CompactHistory, typed: &str) -> anyhow::Result<Val
     let text = Value::str(typed);
     let found = keys.iter().find(|key| key.to_string() == typed);
     let found = found.or_else(|| keys.iter().find(|key| **key == text));
-    found
-        .cloned()
-        .ok_or_else(|| anyhow!("it has no key {typed}, but {}", listed(&keys)))
+    found.cloned().ok_or_else(|| {
+        anyhow!(
+            "the history has no key {typed}; its keys are {}",
+            listed(&keys)
+        )
+    })
 }
 
 pub(crate) fn listed(keys: &[Value]) -> String {

@@ -145,7 +145,7 @@ pub(crate) fn initial(header: &Header, reading: &Reading) -> Result<Option<Value
         None => Ok(header.initial.clone()),
         Some(word) if word == UNKNOWN => Ok(None),
         Some(json) => {
-            let value = Value::parse(json).context("--initial is no JSON value");
+            let value = Value::parse(json).context("--initial is not a JSON value");
             value.map(Some).map_err(Failure::usage)
         }
     }

@@ -83,7 +83,12 @@ impl RunFolder {
     /// The folder of a run that is over.
     pub(crate) fn open(path: &Path) -> Result<Self, Failure> {
         let is_run = path.join("plan.toml").is_file();
-        let described = || format!("{} is no run's folder: it has no plan.toml", path.display());
+        let described = || {
+            format!(
+                "{} is not a run's folder: it has no plan.toml",
+                path.display()
+            )
+        };
         // `latest` moves on with the next run, and a command that names it would mean that one.
         let linked = fs::read_link(path.components().as_path());
         if is_run {

@@ -180,7 +180,7 @@ fn other_readings(
         Some((alike, how.to_owned()))
     };
     let in_doubt = || {
-        let how = "updates failed of which nothing says that they succeeded (if all did: \
+        let how = "some updates without a recorded status failed (if all succeeded: \
                    `--all-succeeded`)";
         Some((successes::in_doubt(file, whole)?, how.to_owned()))
     };
@@ -209,7 +209,7 @@ fn denied(file: &HistoryFile, any: &AnyBeginning) -> &'static str {
         rows.any(|row| row.fate == Fate::Failed && Some(row.argument) == id)
     };
     if any.beginnings.iter().any(|(_, value)| failed(value)) {
-        "; or if a write that was recorded as failed was done (of a time-out record `info`)"
+        "; or if a write that was recorded as failed took effect (record a time-out as `info`)"
     } else {
         ""
     }

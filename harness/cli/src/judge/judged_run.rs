@@ -319,7 +319,7 @@ fn unavailable(recovery: &Recovery, limit: Option<Duration>) -> Option<String> {
         Recovery::Recovered { after } if *after > limit => {
             let after = testimony_engine::span::format(*after);
             Some(format!(
-                "Every node served {after} after the last heal only, not within {within}."
+                "Every node served {after} after the last heal, not within {within}."
             ))
         }
         Recovery::NotRecovered { silent } => {

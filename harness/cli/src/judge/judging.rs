@@ -134,7 +134,7 @@ pub(crate) fn known(examination: &Result<Examination, String>) -> Result<&Examin
 /// was written finds that it is not: one of the two is wrong.
 pub(crate) fn disagrees(key: Option<Value>, found: &str) -> Verdict {
     let reason = Reason::EvidenceFailed(format!(
-        "the full check finds an order, but followed it was found illegal ({found})"
+        "the full check finds an order, but the online check found a violation ({found})"
     ));
     Verdict::Undecided(Exhausted {
         key,

@@ -176,9 +176,7 @@ impl Judge {
 }
 
 fn no_model(name: &str) -> Failure {
-    Failure::usage(anyhow!(
-        "{name}: the header does not say what it is a history of; give --model"
-    ))
+    Failure::usage(anyhow!("{name}: the header names no model; give --model"))
 }
 
 /// The event that made the history illegal, in words.

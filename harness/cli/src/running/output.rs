@@ -112,7 +112,7 @@ impl Output {
     /// A file that is left by who was killed, or refused, does not say that all passed: neither
     /// what an earlier call has left nor this one's first runs.
     fn write_junit_so_far(&self) -> Result<(), Failure> {
-        let rest = broken("the rest", "testimony did not come to its end");
+        let rest = broken("the rest", "testimony did not finish");
         self.write_junit(&[&self.cases[..], &[rest]].concat())
     }
 

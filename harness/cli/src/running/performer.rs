@@ -133,7 +133,7 @@ fn announce(plan: &Plan, folder: &RunFolder) {
 }
 
 fn target_of(plan: &Plan) -> Result<Arc<dyn Target>, Failure> {
-    let program = std::env::current_exe().context("this program cannot be found on the disk");
+    let program = std::env::current_exe().context("the testimony executable cannot be found");
     if let Some(system) = &plan.system {
         // What an earlier run left in the system is not to be read in this one.
         let prefix = format!("t{:08x}-", chance::seed() & 0xffff_ffff);

@@ -20,8 +20,8 @@ use crate::shell::terminal;
 const USUAL: &str = "scenario.toml";
 
 /// Said first and last where nothing names a system.
-pub(crate) const BUNDLED: &str = "the system under test is the Raft that comes with Testimony, \
-                                  since nothing names another; `testimony init` writes a scenario \
+pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raft that comes with \
+    Testimony; `testimony init` writes a scenario \
                                   for yours";
 
 /// The scenario of a run: the one that was typed, or the usual one if it is here and no target, bug
@@ -39,11 +39,9 @@ pub(crate) fn remark(arguments: &RunArguments) -> Option<&'static str> {
     let is_named = arguments.target.is_some() || arguments.bug.is_some();
     match of(arguments) {
         _ if arguments.scenario.is_some() || !is_here() => None,
-        Some(_) => Some("scenario.toml is here, and taken since no target, bug or lab was typed"),
+        Some(_) => Some("using scenario.toml, since no target, bug or lab was given"),
         None if is_named => None,
-        None => {
-            Some("scenario.toml is here, and left out since a lab was typed: type its name, too")
-        }
+        None => Some("ignoring scenario.toml, since a lab was given; name the file to use it"),
     }
 }
 
@@ -79,7 +77,7 @@ pub(crate) fn as_written(path: Option<&Path>, typed: Draft) -> Result<(Draft, bo
     let scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
     if scenario == Draft::default() {
         return Err(Failure::usage(anyhow!(
-            "{name} says nothing, not even what to test; remove it, and `testimony init {name}` \
+            "{name} has no settings; remove it, and `testimony init {name}` \
              writes one to start from"
         )));
     }
@@ -97,18 +95,23 @@ fn mistaken(path: &Path) -> Option<anyhow::Error> {
         ));
     }
     let is_history = path.is_file() && HISTORIES.contains(&path.extension()?.to_str()?);
-    is_history.then(|| anyhow!("{name} is no scenario: `testimony check {name}` judges a history"))
+    is_history.then(|| {
+        anyhow!(
+            "{name} is not a scenario: `testimony check {name}` checks a \
+        history"
+        )
+    })
 }
 
 /// A plan that was found in simulation, for another lab: without what only a simulation can do.
 /// It says so, and that the timing is not fixed there.
 fn outside(mut draft: Draft, lab: &str) -> Draft {
     terminal::tell(
-        "this plan was made for the simulated lab; here the times of messages, disks and clocks \
-         are what they are, so that the same plan need not show the same",
+        "this plan was made for the simulated lab; real messages, disks and clocks have other \
+         timings, so the result may differ",
     );
     if draft.site_delays.take().is_some() {
-        terminal::tell("left out: how far the sites are apart: only a simulation knows that");
+        terminal::tell("left out: the latency between sites: only a simulation has it");
     }
     if let Some(injections) = &mut draft.injections {
         let (kept, left): (Vec<_>, Vec<_>) = std::mem::take(injections)

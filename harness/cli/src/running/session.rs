@@ -37,7 +37,7 @@ pub(crate) fn run(
     folder: &Path,
     to_the_end: bool,
 ) -> Result<Closing, Failure> {
-    let program = std::env::current_exe().context("this program cannot be found on the disk");
+    let program = std::env::current_exe().context("the testimony executable cannot be found");
     let launcher = Launcher {
         program: program.map_err(Failure::Broken)?,
         args: Vec::new(),
@@ -108,7 +108,10 @@ async fn forward_interrupts(interrupter: Interrupter) {
             _ = ends.recv() => {}
             _ = hangups.recv() => {}
         }
-        terminal::tell("interrupted: healing and reading every key; once more to stop at once");
+        terminal::tell(
+            "interrupted: healing and reading every key; press Ctrl-C again to stop at \
+            once",
+        );
         if !interrupter.interrupt() {
             return;
         }

@@ -78,7 +78,10 @@ impl StopOnViolation {
     pub(crate) fn end(self) -> Option<StoppedEarly> {
         drop(self.over);
         self.thread.join().unwrap_or_else(|_| {
-            terminal::tell("warning: watching the run failed, which is our bug");
+            terminal::tell(
+                "warning: watching the run failed; this is a bug in Testimony, please \
+                report it",
+            );
             None
         })
     }

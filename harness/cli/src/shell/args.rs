@@ -18,8 +18,8 @@ pub(crate) use running::{
 };
 use values::{parse_bytes, parse_column};
 
-/// Cross-examines replicated systems: clients call a cluster while a nemesis breaks it, every call
-/// and answer is recorded, and a checker decides whether any one order explains the recording.
+/// Tests replicated systems: clients call a cluster while a nemesis injects faults, and a
+/// checker decides whether the recorded history is linearizable.
 #[derive(Debug, Parser)]
 #[command(name = "testimony", version, about, max_term_width = 100)]
 #[command(after_help = examples::PROGRAM)]
@@ -50,16 +50,16 @@ pub(crate) struct Manners {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
-    /// Run a cluster under faults and judge what its clients saw.
+    /// Run a cluster under faults and check its history.
     #[command(after_help = examples::RUN)]
     Run(RunArguments),
-    /// Run many seeds in virtual time, and keep what they find.
+    /// Simulate many seeds in virtual time, and keep the runs that fail.
     #[command(after_help = examples::SIMULATE)]
     Simulate(SimulateArguments),
-    /// Add up what the parts of a campaign found.
+    /// Merge the results of a campaign's shards.
     #[command(after_help = examples::MERGE)]
     Merge(MergeArguments),
-    /// Judge recorded histories.
+    /// Check recorded histories for linearizability.
     #[command(after_help = examples::CHECK)]
     Check(CheckArguments),
     /// Run a recorded run's plan again.
@@ -68,8 +68,7 @@ pub(crate) enum Command {
     /// Reduce an illegal history to the few operations that contradict each other.
     #[command(after_help = examples::SHRINK)]
     Shrink(ShrinkArguments),
-    /// Say the contradiction in words, with the faults around it; or, if there is none, the order
-    /// that explains every answer.
+    /// Explain a violation and the faults around it, or show an order that explains every answer.
     #[command(after_help = examples::EXPLAIN)]
     Explain(ExplainArguments),
     /// Write a run's report.html again from its recording.
@@ -78,9 +77,9 @@ pub(crate) enum Command {
     /// Convert a history between formats.
     #[command(after_help = examples::CONVERT)]
     Convert(ConvertArguments),
-    /// What can be tested, with which planted bugs.
+    /// List the targets and their planted bugs.
     Targets(TargetsArguments),
-    /// What this machine offers: labs, kinds of faults, systems, and what would enable the rest.
+    /// List the labs, faults and systems that work on this machine, and how to enable the rest.
     Doctor,
     /// Write a commented scenario file to start from.
     #[command(after_help = examples::INIT)]
@@ -94,7 +93,7 @@ pub(crate) enum Command {
     /// Print the man page, or write those of all commands.
     #[command(after_help = examples::MAN)]
     Man(ManArguments),
-    /// Be one server of a bundled cluster.
+    /// Run one server of a bundled cluster.
     Node(NodeArguments),
     /// Start a program that dies with its parent (for the lab's own use).
     #[command(name = "__exec", hide = true)]
@@ -116,13 +115,13 @@ pub(crate) struct Limits {
     /// Give up after this time: the verdict is then undecided.
     #[arg(long, default_value = "60s", value_parser = humantime::parse_duration)]
     pub(crate) time_limit: Duration,
-    /// Give up at this much memory, such as 512MB or 4GB. [default: half of what is free]
+    /// Give up at this much memory, such as 512MB or 4GB. [default: half of the free memory]
     #[arg(long, value_parser = parse_bytes)]
     pub(crate) memory_limit: Option<u64>,
     /// Give up after this many steps of the search: unlike time, the same on every machine.
     #[arg(long)]
     pub(crate) step_limit: Option<u64>,
-    /// Threads that judge partitions. [default: one per core]
+    /// Threads that check partitions. [default: one per core]
     #[arg(long)]
     pub(crate) threads: Option<usize>,
 }
@@ -134,7 +133,8 @@ pub(crate) struct Reading {
         Model::choices()
     ))]
     pub(crate) model: Option<String>,
-    /// The initial value, as JSON; or `unknown`, for whatever explains the history. [default: the
+    /// The initial value, as JSON; or `unknown`, for any value that explains the history.
+    /// [default: the
     /// header's, or nothing]
     #[arg(long, value_name = "JSON")]
     pub(crate) initial: Option<String>,
@@ -142,23 +142,22 @@ pub(crate) struct Reading {
     /// porcupine-kv. [default: from its content]
     #[arg(long)]
     pub(crate) format: Option<String>,
-    /// What a failed cas says in a file of another format than ours.
+    /// The meaning of a failed cas in a foreign format.
     #[arg(long, value_enum, default_value_t = FailedCas::Detect)]
     pub(crate) failed_cas: FailedCas,
-    /// Whether values are `[key value]` pairs in a file of another format than ours. [default: as
-    /// its calls show]
+    /// Whether values are `[key value]` pairs in a foreign format. [default: detected]
     #[arg(long, value_enum)]
     pub(crate) keyed: Option<Answer>,
-    /// Compare values by how they are written: 523 and "523" are the same.
+    /// Compare values as text: 523 and "523" are the same.
     #[arg(long)]
     pub(crate) as_text: bool,
-    /// Every operation that returned has succeeded, though the file does not say so.
+    /// Count every operation that returned as successful, though the file does not say so.
     #[arg(long)]
     pub(crate) all_succeeded: bool,
-    /// A process with a name that is no client, whatever it calls; may be repeated.
+    /// Do not treat this named process as a client; may be repeated.
     #[arg(long, value_name = "NAME")]
     pub(crate) not_client: Vec<String>,
-    /// What the columns of a table are called that are not found by their names, such as
+    /// Name the columns of a table that are not recognised, such as
     /// `start=t0,end=t1`.
     #[arg(long, value_name = "PART=NAME", value_delimiter = ',', value_parser = parse_column)]
     pub(crate) columns: Vec<(String, String)>,
@@ -170,12 +169,12 @@ pub(crate) struct Reading {
 
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
 pub(crate) enum FailedCas {
-    /// That the value was another one, where its error says so; else only that it did not happen.
+    /// A mismatch if its error says so; otherwise silent.
     #[default]
     Detect,
-    /// Only that it did not happen.
+    /// The cas did not happen, and says nothing about the value.
     Silent,
-    /// That the value was another one.
+    /// The cas found another value.
     Mismatch,
 }
 
@@ -191,15 +190,15 @@ pub(crate) struct CheckArguments {
     /// `-` is standard input.
     #[arg(required = true)]
     pub(crate) files: Vec<PathBuf>,
-    /// Judge one history in JSON lines while it is still being written, in little memory: a file
+    /// Check one history in JSON lines while it is still being written, in little memory: a file
     /// until Ctrl-C, `-` until its end, and either until its first violation.
     #[arg(long)]
     pub(crate) follow: bool,
-    /// With --follow: stop when nothing was written for so long.
+    /// With --follow: stop when the file has not grown for this long.
     #[arg(long, value_name = "DURATION", requires = "follow",
           value_parser = humantime::parse_duration)]
     pub(crate) until_quiet: Option<Duration>,
-    /// Judge only the operations on this key.
+    /// Check only the operations on this key.
     #[arg(long, conflicts_with = "follow")]
     pub(crate) key: Option<String>,
     #[command(flatten)]
@@ -227,19 +226,19 @@ pub(crate) struct CheckArguments {
 pub(crate) struct ShrinkArguments {
     /// A run's folder, or a history.
     pub(crate) input: PathBuf,
-    /// Judge only the operations on this key.
+    /// Check only the operations on this key.
     #[arg(long)]
     pub(crate) key: Option<String>,
     /// Where to write the smaller history. [default: stdout]
     #[arg(long, short)]
     pub(crate) output: Option<PathBuf>,
-    /// Of a simulated run: how many smaller plans are carried out at most.
+    /// For a simulated run: try at most this many smaller plans.
     #[arg(long, value_name = "N", default_value_t = 20_000)]
     pub(crate) tries: u64,
-    /// Of a simulated run: for how long smaller plans are looked for.
+    /// For a simulated run: look for smaller plans for this long.
     #[arg(long, default_value = "2m", value_parser = humantime::parse_duration)]
     pub(crate) within: Duration,
-    /// Of a simulated run: where the folder of the smaller one is made.
+    /// For a simulated run: create the smaller run's folder here.
     #[arg(long, default_value = "runs")]
     pub(crate) out: PathBuf,
     #[command(flatten)]
@@ -252,7 +251,7 @@ pub(crate) struct ShrinkArguments {
 pub(crate) struct ExplainArguments {
     /// A run's folder, or a history.
     pub(crate) input: PathBuf,
-    /// Judge only the operations on this key.
+    /// Check only the operations on this key.
     #[arg(long)]
     pub(crate) key: Option<String>,
     #[command(flatten)]
@@ -276,12 +275,13 @@ pub(crate) struct ReportArguments {
 pub(crate) struct ConvertArguments {
     /// The history to read.
     pub(crate) input: PathBuf,
-    /// The file to write; `-` is stdout. Its extension gives the format; `.zst` behind it packs it.
+    /// The file to write; `-` is stdout. Its extension gives the format; a further `.zst`
+    /// compresses it.
     pub(crate) output: PathBuf,
     /// The format to write: jsonl, edn or csv (a table).
     #[arg(long)]
     pub(crate) to: Option<String>,
-    /// Put events whose time goes backwards where their time says.
+    /// Sort the events by time.
     #[arg(long)]
     pub(crate) sort_by_time: bool,
     #[command(flatten)]
@@ -300,7 +300,7 @@ pub(crate) struct InitArguments {
     /// The scenario file to write.
     #[arg(default_value = "scenario.toml")]
     pub(crate) file: PathBuf,
-    /// What the scenario is for.
+    /// The kind of system that the scenario tests.
     #[arg(long, value_enum, default_value_t = InitKind::Own)]
     pub(crate) target: InitKind,
 }

@@ -137,7 +137,7 @@ fn input_that_cannot_be_read_is_refused_with_its_place() {
             &["UTF-8", "line 2"],
         ),
         (
-            "no JSON",
+            "not a JSON",
             with_header("{\"process\":0,,}\n{}\n"),
             &["line 2, column 14"],
         ),

@@ -31,5 +31,5 @@ fn a_plan_of_a_simulation_is_tried_on_processes() {
     let again = ["run", "runs/latest/plan.toml", "--lab", "process"];
     let answer = testimony(folder.path(), &again).exits_with(1);
     let said = &answer.stderr;
-    assert!(said.contains("need not show the same"), "{said}");
+    assert!(said.contains("the result may differ"), "{said}");
 }

@@ -153,7 +153,12 @@ fn stale(status: &str) -> String {
 
 #[test]
 fn a_file_that_never_speaks_of_success_accuses_nobody_alone_by_that() {
-    says(&stale(""), &[], 3, &["(if all did: `--all-succeeded`)"]);
+    says(
+        &stale(""),
+        &[],
+        3,
+        &["(if all succeeded: `--all-succeeded`)"],
+    );
     says(&stale(""), &["--all-succeeded"], 1, &["p1 read 1"]);
     says(&stale(",\"ok\":true"), &[], 1, &["p1 read 1"]);
 }
@@ -195,7 +200,7 @@ fn a_value_that_nobody_learnt_may_be_any() {
     let null = ["--initial", "null"];
     // One that was seen and that no other call explains is taken for it.
     says(&chosen("9"), &null, 0, &["PASS"]);
-    let said = "Nobody learnt the value of the write at event 0";
+    let said = "The write at event 0 has no recorded value";
     says(&chosen("4"), &null, 3, &[said]);
     // It wrote once.
     let twice = chosen("9") + &edn(&["2 invoke read nil", "2 ok read 5"]);

@@ -173,7 +173,7 @@ fn a_harness_that_is_killed_leaves_no_process_and_a_readable_recording() {
         processes_in(folder.path()).is_empty()
     });
     testimony(folder.path(), &["check", "runs/latest/history.jsonl"]).exits_with(0);
-    // A run that did not come to its end proves nothing.
+    // A run that did not finish proves nothing.
     testimony(folder.path(), &["check", "runs/latest"]).exits_with(4);
     let report = testimony(folder.path(), &["report", "runs/latest"]).exits_with(4);
     assert!(

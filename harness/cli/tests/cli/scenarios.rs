@@ -25,7 +25,7 @@ fn a_scenario_that_is_here_is_run_unless_something_else_is_typed() {
     let answer = brief(folder.path(), &[]).exits_with(0);
     assert!(answer.stdout.contains("PASS  quorum"), "{}", answer.stdout);
     assert!(!answer.stderr.contains(BUNDLED), "{}", answer.stderr);
-    answer.complains(&["scenario.toml is here"]);
+    answer.complains(&["using scenario.toml"]);
     let answer = brief(folder.path(), &["--target", "paxos", "--lab", "sim"]).exits_with(0);
     assert!(answer.stdout.contains("PASS  paxos"), "{}", answer.stdout);
     assert!(
@@ -35,7 +35,7 @@ fn a_scenario_that_is_here_is_run_unless_something_else_is_typed() {
     );
     // A lab typed for a system of one's own: another is tested there, and that is said.
     let answer = brief(folder.path(), &["--lab", "sim"]).exits_with(0);
-    answer.complains(&[BUNDLED, "scenario.toml is here, and left out"]);
+    answer.complains(&[BUNDLED, "ignoring scenario.toml"]);
 }
 
 #[test]
@@ -73,9 +73,10 @@ fn a_scenario_that_says_nothing_is_refused() {
         &["run", "scenario.toml"],
         &["simulate", "scenario.toml"],
     ] {
-        testimony(folder.path(), words)
-            .exits_with(2)
-            .complains(&["scenario.toml says nothing", "testimony init scenario.toml"]);
+        testimony(folder.path(), words).exits_with(2).complains(&[
+            "scenario.toml has no settings",
+            "testimony init scenario.toml",
+        ]);
     }
 }
 
@@ -92,7 +93,7 @@ fn a_refused_run_leaves_no_test_report_of_an_earlier_one_that_passed() {
         &[&words[..], &["--workload", "kvv"]].concat(),
     )
     .exits_with(2);
-    assert!(report().contains("did not come to its end"), "{}", report());
+    assert!(report().contains("did not finish"), "{}", report());
 }
 
 /// Ten errors of a step are shown, and a page that is too long is not.

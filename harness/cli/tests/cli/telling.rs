@@ -55,7 +55,7 @@ fn the_easiest_key_is_told_and_the_others_are_named() {
         .says(&["key \"b\" of h is linearizable"]);
     typed(folder, "check h --key d")
         .exits_with(2)
-        .complains(&["no key d, but \"a\", \"b\", \"c\""]);
+        .complains(&["no key d; its keys are \"a\", \"b\", \"c\""]);
 }
 
 /// A table does not say what its keys started as, so `c` may well have been 5.

@@ -120,9 +120,9 @@ impl Denied {
         let doubt = if is_told_why {
             "this error does not mean \"certainly not done\""
         } else {
-            "it was not certain that nothing was done"
+            "the update had not certainly failed"
         };
-        format!("{failed}: either {doubt}, or the system says no and does it")
+        format!("{failed}: either {doubt}, or the system applied an update that it refused")
     }
 }
 

@@ -105,13 +105,13 @@ fn doubt(why: Doubt) -> String {
             phrase::count(answers)
         ),
         Doubt::ReadsContradict => {
-            "reads went back, so nobody can tell from outside whether writes did".to_owned()
+            "reads went back, so the history cannot show whether writes did".to_owned()
         }
         Doubt::NoOrder => {
-            "swaps contradict each other, so that nobody can tell what is older".to_owned()
+            "swaps contradict each other, so the order of values is unknown".to_owned()
         }
         Doubt::SumsOnly => "a sum does not say which adds are in it".to_owned(),
-        Doubt::TooLong => "to find out takes too long".to_owned(),
+        Doubt::TooLong => "the check would take too long".to_owned(),
     }
 }
 
@@ -128,7 +128,7 @@ fn said(operation: &Operation<Call, Told>) -> String {
 fn example_in_words(example: &Example) -> String {
     if let ([first, then], true) = (&example.operations[..], example.direct) {
         let older = if then.input.f == Function::Cas {
-            "what it found is older"
+            "it found an older value"
         } else {
             "which is older"
         };
@@ -265,7 +265,7 @@ pub(crate) fn delta(examination: &Examination) -> String {
                             what one process did at one time."
             .to_owned(),
         Delta::AtLeast(0) if examination.counted != Counted::Versions => {
-            "Whether staleness explains all of it (Δ-atomicity) is not asked of such an object."
+            "Whether staleness explains all of it (Δ-atomicity) is not checked for this model."
                 .to_owned()
         }
         Delta::AtLeast(0) => "The answers that could be checked would fit together without any \

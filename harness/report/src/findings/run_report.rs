@@ -112,7 +112,10 @@ impl RunReport<'_> {
             }
             RunOutcome::Violation => format!("{target} is not linearizable (seed {seed})"),
             RunOutcome::Undecided => {
-                format!("nobody knows whether {target} answered linearizably (seed {seed})")
+                format!(
+                    "the checker could not decide whether {target} answered linearizably \
+                    (seed {seed})"
+                )
             }
             RunOutcome::Broken if self.lacks_its_end_only() => {
                 format!("{target} was tested in part only (seed {seed})")
@@ -156,8 +159,8 @@ impl RunReport<'_> {
             _ if self.invariant.is_some() => self.invariant.clone().unwrap_or_default(),
             _ if self.unavailable.is_some() => self.unavailable.clone().unwrap_or_default(),
             _ if self.outcome == RunOutcome::Pass => {
-                "One order of the operations explains every answer, and enough happened for that \
-                 to mean something."
+                "One order of the operations explains every answer, and the run had enough \
+                 operations and faults to count."
                     .to_owned()
             }
             _ => self.shortcomings().join(" "),
@@ -224,7 +227,7 @@ impl RunReport<'_> {
         let summary = self.summary;
         let recovery = match &summary.recovery {
             Recovery::NotReached => "the run ended before the cluster was healed".to_owned(),
-            Recovery::NotAsked => "nobody asked whether every node served again".to_owned(),
+            Recovery::NotAsked => "recovery was not checked".to_owned(),
             Recovery::Recovered { after } => {
                 let after = phrase::duration(Nanos::from(*after).0);
                 format!("every node served {after} after the last heal")
@@ -278,8 +281,8 @@ impl RunReport<'_> {
         let words: Vec<&str> = beyond.into_iter().map(FaultKind::name).collect();
         (!words.is_empty()).then(|| {
             format!(
-                "no verdict is promised: {} is beyond what a protocol that survives crashes claims \
-                 to stand",
+                "no verdict is promised: {} is outside the fault model of a crash-tolerant \
+                 protocol",
                 words.join(" and ")
             )
         })

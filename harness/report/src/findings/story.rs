@@ -128,7 +128,7 @@ fn turn(moment: &Moment, cast: &Cast) -> Option<Turn> {
     let text = match &moment.what {
         Happening::Message { .. } => return None,
         Happening::Started { .. } if time == 0 => return None,
-        Happening::Started { node } => format!("{node} starts again, with what its disk kept"),
+        Happening::Started { node } => format!("{node} restarts from its disk"),
         Happening::Crashed { node, lost: 0 } => format!("{node} crashes"),
         Happening::Crashed { node, lost } => {
             let records = phrase::counted(*lost as u64, "record");
@@ -140,7 +140,7 @@ fn turn(moment: &Moment, cast: &Cast) -> Option<Turn> {
         Happening::StepsDown { node } => format!("{node} leads no more"),
         Happening::Campaigns { node, term } => {
             weight = Weight::Campaign;
-            format!("{node} wants to lead, in term {term}")
+            format!("{node} starts an election for term {term}")
         }
         Happening::Says { node, says } => {
             weight = Weight::Remark;

@@ -31,7 +31,7 @@ fn examined(examination: &Examination) -> Markup {
                     (drawing)
                     figcaption {
                         "Stale answers by how long their value had been replaced when they were \
-                         asked for. An answer was at least so far behind."
+                         asked for. Each age is a lower bound."
                     }
                 }
             }
@@ -70,9 +70,9 @@ fn table(examination: &Examination) -> Markup {
 fn asked(examination: &Examination) -> String {
     let answers = &examination.answers;
     format!(
-        "Of {} that say something of a value, {} could be checked: it is known which operations \
-         they speak of. {} speak of what several may have made, {} said only that there is a value \
-         or which it is not.",
+        "Of {} about a value, {} could be checked, because the update that wrote the value is \
+         known. {} returned a value that several updates wrote; {} showed only that a value \
+         exists or differs.",
         phrase::counted(answers.all, "answer"),
         phrase::count(answers.asked),
         phrase::count(answers.ambiguous),

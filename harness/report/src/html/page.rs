@@ -44,7 +44,7 @@ pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
                 main { (content) }
                 footer {
                     "Written by Testimony " (env!("CARGO_PKG_VERSION"))
-                    ". This file holds everything it shows and asks nothing of any network."
+                    ". This file is self-contained and loads nothing from the network."
                 }
             }
         }

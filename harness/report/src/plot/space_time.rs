@@ -36,7 +36,7 @@ pub(crate) fn space_time(report: &RunReport<'_>) -> Option<(Markup, String)> {
             top,
             bottom,
         };
-        let label = "What the nodes and processes told each other over time";
+        let label = "Messages between nodes and processes over time";
         Some(sheet.drawing(label, bottom + 30.0, &picture.content()))
     });
     Some((

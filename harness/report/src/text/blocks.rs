@@ -121,7 +121,7 @@ pub(crate) fn contradiction(page: &mut Page, scene: &Scene) {
         );
     }
     if !scene.cycle.is_empty() {
-        page.line("  which is a circle");
+        page.line("  these orders form a cycle");
         page.gap();
     }
     faults(page, scene);

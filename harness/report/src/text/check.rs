@@ -64,7 +64,7 @@ fn headline(report: &CheckReport<'_>, page: &Page) -> String {
         Verdict::Linearizable(_) if report.outcome() == RunOutcome::Broken => "was not tested",
         Verdict::Linearizable(_) => "is linearizable",
         Verdict::Illegal(_) => "is not linearizable",
-        Verdict::Undecided(_) => "is undecided: nobody knows whether it is linearizable",
+        Verdict::Undecided(_) => "is undecided: it may or may not be linearizable",
     };
     format!("{outcome}  {file} {what}")
 }

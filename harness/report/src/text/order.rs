@@ -22,9 +22,9 @@ impl Layout {
         }
         page.gap();
         page.sentences(
-        "One order that explains every answer. What had ended before another operation was called \
-         comes before it; what overlapped may be in any order.",
-    );
+            "One order that explains every answer. An operation that returned before another was \
+         called comes first; overlapping operations may come in any order.",
+        );
         for (scene, left_out) in order.scenes(events) {
             page.gap();
             if !scene.headline.is_empty() {

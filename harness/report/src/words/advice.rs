@@ -10,7 +10,7 @@ pub(crate) const AFTER_BROKEN: &str = "Nothing can be concluded about the system
 
 /// What to make of a run that lacks nothing but its end.
 pub(crate) const AFTER_INTERRUPTED: &str = "One order of the operations explains every answer until \
-    then. What was not tested may still be wrong, so this is no pass.";
+    then. The rest of the plan did not run, so this is not a pass.";
 
 /// Why nobody knows, in sentences.
 pub(crate) fn why_undecided(exhausted: &Exhausted) -> String {
@@ -39,7 +39,7 @@ fn what_was_hard(difficulty: &Difficulty) -> String {
         ),
     };
     format!(
-        "Where it got stuck, {open} {} open at once{}{unknown}; the object had {states}.",
+        "Where the search stopped, {open} {} open at once{}{unknown}; the object had {states}.",
         if difficulty.open.len() == 1 {
             "was"
         } else {
@@ -75,7 +75,7 @@ pub(crate) fn after_undecided(reason: &Reason) -> &'static str {
              what is covered."
         }
         Reason::Reading(_) => {
-            "Otherwise it is a violation. Nothing in the file tells which of the two is right."
+            "Otherwise it is a violation. The file does not say which reading is right."
         }
         Reason::EvidenceFailed(_) => {
             "This is a defect of Testimony or of a model. Please report it and attach the history."
@@ -96,7 +96,7 @@ mod tests {
         };
         assert_eq!(
             what_was_hard(&difficulty),
-            "Where it got stuck, 3 operations were open at once (events 3, 5, 8), and 20 of \
+            "Where the search stopped, 3 operations were open at once (events 3, 5, 8), and 20 of \
              unknown outcome (events 10, 11, 12, 13, 14, 15, 16, 17, ...); the object had 77 \
              states."
         );

@@ -266,7 +266,7 @@ fn many_operations_of_many_processes_are_drawn() {
     ));
     keep("crowd", &page);
     assert_self_contained("crowd", &page);
-    assert!(page.contains("Not shown, for want of room"));
+    assert!(page.contains("Not shown, to save space"));
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn with_story<T>(moments: &[Moment], say: impl Fn(&RunReport<'_>) -> T) -> T {
 
 /// The drawing alone.
 fn drawing(page: &str) -> String {
-    let label = "What the nodes and processes told each other over time";
+    let label = "Messages between nodes and processes over time";
     let from = page.find(&format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" role=\"img\" aria-label=\"{label}\""
     ));
@@ -201,7 +201,7 @@ fn of_many_messages_heartbeats_are_left_out_first_and_counted() {
     moments.push(ended(5_000, "p0", "read \"x\"", "ok 1"));
     let page = with_story(&moments, html::run);
     assert!(
-        page.contains("these are not drawn: 160 of kind heartbeat."),
+        page.contains("These messages are not drawn: 160 of kind heartbeat."),
         "{page}"
     );
 }

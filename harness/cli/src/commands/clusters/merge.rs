@@ -17,7 +17,7 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
         parts.push(read(file)?);
     }
     let whole = parts.into_iter().try_fold(None, join)?;
-    let whole = whole.ok_or_else(|| Failure::usage(anyhow!("there is nothing to add up")))?;
+    let whole = whole.ok_or_else(|| Failure::usage(anyhow!("there are no shards to merge")))?;
     check(&whole.parts).map_err(|why| Failure::usage(anyhow!(why)))?;
     whole.tell(arguments.json)?;
     Ok(whole.outcome())
@@ -27,7 +27,7 @@ fn read(path: &Path) -> Result<Campaign, Failure> {
     let name = path.display().to_string();
     let bytes = fs::read(path).with_context(|| format!("{name} cannot be read"));
     let campaign = serde_json::from_slice(&bytes.map_err(Failure::usage)?);
-    let what = || format!("{name} is not what `testimony simulate --json` writes");
+    let what = || format!("{name} is not the output of `testimony simulate --json`");
     campaign.with_context(what).map_err(Failure::usage)
 }
 

@@ -86,7 +86,7 @@ fn options(arguments: &NodeArguments) -> anyhow::Result<NodeOptions> {
 
 fn node_id(text: &str) -> anyhow::Result<NodeId> {
     text.parse()
-        .map_err(|_| anyhow!("{text:?} is no node; nodes are called n1, n2, ..."))
+        .map_err(|_| anyhow!("{text:?} is not a node's name; nodes are called n1, n2, ..."))
 }
 
 fn peers(texts: &[String]) -> anyhow::Result<BTreeMap<NodeId, PeerAddress>> {

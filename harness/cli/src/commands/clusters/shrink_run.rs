@@ -66,7 +66,10 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let again =
         Performer::new(Runs::usual(&arguments.out), &arguments.limits).repeat(&shrunk, &earlier)?;
     if again.outcome != RunOutcome::Violation {
-        let why = anyhow!("the shrunk plan did not show again what was found: this is our bug");
+        let why = anyhow!(
+            "the shrunk plan did not reproduce the finding; this is a bug in \
+            Testimony, please report it"
+        );
         return Err(Failure::Broken(why));
     }
     let mut text = trials.summary(&before, &Size::of(&shrunk));
@@ -179,7 +182,7 @@ impl<'a> Trials<'a> {
     fn summary(&self, before: &Size, after: &Size) -> String {
         let (made, seconds) = (self.made, self.watch.seconds());
         let bound = match self.left {
-            0 => "; stopped at the limit, so less may do (--tries, --within)",
+            0 => "; stopped at the limit, so a smaller plan may exist (--tries, --within)",
             _ => "",
         };
         format!(

@@ -84,7 +84,8 @@ impl Output {
             Some("edn") => Ok(Output::History(Format::Edn)),
             Some("csv") => Ok(Output::Csv),
             _ => Err(Failure::usage(anyhow!(
-                "{}: the extension says no format; name the file .jsonl, .edn or .csv, or give --to",
+                "{}: the extension names no format; name the file .jsonl, .edn or .csv, or give \
+                 --to",
                 output.display()
             ))),
         }

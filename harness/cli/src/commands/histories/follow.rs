@@ -30,7 +30,7 @@ const POLL: Duration = Duration::from_millis(50);
 const QUIET: Duration = Duration::from_secs(1);
 
 /// What is said before the full check of what could not be judged while it was written.
-const GAVE_UP: &str = "following it left it undecided; it is checked as a whole";
+const GAVE_UP: &str = "--follow could not decide the history; a full check follows";
 
 /// Follows one history until it is illegal, or over.
 pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
@@ -248,7 +248,7 @@ impl Followed {
                         )
                     }
                     _ if tests_nothing(end.completed, end.operations) => format!(
-                        "{} of {} operations completed: nothing to judge",
+                        "{} of {} operations completed: nothing to check",
                         end.completed, end.operations
                     ),
                     _ => "linearizable".to_owned(),

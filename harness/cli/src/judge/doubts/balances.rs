@@ -28,7 +28,7 @@ pub(super) fn heed(
     }
     Err(Failure::usage(anyhow!(
         "{}: its additions were answered with the balance before each of them; record the new one \
-         (what was answered plus what was added)",
+         (the answer plus the amount)",
         file.name
     )))
 }

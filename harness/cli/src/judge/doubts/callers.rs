@@ -34,8 +34,8 @@ pub(super) fn heed(file: &HistoryFile, found: &Counterexample) -> Result<(), Fai
         .as_ref()
         .map_or_else(String::new, |value| format!(" {value}"));
     Err(Failure::usage(anyhow!(
-        "{}: the violation would rest on what process {name:?} did (event {}: {}{value}), and only \
-         processes with numbers are judged; give it a number that no other process has",
+        "{}: the violation would rest on what process {name:?} did (event {}: {}{value}), and \
+         only numbered processes are checked; give it a number that no other process has",
         file.name,
         event.index,
         event.f,

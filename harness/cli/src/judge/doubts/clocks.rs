@@ -42,7 +42,7 @@ pub(super) fn explain(file: &HistoryFile, limits: &Limits) -> Option<String> {
     let error = steps.get(least).copied().unwrap_or(MOST);
     let typed = humantime::format_duration(std::time::Duration::from_nanos(error)).to_string();
     Some(format!(
-        "This rests on the clocks of those who recorded it: an error of {typed} would explain \
+        "This violation rests on the clients' clocks: an error of {typed} would explain \
          everything (`--clock-error {}`).",
         typed.replace(' ', "")
     ))

@@ -60,8 +60,8 @@ pub(super) fn heed(
         return judged;
     }
     let how = format!(
-        "nobody learnt the value of the {} at event {}, which may have taken effect with any; \
-         record what a client sends in the value of its call",
+        "the {} at event {} has no recorded value and may have taken effect with any; record the \
+         argument in the invocation",
         first.input.f, first.call.index
     );
     undecided(judged, how)

@@ -3,7 +3,7 @@
 pub(super) const PROGRAM: &str = "Examples:
   testimony run                           # test a cluster
   testimony run --bug local-reads --open  # see a planted bug found
-  testimony check history.jsonl           # judge a recording
+  testimony check history.jsonl           # check a history
   testimony init                          # describe your own system
   testimony manual                        # the pages of the manual
 

@@ -8,12 +8,12 @@ use clap::Args;
 
 #[derive(Debug, Args)]
 pub(crate) struct NodeArguments {
-    /// What it runs: the name of a bundled protocol, with `:MODE` for one of its modes.
+    /// The name of a bundled protocol, with `:MODE` for one of its modes.
     pub(crate) protocol: String,
     /// This node's name, n1, n2, ...
     #[arg(long)]
     pub(crate) id: String,
-    /// The folder that holds what it saves.
+    /// The folder for the node's data.
     #[arg(long)]
     pub(crate) data: PathBuf,
     /// Where other nodes connect.
@@ -48,7 +48,7 @@ pub(crate) struct ExecArguments {
     /// The data of a program that refuses to be root.
     #[arg(long)]
     pub(crate) unprivileged: Option<PathBuf>,
-    /// Announce on standard input what is saved, to somebody who decides on it.
+    /// Announce each save on standard input, so that the lab can fail or delay it.
     #[arg(long)]
     pub(crate) announce_saves: bool,
     /// The program and its arguments.

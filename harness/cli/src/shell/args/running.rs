@@ -11,10 +11,10 @@ use super::values::{parse_bytes, parse_seeds, parse_shard};
 
 #[derive(Debug, Args)]
 pub(crate) struct RunArguments {
-    /// A scenario, or the plan.toml of an earlier run; what is typed here wins over the file.
-    /// [default: scenario.toml, if it is here and no target, bug or lab is typed]
+    /// A scenario, or the plan.toml of an earlier run; options override the file.
+    /// [default: scenario.toml, if it exists and no target, bug or lab is given]
     pub(crate) scenario: Option<PathBuf>,
-    /// What to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
+    /// The system to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
     #[arg(long)]
     pub(crate) target: Option<String>,
     /// Where to run it: process, netns, sim, external, maelstrom. [default: the first of the
@@ -65,7 +65,7 @@ pub(crate) struct RunArguments {
     /// Go on after the first violation; without this a run ends within a second of it.
     #[arg(long)]
     pub(crate) to_the_end: bool,
-    /// Judge not recovering within this time after the heal as a violation.
+    /// Report a violation unless the cluster recovers within this time after the last heal.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub(crate) require_recovery: Option<Duration>,
     /// One JSON object on stdout instead of text.
@@ -73,23 +73,22 @@ pub(crate) struct RunArguments {
     pub(crate) json: bool,
     #[command(flatten)]
     pub(crate) limits: Limits,
-    /// With --lab maelstrom: the program that is every node, and its arguments.
+    /// With --lab maelstrom: the program that each node runs, and its arguments.
     #[arg(last = true, value_name = "PROGRAM")]
     pub(crate) program: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SimulateArguments {
-    /// A scenario; what is typed here wins over the file.
+    /// A scenario; options override the file.
     pub(crate) scenario: Option<PathBuf>,
-    /// What to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
+    /// The system to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
     #[arg(long)]
     pub(crate) target: Option<String>,
     /// The seeds A up to but not including B, or from 0 if only B is given.
     #[arg(long, value_name = "A..B", default_value = "0..100", value_parser = parse_seeds)]
     pub(crate) seeds: std::ops::Range<u64>,
-    /// Of the seeds, only every N-th from the K-th on, counted from 1: to spread them over
-    /// machines.
+    /// Run every N-th seed, starting at the K-th (from 1), to spread seeds over machines.
     #[arg(long, value_name = "K/N", value_parser = parse_shard)]
     pub(crate) shard: Option<Shard>,
     /// Virtual time under faults, such as 60s. [default: 60s]
@@ -120,7 +119,7 @@ pub(crate) struct SimulateArguments {
     /// How many runs at a time. [default: one per core]
     #[arg(long)]
     pub(crate) jobs: Option<usize>,
-    /// Keep the recordings of so many findings; the others have their command.
+    /// Keep the recordings of this many findings; print a command that repeats each other one.
     #[arg(long, value_name = "N", default_value_t = 10)]
     pub(crate) keep: usize,
     /// Keep the recording of every run here. [default: of the first findings only, in runs]
@@ -135,7 +134,7 @@ pub(crate) struct SimulateArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct MergeArguments {
-    /// What `testimony simulate --shard K/N --json` wrote, one file for each part.
+    /// The output of `testimony simulate --shard K/N --json`, one file for each shard.
     #[arg(required = true)]
     pub(crate) files: Vec<PathBuf>,
     /// One JSON object on stdout instead of text.
@@ -166,7 +165,7 @@ pub(crate) struct ReplayArguments {
     /// Repeat until a violation is found, at most this many times.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) until_violation: u32,
-    /// Judge not recovering within this time after the heal as a violation.
+    /// Report a violation unless the cluster recovers within this time after the last heal.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub(crate) require_recovery: Option<Duration>,
     #[command(flatten)]

@@ -48,17 +48,17 @@ pub(super) fn parse_bytes(text: &str) -> Result<u64, String> {
         "GiB" => 1 << 30,
         unit => {
             return Err(format!(
-                "{unit:?} is no unit of memory; use B, KB, MB, GB, KiB, MiB or GiB"
+                "{unit:?} is not a unit of memory; use B, KB, MB, GB, KiB, MiB or GiB"
             ));
         }
     };
     let number: u64 = digits
         .trim()
         .parse()
-        .map_err(|_| format!("{digits:?} is no number"))?;
+        .map_err(|_| format!("{digits:?} is not a number"))?;
     number
         .checked_mul(unit)
-        .ok_or_else(|| format!("{text:?} is more than fits"))
+        .ok_or_else(|| format!("{text:?} is too large"))
 }
 
 #[cfg(test)]

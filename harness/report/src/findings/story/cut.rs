@@ -38,7 +38,7 @@ fn shape(links: &BTreeSet<(&str, &str)>) -> Option<String> {
     let (these, others) = (listed(&these), listed(&others));
     match (both_ways, one_way) {
         (true, _) => Some(format!("cut {these} from {others}")),
-        (_, true) => Some(format!("cut the way from {these} to {others}")),
+        (_, true) => Some(format!("cut the link from {these} to {others}")),
         _ => None,
     }
 }
@@ -52,7 +52,7 @@ mod tests {
         let cases = [
             ("cut n1>n2 n1>n3 n2>n1 n3>n1", "cut n1 from n2, n3"),
             ("cut n1>n3 n2>n3 n3>n1 n3>n2", "cut n1, n2 from n3"),
-            ("cut n1>n2 n1>n3", "cut the way from n1 to n2, n3"),
+            ("cut n1>n2 n1>n3", "cut the link from n1 to n2, n3"),
             ("cut n1>n2 n2>n3", "cut n1>n2 n2>n3"),
             ("kill n1", "kill n1"),
         ];

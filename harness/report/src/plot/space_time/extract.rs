@@ -142,7 +142,7 @@ impl Extract {
             .map(|(kind, n)| format!("{n} of kind {kind}"))
             .collect();
         let kinds = phrase::printable(&kinds.join(", "));
-        format!("Of its messages these are not drawn: {kinds}.")
+        format!("These messages are not drawn: {kinds}.")
     }
 
     fn lane(&self, name: &str) -> Option<usize> {
