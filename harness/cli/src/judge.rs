@@ -6,3 +6,4 @@ pub(crate) mod judged_run;
 pub(crate) mod judging;
 pub(crate) mod live;
 pub(crate) mod plainest;
+mod shrinking;

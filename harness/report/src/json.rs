@@ -3,7 +3,9 @@
 use serde::Serialize;
 use serde_json::value::Value as Json;
 use testimony_checker::examination::Examination;
-use testimony_checker::{Counterexample, CycleEdge, Judgement, Note, Verdict};
+use testimony_checker::{
+    Counterexample, CycleEdge, Judgement, Kept, Note, PassLog, ShrinkLog, Verdict,
+};
 use testimony_engine::RunSummary;
 use testimony_history::{Event, Recording};
 
@@ -212,6 +214,38 @@ fn checked(report: &CheckReport<'_>, tally: Option<&Tally>) -> String {
             .map(ToString::to_string)
             .collect(),
     })
+}
+
+/// Adds `shrinking` to an object that this module wrote: null if there is no counterexample.
+pub fn with_shrinking(object: &str, log: Option<&ShrinkLog>) -> String {
+    let pass = |pass: &PassLog| {
+        serde_json::json!({
+            "name": pass.name,
+            "tried": pass.tried,
+            "accepted": pass.accepted,
+            "refused": pass.refused,
+            "undecided": pass.undecided,
+            "removed": pass.removed,
+            "steps": pass.steps,
+            "out_of_budget": pass.out_of_budget,
+        })
+    };
+    let kept = |kept: &Kept| {
+        serde_json::json!({
+            "operation": kept.operation,
+            "sentence": kept.sentence,
+            "reason": kept.reason,
+        })
+    };
+    let shrinking = log.map(|log| {
+        serde_json::json!({
+            "passes": Json::from_iter(log.passes.iter().map(pass)),
+            "kept": Json::from_iter(log.kept.iter().map(kept)),
+        })
+    });
+    // Parsing the object again would sort its fields.
+    let fields = object.strip_suffix('}').unwrap_or(object);
+    format!("{fields},\"shrinking\":{}}}", one_line(&shrinking))
 }
 
 fn one_line(value: &impl Serialize) -> String {

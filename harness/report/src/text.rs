@@ -8,9 +8,11 @@ mod layout;
 mod order;
 pub(crate) mod paint;
 mod run;
+mod shrinking;
 
 pub use check::{check, check_understood};
 pub(crate) use check::{judged, shrunk, took};
 pub use layout::Layout;
 pub use order::order;
 pub use run::run;
+pub use shrinking::shrinking;

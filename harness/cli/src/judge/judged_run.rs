@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use testimony_checker::examination::Examination;
-use testimony_checker::{Judgement, Verdict};
+use testimony_checker::{Judgement, ShrinkLog, Verdict};
 use testimony_engine::{Nanos, Plan, Recovery, RunSummary};
 use testimony_lab::sim::{Costs, Finding};
 use testimony_report::{RunOutcome, RunReport, Timings, counted, evidence, html, json};
@@ -31,6 +31,7 @@ pub(crate) struct JudgedRun {
     /// The limits within which it was judged, as they are typed.
     limits: Vec<String>,
     has_page: bool,
+    pub(crate) shrinking: Option<ShrinkLog>,
     pub(crate) outcome: RunOutcome,
 }
 
@@ -104,6 +105,7 @@ impl JudgedRun {
             file,
             judgement,
             examination: judged.examination,
+            shrinking: judged.shrinking,
             timings,
             unavailable,
             limits: limits.as_typed().into_iter().chain(required).collect(),

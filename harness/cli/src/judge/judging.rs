@@ -6,7 +6,8 @@ use std::thread;
 
 use testimony_checker::examination::{self, Delta, Examination, examine};
 use testimony_checker::{
-    Budget, Counterexample, Exhausted, Judgement, Reason, Verdict, decide_compact, decide_recorded,
+    Budget, Counterexample, Exhausted, Judgement, Reason, ShrinkLog, Verdict, decide_compact,
+    decide_recorded,
 };
 use testimony_history::{
     Answer, Call, CompactHistory, Model, Operation, ReadOptions, RecordedHistory, Recording, Value,
@@ -17,6 +18,7 @@ use testimony_report::{Timings, behind, evidence, neighbours};
 
 use crate::files::history_file::HistoryFile;
 use crate::judge::plainest::{Comparison, Scrutiny};
+use crate::judge::shrinking::conclude;
 use crate::shell::args::Limits;
 use crate::shell::deadline::Deadline;
 use crate::shell::stopwatch::Stopwatch;
@@ -26,6 +28,8 @@ pub(crate) struct Judged {
     pub(crate) judgement: Judgement,
     /// How bad it is and what still holds, of an illegal history; or why that is not known.
     pub(crate) examination: Option<Result<Examination, String>>,
+    /// How the counterexample was shrunk, if the user asked.
+    pub(crate) shrinking: Option<ShrinkLog>,
     pub(crate) keys: Comparison,
     /// From the parsed history to the verdict.
     pub(crate) check_seconds: f64,
@@ -58,6 +62,7 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits, scrutiny: Scrutiny)
     let watch = Stopwatch::start();
     let Decided {
         mut judgement,
+        mut shrinking,
         examination,
         check_seconds,
     } = decide(file, limits);
@@ -65,7 +70,7 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits, scrutiny: Scrutiny)
     if let Verdict::Illegal(found) = &mut judgement.verdict {
         if judgement.partitions > 1 && found.key.is_some() {
             let (budget, _deadline) = limits.with_what_is_left(watch.seconds());
-            keys = Comparison::of(found, file, scrutiny, &budget);
+            keys = Comparison::of(found, &mut shrinking, file, scrutiny, &budget);
         }
         denied = Denied::of(found, &file.history, file.initial.as_ref());
         let updates = denied.iter().flat_map(|denied| &denied.updates);
@@ -97,6 +102,7 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits, scrutiny: Scrutiny)
     Judged {
         judgement,
         keys,
+        shrinking,
         examination: examination.filter(|_| is_illegal),
         check_seconds,
         explain_seconds: watch.seconds() - check_seconds,
@@ -145,6 +151,7 @@ pub(crate) fn disagrees(key: Option<Value>, found: &str) -> Verdict {
 /// What was decided, and what was asked of the history meanwhile.
 struct Decided {
     judgement: Judgement,
+    shrinking: Option<ShrinkLog>,
     examination: Option<Result<Examination, String>>,
     check_seconds: f64,
 }
@@ -162,7 +169,7 @@ fn decide(file: &HistoryFile, limits: &Limits) -> Decided {
     }
     thread::scope(|scope| {
         let examining = is_illegal.then(|| scope.spawn(|| examined(file)));
-        let judgement = decision.conclude();
+        let (judgement, shrinking) = conclude(decision, limits.logs_shrinking);
         let examined = examining.map(|examining| {
             examining
                 .join()
@@ -170,6 +177,7 @@ fn decide(file: &HistoryFile, limits: &Limits) -> Decided {
         });
         Decided {
             judgement,
+            shrinking,
             examination: examined,
             check_seconds,
         }

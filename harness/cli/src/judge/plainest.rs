@@ -1,12 +1,13 @@
 //! Chooses the contradiction to tell where several keys are illegal: one with a plain sentence, and
 //! of those the smallest.
 
-use testimony_checker::{Budget, Counterexample, Verdict, decide_compact};
+use testimony_checker::{Budget, Counterexample, ShrinkLog, Verdict, decide_compact};
 use testimony_history::{CompactHistory, Value};
 use testimony_report::counted;
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys::{KEYS_MAX, listed};
+use crate::judge::shrinking::conclude;
 
 /// The verdict is known already, so the comparison is bounded, alike on every machine: this many
 /// operations of other keys, and this many steps for each key.
@@ -38,9 +39,10 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    /// Checks the other keys, and replaces `found` if one has a plainer contradiction.
+    /// Checks the other keys, and replaces `found` and its log if one has a plainer contradiction.
     pub(crate) fn of(
         found: &mut Counterexample,
+        log: &mut Option<ShrinkLog>,
         file: &HistoryFile,
         scrutiny: Scrutiny,
         budget: &Budget,
@@ -51,7 +53,7 @@ impl Comparison {
             ..budget.clone()
         };
         let mut comparison = Comparison::default();
-        let rivals = comparison.rivals(found, file, &budget);
+        let rivals = comparison.rivals(found, file, &budget, log.is_some());
         if rivals.is_empty() {
             return comparison;
         }
@@ -63,9 +65,9 @@ impl Comparison {
             standing == Standing::Certain
         };
         let mut is_certain = stands(found);
-        for rival in rivals {
+        for (rival, its_log) in rivals {
             if stands(&rival) && (!is_certain || difficulty(&rival) < difficulty(found)) {
-                *found = rival;
+                (*found, *log) = (rival, its_log);
                 is_certain = true;
             }
         }
@@ -82,7 +84,8 @@ impl Comparison {
         first: &Counterexample,
         file: &HistoryFile,
         budget: &Budget,
-    ) -> Vec<Counterexample> {
+        logs: bool,
+    ) -> Vec<(Counterexample, Option<ShrinkLog>)> {
         let (mut rivals, mut left) = (Vec::new(), OPERATIONS_MAX);
         let keys = file.history.by_key().into_iter();
         for (_, numbers) in keys.filter(|(key, _)| Some(key) != first.key.as_ref()) {
@@ -92,11 +95,10 @@ impl Comparison {
             }
             left -= numbers.len();
             let part = CompactHistory::of(file.model(), &file.history.select(&numbers));
-            match decide_compact(file.initial.as_ref(), &part, budget)
-                .conclude()
-                .verdict
-            {
-                Verdict::Illegal(rival) => rivals.push(*rival),
+            let decision = decide_compact(file.initial.as_ref(), &part, budget);
+            let (judgement, log) = conclude(decision, logs);
+            match judgement.verdict {
+                Verdict::Illegal(rival) => rivals.push((*rival, log)),
                 Verdict::Undecided(_) => self.unchecked += 1,
                 Verdict::Linearizable(_) => {}
             }

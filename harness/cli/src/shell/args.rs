@@ -124,6 +124,9 @@ pub(crate) struct Limits {
     /// Threads that check partitions. [default: one per core]
     #[arg(long)]
     pub(crate) threads: Option<usize>,
+    /// Whether the checker also spends time on a log of its shrinking.
+    #[arg(skip)]
+    pub(crate) logs_shrinking: bool,
 }
 
 #[derive(Clone, Debug, Default, Args)]
@@ -254,6 +257,12 @@ pub(crate) struct ExplainArguments {
     /// Check only the operations on this key.
     #[arg(long)]
     pub(crate) key: Option<String>,
+    /// Also show what each pass of the shrinker tried, and why each operation stays.
+    #[arg(long)]
+    pub(crate) shrinking: bool,
+    /// One JSON object on stdout, as from `check --json` or `run --json`.
+    #[arg(long)]
+    pub(crate) json: bool,
     #[command(flatten)]
     pub(crate) reading: Reading,
     #[command(flatten)]

@@ -93,6 +93,7 @@ mod tests {
     #[test]
     fn reasons_leave_time_to_judge_once_more() {
         let limits = Limits {
+            logs_shrinking: false,
             time_limit: Duration::from_secs(60),
             memory_limit: None,
             step_limit: None,

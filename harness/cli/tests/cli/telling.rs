@@ -147,3 +147,39 @@ fn progress_faults_and_colour_are_shown_as_asked_for() {
         .exits_with(2)
         .complains(&["testimony replay"]);
 }
+
+#[test]
+fn the_log_of_the_shrinker_is_about_the_key_that_is_told() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    file(folder, "h", history(&three_keys(), None));
+    let plain = typed(folder, "explain h").exits_with(1).stdout;
+    assert!(!plain.contains("accepted"), "{plain}");
+    typed(folder, "explain h --shrinking")
+        .exits_with(1)
+        .says(&["on key c", "tried accepted refused undecided"]);
+    typed(folder, "explain h --shrinking --key b")
+        .exits_with(0)
+        .says(&["no counterexample"]);
+
+    let object = |options: &str| -> Value {
+        let answer = typed(folder, &format!("explain h --json {options}"));
+        serde_json::from_str(&answer.stdout).unwrap()
+    };
+    let told = object("--shrinking");
+    assert_eq!(told["key"], "c");
+    assert_eq!(told["shrinking"]["kept"][0]["operation"], 12, "{told}");
+    let other = object("--shrinking --key a");
+    let passes = other["shrinking"]["passes"].as_array().unwrap();
+    assert!(
+        passes.iter().any(|pass| pass["tried"].as_u64() > Some(0)),
+        "{other}"
+    );
+    let unasked = object("--key a");
+    assert_eq!(unasked["counterexample"], other["counterexample"]);
+    assert_eq!(unasked.get("shrinking"), None);
+    assert_eq!(
+        object("--shrinking --key b").get("shrinking"),
+        Some(&Value::Null)
+    );
+}

@@ -119,7 +119,7 @@ impl<'a> Records<'a> {
                 match (note.as_str(), &operation.input.value) {
                     (GIVEN, _) => NOTHING_BEFORE.clone_into(note),
                     (JOINED, Some(sum)) => {
-                        *note = format!("with additions not shown: {sum} in all")
+                        *note = format!("with additions not shown: {sum} in all");
                     }
                     _ => {}
                 }

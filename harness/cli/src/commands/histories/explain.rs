@@ -1,36 +1,70 @@
 //! `testimony explain`: the contradiction in words, or an order that explains every answer.
 
-use testimony_checker::Verdict;
+use testimony_checker::{Judgement, ShrinkLog, Verdict};
 use testimony_history::CompactHistory;
 use testimony_report::order::Order;
-use testimony_report::{RunOutcome, RunReport};
+use testimony_report::{RunOutcome, RunReport, json, text};
 
 use crate::files::run_folder::RunFolder;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::JudgedRun;
-use crate::shell::args::ExplainArguments;
+use crate::shell::args::{ExplainArguments, Limits};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
 /// Says what is wrong with a history, with the faults around it; or, if nothing is, in which order
 /// it can have happened.
 pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
+    let limits = Limits {
+        logs_shrinking: arguments.shrinking,
+        ..arguments.limits.clone()
+    };
     if arguments.key.is_none() && arguments.input.join("plan.toml").exists() {
-        let judged = JudgedRun::of(RunFolder::open(&arguments.input)?, &arguments.limits)?;
+        let judged = JudgedRun::of(RunFolder::open(&arguments.input)?, &limits)?;
         let report = judged.report_here();
-        let order = order_of_run(&report).unwrap_or_default();
-        terminal::verdict(&(judged.text() + &order));
+        let answer = match arguments.json {
+            true => json::run(&report),
+            false => judged.text() + &order_of_run(&report).unwrap_or_default(),
+        };
+        print(
+            arguments,
+            &answer,
+            report.judgement,
+            judged.shrinking.as_ref(),
+        );
         return Ok(judged.outcome);
     }
-    let mut checked = Checked::load(
-        &arguments.input,
-        &arguments.reading,
-        arguments.key.as_deref(),
-        &arguments.limits,
-    )?;
-    let order = order(&mut checked).unwrap_or_default();
-    terminal::verdict(&(checked.text() + &order));
+    let key = arguments.key.as_deref();
+    let mut checked = Checked::load(&arguments.input, &arguments.reading, key, &limits)?;
+    let answer = match arguments.json {
+        true => json::check_understood(&checked.report(), &checked.tally),
+        false => checked.text() + &order(&mut checked).unwrap_or_default(),
+    };
+    let judged = &checked.judged;
+    print(
+        arguments,
+        &answer,
+        Some(&judged.judgement),
+        judged.shrinking.as_ref(),
+    );
     Ok(checked.report().outcome())
+}
+
+/// Prints the answer, with the shrinker's log if the user asked for it.
+fn print(
+    arguments: &ExplainArguments,
+    answer: &str,
+    judgement: Option<&Judgement>,
+    log: Option<&ShrinkLog>,
+) {
+    // A doubt may have withdrawn the counterexample that the log is about.
+    let log = log.filter(|_| judgement.is_some_and(|it| matches!(it.verdict, Verdict::Illegal(_))));
+    terminal::verdict(&match (arguments.json, arguments.shrinking) {
+        (true, true) => json::with_shrinking(answer, log) + "\n",
+        (true, false) => format!("{answer}\n"),
+        (false, true) => format!("{answer}\n{}", text::shrinking(log)),
+        (false, false) => answer.to_owned(),
+    });
 }
 
 /// The order that explains a history, if there is one.

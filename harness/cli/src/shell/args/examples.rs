@@ -48,6 +48,7 @@ pub(super) const SHRINK: &str = "Examples:
 pub(super) const EXPLAIN: &str = "Examples:
   testimony explain runs/latest
   testimony explain history.edn --key 3
+  testimony explain history.jsonl --shrinking
 
 More: testimony manual consistency";
 
