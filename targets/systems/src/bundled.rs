@@ -20,7 +20,8 @@ use testimony_history::Model;
 
 use crate::client::http;
 use crate::client::wire::CONNECT_TIMEOUT;
-use crate::{TargetError, TargetOptions};
+use crate::error::TargetError;
+use crate::options::TargetOptions;
 use client::MapClient;
 use exchange::Exchange;
 use protocols::planted;

@@ -8,7 +8,8 @@ use testimony_consensus::protocols;
 use testimony_consensus::replica::{Setup, StartError};
 use testimony_engine::{TargetInfo, span};
 
-use crate::{TargetError, TargetOptions};
+use crate::error::{NO_SUCH_SETTING, TargetError};
+use crate::options::TargetOptions;
 
 /// The one setting that is the clients': how long one waits for an answer before it repeats the
 /// request elsewhere.
@@ -39,7 +40,7 @@ impl Settings {
         for (name, value) in &options.settings {
             let bad = |reason| TargetError::bad_setting(&info.name, name, value, reason);
             let known = servers.get_mut(name);
-            let known = known.ok_or_else(|| bad("cannot be set, since there is no such setting"));
+            let known = known.ok_or_else(|| bad(NO_SUCH_SETTING));
             value.clone_into(known?);
         }
         let attempt = servers.remove(ATTEMPT_TIMEOUT).unwrap_or_default();

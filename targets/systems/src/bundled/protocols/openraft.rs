@@ -5,7 +5,8 @@ use testimony_engine::FaultKind::{KillAll, KillLeader, RollingRestart, TransferL
 use testimony_engine::{FaultKind, NemesisDraft, RunProfile, SpanRange, TargetInfo};
 
 use crate::bundled::{BundledTarget, of, settings};
-use crate::{TargetError, TargetOptions};
+use crate::error::TargetError;
+use crate::options::TargetOptions;
 
 /// The target's name on the command line.
 pub const NAME: &str = "openraft";

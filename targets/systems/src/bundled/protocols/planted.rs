@@ -3,7 +3,7 @@
 use testimony_consensus::bug::Bug;
 use testimony_engine::{BugInfo, FaultKind, NemesisDraft, RunProfile, SpanRange, TargetInfo};
 
-use crate::TargetError;
+use crate::error::TargetError;
 
 /// The bugs that can be planted in a target, each with what shows it.
 pub(crate) fn bugs(target: &str, profile: impl Fn(Bug) -> RunProfile) -> Vec<BugInfo> {

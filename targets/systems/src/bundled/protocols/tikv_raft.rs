@@ -22,7 +22,7 @@ mod tests {
 
     #[test]
     fn a_build_without_it_says_how_to_get_it() {
-        let said = crate::unknown(NAME).to_string();
+        let said = crate::registry::unknown(NAME).to_string();
         assert!(said.contains("--features tikv-raft"), "{said}");
     }
 }

@@ -1,0 +1,80 @@
+//! The reasons why a target cannot be built.
+
+use thiserror::Error;
+
+/// Why there is no such target.
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
+pub enum TargetError {
+    /// Nothing is called that.
+    #[error("no target is called `{name}`; there are {known}")]
+    UnknownTarget {
+        /// What was asked for.
+        name: String,
+        /// What there is.
+        known: String,
+    },
+    /// A bundled protocol cannot work with its mode or settings.
+    #[error("{target}: {reason}")]
+    Refused {
+        /// The target.
+        target: String,
+        /// What the protocol said.
+        reason: String,
+    },
+    /// The target has no such bug to plant.
+    #[error("no bug of {target} is called `{bug}`; there are {known}")]
+    UnknownBug {
+        /// The target.
+        target: String,
+        /// What was asked for.
+        bug: String,
+        /// What there is.
+        known: String,
+    },
+    /// The target's servers are not in this program.
+    #[error(
+        "{target} is not part of this build: `cargo run --release --features {feature}` has it"
+    )]
+    NotBuilt {
+        /// The target.
+        target: String,
+        /// The feature that has it built.
+        feature: &'static str,
+    },
+    /// The system is not on this machine.
+    #[error(
+        "{target} needs `{program}`, which is not installed: on Debian, apt-get install {package}"
+    )]
+    NotInstalled {
+        /// The target.
+        target: String,
+        /// The program that was looked for.
+        program: String,
+        /// The package that has it.
+        package: String,
+    },
+    /// The target has no such setting, or not with such a value.
+    #[error("setting `{name}` of {target}: {reason}")]
+    BadSetting {
+        /// The target.
+        target: String,
+        /// The setting.
+        name: String,
+        /// What is wrong with it.
+        reason: String,
+    },
+}
+
+impl TargetError {
+    /// A setting that is refused; `reason` goes on after the value.
+    pub(crate) fn bad_setting(target: &str, name: &str, value: &str, reason: &str) -> Self {
+        TargetError::BadSetting {
+            target: target.to_owned(),
+            name: name.to_owned(),
+            reason: format!("`{value}` {reason}"),
+        }
+    }
+}
+
+/// The reason for [`TargetError::bad_setting`] when the name is unknown.
+pub(crate) const NO_SUCH_SETTING: &str = "cannot be set, since there is no such setting";
