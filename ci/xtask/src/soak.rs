@@ -36,7 +36,7 @@ impl Soak {
             seed += batch.div_ceil(HISTORIES_EACH);
             let all = self.histories;
             say(&format!(
-                "{done} of {all} histories judged as by brute force; to go on: --from {seed}"
+                "{done} of {all} histories agree with brute force; to continue: --from {seed}"
             ));
         }
         Ok(())

@@ -206,7 +206,7 @@ pub(crate) mod seed {
 
         fn visit_str<E: Error>(self, text: &str) -> Result<u64, E> {
             text.parse()
-                .map_err(|_| E::custom(format!("`{text}` is no seed")))
+                .map_err(|_| E::custom(format!("`{text}` is not a seed: write a whole number")))
         }
     }
 }

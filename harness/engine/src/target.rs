@@ -174,7 +174,7 @@ pub enum AdminAction {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum AdminError {
     /// The system has no such operation.
-    #[error("{target} has no way to {what}")]
+    #[error("{target} cannot {what}")]
     Unsupported {
         /// The target.
         target: String,
@@ -194,7 +194,7 @@ pub enum AdminError {
         reason: String,
     },
     /// It may or may not have been carried out.
-    #[error("nobody knows whether it was carried out: {reason}")]
+    #[error("the outcome of the request is unknown: {reason}")]
     Uncertain {
         /// What is known.
         reason: String,

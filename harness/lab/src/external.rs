@@ -102,7 +102,7 @@ impl ExternalCluster {
 
     async fn begin(&self, injection: u64, action: &Action) -> Seen {
         let Action::Command { name, node } = action else {
-            return Err("in the external lab only commands of the user's break things".to_owned());
+            return Err("the external lab injects only the faults in [external.faults]".to_owned());
         };
         let fault = self.external.faults.get(name);
         let fault = fault.ok_or_else(|| format!("there is no [external.faults.{name}]"))?;
@@ -153,8 +153,8 @@ impl ExternalCluster {
         let late = |_| {
             let limit = limit.as_millis();
             Err(format!(
-                "`verify` did not show within {limit} ms that it is {what}; `verify_timeout` in \
-                 the scenario gives it longer"
+                "`verify` did not show within {limit} ms that the fault is {what}; increase \
+                 `verify_timeout` in the scenario"
             ))
         };
         timeout(limit, seeing).await.unwrap_or_else(late)
@@ -191,7 +191,7 @@ impl Venue for ExternalCluster {
             let Some((fault, node)) = self.active().get(&injection).cloned() else {
                 return Ok(None);
             };
-            let seen = self.bounded("undone", self.end(&fault, &node)).await;
+            let seen = self.bounded("healed", self.end(&fault, &node)).await;
             if seen.is_ok() {
                 self.active().remove(&injection);
             }
@@ -205,10 +205,10 @@ impl Venue for ExternalCluster {
             let left = self.active().clone();
             let mut remarks = Vec::new();
             for (fault, node) in left.into_values() {
-                let mended = self.bounded("undone", self.end(&fault, &node)).await;
+                let mended = self.bounded("healed", self.end(&fault, &node)).await;
                 if let Err(why) = mended {
                     let heal = self.filled(&fault.heal, &node).unwrap_or_default();
-                    remarks.push(format!("run `{heal}` by hand: {node} is not mended: {why}"));
+                    remarks.push(format!("run `{heal}` by hand: {node} is not healed: {why}"));
                 }
             }
             remarks

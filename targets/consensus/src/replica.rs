@@ -332,7 +332,9 @@ impl Setup {
     pub fn no_mode(&self) -> Result<(), StartError> {
         match &self.mode {
             None => Ok(()),
-            Some(mode) => Err(self.refuse(format!("there are no modes, not even `{mode}`"))),
+            Some(mode) => {
+                Err(self.refuse(format!("unknown mode `{mode}`: this protocol has no modes")))
+            }
         }
     }
 

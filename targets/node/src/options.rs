@@ -100,7 +100,7 @@ impl NodeOptions {
         let complain = |text: String| Err(NodeError::Options(text));
         let is_known = |node: &&NodeId| **node == self.id || self.peers.contains_key(node);
         if let Some(stranger) = self.nodes.iter().find(|node| !is_known(node)) {
-            return complain(format!("no address for {stranger}, which is to take part"));
+            return complain(format!("member {stranger} has no address"));
         }
         if self.peers.contains_key(&self.id) {
             return complain(format!("{} is listed as its own peer", self.id));

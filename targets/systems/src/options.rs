@@ -26,7 +26,7 @@ impl TargetOptions {
             Some(bug) => Err(TargetError::UnknownBug {
                 target: target.to_owned(),
                 bug: bug.clone(),
-                known: "none: it is what others wrote".to_owned(),
+                known: "none: third-party systems have no planted bugs".to_owned(),
             }),
         }
     }

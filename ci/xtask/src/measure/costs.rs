@@ -61,8 +61,8 @@ impl Costs {
     fn one_site(&self, folder: &Path) -> Result<String> {
         let mut table = format!(
             "### One site, {} each\n\n\
-             | protocol | nodes | messages | bytes | rounds | median | 99 of 100 | \
-             with deaths: median | 99 of 100 | elections | without a leader |\n\
+             | protocol | nodes | messages | bytes | rounds | median | p99 | \
+             with deaths: median | p99 | elections | without a leader |\n\
              |---|--:|--:|--:|--:|--:|--:|--:|--:|--:|--:|\n",
             self.time
         );
@@ -89,7 +89,7 @@ impl Costs {
         let mut table = format!(
             "### Three sites, {} each\n\n\
              | protocol | nodes | leader in | median for clients in a | in b | in c | \
-             99 of 100 in a | in b | in c |\n\
+             p99 in a | in b | in c |\n\
              |---|--:|---|--:|--:|--:|--:|--:|--:|\n",
             self.time
         );
@@ -153,7 +153,7 @@ impl Costs {
             words.join(" ")
         );
         let summary = fs::read_to_string(folder.join("latest").join("summary.json"))?;
-        let summary = serde_json::from_str(&summary).context("a summary is JSON")?;
+        let summary = serde_json::from_str(&summary).context("the run's summary is not JSON")?;
         Ok(Measured { nodes, summary })
     }
 }

@@ -123,7 +123,7 @@ fn a_program_that_does_not_speak_the_protocol_is_told_so() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let chatty = ["sh", "-c", "echo hello; exec cat > /dev/null"];
     run(folder.path(), &[], &chatty).exits_with(4).complains(&[
-        "does not keep to the protocol",
+        "violates the protocol",
         "line 1",
         "hello",
     ]);

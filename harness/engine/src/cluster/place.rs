@@ -20,7 +20,7 @@ pub enum ClientPlace {
 
 /// A word that names no place.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("clients are not `{word}`: they are outside or beside")]
+#[error("unknown place for clients `{word}`: use outside or beside")]
 pub struct UnknownPlace {
     word: String,
 }

@@ -86,10 +86,7 @@ pub enum FaultKind {
 
 /// A word that names no kind of fault.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error(
-    "no kind of fault is called `{word}`; there are {}",
-    FaultKind::names()
-)]
+#[error("unknown kind of fault `{word}`; choose from {}", FaultKind::names())]
 pub struct UnknownFaultKind {
     word: String,
 }

@@ -223,11 +223,11 @@ impl Condition {
         let (at, body) = (self.at.is_some(), self.body.is_some());
         match (at, self.is.is_some(), self.missing) {
             _ if !(100..1000).contains(&self.status) => {
-                Some(format!("{} is no HTTP status", self.status))
+                Some(format!("{} is not an HTTP status", self.status))
             }
             (true, false, false) => Some("`at` needs `is = ...` or `missing = true`".into()),
             (false, true, _) | (false, _, true) => Some("`is` and `missing` need `at`".into()),
-            (_, true, true) => Some("what `is` something is not `missing`".into()),
+            (_, true, true) => Some("`is` and `missing` exclude each other".into()),
             _ if at && body => Some("`at` and `body` exclude each other".into()),
             _ => None,
         }
@@ -317,8 +317,8 @@ impl<'de> Deserialize<'de> for Place {
                 Ok(Place::Pointer(pointer))
             }
             other => Err(D::Error::custom(format!(
-                "`{other}` is no place in an answer: write a JSON pointer such as \"/value\", or \
-                 \"body\" for all of it"
+                "`{other}` does not name a part of an answer: write a JSON pointer such as \
+                 \"/value\", or \"body\" for the whole body"
             ))),
         }
     }
@@ -341,7 +341,7 @@ impl<'de> Visitor<'de> for OneOrMore {
     }
 
     fn visit_i64<E: Error>(self, status: i64) -> Result<Vec<Condition>, E> {
-        let no_status = |_| E::custom(format!("{status} is no HTTP status"));
+        let no_status = |_| E::custom(format!("{status} is not an HTTP status"));
         let condition = Condition {
             status: u16::try_from(status).map_err(no_status)?,
             at: None,

@@ -221,8 +221,8 @@ impl Operation {
         });
         let error = serde_json::from_str::<serde::de::IgnoredAny>(&sample).err()?;
         Some(format!(
-            "the body is no JSON: {error} of `{sample}`; if it is meant to be something else, say \
-             what with headers = {{ content-type = \"...\" }}"
+            "the body is not JSON: {error} of `{sample}`; for another format, set headers = {{ \
+             content-type = \"...\" }}"
         ))
     }
 
@@ -239,11 +239,11 @@ impl Operation {
             self.method.is_empty() || !self.method.chars().all(|c| c.is_ascii_uppercase());
         match (missing, foreign) {
             (Some(word), _) => Some(format!("neither path nor body has {{{word}}}")),
-            (_, Some(word)) => Some(format!("{{{word}}} means nothing in this operation")),
+            (_, Some(word)) => Some(format!("{{{word}}} does not apply to this operation")),
             _ if !self.path.source().starts_with('/') => {
-                Some("the path begins with no slash".into())
+                Some("the path must begin with a slash".into())
             }
-            _ if no_method => Some(format!("`{}` is no HTTP method", self.method)),
+            _ if no_method => Some(format!("`{}` is not an HTTP method", self.method)),
             _ => None,
         }
     }
@@ -257,22 +257,22 @@ impl Operation {
         match rules {
             _ if self.ok.any.is_empty() => Some("`ok` lists no answer".into()),
             _ if rules.needs_value && self.value.is_none() => {
-                Some("`value` is missing: where the value is in the answer".into())
+                Some("`value` is missing: say where the answer holds the value".into())
             }
             _ if !rules.may_have_value && self.value.is_some() => {
-                Some("`value` means nothing in this operation".into())
+                Some("`value` does not apply to this operation".into())
             }
             _ if !rules.compares && self.actual.is_some() => {
-                Some("`actual` means nothing in this operation".into())
+                Some("`actual` does not apply to this operation".into())
             }
-            _ if rules.compares && self.no_match.any.is_empty() => {
-                Some("`no_match` is missing: how it shows that it did not match".into())
-            }
+            _ if rules.compares && self.no_match.any.is_empty() => Some(
+                "`no_match` is missing: list the answers that report a failed comparison".into(),
+            ),
             _ if !rules.compares && !self.no_match.any.is_empty() => {
-                Some("`no_match` means nothing in this operation".into())
+                Some("`no_match` does not apply to this operation".into())
             }
             _ if !rules.may_be_absent && !self.absent.any.is_empty() => {
-                Some("`absent` means nothing in this operation".into())
+                Some("`absent` does not apply to this operation".into())
             }
             _ => None,
         }

@@ -88,7 +88,7 @@ impl Endpoint {
     fn parse(text: &str) -> Result<Self, String> {
         if text.starts_with("https://") {
             return Err(format!(
-                "`{text}`: TLS is not spoken here; give an address that takes plain http"
+                "`{text}`: TLS is not supported; give a plain http address"
             ));
         }
         let url = text.trim_end_matches('/').to_owned();
@@ -97,7 +97,7 @@ impl Endpoint {
         let wrong_port = port.is_some_and(|port| port.parse::<u16>().is_err());
         if !text.starts_with(SCHEME) || endpoint.host().is_empty() || wrong_port {
             return Err(format!(
-                "`{text}` is no address of a node: write it as \"http://host:port\""
+                "`{text}` is not a node address: write it as \"http://host:port\""
             ));
         }
         Ok(endpoint)

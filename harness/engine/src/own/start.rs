@@ -110,7 +110,7 @@ fn command<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Template<InStart>>,
 fn path<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     let path = String::deserialize(from)?;
     let problem = match path.contains(['{', '}']) {
-        true => format!("{path:?} is asked for as it stands: there is nothing to put in braces"),
+        true => format!("{path:?} takes no placeholders: remove the braces"),
         false if path.starts_with('/') => return Ok(path),
         false => format!("a path begins with a slash: write \"/{path}\""),
     };

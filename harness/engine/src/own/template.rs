@@ -47,7 +47,7 @@ pub(super) enum InAnswer {}
 pub(super) enum InStatus {}
 
 impl Vocabulary for InStart {
-    const PLACE: &'static str = "what starts a node";
+    const PLACE: &'static str = "a node's start command";
     const WORDS: &'static [&'static str] = &[
         "node",
         "ip",
@@ -86,7 +86,7 @@ impl Vocabulary for InAnswer {
 }
 
 impl Vocabulary for InStatus {
-    const PLACE: &'static str = "a pointer into what a node says of itself";
+    const PLACE: &'static str = "a pointer into a node's status";
     const WORDS: &'static [&'static str] = &[];
 }
 
@@ -248,10 +248,13 @@ fn known<V: Vocabulary>(word: &str) -> Result<&'static str, String> {
     found.copied().ok_or_else(|| {
         let words: Vec<String> = V::WORDS.iter().map(|word| format!("{{{word}}}")).collect();
         let there_are = match words.is_empty() {
-            true => "nothing is put in there".to_owned(),
+            true => "it takes no placeholders".to_owned(),
             false => format!("there are {}", words.join(", ")),
         };
-        format!("{{{word}}} means nothing in {}; {there_are}", V::PLACE)
+        format!(
+            "{{{word}}} is not a placeholder of {}; {there_are}",
+            V::PLACE
+        )
     })
 }
 

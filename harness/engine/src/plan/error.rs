@@ -60,7 +60,7 @@ pub enum PlanError {
         function: String,
     },
     /// A listed operation cannot be called.
-    #[error("call {number} of the script cannot be made: {problem}")]
+    #[error("call {number} of the script is invalid: {problem}")]
     Call {
         /// Its place in the list, from 1.
         number: usize,
@@ -68,7 +68,10 @@ pub enum PlanError {
         problem: String,
     },
     /// The target's histories cannot be judged that way.
-    #[error("{target} cannot be judged as model `{model}`, which workload `{workload}` needs")]
+    #[error(
+        "{target} does not support model `{model}`, which workload `{workload}` needs: choose \
+         another workload"
+    )]
     Model {
         /// The target.
         target: String,
@@ -79,7 +82,7 @@ pub enum PlanError {
     },
     /// The target cannot be put under that kind of fault.
     #[error(
-        "{target} cannot be put under `{kind}` in the {lab} lab; there {}",
+        "{target} does not support the fault `{kind}` in the {lab} lab; there {}",
         known(known_words)
     )]
     Unsupported {
@@ -93,13 +96,16 @@ pub enum PlanError {
         known_words: Vec<String>,
     },
     /// Clients cannot be beside the nodes.
-    #[error("in the {lab} lab clients are beside no node: use --lab netns, or clients outside")]
+    #[error(
+        "the {lab} lab cannot place clients beside nodes: use --lab netns, or place clients \
+         outside"
+    )]
     NoPlace {
         /// Where it runs.
         lab: String,
     },
     /// The sites cannot be apart.
-    #[error("in the {lab} lab no site is far from another: use --lab sim, or no `site_delays`")]
+    #[error("the {lab} lab has no delays between sites: use --lab sim, or remove `site_delays`")]
     NoDistance {
         /// Where it runs.
         lab: String,
@@ -127,8 +133,8 @@ pub enum PlanError {
     },
     /// The workload has an operation that the user's system is not said to offer.
     #[error(
-        "workload `{workload}` makes `{function}`, which no [system.http.{function}] describes: \
-         describe it, or take it out of the mix"
+        "workload `{workload}` invokes `{function}`, but [system.http.{function}] is missing: add \
+         it, or remove the operation from the mix"
     )]
     Undescribed {
         /// The workload.

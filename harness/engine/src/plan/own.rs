@@ -28,7 +28,7 @@ impl Plan {
             ),
             (
                 external && starts,
-                "in the external lab nothing is started: remove [system.start]",
+                "the external lab starts no nodes: remove [system.start]",
             ),
             (
                 external && self.external.is_none(),
@@ -40,7 +40,8 @@ impl Plan {
             ),
             (
                 maelstrom && self.program.is_none(),
-                "give the program that is every node: `testimony run --lab maelstrom -- ./node.py`",
+                "name the program that the nodes run: `testimony run --lab maelstrom -- \
+                 ./node.py`",
             ),
             (
                 !maelstrom && self.program.is_some(),

@@ -135,7 +135,10 @@ impl Plan {
         let known = self.workload.name.functions();
         if call.client >= self.clients {
             let clients = self.clients;
-            return Some(format!("client {} is none of the {clients}", call.client));
+            return Some(format!(
+                "client {} does not exist; the plan has {clients}",
+                call.client
+            ));
         }
         if !self.node_names().contains(&call.node) {
             return Some(format!("there is no node {}", call.node));
@@ -144,7 +147,7 @@ impl Plan {
             return Some(format!("the workload has no operation `{}`", call.f));
         }
         let json = call.value.as_ref()?;
-        let problem = |_| format!("its value is no JSON: {json}");
+        let problem = |_| format!("its value is not JSON: {json}");
         Value::parse(json).err().map(problem)
     }
 }

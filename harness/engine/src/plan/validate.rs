@@ -83,7 +83,7 @@ impl Plan {
         let mut seen = BTreeSet::new();
         for injection in &self.injections {
             if injection.id == 0 || !seen.insert(injection.id) {
-                return Err(wrong(injection, "must have a number of its own, from 1"));
+                return Err(wrong(injection, "needs a unique id, 1 or higher"));
             }
         }
         Ok(())
@@ -92,12 +92,12 @@ impl Plan {
     fn check_injection(&self, injection: &PlannedInjection) -> Result<(), PlanError> {
         if injection.at.saturating_add(injection.duration) > self.time {
             let time = span::format(self.time);
-            let problem = format!("ends after the time of faults ({time}): make that longer");
+            let problem = format!("ends after the fault phase ({time}): increase `time`");
             return Err(wrong(injection, &problem));
         }
         if injection.fault.is_instant() != injection.duration.is_zero() {
             let problem = if injection.fault.is_instant() {
-                "is over at once: remove its duration"
+                "is instantaneous: remove its duration"
             } else {
                 "has no duration: give it one"
             };
@@ -129,7 +129,7 @@ fn check_workload(w: &WorkloadParams) -> Result<(), PlanError> {
     let lives = "a key must live for at least one operation";
     let percent = "a percentage is 0 to 100";
     let burst = "a burst has 1 to 1000 operations";
-    let back = "at most 100 reads look back at a key";
+    let back = "a key can be read back at most 100 times";
     let last = "each key must be read from 1 to 99 nodes";
     size("workload.keys", w.keys, 1..=KEYS_MAX, keys)?;
     size(
@@ -193,11 +193,11 @@ fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
     match workload.mix.total() - watched {
         0 => refuse(
             format!("only {}", watch.name()),
-            "nothing is ever updated: give another operation than that a weight",
+            "the mix has no update: give an update a weight",
         ),
         updates if updates == u64::from(weight(&Function::Remove)) => refuse(
             format!("only {} and remove", watch.name()),
-            "there is never anything to remove: give an operation that adds something a weight",
+            "the mix adds nothing to remove: give an operation that adds a value a weight",
         ),
         _ => Ok(()),
     }
@@ -213,9 +213,9 @@ fn watched_field(watch: &Function) -> &'static str {
 
 fn unwatched(watch: &Function) -> &'static str {
     match watch {
-        Function::Dequeue => "what is never taken out is never missed: give dequeue a weight",
-        Function::Acquire => "a lock that nobody wants is never wrong: give acquire a weight",
-        _ => "without reads nothing is ever noticed: give read a weight",
+        Function::Dequeue => "only a dequeue reveals a lost value: give dequeue a weight",
+        Function::Acquire => "only an acquire tests a lock: give acquire a weight",
+        _ => "only a read reveals a lost update: give read a weight",
     }
 }
 
@@ -233,11 +233,11 @@ fn check_fault(fault: &Fault) -> Result<(), &'static str> {
             Err("must have at least two groups")
         }
         Fault::OneWay { from, to } if from.is_empty() || to.is_empty() => {
-            Err("must have a node that is not heard and one that does not hear it")
+            Err("needs at least one sender and one receiver")
         }
         Fault::Ring { order } if order.len() < 4 => Err("needs a ring of at least four nodes"),
         Fault::Slow { delay, jitter, .. } if jitter > delay => {
-            Err("varies by more than its delay: a message cannot arrive before it was sent")
+            Err("has more jitter than delay: a message cannot arrive before it was sent")
         }
         Fault::Lossy { flaws, .. }
             if flaws.lost > 100 || flaws.doubled > 100 || flaws.late > 100 =>
@@ -245,12 +245,12 @@ fn check_fault(fault: &Fault) -> Result<(), &'static str> {
             Err("gives a percentage above 100")
         }
         Fault::Skew { drift_ppm, .. } if *drift_ppm <= -1_000_000 => {
-            Err("stops the clock: a drift is above -1000000 ppm")
+            Err("stops the clock: the drift must be above -1000000 ppm")
         }
         Fault::Throttle {
             bytes_per_second: 0,
             ..
-        } => Err("lets nothing pass: use a partition for that"),
+        } => Err("blocks all traffic: use a partition instead"),
         _ => Ok(()),
     }
 }
@@ -276,12 +276,12 @@ fn too_short(field: &'static str) -> PlanError {
     PlanError::Size {
         field,
         value: "0s".into(),
-        problem: "give it some time, for example 1s",
+        problem: "give a duration above zero, for example 1s",
     }
 }
 
 fn too_long(field: &'static str, value: Duration) -> PlanError {
-    let problem = "nothing in a plan may take longer than a week";
+    let problem = "a duration in a plan is at most one week";
     PlanError::Size {
         field,
         value: span::format(value),

@@ -419,7 +419,7 @@ fn two_injections_of_one_number_are_refused() {
     let error = refusal(&format!("injections = [{one}, {one}]"));
     assert_eq!(
         error,
-        "injection 3 (snapshot-now) must have a number of its own, from 1"
+        "injection 3 (snapshot-now) needs a unique id, 1 or higher"
     );
 }
 
@@ -452,9 +452,9 @@ fn what_is_never_taken_out_or_wanted_cannot_be_judged() {
         read: 1,
         ..Mix::default()
     };
-    assert!(refused(WorkloadKind::Queue, puts).contains("never taken out"));
-    assert!(refused(WorkloadKind::Queue, takes).contains("nothing is ever updated"));
-    assert!(refused(WorkloadKind::Lock, releases).contains("nobody wants"));
+    assert!(refused(WorkloadKind::Queue, puts).contains("only a dequeue reveals"));
+    assert!(refused(WorkloadKind::Queue, takes).contains("the mix has no update"));
+    assert!(refused(WorkloadKind::Lock, releases).contains("only an acquire tests"));
     assert!(refused(WorkloadKind::Set, releases).contains("release"));
-    assert!(refused(WorkloadKind::Log, reads).contains("nothing is ever updated"));
+    assert!(refused(WorkloadKind::Log, reads).contains("the mix has no update"));
 }

@@ -98,7 +98,7 @@ fn calls_that_cannot_be_made_are_refused() {
         let text = listed(vec![call]).to_toml();
         let error = Plan::from_toml(&text).unwrap_err().to_string();
         assert!(
-            error.starts_with("call 1 of the script cannot be made"),
+            error.starts_with("call 1 of the script is invalid"),
             "{error}"
         );
     }

@@ -77,7 +77,7 @@ impl Equipment {
     pub(crate) fn put_away(&self, keep: bool) {
         for (node, disk) in &self.disks {
             if let Err(error) = disk.put_away(keep) {
-                tracing::warn!(%node, %error, "the disk could not be put away");
+                tracing::warn!(%node, %error, "cannot unmount the disk or keep its data");
             }
         }
     }

@@ -40,7 +40,7 @@ pub(crate) struct Faults {
 }
 
 /// Told of an action that no plan for this lab has.
-const IMPOSSIBLE: &str = "this lab cannot do it";
+const IMPOSSIBLE: &str = "this lab does not support the fault";
 
 #[derive(Debug)]
 struct Active {
@@ -79,7 +79,7 @@ impl Faults {
     pub(crate) async fn inject(&self, injection: u64, action: &Action) -> Seen {
         within(
             self.verify_timeout,
-            "to be seen in effect",
+            "to verify the fault",
             self.begin(injection, action),
         )
         .await
@@ -96,7 +96,7 @@ impl Faults {
         };
         let seen = within(
             self.verify_timeout,
-            "to be seen healed",
+            "to verify the heal",
             self.end(injection, &action),
         )
         .await;

@@ -44,7 +44,7 @@ fn who_does_not_reach_the_cluster_is_sent_to_the_scenario_and_not_to_its_output(
     });
     let text = error.to_string();
     assert!(
-        text.contains("(n1 does not answer); [external.nodes]"),
+        text.contains("(n1 does not answer); check the addresses in [external.nodes]"),
         "{text}"
     );
     assert!(!text.contains("runs/1"), "{text}");

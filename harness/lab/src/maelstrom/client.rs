@@ -83,7 +83,7 @@ impl MaelstromClient {
         match ending(call, &reply.body) {
             Some(ending) => ending,
             None => {
-                let problem = format!("this is no reply to `{}`", call.f);
+                let problem = format!("this is not a reply to `{}`", call.f);
                 let error = LabError::Protocol {
                     node: reply.src.as_str().into(),
                     place: String::new(),

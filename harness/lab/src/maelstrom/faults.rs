@@ -37,7 +37,7 @@ impl Cluster {
         }
         within(
             self.verify_timeout,
-            "to be seen in effect",
+            "to verify the fault",
             self.begin(action),
         )
         .await
@@ -53,7 +53,7 @@ impl Cluster {
             return Ok(None);
         };
         let mending = self.end(&action);
-        let seen = within(self.verify_timeout, "to be seen healed", mending).await;
+        let seen = within(self.verify_timeout, "to verify the heal", mending).await;
         if seen.is_ok() {
             self.active().remove(&injection);
         }
@@ -90,7 +90,7 @@ impl Cluster {
                 })
                 .await
             }
-            _ => Err("this lab cannot do this".to_owned()),
+            _ => Err("this lab does not support the fault".to_owned()),
         }
     }
 

@@ -57,9 +57,9 @@ enum Addressee {
 /// No node, client or service has the name at one end of a message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unknown {
-    #[error("it is for {0}, whom nobody knows")]
+    #[error("the destination {0} is unknown")]
     Addressee(String),
-    #[error("it is by {0}, whom nobody knows")]
+    #[error("the source {0} is unknown")]
     Sender(String),
 }
 

@@ -82,7 +82,7 @@ impl Node {
         let mut started = spawner.start(self.command()?).await?;
         let pipes = started.pipes.take();
         let child = Arc::new(Child::new(started)?);
-        let pipes = pipes.ok_or_else(|| io::Error::other("it has no standard streams"))?;
+        let pipes = pipes.ok_or_else(|| io::Error::other("the process has no standard streams"))?;
         let Pipes { stdin, stdout } = pipes;
         let (lines, inbox) = mpsc::unbounded_channel();
         let (is_ready, ready) = watch::channel(false);
@@ -215,7 +215,7 @@ impl Node {
         let present = self.present();
         let child = present.as_ref().map(|present| Arc::clone(&present.child));
         let living = child.filter(|child| !child.has_ended());
-        living.ok_or_else(|| io::Error::other("it does not run"))
+        living.ok_or_else(|| io::Error::other("the node is not running"))
     }
 
     fn present(&self) -> MutexGuard<'_, Option<Present>> {
@@ -323,7 +323,7 @@ impl Reader {
                 Ok(())
             }
             other if message.in_reply_to() == Some(INIT) => Err(format!(
-                "`init` is answered with `init_ok`, not with `{other}`"
+                "the reply to `init` must be `init_ok`, not `{other}`"
             )),
             _ => Ok(()),
         }

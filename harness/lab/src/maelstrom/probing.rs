@@ -48,7 +48,7 @@ impl Cluster {
                 "probes took {} ms or more",
                 least.as_millis()
             ))),
-            None => Err("it cannot be seen: every link that it slows is cut".to_owned()),
+            None => Err("cannot verify the fault: all its links are cut".to_owned()),
         }
     }
 
@@ -82,13 +82,13 @@ impl Cluster {
     pub(super) async fn see_flaws(&self, links: &BTreeSet<Link>, flaws: Flaws) -> Seen {
         let (loses, doubles) = (flaws.lost + flaws.late > 0, flaws.doubled > 0);
         if !loses && !doubles {
-            return Err("it asks for no flaw at all".to_owned());
+            return Err("the fault neither loses, duplicates nor delays messages".to_owned());
         }
         let (mut sent, mut missing, mut doubled) = (0, 0, 0);
         while (loses && missing == 0) || (doubles && doubled == 0) {
             let open: Vec<&Link> = self.open(links).collect();
             if open.is_empty() {
-                return Err("it cannot be seen: all its links are cut".to_owned());
+                return Err("cannot verify the fault: all its links are cut".to_owned());
             }
             let volley = open
                 .iter()
@@ -117,11 +117,11 @@ impl Cluster {
         for (link, mut probe) in probes {
             if probe.arrived() > 0 {
                 return Err(format!(
-                    "{link} passed what was under way when it was reset"
+                    "{link} delivered a message that was in flight during the reset"
                 ));
             }
         }
-        Ok(Some("what was under way is lost".to_owned()))
+        Ok(Some("messages in flight were lost".to_owned()))
     }
 
     /// Seen when a probe has crossed each link, but for those that another injection cuts, or

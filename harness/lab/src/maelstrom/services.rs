@@ -62,7 +62,7 @@ impl Services {
                 json!({ "type": "ts_ok", "ts": stamp })
             }
             other => {
-                let text = format!("{other} is not offered, or does not understand this");
+                let text = format!("{other} is not a service, or does not support this request");
                 error(NOT_SUPPORTED, &text)
             }
         };
@@ -106,7 +106,7 @@ impl Store {
     fn consider(&self, request: &Map<String, Json>, as_of: u64) -> (Json, Option<Change>) {
         let part = |name: &str| request.get(name).cloned();
         let Some(key) = part("key").map(|key| key.to_string()) else {
-            return (error(MALFORMED, "a request has a `key`"), None);
+            return (error(MALFORMED, "the request needs a `key`"), None);
         };
         let actual = self.read(&key, as_of);
         let put = |value: Json| (actual.as_ref() != Some(&value)).then_some((key, value));
@@ -132,7 +132,10 @@ impl Store {
                 (error(MALFORMED, "a part of the request is missing"), None)
             }
             _ => (
-                error(NOT_SUPPORTED, "there are `read`, `write` and `cas`"),
+                error(
+                    NOT_SUPPORTED,
+                    "the service supports only `read`, `write` and `cas`",
+                ),
                 None,
             ),
         }

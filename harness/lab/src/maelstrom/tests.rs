@@ -184,7 +184,7 @@ async fn a_node_that_writes_no_message_is_named_with_its_line() {
         ("hello", "line 1"),
         (
             "{\"src\":\"n9\",\"dest\":\"n1\",\"body\":{\"type\":\"x\"}}",
-            "by n9",
+            "the source n9",
         ),
         ("{\"src\":\"n1\",\"dest\":\"n1\",\"body\":7}", "on one line"),
         (
@@ -203,7 +203,7 @@ async fn a_node_that_writes_no_message_is_named_with_its_line() {
                 .unwrap()
                 .unwrap();
             told = error.to_string();
-            assert!(told.contains("does not keep to the protocol"), "{told}");
+            assert!(told.contains("violates the protocol"), "{told}");
         }
     }
 }

@@ -68,7 +68,7 @@ pub fn is_right(process: u32) -> Result<bool, ClockError> {
 
 async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
     if !cfg!(target_arch = "x86_64") {
-        return Err(impossible(process, "this is made for x86-64 only"));
+        return Err(impossible(process, "clock faults need x86-64"));
     }
     let at = |process| move |source| ClockError::Process { process, source };
     let pristine = Vdso::pristine().map_err(at(process))?;
@@ -82,7 +82,7 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
         let memory = Memory::open(member).map_err(at(member))?;
         let place = memory.vdso().map_err(at(member))?;
         let own = place.filter(|place| place.length == pristine.length());
-        let own = own.ok_or_else(|| impossible(member, "its vDSO is not that of this program"))?;
+        let own = own.ok_or_else(|| impossible(member, "its vDSO differs from Testimony's"))?;
         let done = match skew {
             // Who has only just begun is searched while it stands still.
             Some(_)

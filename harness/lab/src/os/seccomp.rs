@@ -45,7 +45,7 @@ const RETURN: u16 = 0x06;
 /// If the kernel has no such thing, or standard input is no Unix socket.
 pub fn announce_saves() -> io::Result<()> {
     let machine = MACHINE.ok_or_else(|| {
-        io::Error::other("which calls save is known for x86-64 and 64-bit ARM only")
+        io::Error::other("the lab intercepts saves only on x86-64 and 64-bit ARM")
     })?;
     rustix::thread::set_no_new_privs(true)?;
     let listener = kernel::listen_to_calls(&program(machine)?)?;

@@ -357,9 +357,7 @@ fn words(status: &ClusterStatus) -> String {
     let nodes: Vec<String> = status.nodes.iter().map(describe).collect();
     let leaderless = status.leader().is_none() && status.nodes.values().all(|node| node.alive);
     let hint = match leaderless {
-        true => {
-            "; none says that it leads: of a system of your own, [system.leader] tells how one does"
-        }
+        true => "; no node reports that it leads: for a system of your own, check [system.leader]",
         false => "",
     };
     nodes.join(", ") + hint

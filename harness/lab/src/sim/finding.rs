@@ -98,7 +98,7 @@ pub struct Traffic {
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SimError {
     /// There is no such core.
-    #[error("{0} cannot be simulated: its nodes are programs of others; use `--lab process`")]
+    #[error("{0} cannot be simulated: its nodes are third-party programs; use `--lab process`")]
     UnknownTarget(String),
     /// There is no such mistake to plant.
     #[error("there is no bug `{0}` to plant")]
@@ -107,13 +107,13 @@ pub enum SimError {
     #[error(transparent)]
     Start(#[from] StartError),
     /// The cluster never served.
-    #[error("no node led within {0} of virtual time, and without any fault")]
+    #[error("the cluster elected no leader within {0} of virtual time, before any fault")]
     NotServing(Nanos),
     /// The recording broke.
     #[error("the recording cannot be written: {0}")]
     Recording(String),
     /// It never ends.
-    #[error("the simulation has not ended after {0} events: messages beget messages without end")]
+    #[error("the simulation has not ended after {0} events: check the protocol for a message loop")]
     Endless(u64),
 }
 

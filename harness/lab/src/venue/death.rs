@@ -133,7 +133,7 @@ pub(crate) async fn watch(
         return;
     };
     if may_end.load(Ordering::SeqCst) {
-        tracing::info!(%node, %exit, "ended by itself, as it may");
+        tracing::info!(%node, %exit, "exited, which the fault allows");
     } else if !child.expected_to_end() {
         let stderr = tail(&stderr).unwrap_or_else(|error| format!("(cannot be read: {error})"));
         tracing::warn!(%node, %exit, "ended by itself");

@@ -24,10 +24,10 @@ pub enum LabError {
     #[error("cannot set up the nodes' network: {0}")]
     Network(#[source] io::Error),
     /// Something that the plan's faults need is not there.
-    #[error("cannot make ready what the plan's faults need: {0}")]
+    #[error("cannot prepare the plan's faults: {0}")]
     Equipment(#[source] io::Error),
     /// The plan does not say where the cluster is that already runs.
-    #[error("the plan has no [external]: it names the nodes of the cluster that already runs")]
+    #[error("the plan has no [external]: list the nodes of the running cluster there")]
     NoCluster,
     /// A node's process cannot be started.
     #[error("cannot start {node}: {source}")]
@@ -55,8 +55,8 @@ pub enum LabError {
     },
     /// The cluster that already runs never served.
     #[error(
-        "the cluster did not serve within {} s ({seen}); [external.nodes] says where it is, and \
-         [system.ready] what it answers then",
+        "the cluster did not serve within {} s ({seen}); check the addresses in [external.nodes] \
+         and the request in [system.ready]",
         waited.as_secs()
     )]
     OutOfReach {
@@ -66,10 +66,10 @@ pub enum LabError {
         seen: String,
     },
     /// What clients need could not be made.
-    #[error("the cluster serves, but what clients need could not be made: {0}")]
+    #[error("the cluster serves, but the set-up for its clients failed: {0}")]
     SetUp(String),
     /// A node does not keep to the protocol that it is spoken to in.
-    #[error("{node} does not keep to the protocol{place}: {problem}: {text}")]
+    #[error("{node} violates the protocol{place}: {problem}: {text}")]
     Protocol {
         /// The node.
         node: NodeName,

@@ -11,7 +11,7 @@ pub struct NodeId(pub u64);
 
 /// What is not the name of a node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{0}` names no node: write n1, n2, ...")]
+#[error("`{0}` is not a node name: write n1, n2, ...")]
 pub struct MalformedNodeId(String);
 
 impl fmt::Display for NodeId {

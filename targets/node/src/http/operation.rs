@@ -107,7 +107,7 @@ fn some(value: Option<Value>) -> Result<Value, Malformed> {
 
 fn cas(key: String, value: Value) -> Result<Command, Malformed> {
     let Ok([old, new]) = serde_json::from_value::<[Value; 2]>(value) else {
-        return malformed("the value of a cas is [old, new]");
+        return malformed("the value of a cas must be [old, new]");
     };
     Ok(Command::Cas {
         key,
@@ -122,14 +122,14 @@ fn append(key: String, value: &Value) -> Result<Command, Malformed> {
             key,
             value: text.to_owned(),
         }),
-        None => malformed("the value of an append is a string"),
+        None => malformed("the value of an append must be a string"),
     }
 }
 
 fn add(key: String, value: &Value) -> Result<Command, Malformed> {
     match value.as_i64() {
         Some(amount) => Ok(Command::Add { key, amount }),
-        None => malformed("the value of an add is a whole number"),
+        None => malformed("the value of an add must be a whole number"),
     }
 }
 

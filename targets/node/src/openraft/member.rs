@@ -81,7 +81,7 @@ impl Member {
             Request::Query(query) => self.query(&query).await,
             Request::Snapshot => self.snapshot().await,
             Request::Transfer(_) => {
-                Reply::Refused("openraft 0.9 hands leadership over to nobody".to_owned())
+                Reply::Refused("openraft 0.9 cannot transfer leadership".to_owned())
             }
             _ if !self.leads() => self.not_leader(),
             Request::OpenSession => self.update(Update::Open { session: 0 }).await,

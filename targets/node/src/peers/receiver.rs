@@ -131,7 +131,7 @@ impl<M: Send + 'static> Receiver<M> {
         let known = self.received.contains_key(&from);
         if to != self.me || version != VERSION || !known {
             tracing::warn!(%from, %to, version, "refused a connection: wrong node or version");
-            return Err(invalid("a hello of or to somebody else"));
+            return Err(invalid("the hello names another node"));
         }
         Ok(from)
     }

@@ -46,13 +46,15 @@ pub(crate) struct Corruption {
 /// Why a log cannot be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Reason {
-    #[error("{damage}, but whole records follow at byte {next}, so this is no interrupted write")]
+    #[error(
+        "{damage}, but whole records follow at byte {next}, so this is not an interrupted write"
+    )]
     Damaged { damage: Damage, next: usize },
     #[error("{0}, but the first record was whole before the file got its name")]
     First(Damage),
     #[error("written in format {0}, which this version does not read")]
     Format(u32),
-    #[error("the checksum fits, but the content is not understood: {0}")]
+    #[error("the checksum matches, but the content is malformed: {0}")]
     Content(String),
 }
 

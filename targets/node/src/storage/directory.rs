@@ -46,7 +46,7 @@ impl Identity {
             tracing::warn!(
                 ?stored,
                 ?given,
-                "the nodes given are not those of the data; ignored"
+                "ignored the given members: the data directory lists others"
             );
         }
         Ok(())

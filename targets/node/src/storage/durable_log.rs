@@ -194,7 +194,7 @@ where
         recover::<D>(&bytes).map_err(|found| corrupt(found.offset, found.reason.to_string()))?;
     if (base.id, base.generation) != (id, generation) {
         let (id, generation) = (base.id, base.generation);
-        let reason = format!("it says that it is generation {generation} of {id}");
+        let reason = format!("its header names generation {generation} of {id}");
         return Err(corrupt(0, reason));
     }
     if let Some(damage) = torn {

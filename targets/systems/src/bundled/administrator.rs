@@ -40,7 +40,7 @@ pub(crate) async fn carry_out(
             return Ok(());
         }
     }
-    let reason = format!("its effect did not show within {} s", SHOWING.as_secs());
+    let reason = format!("the request had no effect within {} s", SHOWING.as_secs());
     Err(AdminError::Uncertain { reason })
 }
 

@@ -150,7 +150,7 @@ impl Exchange {
                 status: 200,
                 body: None,
                 ..
-            })) => Err((Mishap::not_understood("the answer is no JSON"), None)),
+            })) => Err((Mishap::not_understood("the answer is not JSON"), None)),
             Ok(Ok(Heard {
                 status,
                 place,

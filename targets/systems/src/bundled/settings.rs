@@ -44,7 +44,7 @@ impl Settings {
             value.clone_into(known?);
         }
         let attempt = servers.remove(ATTEMPT_TIMEOUT).unwrap_or_default();
-        let no_span = "is no span of time";
+        let no_span = "is not a span of time, such as 2.5s or 150ms";
         let bad = |_| TargetError::bad_setting(&info.name, ATTEMPT_TIMEOUT, &attempt, no_span);
         let setup = Setup {
             mode: options.mode.clone(),

@@ -12,7 +12,7 @@ pub(crate) fn joined(old: Option<&Value>, more: &Value) -> Result<Value, Mishap>
     match (old, more) {
         (None, Value::Str(more)) => Ok(Value::str(more)),
         (Some(Value::Str(old)), Value::Str(more)) => Ok(Value::str(&format!("{old}{more}"))),
-        _ => Err(wrong("only texts are appended to texts")),
+        _ => Err(wrong("an append needs two strings")),
     }
 }
 
@@ -25,7 +25,7 @@ pub(crate) fn sum(old: Option<&Value>, by: &Value) -> Result<Value, Mishap> {
         (Value::Int(old), Value::Int(by)) => old.checked_add(*by),
         _ => None,
     };
-    let wrong = || wrong("only whole numbers are added, up to 64 bits");
+    let wrong = || wrong("an add needs whole numbers of at most 64 bits");
     sum.map(Value::Int).ok_or_else(wrong)
 }
 

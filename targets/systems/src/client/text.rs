@@ -13,7 +13,7 @@ pub(crate) fn encode(value: &Value) -> Result<String, String> {
     let text = match value {
         Value::Int(number) => number.to_string(),
         Value::Str(text) => text.to_string(),
-        _ => return Err(format!("{value} has no place in a store of texts")),
+        _ => return Err(format!("{value} cannot be stored as text")),
     };
     if decode(&text) == *value {
         Ok(text)

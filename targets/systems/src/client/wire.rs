@@ -54,7 +54,7 @@ impl Wire {
                 return Ok(message);
             }
             if self.heard.len() > ANSWER_MAX {
-                return Err(Nonsense("an answer without end").into());
+                return Err(Nonsense("an oversized answer").into());
             }
             if self.stream.read_buf(&mut self.heard).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());

@@ -43,7 +43,7 @@ pub(crate) fn answer(
         Function::Add => match told.transpose()? {
             None => Ok(Answer::default()),
             Some(sum @ Value::Int(_)) => Ok(result(sum)),
-            Some(other) => Err(format!("the value in the answer is {other}, no number")),
+            Some(other) => Err(format!("the value in the answer is {other}, not a number")),
         },
         _ => Ok(Answer::default()),
     }
@@ -67,7 +67,7 @@ fn read(
         Value::Null if model == Model::Counter => Ok(Value::Int(0)),
         Value::Int(_) => Ok(value),
         other if model == Model::Counter => {
-            Err(format!("the value in the answer is {other}, no number"))
+            Err(format!("the value in the answer is {other}, not a number"))
         }
         value => Ok(value),
     }

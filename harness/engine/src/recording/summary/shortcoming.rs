@@ -248,19 +248,19 @@ impl fmt::Display for Shortcoming {
             }
             Shortcoming::Misread { function, first } => write!(
                 f,
-                "answers to `{function}` were not understood ({first}): mend the pointer in \
-                 [system.http.{function}], or list there what such an answer means"
+                "answers to `{function}` were not understood ({first}): fix the pointer in \
+                 [system.http.{function}], or list such an answer there"
             ),
             Shortcoming::FewCompleted { completed, needed } => write!(
                 f,
                 "only {} completed, at least {needed} are needed: give the run more --time or \
-                 --clients, or look into the nodes' output for why they do not answer",
+                 --clients, or check the nodes' output for errors",
                 were(*completed, "operation")
             ),
             Shortcoming::FunctionMissing { function, expected } => write!(
                 f,
-                "no `{function}` was completed, about {expected} were to be expected: see in \
-                 history.jsonl why they fail, or take `{function}` out of the mix"
+                "no `{function}` completed, about {expected} were expected: check the errors in \
+                 history.jsonl, or remove `{function}` from the mix"
             ),
             Shortcoming::NoCasSwapped { completed } => write!(
                 f,
@@ -268,37 +268,37 @@ impl fmt::Display for Shortcoming {
                  that the client reports `actual`, or use more keys"
             ),
             Shortcoming::NothingDuringFaults => f.write_str(
-                "no operation was completed while faults were at work: use milder faults \
-                 (--nemesis), longer gaps between them, or a longer --time",
+                "no operation completed while faults were active: use milder faults (--nemesis), \
+                 longer gaps between them, or a longer --time",
             ),
             Shortcoming::NoFaultTookEffect { planned } => write!(
                 f,
-                "{} seen to take effect: see injections.jsonl for why, or run with --nemesis none \
-                 if no faults are wanted",
+                "{} verified: injections.jsonl gives the reasons; to run without faults, use \
+                 --nemesis none",
                 none_was(*planned)
             ),
             Shortcoming::FewFaultsTookEffect { planned, verified } => write!(
                 f,
-                "only {verified} of {planned} planned faults were seen to take effect, at least \
-                 half are needed: see injections.jsonl for why, or choose others with --nemesis"
+                "only {verified} of {planned} planned faults were verified, at least half are \
+                 needed: check the reasons in injections.jsonl, or choose other faults with \
+                 --nemesis"
             ),
             Shortcoming::HealFailed { count } => write!(
                 f,
-                "{} not seen to be undone, so the end of the run was not fault-free: see \
-                 injections.jsonl and the output of the nodes concerned",
+                "{} not verified as healed, so the end of the run was not fault-free: check \
+                 injections.jsonl and the nodes' output",
                 were(*count, "fault")
             ),
             Shortcoming::NotRecovered { silent } => write!(
                 f,
-                "after the last heal no update was completed through {}, and reads alone do not \
-                 show that a node serves: look into the nodes' output, or give the cluster longer \
-                 with `recovery` in the plan",
+                "after the last heal no update completed through {}, and reads alone do not show \
+                 that a node serves: check the nodes' output, or increase `recovery` in the plan",
                 silent.join(", ")
             ),
             Shortcoming::FinalReadsMissing { keys, missing } => write!(
                 f,
-                "{} of {} not read at the end ({}), so what was lost there was not noticed: give \
-                 the reads longer with `final_reads` in the plan",
+                "{} of {} not read at the end ({}), so lost updates could go unnoticed: increase \
+                 `final_reads` in the plan",
                 missing.len(),
                 were(*keys, "key"),
                 some(missing)
@@ -307,13 +307,13 @@ impl fmt::Display for Shortcoming {
     }
 }
 
-const UNFINISHED: &str = "the run did not come to its end, so its final reads are missing: run it \
-    again without interrupting it twice, or look into the nodes' output for why it stopped";
+const UNFINISHED: &str = "the run did not finish, so its final reads are missing: run it again without interrupting it \
+     twice, or check the nodes' output for errors";
 
 fn nothing(invoked: u64, worked: Duration) -> String {
     format!(
-        "none of {} was completed in {} without faults, so the run ended there: mend what the \
-         errors say, or give a cluster that is slow to begin a longer `warm_up`",
+        "none of {} completed in {} without faults, so the run stopped: fix the errors, or \
+         increase `warm_up` if the cluster starts slowly",
         counted(invoked, "operation"),
         span::format(Duration::from_secs(worked.as_secs()))
     )
@@ -331,8 +331,8 @@ fn interrupted(worked: Duration, left_out: Duration, faults: u64) -> String {
         _ => format!(", and {} had not begun", counted(faults, "planned fault")),
     };
     format!(
-        "the run was interrupted after {} under load, {} before its time{not_begun}: run it again \
-         to its end, or plan a shorter one with --time",
+        "the run was interrupted after {} under load, {} early{not_begun}: let it finish, or plan \
+         a shorter run with --time",
         rounded(worked),
         rounded(left_out)
     )

@@ -84,7 +84,7 @@ impl Faults {
     async fn skew_one(&self, node: &NodeName, process: u32, skew: Skew) -> Result<(), String> {
         let _turn = self.turn(node).await;
         if !has_become_its_program(process).map_err(|error| error.to_string())? {
-            return Err("its program has not begun".to_owned());
+            return Err("the node's program has not started".to_owned());
         }
         let changed = clocks::skew(process, skew).await;
         changed.map(|_| ()).map_err(|error| error.to_string())

@@ -24,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(1);
 /// Seen in effect when a save of every node is late. A node that saves nothing has no slow disk.
 pub(super) async fn slow(site: &Site, nodes: &BTreeSet<NodeName>, delay: Duration) -> Seen {
     decide(site, nodes, Saves::Late(delay), |counts| counts.delayed).await?;
-    Ok(Some("a save of every node was late".to_owned()))
+    Ok(Some("a save was delayed on every node".to_owned()))
 }
 
 /// Seen when the next save of every node is not late; a node that saves nothing for a while has
@@ -41,7 +41,7 @@ pub(super) async fn hasten(site: &Site, nodes: &BTreeSet<NodeName>) -> Seen {
         match supervisor.counts(node).delayed - before.delayed {
             0 => Ok(()),
             count => Err(format!(
-                "{count} saves of {node} were late although it is mended"
+                "{count} saves of {node} were delayed after the heal"
             )),
         }
     })
@@ -58,9 +58,9 @@ pub(super) async fn fail(site: &Site, nodes: &BTreeSet<NodeName>) -> Seen {
         sleep(LOOK_INTERVAL).await;
     }
     let said = match goes_on().count() {
-        0 => "a save of every node failed, and they ended".to_owned(),
+        0 => "a save failed on every node, and the nodes exited".to_owned(),
         count => format!(
-            "a save of every node failed; {count} of {} went on",
+            "a save failed on every node; {count} of {} kept running",
             nodes.len()
         ),
     };
@@ -135,7 +135,7 @@ impl Faults {
             let complained = self.has_complained(injection, action, node);
             let fate = outlived(site, node).await.map_err(said)?;
             let fate = match complained {
-                true => format!("says that it met that, and {fate}"),
+                true => format!("logged the disk error, and {fate}"),
                 false => fate.to_owned(),
             };
             if let Some(active) = self.active().get_mut(&injection) {
@@ -175,7 +175,7 @@ async fn outlived(site: &Site, node: &NodeName) -> std::io::Result<&'static str>
     if site.nodes.is_running(node) {
         site.nodes.kill(node).await?;
     }
-    Ok("did not answer any more")
+    Ok("stopped answering")
 }
 
 /// How often each node has written what the system says of such a disk. Nothing for other faults.
@@ -214,7 +214,7 @@ fn supervisor(site: &Site, node: &NodeName) -> Result<std::sync::Arc<Supervisor>
         .equipment
         .supervisor(node)
         .map(|(supervisor, _)| supervisor);
-    found.ok_or_else(|| format!("nobody decides on the saves of {node}"))
+    found.ok_or_else(|| format!("the lab does not intercept the saves of {node}"))
 }
 
 fn disk<'a>(site: &'a Site, node: &NodeName) -> Result<&'a SmallDisk, String> {

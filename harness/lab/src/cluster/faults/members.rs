@@ -50,7 +50,7 @@ pub(super) async fn transfer(site: &Site, to: &NodeName) -> Seen {
     }
     let role = seen.and_then(|status| status.role);
     Err(format!(
-        "{to} was to lead, but is {role:?} right after the transfer"
+        "{to} should lead, but is {role:?} right after the transfer"
     ))
 }
 

@@ -15,8 +15,8 @@ use crate::os::together::{join_all, try_join_all};
 use crate::venue::verification::Seen;
 
 /// What is said of links that nobody uses.
-const UNUSED: &str = "no node has connected to another over the links of this lab, so it does nothing: let nodes reach \
-     each other at the addresses in `{peers}`, or use --lab netns";
+const UNUSED: &str = "no node has connected to another over the links of this lab, so the fault has no effect: let \
+     nodes reach each other at the addresses in `{peers}`, or use --lab netns";
 /// How long a cut is watched at its start. On a link that passes, a byte takes far less.
 const CUT_WATCH: Duration = Duration::from_millis(30);
 /// How long a byte may take on a link that is mended, apart from what others still do to the link.
@@ -108,7 +108,7 @@ impl Faults {
         let probes = probes(proxies, links).await?;
         self.reshape(proxies, links)?;
         if probes.is_empty() {
-            return Err("it cannot be seen: every link that it slows is cut".to_owned());
+            return Err("cannot verify the fault: all its links are cut".to_owned());
         }
         let measures = probes
             .into_iter()
@@ -190,7 +190,7 @@ impl Faults {
                 .map_err(|error| error.to_string())?,
         };
         let Some(mut probe) = probe else {
-            let refused = || format!("{link} takes no connections although it is mended");
+            let refused = || format!("{link} accepts no connections after the heal");
             return is_cut().then_some(()).ok_or_else(refused);
         };
         let slowness = self.shape_of(link);
@@ -198,7 +198,7 @@ impl Faults {
         match probe.hear(1, deadline).await {
             Some(_) => Ok(()),
             None if is_cut() => Ok(()),
-            None => Err(format!("{link} does not pass a byte although it is mended")),
+            None => Err(format!("{link} passes no bytes after the heal")),
         }
     }
 }

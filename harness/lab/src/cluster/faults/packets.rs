@@ -112,9 +112,7 @@ impl Faults {
 async fn passes(network: &Network, link: &Link) -> Result<(), String> {
     match network.passes(link, PASS_DEADLINE).await {
         Ok(true) => Ok(()),
-        Ok(false) => Err(format!(
-            "{link} does not pass a packet although it is mended"
-        )),
+        Ok(false) => Err(format!("{link} passes no packets after the heal")),
         Err(error) => Err(format!("{link}: {error}")),
     }
 }

@@ -24,7 +24,7 @@ pub(super) async fn kill(site: &Site, nodes: &BTreeSet<NodeName>) -> Seen {
             return Ok(());
         }
         Err(format!(
-            "{node} was killed, yet somebody accepts connections in its place"
+            "{node} was killed, but another process accepts connections on its port"
         ))
     })
     .await

@@ -76,7 +76,7 @@ impl Faults {
         self.retreat(network, links)?;
         let open: Vec<&Link> = links.iter().filter(|link| !self.is_cut(link)).collect();
         if open.is_empty() {
-            return Err("it cannot be seen: every link that it is about is cut".to_owned());
+            return Err("cannot verify the fault: all its links are cut".to_owned());
         }
         let shows = open
             .iter()
@@ -161,13 +161,11 @@ impl Faults {
         let deadline = PASS_DEADLINE + left.delay + left.jitter + left.flaws.lateness;
         let passes = network.passes(link, deadline).await.map_err(said)?;
         if !passes && !self.is_cut(link) {
-            return Err(format!(
-                "{link} does not pass a packet although it is mended"
-            ));
+            return Err(format!("{link} passes no packets after the heal"));
         }
         let now = network.treated(link).map_err(said)?;
         if left == Treatment::default() && untouched(now) != untouched(before) {
-            return Err(format!("{link} still does something to packets"));
+            return Err(format!("{link} still disturbs packets after the heal"));
         }
         Ok(())
     }

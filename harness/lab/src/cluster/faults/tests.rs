@@ -252,7 +252,7 @@ async fn slowness_cannot_be_seen_on_a_link_that_is_cut() {
         .inject(2, &slow("n1>n2", 20))
         .await
         .unwrap_err();
-    assert!(error.contains("every link that it slows is cut"), "{error}");
+    assert!(error.contains("all its links are cut"), "{error}");
     scene.faults.heal(2).await.unwrap();
     scene.faults.heal(1).await.unwrap();
 }
@@ -305,7 +305,7 @@ async fn killing_a_node_that_does_not_run_fails_and_its_heal_starts_it() {
         .inject(&Action::Kill { nodes: nodes("n1") })
         .await
         .unwrap_err();
-    assert!(error.contains("n1: it does not run"), "{error}");
+    assert!(error.contains("n1: the node is not running"), "{error}");
     scene.faults.heal(1).await.unwrap();
     assert!(scene.answers("n1").await);
 }
@@ -362,7 +362,7 @@ async fn a_transfer_is_believed_only_if_the_node_leads() {
     })
     .await;
     let error = liar.inject(&transfer).await.unwrap_err();
-    assert!(error.contains("n3 was to lead"), "{error}");
+    assert!(error.contains("n3 should lead"), "{error}");
 }
 
 #[tokio::test]
@@ -374,7 +374,7 @@ async fn a_heal_that_cannot_be_seen_in_time_fails_and_may_be_tried_again() {
         .unwrap();
     scene.faults.verify_timeout = Duration::from_micros(1);
     let error = scene.faults.heal(1).await.unwrap_err();
-    assert_eq!(error, "took longer than 0 ms to be seen healed");
+    assert_eq!(error, "took longer than 0 ms to verify the heal");
     scene.faults.verify_timeout = DEADLINE;
     scene.faults.heal(1).await.unwrap();
     assert!(scene.answers("n2").await);

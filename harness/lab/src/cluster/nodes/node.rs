@@ -194,7 +194,7 @@ impl Node {
             .filter(|child| !child.has_ended())
             .collect();
         if living.is_empty() {
-            return Err(io::Error::other("it does not run"));
+            return Err(io::Error::other("the node is not running"));
         }
         Ok(living)
     }

@@ -34,7 +34,7 @@ impl Held {
             sleep(LOOK_INTERVAL).await;
         }
         Err(io::Error::other(
-            "its threads were always about to ask for the time",
+            "a thread was reading the clock at every attempt",
         ))
     }
 

@@ -56,9 +56,7 @@ impl Memory {
     pub(super) fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
         self.file.write_all_at(bytes, at)?;
         if self.read(at, bytes.len() as u64)? != bytes {
-            return Err(io::Error::other(
-                "what was written into its memory is not there",
-            ));
+            return Err(io::Error::other("a write to its memory had no effect"));
         }
         Ok(())
     }

@@ -40,7 +40,7 @@ impl Vdso {
     fn parse(image: Vec<u8>) -> io::Result<Self> {
         let functions = functions(&image).ok_or_else(|| unknown("it cannot be read"))?;
         if functions.is_empty() {
-            return Err(unknown("it does not tell the time"));
+            return Err(unknown("it has no clock function"));
         }
         Ok(Vdso { image, functions })
     }
@@ -126,7 +126,7 @@ fn text(image: &[u8], at: u64) -> Option<&[u8]> {
 }
 
 fn unknown(why: &str) -> io::Error {
-    io::Error::other(format!("the vDSO of this machine is of no use: {why}"))
+    io::Error::other(format!("cannot use the vDSO of this machine: {why}"))
 }
 
 #[cfg(test)]

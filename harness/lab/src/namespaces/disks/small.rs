@@ -71,7 +71,11 @@ impl SmallDisk {
                 .and_then(|()| self.obstacle())
             {
                 Ok(Some(Obstacle::Full)) => return Ok(used),
-                Ok(other) => last = io::Error::other(format!("it is full, yet {other:?}")),
+                Ok(other) => {
+                    last = io::Error::other(format!(
+                        "the disk should be full, but a write returned {other:?}"
+                    ));
+                }
                 Err(error) => last = error,
             }
         }
@@ -161,7 +165,7 @@ impl SmallDisk {
         let folder = self.folder.display();
         let (wanted, found) = (word(wanted), word(found));
         Err(io::Error::other(format!(
-            "{folder} was to be {wanted}, but is {found}"
+            "{folder} should be {wanted}, but is {found}"
         )))
     }
 

@@ -165,7 +165,7 @@ impl Work {
             let heard = match self.rest() {
                 Ok(heard) => heard,
                 Err(error) => {
-                    tracing::error!(%error, "nobody decides on the nodes' saves any more");
+                    tracing::error!(%error, "the disk supervisor has stopped");
                     return;
                 }
             };
@@ -226,7 +226,9 @@ impl Work {
                 match call {
                     Ok(Some(call)) => self.save(&node, &listener, call.id),
                     Ok(None) => {}
-                    Err(error) => tracing::warn!(%node, %error, "a save was not heard"),
+                    Err(error) => {
+                        tracing::warn!(%node, %error, "cannot receive an intercepted save");
+                    }
                 }
                 Some(Process {
                     node,
@@ -292,7 +294,7 @@ impl AsFd for Process {
 
 fn decide(listener: &OwnedFd, id: u64, error: Option<i32>) {
     if let Err(error) = kernel::decide(listener, id, error) {
-        tracing::warn!(%error, "a save was not decided on");
+        tracing::warn!(%error, "cannot answer an intercepted save");
     }
 }
 

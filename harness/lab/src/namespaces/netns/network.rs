@@ -204,7 +204,7 @@ impl Network {
         let unknown = || io::Error::other(format!("there is no link {link} in this cluster"));
         let from = self.spaces.get(&link.from).ok_or_else(unknown)?;
         let to = self.spaces.get(&link.to).ok_or_else(unknown)?;
-        let absent = || io::Error::other("no switch is in the cables of this cluster");
+        let absent = || io::Error::other("this cluster has no packet switch");
         let switch = self.switch.as_ref().ok_or_else(absent)?;
         Ok((switch, from.address, to.address))
     }

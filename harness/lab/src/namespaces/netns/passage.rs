@@ -57,7 +57,7 @@ pub fn enter(words: &[OsString]) -> io::Result<u8> {
         if let Err(error) = name_users(pid) {
             kill_process(pid, Signal::KILL)?;
             return Err(explained(
-                "who is who in the new namespaces cannot be said",
+                "cannot map user and group ids in the new namespaces",
                 &error,
             ));
         }
@@ -93,7 +93,7 @@ pub fn be_first(words: &[OsString]) -> io::Result<u8> {
     let mortality = io::stdin().as_fd().try_clone_to_owned()?;
     let private = MountPropagationFlags::REC | MountPropagationFlags::PRIVATE;
     mount_change("/", private)
-        .map_err(|error| explained("mounts of our own are refused here", &error.into()))?;
+        .map_err(|error| explained("this machine refuses private mounts", &error.into()))?;
     let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
     let own = |kind: &str, place: &str| match mount(kind, place, kind, flags, None::<&CStr>) {
         // Not every machine has both places.
@@ -123,7 +123,7 @@ fn leave() -> io::Result<()> {
     match unshare(UnshareFlags::NEWUSER | OWN) {
         Ok(()) => Ok(()),
         Err(refused) => unshare(OWN)
-            .map_err(|_| explained("namespaces of users are refused here", &refused.into())),
+            .map_err(|_| explained("this machine refuses user namespaces", &refused.into())),
     }
 }
 
@@ -176,6 +176,6 @@ pub(super) fn call(word: &str) -> io::Result<Command> {
 
 pub(super) fn pid_of(child: &Child) -> io::Result<Pid> {
     let number = i32::try_from(child.id()).ok();
-    let impossible = || io::Error::other("the kernel gave a process an impossible number");
+    let impossible = || io::Error::other("the kernel returned an invalid process id");
     number.and_then(Pid::from_raw).ok_or_else(impossible)
 }

@@ -69,7 +69,7 @@ async fn cuts(network: &Network, there: &Link) -> Faculty {
             return Ok(());
         }
         Err(io::Error::other(
-            "nft does not count what it drops; use nftables 1.0 and Linux 5.7 or later",
+            "nft does not count dropped packets; use nftables 1.0 and Linux 5.7 or later",
         ))
     };
     Faculty {
@@ -116,10 +116,10 @@ async fn resets(network: &Network, there: &Link) -> Faculty {
 /// Nothing needs it, but runs are duller without.
 fn prompt_recovery() -> Faculty {
     let known = Path::new("/proc/sys/net/ipv4/tcp_rto_max_ms").exists();
-    let advice = "Linux before 6.15 lets TCP wait ever longer when nothing passes: after a cut of \
-                  some seconds nodes may take as long again to talk on old connections";
+    let advice = "Linux before 6.15 cannot cap TCP's backoff: after a cut of some seconds, old connections \
+         may stay silent for as long again";
     Faculty {
-        what: "connections that go on at once after a cut".to_owned(),
+        what: "connections that resume at once after a cut".to_owned(),
         faults: BTreeSet::new(),
         missing: (!known).then(|| advice.to_owned()),
     }

@@ -131,7 +131,7 @@ impl Switch {
 
 impl Drop for Switch {
     fn drop(&mut self) {
-        self.shared.end("it was asked to".to_owned());
+        self.shared.end("the lab shut it down".to_owned());
         self.shared.ring();
         if let Some(thread) = self.thread.take() {
             let _ = thread.join();

@@ -35,7 +35,7 @@ impl Handle {
     /// Of a child that nobody has reaped, so its number is still its own.
     pub(super) fn of(child: &Child) -> io::Result<Self> {
         let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
-        let impossible = || io::Error::other("the kernel gave a process an impossible number");
+        let impossible = || io::Error::other("the kernel returned an invalid process id");
         let opened = pidfd_open(pid.ok_or_else(impossible)?, PidfdFlags::empty())?;
         Ok(Handle(Arc::new(opened)))
     }
@@ -95,7 +95,7 @@ impl End {
 pub fn sees_processes() -> Result<(), String> {
     match Path::new("/proc/self/stat").exists() {
         true => Ok(()),
-        false => Err("pausing and killing is verified in /proc; mount it".to_owned()),
+        false => Err("the lab verifies pauses and kills in /proc; mount it".to_owned()),
     }
 }
 

@@ -95,7 +95,8 @@ impl End {
 
 /// Whether the lab can see what becomes of processes; otherwise what to do about that.
 pub fn sees_processes() -> Result<(), String> {
-    let advice = |why| format!("pausing and killing is verified by `ps`, which {why}; install it");
+    let advice =
+        |why| format!("the lab verifies pauses and kills with `ps`, which {why}; install it");
     match states(std::process::id()) {
         Ok(states) if states.is_empty() => Err(advice("does not list this process".to_owned())),
         Ok(_) => Ok(()),
@@ -147,7 +148,7 @@ pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
     }
     if entrance.unprivileged.is_some() && rustix::process::geteuid().is_root() {
         return Err(io::Error::other(
-            "this program refuses to be root; call testimony as another user",
+            "this program refuses to run as root; run testimony as another user",
         ));
     }
     check_parent(entrance.parent)

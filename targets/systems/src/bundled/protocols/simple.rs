@@ -51,7 +51,7 @@ fn single() -> TargetInfo {
         faults: ALONE.into(),
         ..of(
             "single",
-            "one node with a map in memory and a disk, and nobody to take its place",
+            "one node with a map in memory and a disk, without failover",
         )
     }
 }
@@ -84,7 +84,7 @@ fn primary_backup() -> TargetInfo {
         faults: led().collect(),
         ..of(
             "primary-backup",
-            "a primary copies to backups afterwards; the next takes over",
+            "a primary replicates asynchronously; the next backup takes over",
         )
     }
 }

@@ -9,7 +9,7 @@ pub(crate) const NAME: &str = "tikv-raft";
 
 /// What can be tested of it.
 pub(crate) fn info() -> TargetInfo {
-    let summary = "the crate `raft` of TiKV: a replicated log as others wrote it";
+    let summary = "a replicated log built on TiKV's crate `raft`";
     TargetInfo {
         modes: ["follower-reads", "lease-reads"].map(str::to_owned).into(),
         ..with_elections(NAME, summary)

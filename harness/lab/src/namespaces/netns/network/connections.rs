@@ -42,7 +42,8 @@ pub(crate) fn reset(sockets: &Netlink, remote: Ipv4Addr) -> io::Result<usize> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) if error.kind() == io::ErrorKind::Unsupported => {
                 return Err(io::Error::other(
-                    "the kernel was built without CONFIG_INET_DIAG_DESTROY, so it resets nothing",
+                    "the kernel was built without CONFIG_INET_DIAG_DESTROY, so it cannot reset \
+                     connections",
                 ));
             }
             destroyed => destroyed?,

@@ -146,6 +146,6 @@ fn start(args: &[&str]) -> io::Result<Child> {
             spawned => return spawned,
         }
     }
-    let text = "the program nft is not there; install the package nftables";
+    let text = "the program nft is missing; install the package nftables";
     Err(io::Error::new(io::ErrorKind::NotFound, text))
 }

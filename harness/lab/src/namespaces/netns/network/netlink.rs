@@ -232,7 +232,9 @@ fn outcome(body: &[u8]) -> io::Result<()> {
     match number.map(i32::from_ne_bytes) {
         Some(0) => Ok(()),
         Some(number) => Err(io::Error::from_raw_os_error(-number)),
-        None => Err(io::Error::other("the kernel sent half an answer")),
+        None => Err(io::Error::other(
+            "the kernel sent a truncated netlink answer",
+        )),
     }
 }
 

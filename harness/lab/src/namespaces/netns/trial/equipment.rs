@@ -38,10 +38,10 @@ pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Faculty {
     };
     use FaultKind::{CorruptLinks, LossyLinks, SlowLinks, Throttle};
     faculty(
-        "single packets late, lost, doubled, damaged",
+        "single packets delayed, lost, duplicated, corrupted",
         [CorruptLinks, LossyLinks, SlowLinks, Throttle].into(),
         tried.await,
-        "it needs raw sockets (CONFIG_PACKET), which some containers forbid",
+        "the lab needs raw sockets (CONFIG_PACKET), which some containers forbid",
     )
 }
 
@@ -59,8 +59,8 @@ pub(super) async fn clocks() -> Faculty {
         "clocks of single processes changed",
         faults,
         tried.await,
-        "it needs leave to trace its own processes: kernel.yama.ptrace_scope below 3, and a \
-         container that does not forbid it",
+        "the lab needs permission to trace its own processes: kernel.yama.ptrace_scope below 3, \
+         and a container that allows ptrace",
     )
 }
 
@@ -96,7 +96,10 @@ pub(super) fn saves() -> Faculty {
             return Ok(());
         }
         let said = String::from_utf8_lossy(&output.stderr);
-        let said = said.lines().next_back().unwrap_or("the kernel asks nobody");
+        let said = said
+            .lines()
+            .next_back()
+            .unwrap_or("the kernel does not intercept saves");
         Err(io::Error::other(said.to_owned()))
     };
     let faults = [FaultKind::SlowDisk, FaultKind::DiskFailure].into();
@@ -104,7 +107,7 @@ pub(super) fn saves() -> Faculty {
         "saves of programs delayed and failed",
         faults,
         tried(),
-        "it needs Linux 5.5 with CONFIG_SECCOMP_FILTER",
+        "the lab needs Linux 5.5 with CONFIG_SECCOMP_FILTER",
     )
 }
 
@@ -122,7 +125,8 @@ pub(super) fn disks() -> Faculty {
         "a small disk for each node",
         faults,
         tried(),
-        "it needs leave to mount a tmpfs in its own namespace, which some containers forbid",
+        "the lab needs permission to mount a tmpfs in its own namespace, which some containers \
+         forbid",
     )
 }
 
