@@ -13,6 +13,7 @@
 
 mod barrier;
 mod key;
+mod kinds;
 mod params;
 
 use std::collections::BTreeMap;
@@ -24,7 +25,8 @@ use crate::chance::Chance;
 use crate::cluster::node::ProcessId;
 use crate::units::nanos::Nanos;
 use barrier::Barriers;
-use key::{Key, KeyKind};
+use key::Key;
+use kinds::KeyKind;
 
 pub(crate) use key::is_update;
 pub use params::{Mix, WorkloadKind, WorkloadParams};

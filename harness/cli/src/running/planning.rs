@@ -98,9 +98,8 @@ pub(crate) fn typed(arguments: &RunArguments) -> Result<Draft, Failure> {
 }
 
 pub(crate) fn workload(word: &str) -> Result<WorkloadDraft, Failure> {
-    let known = WorkloadKind::ALL.map(WorkloadKind::name).join(", ");
-    let unknown = || Failure::usage(anyhow!("no workload is called {word:?}; there are {known}"));
-    let name = WorkloadKind::from_name(word).ok_or_else(unknown)?;
+    let name = word.parse::<WorkloadKind>();
+    let name = name.map_err(|why| Failure::usage(anyhow!(why)))?;
     Ok(WorkloadDraft {
         name: Some(name),
         ..WorkloadDraft::default()

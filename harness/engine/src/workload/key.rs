@@ -2,7 +2,8 @@
 
 use testimony_history::{Answer, Call, Ending, Function, Value};
 
-use super::{WorkloadKind, WorkloadParams};
+use super::kinds::{KeyKind, Keys};
+use super::params::WorkloadParams;
 use crate::chance::Chance;
 use crate::units::nanos::Nanos;
 
@@ -17,25 +18,6 @@ const LATEST: u32 = 85;
 
 /// The reluctance to call what would hide an update that nobody has read.
 pub(super) const HIDES: u32 = 3;
-
-/// What a key holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum KeyKind {
-    /// A value that is replaced.
-    Plain,
-    /// A string that grows.
-    Text,
-    /// A number that is added to.
-    Counter,
-    /// Elements that come and go.
-    Set,
-    /// Values that are put in and taken out.
-    Queue,
-    /// Elements that stay where they were appended.
-    Log,
-    /// Held by one process at a time.
-    Lock,
-}
 
 /// One key in use.
 #[derive(Clone, Debug)]
@@ -70,17 +52,12 @@ pub(super) fn kinds(params: &WorkloadParams) -> Vec<KeyKind> {
     let count = usize::try_from(params.keys).expect("a checked number of keys");
     let mix = &params.mix;
     let plain = mix.write > 0 || mix.cas > 0;
-    let texts = match params.name {
-        WorkloadKind::Counter => return vec![KeyKind::Counter; count],
-        WorkloadKind::Set => return vec![KeyKind::Set; count],
-        WorkloadKind::Queue => return vec![KeyKind::Queue; count],
-        WorkloadKind::Log => return vec![KeyKind::Log; count],
-        WorkloadKind::Lock | WorkloadKind::Election => return vec![KeyKind::Lock; count],
-        WorkloadKind::Barrier => return Vec::new(),
-        WorkloadKind::Append => count,
-        _ if mix.append == 0 => 0,
-        _ if plain => (count / 5).max(1),
-        _ => count,
+    let texts = match params.name.row().keys {
+        Keys::All(kind) => return vec![kind; count],
+        Keys::None => return Vec::new(),
+        Keys::ByMix if mix.append == 0 => 0,
+        Keys::ByMix if plain => (count / 5).max(1),
+        Keys::ByMix => count,
     };
     // A single key that is appended to and written would be no use: appends go to a key of their
     // own.
