@@ -71,12 +71,13 @@ pub(crate) fn conclude_recorded(
     model: Kind,
     initial: Option<&Value>,
     history: &RecordedHistory,
+    recorded: Option<RecordedHistory>,
     (key, furthest): (&Option<Value>, Option<u32>),
     budget: &Budget,
     log: Option<&mut ShrinkLog>,
 ) -> Verdict {
     for_object!(model, B => match RecordedJudge::<B>::new(model, initial) {
-        Ok(judge) => shrink::find(&judge, history, key, furthest, budget, log),
+        Ok(judge) => shrink::find(&judge, history, recorded, key, furthest, budget, log),
         Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
     })
 }
@@ -237,7 +238,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
             let verdict = Verdict::Undecided(not_concluded(&key, furthest));
             let budget = budget.clone();
             let conclude = move |log: Option<&mut ShrinkLog>| {
-                shrink::find(&*judge, history, &key, furthest, &budget, log)
+                shrink::find(&*judge, history, None, &key, furthest, &budget, log)
             };
             Decision::illegal(judgement(verdict), conclude)
         }

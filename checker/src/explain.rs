@@ -74,13 +74,16 @@ pub(crate) fn by_orders<B: Decode>(
         &decoded,
         |op| words.sentence(op),
         |op| words.step(op),
-        |state| {
+        |states| {
             let but = if words.elides() {
-                ", but for elements that play no part"
+                ", apart from elements that play no part"
             } else {
                 ""
             };
-            let (object, state) = (words.object(), in_words(state));
+            let (object, state) = (
+                words.object(),
+                frontier::either(states.iter().map(in_words)),
+            );
             format!("the {object} is {state}{but}")
         },
     )

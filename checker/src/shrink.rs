@@ -23,10 +23,12 @@ use shrinker::{Shrinker, Shrunk};
 /// The most operations that are explained.
 const EXPLAINED_MOST: usize = 1000;
 
-/// Shrinks the partition with this key, which a judge found illegal, and explains the rest.
+/// Shrinks the partition with this key, which a judge found illegal, and explains the rest. If
+/// `history` has been weakened already, sentences tell its operations as they are in `recorded`.
 pub(crate) fn find<I, O>(
     judge: &dyn Judge<I, O>,
     history: &History<I, O>,
+    recorded: Option<History<I, O>>,
     key: &Option<Value>,
     furthest: Option<u32>,
     budget: &Budget,
@@ -38,7 +40,7 @@ where
 {
     let of_key = of_key(judge, history, key);
     let until = furthest.and_then(|op| history.operations()[op as usize].returned);
-    let original = History::from_operations(of_key.clone());
+    let original = recorded.unwrap_or_else(|| History::from_operations(of_key.clone()));
     let mut shrinker = Shrinker::new(judge, budget, of_key, until);
     shrinker.log = log.as_deref().cloned().unwrap_or_default();
     let Shrunk {
@@ -90,9 +92,7 @@ fn explain<I, O>(
     let end = judge.sentence(last, original);
     Explanation {
         headline: format!("no order explains the operations that end with this: {end}"),
-        sentences: vec![
-            "They were not made fewer before the limits of the check were reached.".to_owned(),
-        ],
+        sentences: vec!["The check reached its limits before it could shrink them.".to_owned()],
         marked: vec![last.call.index],
         ..Explanation::default()
     }

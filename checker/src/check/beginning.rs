@@ -148,8 +148,8 @@ fn from_any(model: Model, part: &RecordedHistory, budget: &Budget) -> (Judgement
     if !guesses.are_all {
         let mut judgement = plain.conclude();
         judgement.verdict = Verdict::Undecided(Exhausted::because(Reason::Reading(
-            "something may have been there at first that explains it: `--initial JSON` says what \
-             (of a queue, a set or a log `[]` is nothing)"
+            "an initial value may explain the history: give it with `--initial JSON` \
+             (`[]` for an empty queue, set or log)"
                 .to_owned(),
         )));
         return (judgement, None);

@@ -119,12 +119,20 @@ impl<'a> ColumnCheck<'a> {
         let operations = self.keys.operations(conflict.register);
         let conclude = move |mut log: Option<&mut ShrinkLog>| {
             let (model, initial) = (self.history.model(), self.initial.as_ref());
+            let recorded = Some(self.history.select(&conflict.rows));
             let small = conflict.history(self.history);
             if let Some(log) = &mut log {
                 log.row(Pass::SUSPECTS).removed = (operations - small.operations().len()) as u64;
             }
-            let verdict =
-                conclude_recorded(model, initial, &small, (&key, None), &self.budget, log);
+            let verdict = conclude_recorded(
+                model,
+                initial,
+                &small,
+                recorded,
+                (&key, None),
+                &self.budget,
+                log,
+            );
             conflict.note(verdict, self.history, operations)
         };
         Decision::illegal(judgement, conclude)
@@ -162,7 +170,15 @@ impl<'a> ColumnCheck<'a> {
                 Decision::illegal(judgement, move |log| {
                     let rest = self.history.select(&numbers);
                     let (model, initial) = (self.history.model(), self.initial.as_ref());
-                    conclude_recorded(model, initial, &rest, (&key, furthest), &self.budget, log)
+                    conclude_recorded(
+                        model,
+                        initial,
+                        &rest,
+                        None,
+                        (&key, furthest),
+                        &self.budget,
+                        log,
+                    )
                 })
             }
         }

@@ -7,6 +7,7 @@ use testimony_history::{History, Operation, Outcome, Value};
 use crate::decide::hints::NoHints;
 use crate::decide::solution::{Solution, judge_again, left_by, solve};
 use crate::explain;
+use crate::explain::frontier::either;
 use crate::search::found::Found;
 use crate::search::limits::Limits;
 use crate::shrink::judge::Judge;
@@ -120,7 +121,10 @@ impl<M: Model> Judge<M::Input, M::Output> for TypedJudge<'_, M> {
         _anchor: Option<u64>,
     ) -> Explanation {
         let sentence = |op: usize| self.sentence(&history.operations()[op], original);
-        let state = |state: &M::State| format!("the state is {state:?}");
+        let state = |states: &[M::State]| {
+            let states = states.iter().map(|state| format!("{state:?}"));
+            format!("the state is {}", either(states))
+        };
         explain::frontier::explain(self.model, history, sentence, sentence, state)
     }
 }

@@ -7,6 +7,7 @@ use testimony_history::{History, Operation, Outcome};
 use super::Explanation;
 use crate::spec::explanation::{ALL_STUCK, TRIED_STUCK};
 use crate::spec::model::Model;
+use crate::spec::operations::answer;
 
 /// The most configurations looked at, and the most work, where one takes the cube of the
 /// operations.
@@ -15,6 +16,12 @@ const MOST_WORK: usize = 200_000_000;
 
 /// The most operations that are told one by one: more than these are read in a table.
 const TOLD_MOST: usize = 12;
+
+/// The most states that a headline lists.
+const STATES_MOST: usize = 3;
+
+/// Sets of operations that have an order, each with the state that it leads to.
+type Reached<S> = HashSet<(Vec<usize>, S)>;
 
 /// An order of some operations, as far as it gets.
 #[derive(Clone)]
@@ -27,13 +34,13 @@ struct Attempt<S> {
 
 /// Explains by the longest order that works. `sentence` says what the operation with a number did,
 /// in the past tense, and `step` what it did in that order; `state` is a clause that describes a
-/// state.
+/// state, or one of several.
 pub(crate) fn explain<M: Model>(
     model: &M,
     history: &History<M::Input, M::Output>,
     sentence: impl Fn(usize) -> String,
     step: impl Fn(usize) -> String,
-    state: impl Fn(&M::State) -> String,
+    state: impl Fn(&[M::State]) -> String,
 ) -> Explanation {
     let operations = history.operations();
     let mut tried = HashSet::new();
@@ -45,6 +52,13 @@ pub(crate) fn explain<M: Model>(
         .collect();
     let total = operations.iter().filter(|op| is_completed(op)).count();
     let headline = match stuck[..] {
+        [op] if everything && let Some(states) = states_refusing(model, operations, &tried, op) => {
+            format!(
+                "{}, but in every order of the operations shown, by then {}",
+                sentence(op),
+                state(&states)
+            )
+        }
         // All others fit, so it is this one that no order of them has a place for.
         [op] if best.completed + 1 == total => {
             format!(
@@ -62,14 +76,18 @@ pub(crate) fn explain<M: Model>(
             },
         ),
     };
-    let mut sentences = vec![way(&best.order, &step, &state(&best.state))];
+    let mut sentences = vec![way(
+        &best.order,
+        &step,
+        &state(std::slice::from_ref(&best.state)),
+    )];
     for &op in stuck.iter().take(TOLD_MOST) {
         let clause = sentence(op);
-        sentences.push(format!("That cannot be followed by this: {clause}."));
+        sentences.push(format!("This cannot come next: {clause}."));
     }
     if stuck.len() > TOLD_MOST {
         let others = stuck.len() - TOLD_MOST;
-        sentences.push(format!("Nor by any of {others} others."));
+        sentences.push(format!("Nor can any of {others} others."));
     }
     sentences.push(if everything {
         ALL_STUCK.to_owned()
@@ -85,6 +103,40 @@ pub(crate) fn explain<M: Model>(
     }
 }
 
+/// What an operation could have been answered from: the states in which any order lets it take
+/// effect, if they are few and it is illegal in each. `reached` are all configurations.
+fn states_refusing<M: Model>(
+    model: &M,
+    operations: &[Operation<M::Input, M::Output>],
+    reached: &Reached<M::State>,
+    op: usize,
+) -> Option<Vec<M::State>> {
+    let mut states = Vec::new();
+    for (_, state) in reached
+        .iter()
+        .filter(|(done, _)| may_follow(operations, done, op))
+    {
+        if states.contains(state) {
+            continue;
+        }
+        let is_legal = model
+            .step(state, &operations[op].input, answer(&operations[op]))
+            .is_some();
+        if is_legal || states.len() == STATES_MOST {
+            return None;
+        }
+        states.push(state.clone());
+    }
+    Some(states)
+}
+
+/// "1 or 2", in an order that does not depend on how states hash.
+pub(crate) fn either(states: impl Iterator<Item = String>) -> String {
+    let mut states: Vec<String> = states.collect();
+    states.sort();
+    states.join(" or ")
+}
+
 /// How far an order gets, and where that leads. Of a long one the end is told.
 fn way(order: &[usize], step: impl Fn(usize) -> String, state: &str) -> String {
     if order.is_empty() {
@@ -97,9 +149,11 @@ fn way(order: &[usize], step: impl Fn(usize) -> String, state: &str) -> String {
     let steps: Vec<String> = order[before..].iter().map(|&op| step(op)).collect();
     let steps = steps.join("; ");
     if before == 0 {
-        format!("In this order it works: {steps}. Then {state}.")
+        format!("This order is legal: {steps}. Then {state}.")
     } else {
-        format!("In some order {before} operations work, and then these: {steps}. Then {state}.")
+        format!(
+            "Some order of {before} operations is legal, followed by these: {steps}. Then {state}."
+        )
     }
 }
 
@@ -107,7 +161,7 @@ fn way(order: &[usize], step: impl Fn(usize) -> String, state: &str) -> String {
 fn longest<M: Model>(
     model: &M,
     operations: &[Operation<M::Input, M::Output>],
-    tried: &mut HashSet<(Vec<usize>, M::State)>,
+    tried: &mut Reached<M::State>,
     most: usize,
 ) -> Attempt<M::State> {
     let start = Attempt {
@@ -144,10 +198,7 @@ fn followed_by<M: Model>(
     op: usize,
 ) -> Option<Attempt<M::State>> {
     let operation = &operations[op];
-    let seen = match &operation.outcome {
-        Outcome::Completed(output) => Some(output),
-        Outcome::Failed | Outcome::Unknown => None,
-    };
+    let seen = answer(operation);
     let state = model.step(&attempt.state, &operation.input, seen)?;
     let mut order = attempt.order.clone();
     order.push(op);

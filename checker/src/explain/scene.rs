@@ -71,7 +71,7 @@ impl Scene<'_> {
 
     /// What an operation did, and when it began.
     pub(crate) fn deed_at(&self, op: usize) -> String {
-        format!("{} at {}", self.words.deed(op), self.words.began(op))
+        self.words.deed_at(op)
     }
 
     /// The contradiction that these operations are.

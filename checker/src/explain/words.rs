@@ -231,8 +231,8 @@ impl<'a> Words<'a> {
         format!("p{}", self.operations[op].process)
     }
 
-    /// "made" or "seen": what an operation did to the value that was there after it.
-    pub(crate) fn made_or_seen(&self, op: usize) -> &'static str {
+    /// "written" or "seen": what an operation did to the value that was there after it.
+    pub(crate) fn written_or_seen(&self, op: usize) -> &'static str {
         let operation = &self.operations[op];
         let told = match &operation.outcome {
             Outcome::Completed(answer) => Some(answer),
@@ -244,7 +244,7 @@ impl<'a> Words<'a> {
             Function::Remove => told.is_none_or(|answer| answer.result != Some(Value::Bool(false))),
             _ => true,
         };
-        if updates { "made" } else { "seen" }
+        if updates { "written" } else { "seen" }
     }
 
     /// An operation as a noun: "p3's write of x=1".
@@ -283,6 +283,16 @@ impl<'a> Words<'a> {
     /// When an operation was called.
     pub(crate) fn began(&self, op: usize) -> String {
         self.time(&self.operations[op].call)
+    }
+
+    /// "p3 read x=1 at 1.900 s".
+    pub(crate) fn deed_at(&self, op: usize) -> String {
+        format!("{} at {}", self.deed(op), self.began(op))
+    }
+
+    /// "(returned at 1.950 s)".
+    pub(crate) fn returned(&self, op: usize) -> String {
+        format!("(returned at {})", self.ended(op))
     }
 
     /// When an operation returned.
@@ -355,7 +365,7 @@ impl<'a> Words<'a> {
                 None => format!("dequeued from {it}"),
             },
             Function::Acquire => match (answer, told) {
-                (_, Some(Value::Bool(false))) => format!("was refused {it}, as held"),
+                (_, Some(Value::Bool(false))) => format!("found {it} locked"),
                 (_, Some(token @ Value::Int(_))) => format!("acquired {it} with token {token}"),
                 (None, _) => format!("tried to acquire {it}"),
                 _ => format!("acquired {it}"),
@@ -444,9 +454,9 @@ impl<'a> Words<'a> {
                 ..
             }) => {
                 let actual = short(actual);
-                format!("tried to swap {it} from {pair} and was told that it was {actual}")
+                format!("tried to swap {it} from {pair} and found {actual}")
             }
-            Some(_) => format!("tried to swap {it} from {pair} and was told that it did not match"),
+            Some(_) => format!("tried to swap {it} from {pair} and found another value"),
             None => format!("tried to swap {it} from {pair}"),
         }
     }

@@ -1,27 +1,28 @@
 //! Mutexes, with or without fencing tokens.
 
+mod anomaly;
 pub(crate) mod decide;
-mod explain;
 pub mod model;
 mod shrink;
-pub(crate) mod unheld;
 
 use testimony_history::Model as Kind;
 
 use super::guesses::Guesses;
 use super::object::Object;
 use crate::decide::hints::Hints;
+use crate::explain::scene::Scene;
 use crate::explain::wording::Wording;
 use crate::online::follow::Follow;
 use crate::shrink::reductions::Reductions;
+use crate::spec::explanation::Explanation;
 use crate::spec::operations::Recorded;
-use decide::MutexHints;
+use decide::{MutexHints, anomalies};
 use model::{Mutex, MutexState};
 
 impl Object for Mutex {
     fn wording(_kind: Kind) -> Wording {
         Wording {
-            contradiction: explain::explain,
+            contradiction: explain,
             ..Wording::of("mutex")
         }
     }
@@ -51,3 +52,15 @@ impl Object for Mutex {
 }
 
 impl Follow for Mutex {}
+
+/// Tells the anomaly of the recording that the counterexample shows. Where processes do several
+/// things at once, only the counterexample may be plain enough to have one.
+fn explain(scene: &Scene<'_>) -> Option<Explanation> {
+    [scene.words.original(), scene.operations]
+        .into_iter()
+        .find_map(|operations| {
+            anomalies(operations)
+                .into_iter()
+                .find_map(|anomaly| anomaly.explain(operations, scene))
+        })
+}

@@ -1,5 +1,6 @@
 //! Queues: first in, first out.
 
+mod anomaly;
 mod beginning;
 mod decide;
 mod explain;

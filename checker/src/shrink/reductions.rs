@@ -88,8 +88,8 @@ impl<I, O> Reductions<I, O> for NoReductions {}
 /// What probably suffices for a contradiction; operations by their place.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Lead {
-    /// This operation, which is illegal whatever the others did.
-    Alone(usize),
+    /// These operations; the object proves that it is sound to drop all others.
+    Only(Vec<usize>),
     /// The operations from an anchor to a later answer.
     Between(usize, usize),
     /// The operations on these elements.

@@ -79,8 +79,10 @@ const HOPELESS: usize = 4096;
 const OPEN: usize = 2;
 /// The most operations that a person takes in at once.
 const SMALL: usize = 10;
-/// With no more than this nobody looks for fewer.
+/// A lead between two answers that leaves no more than this is good enough.
 const FEW: usize = 4;
+/// The most operations that are shrunk a second time, without the lead to elements.
+const RETRIED: usize = 1024;
 
 const LEFT_OPEN: &str = "whether and when it returned is left open";
 
@@ -122,6 +124,7 @@ pub(super) struct Shrinker<'a, I, O> {
     anchor: Option<u64>,
     /// The end of a prefix that is probably illegal.
     until: Option<Position>,
+    follows_leads: bool,
     /// The pass that is running.
     pass: Pass,
     pub(super) log: ShrinkLog,
@@ -154,6 +157,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             notes,
             anchor,
             until,
+            follows_leads: true,
             pass: Pass::SUSPECTS,
             log: ShrinkLog::default(),
         }
@@ -162,27 +166,38 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// What is left in the end, and what was relaxed.
     pub(super) fn shrink(&mut self) -> Shrunk<I, O> {
         let lead = self.reductions.lead(&self.current);
-        if let Some(Lead::Alone(place)) = lead {
-            self.accept(vec![Operation {
-                after: None,
-                ..self.current[place].clone()
-            }]);
+        if let Some(Lead::Only(places)) = &lead {
+            let keep: Vec<bool> = (0..self.current.len())
+                .map(|op| places.contains(&op))
+                .collect();
+            self.accept(select(&self.current, &keep));
         }
-        let Some(whole) = self.take_leap(lead.as_ref()) else {
-            return self.shrink_all(lead);
+        let is_short = self.current.len() <= RETRIED;
+        let (whole, led, few) = match self.take_leap(lead.as_ref()) {
+            Some(whole) => (whole, self.shrink_nearby(), FEW),
+            None if is_short && matches!(lead, Some(Lead::Elements(_))) => {
+                // Elements contradict each other in two operations, an excerpt may in one.
+                let few = 1 + usize::from(self.reductions.places(&self.current).is_empty());
+                (self.current.clone(), self.shrink_all(lead), few)
+            }
+            None => return self.shrink_all(lead),
         };
-        let from_leap = self.shrink_nearby();
-        if from_leap.operations.len() <= FEW {
-            return from_leap;
+        if led.operations.len() <= few {
+            return led;
         }
+        // A history may have several contradictions, and the lead need not name the smallest.
+        self.follows_leads = false;
         self.go_back_to(Shrunk {
             operations: whole,
             notes: Vec::new(),
             anchor: None,
         });
-        let from_all = self.shrink_all(lead);
-        let is_better = from_all.operations.len() < from_leap.operations.len();
-        if is_better { from_all } else { from_leap }
+        let unled = self.shrink_all(None);
+        if unled.operations.len() < led.operations.len() {
+            unled
+        } else {
+            led
+        }
     }
 
     fn shrink_all(&mut self, lead: Option<Lead>) -> Shrunk<I, O> {
@@ -200,7 +215,9 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.steps_each = STEPS_EACH.max(first.saturating_mul(TIMES_FIRST));
         let folding = if self.reductions.folds() { FOLDING } else { 1 };
         self.steps_all = STEPS_ALL.max(first.saturating_mul(TIMES_FIRST_ALL * folding));
-        self.afresh().take_suspects();
+        if self.follows_leads {
+            self.afresh().take_suspects();
+        }
         self.afresh().excerpt();
         self.afresh().erase();
         // Fewer elements may leave more places between them.

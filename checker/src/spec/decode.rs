@@ -8,7 +8,7 @@ use testimony_history::{
 use super::keyed::KeyedInput;
 use super::model::Model;
 use super::operations::Recorded;
-use super::partition::{Asked, Part, split};
+use super::partition::{Asked, Op, Part, split};
 use super::values::canonical;
 use super::verdict::Witness;
 use super::witness::{Meaning, WitnessError, replay_witness};
@@ -159,4 +159,28 @@ pub(crate) fn decode_by_key<B: Decode>(history: &RecordedHistory) -> Result<Vec<
 /// Whether a recorded operation completed and changed no state.
 pub(crate) fn is_pure<B: Decode>(object: &B, operation: &Recorded) -> bool {
     matches!(decode_one::<B>(operation), Ok((input, Some(seen))) if object.is_pure(&input, Some(&seen)))
+}
+
+/// Decodes the operations of one key, none of which failed; they keep their numbers.
+pub(crate) fn decode_key<B: Decode>(operations: &[Recorded]) -> Vec<Op<B::Input, B::Output>> {
+    let decode = |(source, operation): (u32, &Recorded)| {
+        let (input, seen) = decode_one::<B>(operation).ok()?;
+        // An operation of unknown outcome may take effect late.
+        let after = operation
+            .after
+            .filter(|&before| operations[before as usize].returned.is_some());
+        Some(Op {
+            source,
+            input,
+            seen,
+            called: operation.called,
+            returned: operation.returned,
+            after,
+        })
+    };
+    (0..)
+        .zip(operations)
+        .map(decode)
+        .collect::<Option<_>>()
+        .unwrap_or_default()
 }

@@ -3,6 +3,7 @@
 use testimony_history::{Answer, Call, Operation, Outcome, Position, Value};
 
 use super::partition::narrow;
+use crate::sorting::Sorting;
 
 /// Makes an operation's outcome unknown.
 pub(crate) fn open<I, O>(operation: &mut Operation<I, O>) {
@@ -119,4 +120,26 @@ pub(crate) fn filter<I: Clone, O: Clone>(
     keep: impl FnMut(&Operation<I, O>) -> bool,
 ) -> Vec<Operation<I, O>> {
     select(all, &all.iter().map(keep).collect::<Vec<_>>())
+}
+
+/// The same few operations with positions that also say what their links say, in the order of
+/// their calls. Where positions cannot say all of it, they say less. O(n³).
+pub(crate) fn links_as_positions(all: &[Recorded]) -> Vec<Recorded> {
+    let numbers = || 0..all.len();
+    let before = |first: usize, then| all[first].returned.is_some() && precedes(all, first, then);
+    let calls: Vec<Position> = numbers()
+        .map(|op| narrow(numbers().filter(|&other| before(other, op)).count()))
+        .collect();
+    let mut placed = all.to_vec();
+    for (op, operation) in placed.iter_mut().enumerate() {
+        // It returns at the last call that it does not precede.
+        let last = numbers()
+            .filter(|&other| !before(op, other))
+            .map(|other| calls[other])
+            .max();
+        (operation.called, operation.returned, operation.after) =
+            (calls[op], operation.returned.and(last), None);
+    }
+    placed.order_by(|op| op.called);
+    placed
 }

@@ -52,7 +52,7 @@ pub(crate) fn elements(value: Option<&Value>) -> Result<Vec<Value>, String> {
         None => Err("it has no `value`".to_owned()),
         Some(Value::Null) => Ok(Vec::new()),
         Some(Value::List(items)) => Ok(items.iter().map(canonical).collect()),
-        Some(other) => Err(format!("{other} is no list")),
+        Some(other) => Err(format!("{other} is not a list")),
     }
 }
 

@@ -39,18 +39,18 @@ fn the_passes_account_for_every_operation() {
         .iter()
         .map(|row| (row.name, row.removed))
         .collect();
-    assert_eq!(removed, [("measure", 0), ("cut", 3), ("relax", 2)]);
+    assert_eq!(removed, [("measure", 0), ("cut", 3), ("relax", 1)]);
     for row in &log.passes {
         assert_eq!(row.tried, row.accepted + row.refused, "{log}");
         assert!(row.steps > 0 && !row.out_of_budget, "{log}");
     }
     assert_eq!(log.kept.len(), found.operations.operations().len());
+    assert_eq!(log.kept.len(), 7 - 3 - 1);
     assert!(
-        log.kept
-            .iter()
-            .all(|kept| kept.reason == "without it the rest is linearizable"),
+        log.kept[0].reason.starts_with("it may change the state"),
         "{log}"
     );
+    assert_eq!(log.kept[2].reason, "without it the rest is linearizable");
 }
 
 #[test]

@@ -80,7 +80,7 @@ impl<'a> Counter<'a> {
             return None;
         }
         let headline = format!(
-            "{}, but the counter began at {}, and all that was added are multiples of {divisor}",
+            "{}, but the counter began at {}, and all additions are multiples of {divisor}",
             self.scene.deed_at(told.op),
             self.initial
         );
@@ -153,12 +153,12 @@ impl<'a> Counter<'a> {
             (least, most) if least == most => format!("it must be {least}"),
             (least, _) if told.value < least => format!("it must be {least} or more"),
             (_, most) if told.value > most => format!("it must be {most} or less"),
-            (least, most) => format!("it can be some numbers from {least} to {most}, not this one"),
+            (least, most) => format!("it can only be some other number from {least} to {most}"),
         };
         let headline = match since {
-            None => format!("{deed}, but by all the additions that count {because}"),
+            None => format!("{deed}, but given the additions so far {because}"),
             Some(earlier) => format!(
-                "{deed}, but {} had already been told {}, which ended at {}, and by the additions since {because}",
+                "{deed}, but {} had already seen {} (returned at {}), and given the additions since {because}",
                 self.scene.who(earlier.op),
                 earlier.value,
                 self.scene.words.ended(earlier.op)
@@ -193,13 +193,13 @@ mod tests {
             "1 invoke add 2\n1 ok add 2\n2 invoke add 3\n2 ok add 3\n3 invoke read\n3 ok read 3";
         assert_eq!(
             headline(Counter, lost),
-            "p3 read 3 at 0.400 s, but by all the additions that count it must be 5"
+            "p3 read 3 at 0.400 s, but given the additions so far it must be 5"
         );
         assert_eq!(explained(Counter, "-2", lost), None);
         let unknown = "1 invoke add 2\n1 ok add 2\n2 invoke add 3\n3 invoke read\n3 ok read 1";
         assert_eq!(
             headline(Counter, unknown),
-            "p3 read 1 at 0.300 s, but by all the additions that count it must be 2 or more"
+            "p3 read 1 at 0.300 s, but given the additions so far it must be 2 or more"
         );
     }
 
@@ -209,12 +209,12 @@ mod tests {
             "1 invoke add 2\n2 invoke add -1\n3 invoke read\n3 ok read 3\n1 ok add 2\n2 ok add -1";
         assert_eq!(
             headline(Counter, more),
-            "p3 read 3 at 0.200 s, but by all the additions that count it must be 2 or less"
+            "p3 read 3 at 0.200 s, but given the additions so far it must be 2 or less"
         );
         let result = "1 invoke increment\n1 ok increment null \"result\":2";
         assert_eq!(
             headline(Counter, result),
-            "p1 added 1 to the counter, which made it 2 at 0.000 s, but by all the additions that count it must be 1"
+            "p1 added 1 to the counter, which made it 2 at 0.000 s, but given the additions so far it must be 1"
         );
     }
 
@@ -223,13 +223,13 @@ mod tests {
         let between = "1 invoke add 10\n2 invoke add -20\n3 invoke read\n3 ok read 5";
         assert_eq!(
             headline(Counter, between),
-            "p3 read 5 at 0.200 s, but the counter began at 0, and all that was added are multiples of 10"
+            "p3 read 5 at 0.200 s, but the counter began at 0, and all additions are multiples of 10"
         );
         let result = "1 invoke add 2\n2 invoke add 2\n2 ok add 2 \"result\":3";
         assert_eq!(
             headline(Counter, result),
             "p2 added 2 to the counter, which made it 3 at 0.100 s, but the counter began at 0, \
-            and all that was added are multiples of 2"
+            and all additions are multiples of 2"
         );
     }
 
@@ -239,8 +239,8 @@ mod tests {
             "1 invoke add 2\n3 invoke read\n3 ok read 2\n3 invoke read\n3 ok read 0\n1 ok add 2";
         assert_eq!(
             headline(Counter, back),
-            "p3 read 0 at 0.300 s, but p3 had already been told 2, which ended at 0.200 s, \
-            and by the additions since it must be 2 or more"
+            "p3 read 0 at 0.300 s, but p3 had already seen 2 (returned at 0.200 s), \
+            and given the additions since it must be 2 or more"
         );
     }
 

@@ -118,5 +118,5 @@ pub(crate) fn number(value: &Value) -> Result<i128, String> {
     };
     number
         .filter(|number| number.unsigned_abs() <= 1 << 96)
-        .ok_or_else(|| format!("{value} is no whole number below 2^96"))
+        .ok_or_else(|| format!("{value} is not a whole number below 2^96"))
 }

@@ -48,7 +48,7 @@ impl Reductions for Counter {
     }
 
     fn lead(&self, operations: &[Recorded]) -> Option<Lead> {
-        let alone = divisor::unreachable(self.initial(), operations).map(Lead::Alone);
+        let alone = divisor::unreachable(self.initial(), operations).map(|op| Lead::Only(vec![op]));
         alone.or_else(|| leap(operations).map(|(first, then)| Lead::Between(first, then)))
     }
 }

@@ -95,12 +95,12 @@ impl<'a> Log<'a> {
                 _ if most > 0 => {
                     let (seen, most) = (times(seen), times(most));
                     format!(
-                        "{deed}, where {element} stands {seen}, but it was there {most} at most"
+                        "{deed}, where {element} occurs {seen}, but the log can have had it at most {most}"
                     )
                 }
-                None => format!("{deed}, but nobody can have appended {element} by then"),
+                None => format!("{deed}, but no process can have appended {element} by then"),
                 Some(&first) => format!(
-                    "{deed}, but nobody can have appended {element} before {}",
+                    "{deed}, but no process can have appended {element} before {}",
                     scene.words.began(first)
                 ),
             };
@@ -159,12 +159,12 @@ impl<'a> Log<'a> {
                 let headline = if seen == 0 {
                     let (who, ended) = (scene.who(append), scene.words.ended(append));
                     format!(
-                        "{deed} without {element}, which {who} had appended, which ended at {ended}"
+                        "{deed} without {element}, which {who} had appended (returned at {ended})"
                     )
                 } else {
                     let (seen, least) = (times(seen), times(least));
                     format!(
-                        "{deed}, where {element} stands {seen}, but it was already there {least}"
+                        "{deed}, where {element} occurs {seen}, but the log already had it {least}"
                     )
                 };
                 Some(scene.tell(headline, &[append, read]))
@@ -182,7 +182,7 @@ impl<'a> Log<'a> {
             }
             let read = elements(scene, then).map(|it| format!(", {},", so_many(it.len() as u64)));
             let headline = format!(
-                "{}{} but the log already had {} when {}, which ended at {}",
+                "{}{} but the log already had {} when {} (returned at {})",
                 scene.deed_at(then),
                 read.as_deref().unwrap_or(","),
                 so_many(least),
@@ -231,7 +231,7 @@ impl<'a> Log<'a> {
                 return None;
             }
             let headline = format!(
-                "{}, but {element} stands at offset {offset}, as p{} was told who appended it",
+                "{}, but p{} appended {element} at offset {offset}",
                 scene.deed_at(fact.op),
                 append.process
             );
@@ -258,7 +258,7 @@ impl<'a> Log<'a> {
             };
             let read = *self.certain.iter().find(turned)?;
             let headline = format!(
-                "{}, where {early} does not come before {late}, but {} had appended {early}, which ended at {}, \
+                "{}, where {early} does not come before {late}, but {} had appended {early} (returned at {}), \
                 before {} began to append {late} at {}",
                 scene.deed_at(read),
                 scene.who(first),
@@ -380,11 +380,11 @@ mod tests {
         let lost = format!("{TWO}3 invoke read\n3 ok read [6]");
         assert_eq!(
             headline(Log, &lost),
-            "p3 read [6] at 0.400 s without 5, which p1 had appended, which ended at 0.100 s"
+            "p3 read [6] at 0.400 s without 5, which p1 had appended (returned at 0.100 s)"
         );
         assert_eq!(
             headline(Log, "1 invoke read\n1 ok read [6]"),
-            "p1 read [6] at 0.000 s, but nobody can have appended 6 by then"
+            "p1 read [6] at 0.000 s, but no process can have appended 6 by then"
         );
         assert_eq!(explained(Log, "[6]", "1 invoke read\n1 ok read [6]"), None);
     }
@@ -401,7 +401,7 @@ mod tests {
         assert_eq!(
             found.headline,
             "p2 appended 6 to the log at offset 0 at 0.200 s, but the log already had 2 elements when \
-            p1 appended 5 to the log at offset 1, which ended at 0.100 s"
+            p1 appended 5 to the log at offset 1 (returned at 0.100 s)"
         );
         assert!(found.cycle.is_some());
     }
@@ -417,12 +417,12 @@ mod tests {
         assert_eq!(
             headline(Log, shrunk),
             "p4 read null at offset 0 of the log at 0.300 s, but the log already had 1 element when \
-            p3 read [5], which ended at 0.200 s"
+            p3 read [5] (returned at 0.200 s)"
         );
         let turned = format!("3 invoke read\n{TWO}3 ok read [6,5]");
         assert_eq!(
             headline(Log, &turned),
-            "p3 read [6,5] at 0.000 s, where 5 does not come before 6, but p1 had appended 5, which ended at 0.200 s, \
+            "p3 read [6,5] at 0.000 s, where 5 does not come before 6, but p1 had appended 5 (returned at 0.200 s), \
             before p2 began to append 6 at 0.300 s"
         );
     }
@@ -433,7 +433,7 @@ mod tests {
         let moved = format!("{told}3 invoke read 2\n3 ok read 2 \"result\":6");
         assert_eq!(
             headline(Log, &moved),
-            "p3 read 6 at offset 2 of the log at 0.400 s, but 6 stands at offset 1, as p2 was told who appended it"
+            "p3 read 6 at offset 2 of the log at 0.400 s, but p2 appended 6 at offset 1"
         );
         let twice = format!("4 invoke append 6\n{moved}");
         assert_eq!(headline(Log, &twice), "none");

@@ -14,14 +14,17 @@ mod holds;
 
 use std::collections::BTreeSet;
 
+use super::anomaly::Anomaly;
 use super::model::{Mutex, MutexInput, MutexOutput, MutexState};
 use crate::decide::hints::{Decided, Hints, Judged, Simplified};
 use crate::decide::stretch::{MOST_STATES, Stretch};
-use crate::decide::timeline::Timeline;
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
+use crate::spec::decode::decode_key;
+use crate::spec::operations::Recorded;
 use crate::spec::partition::{Op, select};
 use crate::spec::verdict::Algorithm;
+use holds::Holds;
 
 type MutexOp = Op<MutexInput, MutexOutput>;
 
@@ -56,10 +59,12 @@ impl Hints<Mutex> for MutexHints {
     }
 
     fn decide(&self, _model: &Mutex, ops: &[MutexOp]) -> Option<Decided> {
-        let judged = if !tokens_rise(ops) {
-            Judged::Contradiction
+        let holds = Holds::of(ops);
+        // Tokens rise also where a process does several things at once, and holds say nothing.
+        let judged = if tokens_rise(ops) && holds.anomalies().is_empty() {
+            holds.order().map_or(Judged::NotCovered, Judged::Order)
         } else {
-            holds::judge(ops, &Timeline::of(ops))
+            Judged::Contradiction
         };
         judged.decided(Algorithm::MutexHolds, ops)
     }
@@ -101,4 +106,19 @@ fn tokens_rise(ops: &[MutexOp]) -> bool {
             last_call = op.called.max(last_call);
             op.returned.is_none_or(|returned| returned >= last_call)
         })
+}
+
+/// The anomalies that decide the recorded operations of one mutex. A release without a hold comes
+/// first, since it stands alone; the others in the order in which they show.
+pub(super) fn anomalies(operations: &[Recorded]) -> Vec<Anomaly> {
+    let mut anomalies = Holds::of(&decode_key::<Mutex>(operations)).anomalies();
+    anomalies.order_by_key(|anomaly| {
+        let shows = anomaly
+            .answers()
+            .into_iter()
+            .map(|op| operations[op].returned)
+            .max();
+        (!matches!(anomaly, Anomaly::NotHeld { .. }), shows)
+    });
+    anomalies
 }

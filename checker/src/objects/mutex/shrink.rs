@@ -2,8 +2,8 @@
 
 use testimony_history::{Answer, Call, Function, Value};
 
+use super::decide::anomalies;
 use super::model::Mutex;
-use super::unheld;
 use crate::shrink::reductions::{Anchor, Lead, Reductions, Relaxed};
 use crate::spec::operations::{Recorded, answer, result};
 
@@ -23,6 +23,34 @@ impl Reductions for Mutex {
     }
 
     fn lead(&self, operations: &[Recorded]) -> Option<Lead> {
-        unheld::release(operations).map(Lead::Alone)
+        anomalies(operations).first()?.lead()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_history::Model as Kind;
+
+    use super::*;
+    use crate::objects::tests::lines::history_at;
+
+    /// At a time of their own each, and all at one time.
+    fn found(lines: &[&str]) -> [Option<Lead>; 2] {
+        let lines = lines.join("\n");
+        [1, 0].map(|apart| Mutex.lead(history_at(Kind::Mutex, apart, &lines).operations()))
+    }
+
+    #[test]
+    fn a_refused_process_has_nothing_to_release() {
+        let refused = "2 invoke acquire null\n2 ok acquire null \"result\":false";
+        let granted = "2 invoke acquire null\n2 ok acquire null \"result\":true";
+        let unknown = "2 invoke acquire null\n2 info acquire null";
+        let released = "2 invoke release null\n2 ok release null";
+        assert_eq!(
+            found(&[refused, released, granted]),
+            [1, 1].map(|op| Some(Lead::Only(vec![op])))
+        );
+        assert_eq!(found(&[refused, granted, released]), [None, None]);
+        assert_eq!(found(&[unknown, released]), [None, None]);
     }
 }

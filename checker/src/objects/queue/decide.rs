@@ -14,12 +14,16 @@ mod sweep;
 mod turns;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Position, Value};
+use testimony_history::Value;
 
+use super::anomaly::{Anomaly, Cause};
 use super::model::{Queue, QueueInput, QueueOutput};
 use crate::decide::hints::{Decided, Hints, Judged, Simplified, close};
+use crate::decide::timeline::{Event, Timeline};
 use crate::search::{Found, Limits};
 use crate::spec::budget::Budget;
+use crate::spec::decode::decode_key;
+use crate::spec::operations::Recorded;
 use crate::spec::partition::{Op, retain};
 use crate::spec::verdict::Algorithm;
 use pairs::Ways;
@@ -35,6 +39,7 @@ impl Hints<Queue> for QueueHints {
     /// which is left out with it. One whose value was dequeued, and that nothing else enqueued,
     /// happened before. Unknown dequeues that nothing is left for are left out as well.
     fn simplify(&self, model: &Queue, ops: &[QueueOp], _budget: &Budget) -> Simplified<Queue> {
+        let repeated = repeated(&[], ops);
         let mut ops = ops.to_vec();
         let dequeued: FxHashMap<Value, u32> = ops
             .iter()
@@ -43,7 +48,6 @@ impl Hints<Queue> for QueueHints {
                 Some(QueueOutput::Done | QueueOutput::Empty) | None => None,
             })
             .collect();
-        let repeated = repeated(&ops);
         let mut keep = vec![true; ops.len()];
         for (op, keep) in ops.iter_mut().zip(&mut keep) {
             let QueueInput::Enqueue(value) = &op.input else {
@@ -111,21 +115,6 @@ fn leave_out_idle(initial: &[Value], ops: &[QueueOp], keep: &mut [bool]) {
     }
 }
 
-fn judge(initial: &[Value], ops: &[QueueOp]) -> Judged {
-    if from_nowhere(initial, ops) {
-        return Judged::Contradiction;
-    }
-    if !distinct(initial, ops) {
-        return Judged::NotCovered;
-    }
-    match sweep::sweep(initial, ops) {
-        sweep::Swept::Contradiction => Judged::Contradiction,
-        sweep::Swept::Consistent { values, empties } => {
-            order::order(&values, &empties).map_or(Judged::NotCovered, Judged::Order)
-        }
-    }
-}
-
 /// Whether a queue can have answered so at all.
 fn makes_sense(op: &QueueOp) -> bool {
     match (&op.input, &op.seen) {
@@ -138,53 +127,68 @@ fn makes_sense(op: &QueueOp) -> bool {
     }
 }
 
-/// Whether every value is there from the start once, or enqueued by one operation.
-fn distinct(initial: &[Value], ops: &[QueueOp]) -> bool {
-    let mut values = FxHashSet::default();
+fn judge(initial: &[Value], ops: &[QueueOp]) -> Judged {
+    if surplus(initial, ops).is_some() {
+        return Judged::Contradiction;
+    }
+    let repeated = repeated(initial, ops);
+    if !repeated.is_empty() {
+        return Judged::NotCovered;
+    }
+    match sweep::sweep(initial, ops, &repeated) {
+        Err(_) => Judged::Contradiction,
+        Ok((values, empties)) => {
+            order::order(&values, &empties).map_or(Judged::NotCovered, Judged::Order)
+        }
+    }
+}
+
+/// The anomaly that decides the recorded operations of one queue, links left aside.
+pub(super) fn anomaly(initial: &[Value], operations: &[Recorded]) -> Option<Anomaly> {
+    let ops = &decode_key::<Queue>(operations);
+    surplus(initial, ops).or_else(|| {
+        // Equal values that no answer names may as well be different ones.
+        let named: FxHashSet<&Value> = ops.iter().filter_map(turns::taken).collect();
+        sweep::sweep(initial, ops, &(&repeated(initial, ops) & &named)).err()
+    })
+}
+
+/// The first dequeue by whose return its value had been dequeued more often than enqueued.
+fn surplus(initial: &[Value], ops: &[QueueOp]) -> Option<Anomaly> {
+    let mut stock: FxHashMap<&Value, i32> = FxHashMap::default();
+    let mut add = |value, more| {
+        let count = stock.entry(value).or_default();
+        *count += more;
+        *count
+    };
+    for value in initial {
+        add(value, 1);
+    }
+    for event in Timeline::of(ops).events {
+        let (Event::Call(number) | Event::Return(number)) = event;
+        let op = &ops[number as usize];
+        let count = match (event, &op.input, &op.seen) {
+            (Event::Call(_), QueueInput::Enqueue(value), _) => add(value, 1),
+            (Event::Return(_), _, Some(QueueOutput::Value(value))) => add(value, -1),
+            _ => 0,
+        };
+        if count < 0 {
+            return Some(Anomaly::new(number, Cause::Surplus, []));
+        }
+    }
+    None
+}
+
+/// Values that come into the queue more than once.
+fn repeated<'a>(initial: &'a [Value], ops: &'a [QueueOp]) -> FxHashSet<&'a Value> {
     let enqueued = ops.iter().filter_map(|op| match &op.input {
         QueueInput::Enqueue(value) => Some(value),
         QueueInput::Dequeue => None,
     });
+    let mut once = FxHashSet::default();
     initial
         .iter()
         .chain(enqueued)
-        .all(|value| values.insert(value))
-}
-
-/// Whether some value was dequeued before anyone can have enqueued it, or more often.
-fn from_nowhere(initial: &[Value], ops: &[QueueOp]) -> bool {
-    let mut enqueued: FxHashMap<&Value, (Position, usize)> = FxHashMap::default();
-    for value in initial {
-        enqueued.entry(value).or_insert((0, 0)).1 += 1;
-    }
-    for op in ops {
-        if let QueueInput::Enqueue(value) = &op.input {
-            enqueued.entry(value).or_insert((op.called, 0)).1 += 1;
-        }
-    }
-    ops.iter().any(|op| {
-        let (Some(QueueOutput::Value(value)), Some(returned)) = (&op.seen, op.returned) else {
-            return false;
-        };
-        match enqueued.get_mut(value) {
-            Some((from, left)) if *left > 0 && *from <= returned => {
-                *left -= 1;
-                false
-            }
-            _ => true,
-        }
-    })
-}
-
-/// Values that more than one operation enqueues.
-fn repeated(ops: &[QueueOp]) -> FxHashSet<Value> {
-    let (mut once, mut repeated) = (FxHashSet::default(), FxHashSet::default());
-    for op in ops {
-        if let QueueInput::Enqueue(value) = &op.input
-            && !once.insert(value)
-        {
-            repeated.insert(value.clone());
-        }
-    }
-    repeated
+        .filter(|&value| !once.insert(value))
+        .collect()
 }

@@ -4,7 +4,6 @@
 //! dequeues that took one: the queue still gives what it was given, in that order. The values that
 //! it starts with cannot be left out.
 
-mod suspects;
 pub(crate) mod turns;
 
 use std::ops::Range;
@@ -12,6 +11,7 @@ use std::ops::Range;
 use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Call, Function, Value};
 
+use super::decide::anomaly;
 use super::model::Queue;
 use crate::shrink::reductions::{Anchor, Lead, Reductions};
 use crate::spec::operations::{Recorded, filter, returned_value};
@@ -48,7 +48,31 @@ impl Reductions for Queue {
     }
 
     fn lead(&self, operations: &[Recorded]) -> Option<Lead> {
-        let suspects = suspects::suspects(operations);
-        (!suspects.is_empty()).then_some(Lead::Elements(suspects))
+        let anomaly = anomaly(self.initial(), operations)?;
+        Some(Lead::Elements(anomaly.elements(self.initial(), operations)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_history::Model as Kind;
+
+    use super::*;
+    use crate::objects::tests::lines::history;
+
+    #[test]
+    fn a_value_that_is_a_list_stays_whole() {
+        let lines = "1 invoke enqueue 1\n1 ok enqueue 1\n1 invoke dequeue\n1 ok dequeue [1,2]\n\
+            1 invoke dequeue\n1 ok dequeue []";
+        let (queue, all) = (
+            Queue::default(),
+            history(Kind::Queue, lines).into_operations(),
+        );
+        let left = queue.without(&all, &FxHashSet::from_iter([Value::Int(1)]));
+        assert_eq!(left.unwrap(), all[1..]);
+        assert!(
+            queue.anchor(&all[2], None).is_none(),
+            "[] is a value, not an empty queue"
+        );
     }
 }

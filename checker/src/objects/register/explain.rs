@@ -148,7 +148,7 @@ fn unmade(
     gone.flatten().or_else(|| {
         Some(Explanation {
             headline: format!(
-                "{} at {}, but nothing that can have happened by then made it {}",
+                "{} at {}, but no operation can have written {} by then",
                 words.deed(seer),
                 words.began(seer),
                 short(&value)
@@ -170,15 +170,15 @@ fn gone(
     let others = (0..operations.len()).filter(|&op| precedes(operations, op, seer));
     let last = others.max_by_key(|&op| operations[op].returned)?;
     let current = made(&operations[last]).or_else(|| seen(&operations[last]))?;
-    let (how, value) = (words.made_or_seen(last), short(value));
+    let (how, value) = (words.written_or_seen(last), short(value));
     Some(Explanation {
         headline: format!(
-            "{} at {}, but {} was already {how} by {}, which ended at {}, and nothing had made it {value} \
+            "{} at {}, but {} had already {how} {} (returned at {}), and no operation had written {value} \
              again",
             words.deed(seer),
             words.began(seer),
-            words.value(last, &current),
             words.process(last),
+            words.value(last, &current),
             words.ended(last)
         ),
         sentences: vec![
@@ -203,7 +203,7 @@ fn seen_too_early(
         .find(|&&seer| precedes(operations, seer, maker))?;
     Some(Explanation {
         headline: format!(
-            "{}, which ended at {}, before {} began at {}; nothing else made that value",
+            "{} (returned at {}) before {} began at {}; no other operation wrote that value",
             words.deed(seer),
             words.ended(seer),
             words.doing(maker),
@@ -238,14 +238,14 @@ fn swapped_twice(
     let value = short(&group.value);
     Some(Explanation {
         headline: format!(
-            "{} and {}, but by then it was {value} only once, until the first of the two",
+            "{} and {}, but the value was {value} only once, so only one swap can have matched",
             words.deed(first),
             words.deed(second)
         ),
         sentences: vec![
             format!("{}.", words.sentence(first)),
             format!("{}.", words.sentence(second)),
-            format!("Nothing else made it {value} between them."),
+            format!("No operation wrote {value} between them."),
         ],
         marked: vec![operations[first].call.index, operations[second].call.index],
         cycle: Some(vec![
@@ -427,10 +427,10 @@ mod tests {
             ],
         );
         let told = told.unwrap();
-        insta::assert_snapshot!(told.headline, @"p2 read 1 at 0.600 s, but 2 was already seen by p1, which ended at 0.500 s");
+        insta::assert_snapshot!(told.headline, @"p2 read 1 at 0.600 s, but p1 had already seen 2 (returned at 0.500 s)");
         let sentences = [
-            "p0 wrote 1 and ended at 0.200 s, before p0's write of 2 began at 0.300 s: so 1 was there before 2.",
-            "p1 read 2 and ended at 0.500 s, before p2's read of 1 began at 0.600 s: so 2 was there before 1.",
+            "p0 wrote 1 (returned at 0.200 s) before p0's write of 2 began at 0.300 s, so 1 came before 2.",
+            "p1 read 2 (returned at 0.500 s) before p2's read of 1 began at 0.600 s, so 2 came before 1.",
             "By then each of these values had appeared only once, so none can have come back.",
         ];
         assert_eq!(told.sentences, sentences);
@@ -481,7 +481,7 @@ mod tests {
                 (1, "ok", READ_NULL),
             ],
         );
-        insta::assert_snapshot!(told.unwrap().headline, @"p1 read null at 0.300 s, but 1 was already made by p0, which ended at 0.200 s");
+        insta::assert_snapshot!(told.unwrap().headline, @"p1 read null at 0.300 s, but p0 had already written 1 (returned at 0.200 s)");
     }
 
     #[test]
@@ -495,13 +495,13 @@ mod tests {
                 (0, "ok", WRITE_1),
             ],
         );
-        insta::assert_snapshot!(told.unwrap().headline, @"p1 read 1, which ended at 0.200 s, before p0's write of 1 began at 0.300 s; nothing else made that value");
+        insta::assert_snapshot!(told.unwrap().headline, @"p1 read 1 (returned at 0.200 s) before p0's write of 1 began at 0.300 s; no other operation wrote that value");
     }
 
     #[test]
     fn a_value_that_nobody_made_is_said_to_be_so() {
         let told = explained(Model::Register, &[(1, "invoke", READ), (1, "ok", READ_1)]);
-        insta::assert_snapshot!(told.unwrap().headline, @"p1 read 1 at 0.100 s, but nothing that can have happened by then made it 1");
+        insta::assert_snapshot!(told.unwrap().headline, @"p1 read 1 at 0.100 s, but no operation can have written 1 by then");
     }
 
     #[test]
@@ -552,7 +552,7 @@ mod tests {
                 (2, "ok", READ_1),
             ],
         );
-        insta::assert_snapshot!(told.unwrap().headline, @"p2 read 1 at 0.500 s, but 2 was already seen by p1, which ended at 0.400 s");
+        insta::assert_snapshot!(told.unwrap().headline, @"p2 read 1 at 0.500 s, but p1 had already seen 2 (returned at 0.400 s)");
     }
 
     #[test]
@@ -567,7 +567,7 @@ mod tests {
             (1, "ok", &*d),
         ];
         let told = explained(Model::CasRegister, &events).unwrap();
-        insta::assert_snapshot!(told.headline, @"p0 swapped the register from null to 1 and p1 swapped the register from null to 2, but by then it was null only once, until the first of the two");
+        insta::assert_snapshot!(told.headline, @"p0 swapped the register from null to 1 and p1 swapped the register from null to 2, but the value was null only once, so only one swap can have matched");
     }
 
     #[test]
@@ -583,7 +583,7 @@ mod tests {
             (1, "ok", r#""f":"read","key":"k","value":"a;""#),
         ];
         let told = explained(Model::Kv, &events).unwrap();
-        insta::assert_snapshot!(told.headline, @r#"p1 read k="a;" at 0.500 s, but p0's append of "b;" to k, which ended at 0.400 s, is not in it"#);
+        insta::assert_snapshot!(told.headline, @r#"p1 read k="a;" at 0.500 s, but p0's append of "b;" to k (returned at 0.400 s) is not in it"#);
     }
 
     #[test]
@@ -598,6 +598,6 @@ mod tests {
             (1, "ok", empty),
         ];
         let told = explained(Model::Kv, &events).unwrap();
-        insta::assert_snapshot!(told.headline, @r#"p1 read k=null at 0.300 s, but p0's append of "a;" to k, which ended at 0.200 s, is not in it"#);
+        insta::assert_snapshot!(told.headline, @r#"p1 read k=null at 0.300 s, but p0's append of "a;" to k (returned at 0.200 s) is not in it"#);
     }
 }

@@ -268,7 +268,7 @@ impl Model for Cell {
 fn number(value: &Value) -> Result<i64, String> {
     match value {
         Value::Int(number) => Ok(*number),
-        other => Err(format!("{other} is no whole number of 64 bits")),
+        other => Err(format!("{other} is not a whole number of 64 bits")),
     }
 }
 
@@ -287,11 +287,13 @@ impl Decode for Cell {
                 Value::List(pair) if pair.len() == 2 => {
                     Ok(CellInput::Cas(pair[0].clone(), pair[1].clone()))
                 }
-                other => Err(format!("{other} is no pair of the old and the new value")),
+                other => Err(format!(
+                    "{other} is not a pair of the old and the new value"
+                )),
             },
             Function::Append => match argument(call)? {
                 Value::Str(text) => Ok(CellInput::Append(text)),
-                other => Err(format!("{other} is no string")),
+                other => Err(format!("{other} is not a string")),
             },
             Function::Add => number(&argument(call)?).map(CellInput::Add),
             Function::Increment

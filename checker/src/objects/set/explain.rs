@@ -39,7 +39,7 @@ fn neither_first(
     pairs(reads).find_map(|(one, other)| {
         let (first, second) = (lacks(one, other)?, lacks(other, one)?);
         let headline = format!(
-            "{} and {}, but neither can have been first: nobody can have {first} after the read of {}, \
+            "{} and {}, but neither can have been first: no process can have {first} after the read of {}, \
             or {second} after the read of {}",
             scene.deed_at(one),
             scene.deed_at(other),
@@ -65,7 +65,7 @@ fn no_time(scene: &Scene<'_>, read: usize, elements: &[Element<'_>]) -> Option<E
         format!(" after {},", scene.words.deed(since))
     });
     let headline = format!(
-        "{}, so before {}, which ended at {}, but {}, and{had} nobody can have {} it before {}",
+        "{}, so before {} (returned at {}), but {}, and{had} no process can have {} it before {}",
         one.about(read, one.found(read)?),
         scene.words.deed(before),
         scene.words.ended(before),
@@ -225,9 +225,9 @@ impl<'a> Element<'a> {
             return None;
         }
         let because = if there {
-            "nobody can have added it by then"
+            "no process can have added it by then"
         } else {
-            "it is there from the start and nobody can have removed it by then"
+            "the set started with it and no process can have removed it by then"
         };
         let headline = format!("{}, but {because}", self.about(op, there));
         Some(self.scene.tell(headline, &[op]))
@@ -246,7 +246,7 @@ impl<'a> Element<'a> {
             .max_by_key(|(other, _)| scene.operations[*other].returned)?
             .0;
         let headline = format!(
-            "{}, but {}, which ended at {}, and nobody can have {} it since",
+            "{}, but {} (returned at {}), and no process can have {} it since",
             self.about(op, there),
             scene.words.deed(earlier),
             scene.words.ended(earlier),
@@ -305,13 +305,13 @@ pub(super) fn predicate(words: &Words<'_>, op: usize) -> Option<String> {
         (Function::Contains, Some(true)) => format!("found {element} in {set}"),
         (Function::Contains, Some(false)) => format!("did not find {element} in {set}"),
         (Function::Contains, None) => format!("asked for {element} in {set}"),
-        (Function::Remove, Some(true)) => format!("removed {element} from {set}, where it was"),
+        (Function::Remove, Some(true)) => format!("removed {element} from {set} (it was present)"),
         (Function::Remove, Some(false)) => {
-            format!("removed {element} from {set}, where it was not")
+            format!("removed {element} from {set} (it was absent)")
         }
         (Function::Remove, None) => format!("removed {element} from {set}"),
-        (Function::Add, Some(true)) => format!("added {element} to {set}, where it was not"),
-        (Function::Add, Some(false)) => format!("added {element} to {set}, where it was"),
+        (Function::Add, Some(true)) => format!("added {element} to {set} (it was absent)"),
+        (Function::Add, Some(false)) => format!("added {element} to {set} (it was present)"),
         (Function::Add, None) => format!("added {element} to {set}"),
         _ => return None,
     })
@@ -328,19 +328,19 @@ mod tests {
         let lost = "1 invoke add 5\n1 ok add 5\n2 invoke read\n2 ok read [4]\n3 invoke add 4";
         assert_eq!(
             headline(Set, lost),
-            "p2 read [4] at 0.200 s with 4 in it, but nobody can have added it by then"
+            "p2 read [4] at 0.200 s with 4 in it, but no process can have added it by then"
         );
         assert_eq!(
             explained(Set, "[4]", lost).unwrap().headline,
-            "p2 read [4] at 0.200 s without 5 in it, but p1 added 5 to the set, which ended at 0.100 s, \
-            and nobody can have removed it since"
+            "p2 read [4] at 0.200 s without 5 in it, but p1 added 5 to the set (returned at 0.100 s), \
+            and no process can have removed it since"
         );
         let asked =
             "1 invoke add 5\n1 ok add 5\n2 invoke contains 5\n2 ok contains 5 \"result\":false";
         assert_eq!(
             headline(Set, asked),
-            "p2 did not find 5 in the set at 0.200 s, but p1 added 5 to the set, which ended at 0.100 s, \
-            and nobody can have removed it since"
+            "p2 did not find 5 in the set at 0.200 s, but p1 added 5 to the set (returned at 0.100 s), \
+            and no process can have removed it since"
         );
     }
 
@@ -349,8 +349,8 @@ mod tests {
         let back = "1 invoke add 5\n1 ok add 5\n1 invoke remove 5\n1 ok remove 5\n2 invoke contains 5\n2 ok contains 5 \"result\":true";
         assert_eq!(
             headline(Set, back),
-            "p2 found 5 in the set at 0.400 s, but p1 removed 5 from the set, which ended at 0.300 s, \
-            and nobody can have added it since"
+            "p2 found 5 in the set at 0.400 s, but p1 removed 5 from the set (returned at 0.300 s), \
+            and no process can have added it since"
         );
         assert_eq!(
             headline(Set, "1 invoke read\n1 ok read [3,3]\n2 invoke add 3"),
@@ -364,7 +364,7 @@ mod tests {
         assert_eq!(
             headline(Set, both),
             "p3 read [5] at 0.200 s and p4 read [6] at 0.300 s, but neither can have been first: \
-            nobody can have removed 5 after the read of p3, or removed 6 after the read of p4"
+            no process can have removed 5 after the read of p3, or removed 6 after the read of p4"
         );
         let removed = both.replace("1 invoke", "5 invoke remove 5\n1 invoke");
         assert_eq!(headline(Set, &removed), "none");
@@ -377,16 +377,16 @@ mod tests {
             "1 invoke add 5\n3 invoke read\n1 ok add 5\n2 invoke add 6\n3 ok read [6]\n2 ok add 6";
         assert_eq!(
             headline(Set, late),
-            "p3 read [6] at 0.100 s without 5 in it, so before p1 added 5 to the set, which ended at \
-            0.200 s, but with 6 in it, and nobody can have added it before 0.300 s"
+            "p3 read [6] at 0.100 s without 5 in it, so before p1 added 5 to the set (returned at \
+            0.200 s), but with 6 in it, and no process can have added it before 0.300 s"
         );
         let removed =
             format!("2 invoke add 6\n2 ok add 6\n1 invoke remove 6\n1 ok remove 6\n{late}");
         assert_eq!(
             headline(Set, &removed),
-            "p3 read [6] at 0.500 s without 5 in it, so before p1 added 5 to the set, which ended at \
-            0.600 s, but with 6 in it, and after p1 removed 6 from the set, nobody can have added \
-            it before 0.700 s"
+            "p3 read [6] at 0.500 s without 5 in it, so before p1 added 5 to the set (returned at \
+            0.600 s), but with 6 in it, and after p1 removed 6 from the set, no process can have \
+            added it before 0.700 s"
         );
         let in_time = late.replace("1 ok add 5\n2 invoke add 6", "2 invoke add 6\n1 ok add 5");
         assert_eq!(headline(Set, &in_time), "none");
@@ -398,8 +398,8 @@ mod tests {
         let shown = explained_of(Set, all, &[2, 4]).unwrap();
         assert_eq!(
             shown.headline,
-            "p2 found 5 in the set at 0.400 s, but p1 removed 5 from the set, which ended at 0.300 s, \
-            and nobody can have added it since"
+            "p2 found 5 in the set at 0.400 s, but p1 removed 5 from the set (returned at 0.300 s), \
+            and no process can have added it since"
         );
         assert_eq!(explained_of(Set, all, &[4]), None);
     }

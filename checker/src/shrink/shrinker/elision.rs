@@ -140,7 +140,7 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
                 let gone = distinct(self.reductions.elements(&self.current).iter(), &kept);
                 self.erase_these(&gone.into_iter().collect())
             }
-            Some(Lead::Alone(_) | Lead::Between(..)) | None => false,
+            Some(Lead::Only(_) | Lead::Between(..)) | None => false,
         }
     }
 

@@ -1,12 +1,13 @@
-//! The holds of a mutex: who had it, between which places, in which order.
+//! The holds of a mutex: which process had it, between which places, in which order.
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 
 use super::MutexOp;
-use crate::decide::hints::Judged;
 use crate::decide::timeline::{NEVER, Point, Timeline};
+use crate::objects::mutex::anomaly::{Anomaly, Held};
 use crate::objects::mutex::model::{MutexInput, MutexOutput};
 use crate::sorting::Sorting;
+use crate::spec::partition::narrow;
 
 /// A grant and the release that ended it.
 #[derive(Clone, Debug)]
@@ -22,84 +23,53 @@ struct Hold {
     until: u32,
 }
 
-/// What the processes did.
+impl Hold {
+    /// Whether it began before the other ended, and so has to come first.
+    fn precedes(&self, other: &Hold) -> bool {
+        self.certain_from < other.certain_until
+    }
+
+    /// Whether it has to come first, and can.
+    fn yields_to(&self, next: &Hold) -> bool {
+        self.precedes(next) && !next.precedes(self)
+    }
+
+    fn held(&self) -> Held {
+        Held {
+            grant: self.grant as usize,
+            release: self.release.map(|op| op as usize),
+        }
+    }
+}
+
+/// What one process has done so far.
 #[derive(Default)]
-struct Effects {
+struct Process {
+    last: Option<u32>,
+    holding: Option<usize>,
+    released: Option<usize>,
+    /// The place from which it may have had two operations under way. An operation of unknown
+    /// outcome stays under way.
+    overlaps_from: Option<u32>,
+}
+
+/// The operations of a mutex as holds and refusals.
+///
+/// A process that goes on after an unknown outcome is taken for another one, which has nothing of
+/// what the one before it may have got. An order of that explains the history; a contradiction
+/// counts only if it shows before.
+pub(super) struct Holds<'a> {
+    ops: &'a [MutexOp],
+    timeline: Timeline,
+    processes: FxHashMap<u64, Process>,
+    /// In the order of their grants' returns. The last may be the unknown acquisition that was
+    /// called first: if it takes effect, the mutex is held for good.
     holds: Vec<Hold>,
     refused: Vec<u32>,
-    /// The unknown acquisition called first. If it takes effect, the mutex is held for good.
-    last_resort: Option<u32>,
-}
-
-/// Why [`Effects`] cannot be told.
-enum Trouble {
-    Contradiction,
-    /// A process did several things at once.
-    NotCovered,
-}
-
-/// Judges a mutex.
-///
-/// A process that goes on after an unknown outcome is first taken for another one, which has
-/// nothing of what the one before it may have got. What explains that explains the history; a
-/// contradiction proves nothing.
-pub(super) fn judge(ops: &[MutexOp], timeline: &Timeline) -> Judged {
-    let judged = judge_lives(ops, timeline);
-    if matches!(judged, Judged::Contradiction) && goes_on(ops) {
-        return Judged::NotCovered;
-    }
-    judged
-}
-
-/// Whether a process does something after an unknown outcome.
-fn goes_on(ops: &[MutexOp]) -> bool {
-    let mut lost = FxHashSet::default();
-    ops.iter().any(|op| {
-        let again = lost.contains(&process(op));
-        if op.returned.is_none() {
-            lost.insert(process(op));
-        }
-        again
-    })
-}
-
-fn judge_lives(ops: &[MutexOp], timeline: &Timeline) -> Judged {
-    let mut deeds = match Effects::of(ops, timeline) {
-        Ok(deeds) => deeds,
-        Err(Trouble::Contradiction) => return Judged::Contradiction,
-        Err(Trouble::NotCovered) => return Judged::NotCovered,
-    };
-    deeds.holds.order_by(|hold| hold.certain_from);
-    if !in_turn(&deeds.holds) {
-        return Judged::Contradiction;
-    }
-    let points = deeds.points(timeline);
-    points.map(|points| timeline.in_order(&points)).into()
-}
-
-/// Whether one hold ends before the next, and tokens rise.
-fn in_turn(holds: &[Hold]) -> bool {
-    let mut highest = None;
-    holds
-        .windows(2)
-        .all(|pair| pair[0].certain_until < pair[1].certain_from)
-        && holds.iter().all(|hold| {
-            let rises = hold.token.is_none() || hold.token > highest;
-            highest = hold.token.or(highest);
-            rises
-        })
-}
-
-/// Whether each process did one thing after the other. Asked of all operations before anything is
-/// concluded of one: a grant contradicts the grant before it only if no release can lie between
-/// them, and one that is called later can where a process does several things at once.
-fn in_sequence(ops: &[MutexOp], timeline: &Timeline) -> bool {
-    let mut returned: FxHashMap<u64, u32> = FxHashMap::default();
-    ops.iter().enumerate().all(|(number, op)| {
-        let end = timeline.returns[number];
-        let before = returned.insert(process(op), end);
-        before.is_none_or(|before| before == NEVER || before <= timeline.calls[number])
-    })
+    /// Contradictions, if every process did one thing after the other.
+    suspected: Vec<Anomaly>,
+    /// Whether each completed operation returned before its process called the next, and made sense.
+    is_covered: bool,
 }
 
 fn process(op: &MutexOp) -> u64 {
@@ -107,108 +77,167 @@ fn process(op: &MutexOp) -> u64 {
     process
 }
 
-impl Effects {
-    fn of(ops: &[MutexOp], timeline: &Timeline) -> Result<Self, Trouble> {
-        if !in_sequence(ops, timeline) {
-            return Err(Trouble::NotCovered);
+impl<'a> Holds<'a> {
+    /// O(n log n).
+    pub(super) fn of(ops: &'a [MutexOp]) -> Self {
+        let mut all = Holds {
+            ops,
+            timeline: Timeline::of(ops),
+            processes: FxHashMap::default(),
+            holds: Vec::new(),
+            refused: Vec::new(),
+            suspected: Vec::new(),
+            is_covered: true,
+        };
+        let mut last_resort = None;
+        for number in 0..narrow(ops.len()) {
+            all.add(number, &mut last_resort);
         }
-        let mut deeds = Effects::default();
-        // What each process holds, by number.
-        let mut holding: FxHashMap<u64, Option<usize>> = FxHashMap::default();
-        for (number, op) in (0..).zip(ops) {
-            let holds = holding.entry(process(op)).or_default();
-            deeds.add(op, number, holds, timeline)?;
-            if op.returned.is_none() {
-                *holds = None;
-            }
-        }
-        Ok(deeds)
+        all.holds.order_by(|hold| hold.certain_from);
+        all.compare_holds();
+        let is_released = all.holds.last().is_none_or(|hold| hold.until != NEVER);
+        all.holds.extend(last_resort.filter(|_| is_released));
+        all.suspected.extend(all.needless_refusal());
+        all
     }
 
-    /// Adds an operation of a process that holds the mutex, or not.
-    fn add(
-        &mut self,
-        op: &MutexOp,
-        number: u32,
-        holding: &mut Option<usize>,
-        timeline: &Timeline,
-    ) -> Result<(), Trouble> {
-        let call = timeline.calls[number as usize];
-        let end = timeline.returns[number as usize];
+    fn add(&mut self, number: u32, last_resort: &mut Option<Hold>) {
+        let (op, returns) = (&self.ops[number as usize], &self.timeline.returns);
+        let (call, end) = (
+            self.timeline.calls[number as usize],
+            returns[number as usize],
+        );
+        let process = self.processes.entry(process(op)).or_default();
+        if let Some(last) = process.last.replace(number)
+            && returns[last as usize] > call
+            && op.after != Some(last)
+        {
+            process.overlaps_from.get_or_insert(call);
+            self.is_covered &= returns[last as usize] == NEVER;
+        }
+        let hold = |token| Hold {
+            grant: number,
+            release: None,
+            token,
+            from: call,
+            certain_from: end,
+            certain_until: NEVER,
+            until: NEVER,
+        };
         match (op.input, op.seen) {
             (MutexInput::Acquire { .. }, Some(MutexOutput::Granted(token))) => {
-                if holding.is_some() {
-                    return Err(Trouble::Contradiction);
+                if let Some(held) = process.holding.replace(self.holds.len()) {
+                    self.suspected.push(Anomaly::HeldTwice(
+                        self.holds[held].held(),
+                        hold(token).held(),
+                    ));
                 }
-                *holding = Some(self.holds.len());
-                self.holds.push(Hold {
-                    grant: number,
-                    release: None,
-                    token,
-                    from: call,
-                    certain_from: end,
-                    certain_until: NEVER,
-                    until: NEVER,
-                });
+                self.holds.push(hold(token));
             }
             (MutexInput::Acquire { .. }, Some(MutexOutput::Refused)) => self.refused.push(number),
-            (MutexInput::Acquire { .. }, None) if holding.is_none() => {
-                self.last_resort.get_or_insert(number);
-            }
-            // Refused, since its process holds the mutex and does nothing more.
-            (MutexInput::Acquire { .. }, None) => {}
-            (MutexInput::Release { .. }, None | Some(MutexOutput::Released)) => {
-                match holding.take() {
-                    Some(hold) => {
-                        let hold = &mut self.holds[hold];
-                        hold.release = Some(number);
-                        (hold.certain_until, hold.until) = (call, end);
-                    }
-                    None if op.seen.is_some() => return Err(Trouble::Contradiction),
-                    None => {}
+            // A process that holds the mutex can only have been refused.
+            (MutexInput::Acquire { .. }, None) => {
+                if process.holding.take().is_none() {
+                    last_resort.get_or_insert(hold(None));
                 }
             }
-            (MutexInput::Acquire { .. } | MutexInput::Release { .. }, Some(_)) => {
-                return Err(Trouble::NotCovered);
+            (MutexInput::Release { .. }, None | Some(MutexOutput::Released)) => {
+                let release = number as usize;
+                let since = process.released.replace(release);
+                if let Some(hold) = process.holding.take() {
+                    let hold = &mut self.holds[hold];
+                    (hold.release, hold.certain_until, hold.until) = (Some(number), call, end);
+                } else if op.seen.is_some() {
+                    self.suspected.push(Anomaly::NotHeld { release, since });
+                }
             }
+            (_, Some(_)) => self.is_covered = false,
         }
-        Ok(())
     }
 
-    /// A point for each operation; `None` if some operation was refused while nobody can have held
-    /// the mutex.
-    fn points(mut self, timeline: &Timeline) -> Option<Vec<Point>> {
-        let released = self.holds.last().is_none_or(|hold| hold.until != NEVER);
-        if let Some(number) = self.last_resort.filter(|_| released) {
-            self.holds.push(Hold {
-                grant: number,
-                release: None,
-                token: None,
-                from: timeline.calls[number as usize],
-                certain_from: NEVER,
-                certain_until: NEVER,
-                until: NEVER,
-            });
-        } else {
-            self.last_resort = None;
+    /// Holds must follow each other, with rising tokens.
+    fn compare_holds(&mut self) {
+        let (mut longest, mut highest) = (None::<&Hold>, None::<&Hold>);
+        for hold in &self.holds {
+            if let Some(first) =
+                longest.filter(|first| first.precedes(hold) && hold.precedes(first))
+            {
+                self.suspected
+                    .push(Anomaly::HeldTwice(first.held(), hold.held()));
+            } else if let Some(first) = highest
+                && hold.token.is_some()
+                && (hold.token == first.token || hold.token < first.token && first.precedes(hold))
+            {
+                self.suspected
+                    .push(Anomaly::StaleToken(first.held(), hold.held()));
+            }
+            longest = longest
+                .filter(|it| it.certain_until > hold.certain_until)
+                .or(Some(hold));
+            highest = highest.filter(|it| it.token > hold.token).or(Some(hold));
+        }
+    }
+
+    /// The first refusal at whose time the mutex was free.
+    fn needless_refusal(&self) -> Option<Anomaly> {
+        let unheld = self.refused.iter().filter(|&&op| self.held(op).is_none());
+        let refusal = *unheld.min_by_key(|&&op| self.timeline.returns[op as usize])? as usize;
+        let (call, end) = (self.timeline.calls[refusal], self.timeline.returns[refusal]);
+        // Bisection may miss a hold where holds clash, or a coarse clock leaves their order open.
+        let mut begun = (0..self.holds.len()).filter(|&hold| self.first(hold) <= end);
+        let since = begun
+            .clone()
+            .next_back()
+            .and_then(|hold| self.holds[hold].held().release);
+        begun
+            .all(|hold| self.last(hold) < call)
+            .then_some(Anomaly::NotBusy { refusal, since })
+    }
+
+    /// The contradictions that show while their processes do one thing after the other.
+    pub(super) fn anomalies(&self) -> Vec<Anomaly> {
+        let is_proven = |anomaly: &Anomaly| {
+            let answers = anomaly.answers();
+            let shows = answers.iter().map(|&op| self.timeline.returns[op]).max();
+            let is_plain =
+                |process: &Process| process.overlaps_from.is_none_or(|from| shows < Some(from));
+            match anomaly {
+                // Later holds tell how long earlier ones can have lasted.
+                Anomaly::NotBusy { .. } => {
+                    self.processes.values().all(|it| it.overlaps_from.is_none())
+                }
+                _ => answers
+                    .iter()
+                    .all(|&op| is_plain(&self.processes[&process(&self.ops[op])])),
+            }
+        };
+        self.suspected.iter().copied().filter(is_proven).collect()
+    }
+
+    /// An order of operations without links, unless a contradiction is suspected.
+    pub(super) fn order(mut self) -> Option<Vec<u32>> {
+        if !self.is_covered || !self.suspected.is_empty() {
+            return None;
         }
         let mut refusals = Vec::with_capacity(self.refused.len());
-        let mut last_resort = false;
+        let mut needs_unknown = false;
         for &op in &self.refused {
-            let (place, hold) = self.held(op, timeline)?;
-            last_resort |= self.holds[hold].certain_from == NEVER;
+            let (place, hold) = self.held(op)?;
+            needs_unknown |= self.holds[hold].certain_from == NEVER;
             refusals.push(Point { place, op });
         }
-        if self.last_resort.is_some() && !last_resort {
-            self.holds.pop();
-        }
-        Some(self.arranged(&refusals))
+        self.holds
+            .pop_if(|hold| hold.certain_from == NEVER && !needs_unknown);
+        Some(self.timeline.in_order(&self.arranged(&refusals)))
     }
 
     /// The first place at which the mutex can be held while an operation is under way, and by which
     /// hold.
-    fn held(&self, op: u32, timeline: &Timeline) -> Option<(u32, usize)> {
-        let (call, end) = (timeline.calls[op as usize], timeline.returns[op as usize]);
+    fn held(&self, op: u32) -> Option<(u32, usize)> {
+        let (call, end) = (
+            self.timeline.calls[op as usize],
+            self.timeline.returns[op as usize],
+        );
         let (mut low, mut high) = (0, self.holds.len());
         while low < high {
             let middle = (low + high) / 2;
@@ -223,17 +252,23 @@ impl Effects {
     }
 
     /// The first place at which a hold can have begun.
-    fn first(&self, hold: usize) -> u32 {
-        let before = hold.checked_sub(1);
-        let free_from = before.map_or(0, |before| self.holds[before].certain_until);
-        self.holds[hold].from.max(free_from)
+    fn first(&self, number: usize) -> u32 {
+        let hold = &self.holds[number];
+        let before = self.holds[..number]
+            .last()
+            .filter(|before| before.yields_to(hold));
+        hold.from
+            .max(before.map_or(0, |before| before.certain_until))
     }
 
     /// The last place at which a hold can have ended.
-    fn last(&self, hold: usize) -> u32 {
-        let next = self.holds.get(hold + 1);
-        let free_by = next.map_or(NEVER, |next| next.certain_from);
-        self.holds[hold].until.min(free_by)
+    fn last(&self, number: usize) -> u32 {
+        let hold = &self.holds[number];
+        let next = self
+            .holds
+            .get(number + 1)
+            .filter(|next| hold.yields_to(next));
+        hold.until.min(next.map_or(NEVER, |next| next.certain_from))
     }
 
     /// All points; at one place a mutex is taken over before anyone is refused, and released for

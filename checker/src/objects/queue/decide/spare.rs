@@ -12,58 +12,66 @@
 //! makes fewer values leave, and none sooner; and what it demands was called by then is no more
 //! than its own condition says. So one such place does not depend on another.
 
-use super::sweep::{Passage, Places, next_not_above_zero};
+use super::sweep::{Empty, Passage, Places, next_not_above_zero};
 use crate::decide::timeline::NEVER;
-use crate::sorting::Sorting;
+use crate::objects::queue::anomaly::{Anomaly, Cause};
 
-/// Gives an unknown dequeue to every value that needs one. Whether there are enough.
+/// Gives one of the unknown dequeues, which are in the order of their calls, to every value that
+/// needs one.
 pub(super) fn give_out(
     values: &mut [Passage],
-    mut unknown: Vec<u32>,
-    empties: &[u32],
+    unknown: &[u32],
+    emptied: &[Empty],
     places: &Places,
-) -> bool {
-    let left_over = values.iter().any(|value| value.dequeue.is_none());
-    if !left_over || unknown.is_empty() {
-        return true;
-    }
-    let Some(emptied) = emptied(values, &unknown, empties, places) else {
-        return false;
-    };
+) -> Result<(), Anomaly> {
+    let mut emptied: Vec<u32> = emptied.iter().map(|empty| empty.place).collect();
+    emptied.sort_unstable();
     let mut needy = needy(values, &emptied);
     needy.sort_unstable();
-    unknown.order_by(|&op| places.calls[op as usize]);
-    if needy.len() > unknown.len() {
-        return false;
+    let called = |taker: usize| {
+        unknown
+            .get(taker)
+            .map_or(NEVER, |&op| places.calls[op as usize])
+    };
+    if let Some(late) = (0..needy.len()).find(|&at| needy[at].0 < called(at)) {
+        // There are enough for every empty queue, so a value that left sets this deadline.
+        let left = || {
+            values
+                .iter()
+                .filter(|value| value.out_until <= needy[late].0)
+        };
+        if let Some(dequeue) = left()
+            .max_by_key(|value| value.out_until)
+            .and_then(|value| value.dequeue)
+            && let Some(behind) = left().max_by_key(|value| value.in_from).map(Passage::entry)
+        {
+            let lost = needy[..=late]
+                .iter()
+                .map(|&(_, number)| values[number].entry());
+            return Err(Anomaly::new(dequeue, Cause::Lost { behind }, lost));
+        }
     }
-    needy
-        .into_iter()
-        .zip(unknown)
-        .all(|((deadline, number), taker)| {
-            let value = &mut values[number];
-            let given = Passage {
-                dequeue: Some(taker),
-                out_from: places.calls[taker as usize],
-                out_until: deadline,
-                ..value.clone()
-            };
-            let given = given.tightened();
-            let possible = given.is_some();
-            *value = given.unwrap_or_else(|| value.clone());
-            possible
-        })
+    for ((deadline, number), &taker) in needy.into_iter().zip(unknown) {
+        let given = Passage {
+            dequeue: Some(taker),
+            out_from: places.calls[taker as usize],
+            out_until: deadline,
+            ..values[number]
+        };
+        values[number] = given.tightened();
+    }
+    Ok(())
 }
 
-/// The places at which the queue was empty, in ascending order. `None` if there is none for some
-/// operation that found it empty.
-fn emptied(
+/// For each operation that found the queue empty, the first place at which it can have been.
+pub(super) fn emptied(
     values: &[Passage],
     unknown: &[u32],
     empties: &[u32],
     places: &Places,
-) -> Option<Vec<u32>> {
+) -> Result<Vec<Empty>, Anomaly> {
     if empties.is_empty() {
-        return Some(Vec::new());
+        return Ok(Vec::new());
     }
     let mut occupied = vec![0; places.count as usize + 1];
     // Left-over values that entered for certain, without unknown dequeues that were called.
@@ -86,14 +94,26 @@ fn emptied(
         next[place] = if here { free[place] } else { next[place + 1] };
     }
     for &op in empties {
-        let place = next[places.calls[op as usize] as usize];
-        if place > places.returns[op as usize] {
-            return None;
+        let (call, end) = (places.calls[op as usize], places.returns[op as usize]);
+        let place = next[call as usize];
+        if place > end {
+            let inside = values
+                .iter()
+                .filter(|it| it.in_until < end && call < it.out_from);
+            let spare = first_call(unknown, places);
+            let alone = inside
+                .clone()
+                .find(|it| it.in_until < call && end < it.leaves(spare));
+            let inside = alone.map_or_else(|| inside.collect(), |alone| vec![alone]);
+            return Err(Anomaly::new(
+                op,
+                Cause::NotEmpty,
+                inside.into_iter().map(Passage::entry),
+            ));
         }
-        emptied.push(place);
+        emptied.push(Empty { op, place });
     }
-    emptied.sort_unstable();
-    Some(emptied)
+    Ok(emptied)
 }
 
 /// The left-over values that must have left, with the last place for it.
@@ -119,4 +139,11 @@ fn needy(values: &[Passage], emptied: &[u32]) -> Vec<(u32, usize)> {
         }
     }
     needy
+}
+
+/// Where the first unknown dequeue was called.
+pub(super) fn first_call(unknown: &[u32], places: &Places) -> u32 {
+    unknown
+        .first()
+        .map_or(NEVER, |&op| places.calls[op as usize])
 }

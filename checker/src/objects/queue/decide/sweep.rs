@@ -3,12 +3,13 @@
 //!
 //! Values that are there from the start are enqueued at places of their own before all events.
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::Value;
 
-use super::QueueOp;
 use super::spare::give_out;
+use super::{QueueOp, spare};
 use crate::decide::timeline::{NEVER, Timeline};
+use crate::objects::queue::anomaly::{Anomaly, Cause, Entry};
 use crate::objects::queue::model::{QueueInput, QueueOutput};
 use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
@@ -44,35 +45,52 @@ pub(super) struct Empty {
     pub(super) place: u32,
 }
 
-/// What the sweep found.
-pub(super) enum Swept {
-    /// No order exists.
-    Contradiction,
-    /// One does.
-    Consistent {
-        values: Vec<Passage>,
-        empties: Vec<Empty>,
-    },
-}
-
-/// Looks for a contradiction.
-pub(super) fn sweep(initial: &[Value], ops: &[QueueOp]) -> Swept {
+/// The ways of all values and the places at which the queue was empty, or why there is no order.
+/// Values that are enqueued more than once are left out, which is sound.
+pub(super) fn sweep(
+    initial: &[Value],
+    ops: &[QueueOp],
+    repeated: &FxHashSet<&Value>,
+) -> Result<(Vec<Passage>, Vec<Empty>), Anomaly> {
     let places = Places::of(initial.len(), ops);
-    let Some(mut values) = passages(initial, ops, &places) else {
-        return Swept::Contradiction;
-    };
+    let mut values = passages(initial, ops, repeated, &places);
     let empties = numbers(ops, |op| op.seen == Some(QueueOutput::Empty));
     let unknown = numbers(ops, |op| {
         op.input == QueueInput::Dequeue && op.returned.is_none()
     });
-    let given = give_out(&mut values, unknown, &empties, &places);
-    if !given || overtaken(&values) {
-        return Swept::Contradiction;
+    // The anomalies of few values come first: they make the smallest counterexamples.
+    let emptied = spare::emptied(&values, &unknown, &empties, &places)?;
+    overtaken(&values, spare::first_call(&unknown, &places))?;
+    if unknown.is_empty() {
+        return Ok((values, emptied));
     }
-    match places_of_emptiness(&values, &empties, &places) {
-        Some(empties) => Swept::Consistent { values, empties },
-        None => Swept::Contradiction,
+    give_out(&mut values, &unknown, &emptied, &places)?;
+    let emptied = spare::emptied(&values, &[], &empties, &places)?;
+    Ok((values, emptied))
+}
+
+/// Fails if some value is enqueued for certain before another, and dequeued for certain after it.
+fn overtaken(values: &[Passage], spare: u32) -> Result<(), Anomaly> {
+    let leaves = |value: &Passage| value.leaves(spare);
+    let mut by_end: Vec<&Passage> = values.iter().collect();
+    by_end.order_by(|value| value.in_until);
+    let mut by_start: Vec<&Passage> = values.iter().collect();
+    by_start.order_by(|value| value.in_from);
+    let mut earlier = by_end.into_iter().peekable();
+    let mut slowest: Option<&Passage> = None;
+    for value in by_start {
+        while let Some(other) = earlier.next_if(|other| other.in_until < value.in_from) {
+            slowest = slowest
+                .filter(|it| leaves(it) > leaves(other))
+                .or(Some(other));
+        }
+        if let (Some(ahead), Some(dequeue)) = (slowest, value.dequeue)
+            && value.out_until < leaves(ahead)
+        {
+            return Err(Anomaly::new(dequeue, Cause::Overtook, [ahead.entry()]));
+        }
     }
+    Ok(())
 }
 
 impl Places {
@@ -101,39 +119,61 @@ fn numbers(ops: &[QueueOp], which: impl Fn(&QueueOp) -> bool) -> Vec<u32> {
         .collect()
 }
 
-/// The ways of all values that were enqueued for certain; `None` if a value was dequeued that
-/// cannot have been there, or twice.
-fn passages(initial: &[Value], ops: &[QueueOp], places: &Places) -> Option<Vec<Passage>> {
+/// The ways of all values that were enqueued for certain. No value is a [`Cause::Surplus`].
+fn passages(
+    initial: &[Value],
+    ops: &[QueueOp],
+    repeated: &FxHashSet<&Value>,
+    places: &Places,
+) -> Vec<Passage> {
     let mut takers: FxHashMap<&Value, u32> = FxHashMap::default();
-    for (number, op) in ops.iter().enumerate() {
-        if let Some(QueueOutput::Value(value)) = &op.seen
-            && takers.insert(value, narrow(number)).is_some()
-        {
-            return None;
+    for (number, op) in (0..).zip(ops) {
+        if let Some(QueueOutput::Value(value)) = &op.seen {
+            takers.insert(value, number);
         }
     }
     let mut values = Vec::new();
-    let from_start = initial.iter().zip(0..);
-    for (value, place) in from_start {
-        let passage = Passage::new(None, place, place, takers.remove(value), places);
-        values.push(passage.tightened()?);
+    let mut pass = |value, enqueue, from, until| {
+        let taker = takers.get(value).copied();
+        if (taker.is_some() || until != NEVER) && !repeated.contains(value) {
+            values.push(Passage::new(enqueue, from, until, taker, places).tightened());
+        }
+    };
+    for (value, place) in initial.iter().zip(0..) {
+        pass(value, None, place, place);
     }
     for (number, op) in ops.iter().enumerate() {
-        let QueueInput::Enqueue(value) = &op.input else {
-            continue;
-        };
-        let taker = takers.remove(value);
-        if taker.is_none() && op.returned.is_none() {
-            continue;
+        if let QueueInput::Enqueue(value) = &op.input {
+            pass(
+                value,
+                Some(narrow(number)),
+                places.calls[number],
+                places.returns[number],
+            );
         }
-        let (from, until) = (places.calls[number], places.returns[number]);
-        let passage = Passage::new(Some(narrow(number)), from, until, taker, places);
-        values.push(passage.tightened()?);
     }
-    takers.is_empty().then_some(values)
+    values
 }
 
 impl Passage {
+    pub(super) fn entry(&self) -> Entry {
+        self.enqueue
+            .map_or(Entry::Initial(self.in_from), Entry::Enqueue)
+    }
+
+    /// The first place at which it can leave. A value that no answer names has to wait for an
+    /// unknown dequeue, the first of which was called at `spare`.
+    pub(super) fn leaves(&self, spare: u32) -> u32 {
+        self.dequeue.map_or(spare, |_| self.out_from)
+    }
+
+    /// A value leaves after it has come.
+    pub(super) fn tightened(mut self) -> Self {
+        self.in_until = self.in_until.min(self.out_until);
+        self.out_from = self.out_from.max(self.in_from);
+        self
+    }
+
     fn new(
         enqueue: Option<u32>,
         in_from: u32,
@@ -152,46 +192,6 @@ impl Passage {
         }
     }
 
-    /// A value leaves after it has come. `None` if it cannot.
-    pub(super) fn tightened(mut self) -> Option<Self> {
-        self.in_until = self.in_until.min(self.out_until);
-        self.out_from = self.out_from.max(self.in_from);
-        (self.in_from <= self.in_until && self.out_from <= self.out_until).then_some(self)
-    }
-}
-
-/// Whether some value is enqueued for certain before another, and dequeued for certain after it.
-fn overtaken(values: &[Passage]) -> bool {
-    let mut by_end: Vec<&Passage> = values.iter().collect();
-    by_end.order_by(|value| value.in_until);
-    let mut by_start: Vec<&Passage> = values.iter().collect();
-    by_start.order_by(|value| value.in_from);
-    let mut earlier = by_end.into_iter().peekable();
-    let mut last_out = 0;
-    by_start.into_iter().any(|value| {
-        while let Some(other) = earlier.next_if(|other| other.in_until < value.in_from) {
-            last_out = last_out.max(other.out_from);
-        }
-        value.out_until < last_out
-    })
-}
-
-/// For each operation that found the queue empty, the first place in its time at which no value is
-/// in the queue for certain. `None` if one has none.
-fn places_of_emptiness(values: &[Passage], empties: &[u32], places: &Places) -> Option<Vec<Empty>> {
-    let mut occupied = vec![0_i32; places.count as usize + 1];
-    for value in values {
-        value.occupies(&mut occupied);
-    }
-    let next = next_not_above_zero(&occupied);
-    let place = |&op: &u32| {
-        let place = next[places.calls[op as usize] as usize];
-        (place <= places.returns[op as usize]).then_some(Empty { op, place })
-    };
-    empties.iter().map(place).collect()
-}
-
-impl Passage {
     /// Notes the places at which the value is in the queue for certain, as a difference to the
     /// place before.
     pub(super) fn occupies(&self, occupied: &mut [i32]) {

@@ -12,7 +12,7 @@
 use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
-use super::{QueueOp, distinct, judge};
+use super::{QueueOp, judge, repeated};
 use crate::decide::hints::Judged;
 use crate::objects::queue::model::{QueueInput, QueueOutput};
 use crate::sorting::Sorting;
@@ -20,7 +20,7 @@ use crate::sorting::Sorting;
 /// Judges a queue in which every value is enqueued once, and all links are between dequeues.
 /// O(n log n).
 pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> Judged {
-    let Some(turns) = turns(ops).filter(|_| distinct(initial, ops)) else {
+    let Some(turns) = turns(ops).filter(|_| repeated(initial, ops).is_empty()) else {
         return Judged::NotCovered;
     };
     let Some(enqueues) = enqueues(initial, ops, &turns) else {
@@ -70,7 +70,7 @@ fn turns(ops: &[QueueOp]) -> Option<Vec<Vec<u32>>> {
 }
 
 /// The value that an operation dequeued.
-fn taken(op: &QueueOp) -> Option<&Value> {
+pub(super) fn taken(op: &QueueOp) -> Option<&Value> {
     match &op.seen {
         Some(QueueOutput::Value(value)) => Some(value),
         Some(QueueOutput::Done | QueueOutput::Empty) | None => None,

@@ -74,16 +74,16 @@ fn accusation(cycle: &[Step], operations: &[Operation<Call, Answer>]) -> usize {
 
 fn headline(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
     let Some(Before { ended, began }) = step.why.before() else {
-        return "the order of the values goes round in a circle".to_owned();
+        return "the order of the values has a cycle".to_owned();
     };
     let value = words.value(ended, &groups[step.from].value);
     // A swap made another value of the one that it saw.
     let already = match groups[step.from].maker == Some(ended) {
-        true => words.made_or_seen(ended),
+        true => words.written_or_seen(ended),
         false => "seen",
     };
     format!(
-        "{} at {}, but {value} was already {already} by {}, which ended at {}",
+        "{} at {}, but {} had already {already} {value} (returned at {})",
         words.deed(began),
         words.began(began),
         words.process(ended),
@@ -95,11 +95,13 @@ fn told_step(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
     let (first, then) = (&groups[step.from].value, &groups[step.to].value);
     match step.why {
         Reason::Initial if words.anchor().is_some() => {
-            format!("It was {first} then, before it was {then}, and nothing had made it so again.")
+            format!(
+                "The value was {first} then, before it was {then}, and no operation had written it again."
+            )
         }
         Reason::Initial => {
             format!(
-                "The initial value {first} was there before {then}, and nothing had made it again."
+                "The initial value {first} came before {then}, and no operation had written it again."
             )
         }
         Reason::Swap(op) => {
@@ -108,10 +110,10 @@ fn told_step(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
                 Outcome::Completed(_) | Outcome::Failed => "",
             };
             let swap = words.doing(op);
-            format!("{swap}{like_it} made {then} of {first}: so {first} was there before {then}.")
+            format!("{swap}{like_it} replaced {first} by {then}, so {first} came before {then}.")
         }
         Reason::Time(Before { ended, began }) => format!(
-            "{} and ended at {}, before {} began at {}: so {first} was there before {then}.",
+            "{} (returned at {}) before {} began at {}, so {first} came before {then}.",
             words.deed(ended),
             words.ended(ended),
             words.doing(began),
@@ -156,7 +158,7 @@ fn told_over(cycle: &[Step], groups: &[Group], words: &Words<'_>) -> Option<Stri
     let (before, after) = [pair, (pair.1, pair.0)].into_iter().find(is_over)?;
     let (before, after) = (short(&before.value), short(&after.value));
     Some(format!(
-        "All that can have made it {before} had ended before anything made it {after}, so it cannot have \
+        "Every write of {before} had returned before any write of {after} began, so it cannot have \
          come back."
     ))
 }

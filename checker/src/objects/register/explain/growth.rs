@@ -85,7 +85,7 @@ fn shrunk(
     };
     Some(Explanation {
         headline: format!(
-            "{} at {}, but {}, which ended at {}, had already seen {what}",
+            "{} at {}, but {} (returned at {}) had already seen {what}",
             words.deed(*late),
             words.began(*late),
             words.doing(*early),
@@ -116,7 +116,7 @@ fn forgotten(
     })?;
     Some(Explanation {
         headline: format!(
-            "{} at {}, but {}, which ended at {}, is not in it",
+            "{} at {}, but {} (returned at {}) is not in it",
             words.deed(*read),
             words.began(*read),
             words.doing(*append),
@@ -127,7 +127,7 @@ fn forgotten(
             *append,
             *read,
             words,
-            "Nothing can take from a text once it is only appended to.",
+            "A text that is only appended to loses nothing.",
         )
     })
 }
@@ -180,7 +180,7 @@ fn both(
 ) -> Explanation {
     let index = |op: usize| operations[op].call.index;
     let law = match was_written(first, then, words) {
-        true => "Nothing else that was written can have become what was read.",
+        true => "No other write can have led to the text that was read.",
         false => law,
     };
     Explanation {

@@ -100,9 +100,9 @@ impl<'a> Turns<'a> {
         }
         let (object, value) = (words.object(), short(self.value));
         let by_whom = match makers.len() {
-            0 => "nothing can have done that by then".to_owned(),
-            1 => "only one operation can have done that by then".to_owned(),
-            more => format!("only {more} operations can have done that by then"),
+            0 => "no operation can have written that by then".to_owned(),
+            1 => "only one operation can have written that by then".to_owned(),
+            more => format!("only {more} operations can have written that by then"),
         };
         let turns = self
             .all
@@ -111,13 +111,13 @@ impl<'a> Turns<'a> {
         let makers = makers.iter().map(|op| words.of_one(op).sentence(0));
         let makers: Vec<String> = makers.collect();
         let only = format!(
-            "By then only this can have made it {value}: {}.",
+            "By then only this can have written {value}: {}.",
             makers.join("; ")
         );
         let only = (!makers.is_empty()).then_some(only);
         Some(Explanation {
             headline: format!(
-                "something made the {object} {value} at least {}, but {by_whom}",
+                "the {object} became {value} at least {}, but {by_whom}",
                 times(self.made)
             ),
             sentences: turns.chain(only).collect(),
@@ -187,12 +187,13 @@ mod tests {
         let told = explained(&format!("{UNKNOWN}{again}")).unwrap();
         assert_eq!(
             told.headline,
-            "something made the register 1 at least 3 times, but only 2 operations can have done that by then"
+            "the register became 1 at least 3 times, but only 2 operations can have written that \
+            by then"
         );
         assert_eq!(told.marked.len(), 5);
         let only = told.sentences.last().unwrap();
         assert!(
-            only.starts_with("By then only this can have made it 1: p1 wrote 1 ("),
+            only.starts_with("By then only this can have written 1: p1 wrote 1 ("),
             "{only}"
         );
     }

@@ -1,0 +1,204 @@
+//! Every way in which a mutex can fail: what a counterexample keeps of it, and its sentence.
+
+use crate::explain::scene::Scene;
+use crate::explain::words::Words;
+use crate::shrink::reductions::Lead;
+use crate::spec::explanation::Explanation;
+use crate::spec::operations::Recorded;
+
+/// A contradiction in the history of one mutex. Operations are numbers in that history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Anomaly {
+    /// Neither hold can have ended before the other began.
+    HeldTwice(Held, Held),
+    /// The later hold has no higher fencing token, or both have the same.
+    StaleToken(Held, Held),
+    /// A release by a process that held nothing; `since` is its release before.
+    NotHeld {
+        release: usize,
+        since: Option<usize>,
+    },
+    /// A refusal that no hold overlaps; `since` is the last release before it.
+    NotBusy {
+        refusal: usize,
+        since: Option<usize>,
+    },
+}
+
+/// A grant, and the release that its process called next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Held {
+    pub(super) grant: usize,
+    pub(super) release: Option<usize>,
+}
+
+impl Anomaly {
+    /// The completed operations whose answers cannot all be true; the last one is blamed.
+    pub(super) fn answers(self) -> Vec<usize> {
+        match self {
+            Anomaly::HeldTwice(first, then) | Anomaly::StaleToken(first, then) => {
+                vec![first.grant, then.grant]
+            }
+            Anomaly::NotHeld { release: op, .. } | Anomaly::NotBusy { refusal: op, .. } => vec![op],
+        }
+    }
+
+    /// What a counterexample keeps. To drop other holds is sound once all refusals are dropped:
+    /// the mutex is free before and after each hold, and fewer tokens still rise.
+    pub(super) fn lead(self) -> Option<Lead> {
+        match self {
+            Anomaly::HeldTwice(first, then) | Anomaly::StaleToken(first, then) => {
+                let releases = first.release.into_iter().chain(then.release);
+                Some(Lead::Only(releases.chain(self.answers()).collect()))
+            }
+            Anomaly::NotHeld { release, .. } => Some(Lead::Only(vec![release])),
+            Anomaly::NotBusy { .. } => None,
+        }
+    }
+
+    /// The sentence, with `words` for each operation.
+    fn headline<'a>(self, words: impl Fn(usize) -> Words<'a>) -> String {
+        match self {
+            Anomaly::HeldTwice(first, then) => {
+                let until = first
+                    .release
+                    .map_or("had not released it".to_owned(), |release| {
+                        format!("did not call release before {}", words(release).began(0))
+                    });
+                let (first, then) = (words(first.grant), words(then.grant));
+                format!(
+                    "{} {}, but {} held it: {2} had acquired it {} and {until}",
+                    then.deed(0),
+                    then.returned(0),
+                    first.process(0),
+                    first.returned(0)
+                )
+            }
+            Anomaly::StaleToken(first, then) => {
+                let (first, then) = (words(first.grant), words(then.grant));
+                format!(
+                    "{}, but {} {}, and tokens must increase",
+                    then.deed_at(0),
+                    first.deed(0),
+                    first.returned(0)
+                )
+            }
+            Anomaly::NotHeld { release, since } => {
+                let release = words(release);
+                let because = since.map_or("never acquired it".to_owned(), |since| {
+                    format!(
+                        "already released it {} and not acquired it since",
+                        words(since).returned(0)
+                    )
+                });
+                format!(
+                    "{}, but {} had {because}",
+                    release.deed_at(0),
+                    release.process(0)
+                )
+            }
+            Anomaly::NotBusy { refusal, since } => {
+                let last = since.map(&words).map_or(String::new(), |last| {
+                    format!(": the last holder, {}, had released it", last.process(0))
+                });
+                format!(
+                    "{}, but no process can have held it{last}",
+                    words(refusal).deed_at(0)
+                )
+            }
+        }
+    }
+
+    /// Tells an anomaly of these operations, if the counterexample shows its answers.
+    pub(super) fn explain<'a>(
+        self,
+        operations: &'a [Recorded],
+        scene: &Scene<'a>,
+    ) -> Option<Explanation> {
+        let place = |op: usize| {
+            scene
+                .operations
+                .iter()
+                .position(|shown| shown.call == operations[op].call)
+        };
+        let shown: Option<Vec<usize>> = self.answers().into_iter().map(place).collect();
+        let words = |op| {
+            scene
+                .words
+                .of_one(place(op).map_or(&operations[op], |place| scene.words.recorded(place)))
+        };
+        shown.map(|shown| scene.tell(self.headline(words), &shown))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_history::Model::Mutex;
+
+    use crate::objects::tests::lines::headline;
+
+    #[test]
+    fn one_holds_it() {
+        let overlap = "1 invoke acquire\n1 ok acquire\n2 invoke acquire\n2 ok acquire\n1 invoke release\n1 ok release";
+        assert_eq!(
+            headline(Mutex, overlap),
+            "p2 acquired the mutex (returned at 0.300 s), but p1 held it: p1 had acquired it \
+            (returned at 0.100 s) and did not call release before 0.400 s"
+        );
+        let concurrent = "1 invoke acquire\n2 invoke acquire\n1 ok acquire\n2 ok acquire\n1 invoke release\n1 ok release";
+        assert_eq!(
+            headline(Mutex, concurrent),
+            "p2 acquired the mutex (returned at 0.300 s), but p1 held it: p1 had acquired it \
+            (returned at 0.200 s) and did not call release before 0.400 s"
+        );
+    }
+
+    #[test]
+    fn tokens_increase() {
+        let back = "1 invoke acquire\n1 ok acquire null \"result\":7\n1 invoke release\n1 ok release\n\
+            2 invoke acquire\n2 ok acquire null \"result\":5";
+        assert_eq!(
+            headline(Mutex, back),
+            "p2 acquired the mutex with token 5 at 0.400 s, but p1 acquired the mutex with token \
+            7 (returned at 0.100 s), and tokens must increase"
+        );
+    }
+
+    #[test]
+    fn the_holder_releases() {
+        let other = "1 invoke acquire\n1 ok acquire\n2 invoke release\n2 ok release";
+        assert_eq!(
+            headline(Mutex, other),
+            "p2 released the mutex at 0.200 s, but p2 had never acquired it"
+        );
+        let twice = "1 invoke acquire\n1 ok acquire\n1 invoke release\n1 ok release\n1 invoke release\n1 ok release";
+        assert_eq!(
+            headline(Mutex, twice),
+            "p1 released the mutex at 0.400 s, but p1 had already released it (returned at 0.300 \
+            s) and not acquired it since"
+        );
+    }
+
+    #[test]
+    fn refused_while_free() {
+        let never = "1 invoke acquire\n1 ok acquire null \"result\":false";
+        assert_eq!(
+            headline(Mutex, never),
+            "p1 found the mutex locked at 0.000 s, but no process can have held it"
+        );
+        let over = "1 invoke acquire\n1 ok acquire\n1 invoke release\n1 ok release\n\
+            2 invoke acquire\n2 ok acquire null \"result\":false";
+        assert_eq!(
+            headline(Mutex, over),
+            "p2 found the mutex locked at 0.400 s, but no process can have held it: the last \
+            holder, p1, had released it"
+        );
+    }
+
+    #[test]
+    fn a_lock_that_works() {
+        let legal = "1 invoke acquire\n2 invoke acquire\n1 ok acquire null \"result\":1\n1 invoke release\n1 ok release\n\
+            2 ok acquire null \"result\":2\n3 invoke acquire\n3 ok acquire null \"result\":false\n2 invoke release\n2 ok release";
+        assert_eq!(headline(Mutex, legal), "none");
+    }
+}
