@@ -3,9 +3,9 @@
 //! Concurrent processes called an object, and every call and answer was written down: a
 //! [`History`](testimony_history::History). It is linearizable if one order of the operations
 //! explains all answers, in which an operation that ended before another began comes before it
-//! (Herlihy and Wing 1990). [`check`] finds such an order and hands it over as a [`Witness`], which
-//! [`verify_witness`] replays in linear time; or it finds that there is none, and hands over a
-//! small [`Counterexample`] with the contradiction in words; or it runs out of its [`Budget`] and
+//! (Herlihy and Wing 1990). [`check()`] finds such an order and hands it over as a [`Witness`],
+//! which [`verify_witness`] replays in linear time; or it finds that there is none, and hands over
+//! a small [`Counterexample`] with the contradiction in words; or it runs out of its [`Budget`] and
 //! says so. There is no bool, and undecided is never green.
 //!
 //! # In a test of one's own

@@ -3,12 +3,11 @@
 //! A [`Stream`] is told every call and every end in order, and knows at any time whether what it
 //! was told so far is linearizable. It holds what is open and what every order may have led to, not
 //! the history: memory is bounded by how much goes on at once, not by how long. Each key is watched
-//! on its own (linearizability is local: Herlihy and Wing 1990, section 3.3): a register by the
-//! zones of its values as long as these can be told apart (`stream/zoned.rs`), all else by search
-//! (`stream/watch.rs`), a queue with a model of its own (`stream/loose_queue.rs`). There it is said
-//! why the verdicts are those of [`check_recorded`](crate::check_recorded). What can be in more
-//! states than anybody keeps is judged whole from time to time, as long as it is not too long to
-//! remember (`stream/review.rs`).
+//! on its own (linearizability is local: Herlihy and Wing 1990, section 3.3): by search
+//! (`online/watch.rs`), unless its object has a better way (`objects/*/online.rs`). There it is
+//! said why the verdicts are those of [`check_recorded`](crate::check_recorded). What can be in
+//! more states than anybody keeps is judged whole from time to time, as long as it is not too long
+//! to remember (`online/review.rs`).
 //!
 //! The price is evidence: a stream keeps no witness and no counterexample. What it calls illegal, a
 //! full check of the recording should confirm and explain.
@@ -20,9 +19,9 @@ pub(crate) mod keys;
 mod machine;
 mod replay;
 pub(crate) mod review;
-pub(crate) mod rows;
+mod rows;
 mod tickets;
-pub(crate) mod watch;
+mod watch;
 
 use testimony_history::{Answer, Call, Origin, Outcome, Value};
 

@@ -40,7 +40,6 @@ pub(crate) mod table;
 mod trails;
 mod window;
 
-use crate::online::rows::NONE;
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Reason;
@@ -54,7 +53,7 @@ pub(crate) use limits::{Limits, Prunings};
 use lookahead::Lookahead;
 pub(crate) use priced_unknowns::search_priced;
 use table::DeadTable;
-use window::{Alike, Window};
+use window::{Alike, NONE, Window};
 
 /// Searches for an order of the operations that the model accepts, depth first.
 pub(crate) fn search<M: Model>(

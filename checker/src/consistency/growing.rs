@@ -182,8 +182,8 @@ impl Growing {
         }
     }
 
-    /// Observations of what had not been called yet are wrong; the others show since when entries are
-    /// there.
+    /// Observations of what had not been called yet are wrong; the others show since when entries
+    /// are there.
     pub(crate) fn settle(&mut self) {
         for number in 0..self.acts.len() {
             let act = &self.acts[number];

@@ -54,7 +54,7 @@ pub(crate) trait Hints<M: Model>: Sync {
     }
 
     /// Decides the partition by an algorithm of its own, if it has one that covers it. Positions
-    /// say all about the order of the operations: there are no `after` links ([`links`]).
+    /// say all about the order of the operations: there are no `after` links.
     fn decide(&self, model: &M, ops: &[Op<M::Input, M::Output>]) -> Option<Decided> {
         let _ = (model, ops);
         None

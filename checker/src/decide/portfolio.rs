@@ -7,7 +7,8 @@
 //!    the first order that is tried, and are done before anything clever was worth its cost.
 //! 2. The search that suits the object, if the object has one that covers the partition.
 //! 3. The search after simplification.
-//! 4. When that stalls, the [refutation](crate::decide::refutation) of a window that ends where it stalled.
+//! 4. When that stalls, the [refutation](crate::decide::refutation) of a window that ends where it
+//!    stalled.
 //! 5. Where outcomes are unknown, the search that [counts them](crate::search::search_priced).
 //! 6. From some round on, or when memory runs out, the search in breadth, which keeps little.
 

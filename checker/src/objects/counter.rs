@@ -3,9 +3,9 @@
 mod beginning;
 mod consistency;
 mod decide;
-pub(crate) mod divisor;
+mod divisor;
 mod explain;
-pub(crate) mod leap;
+mod leap;
 pub mod model;
 mod shrink;
 

@@ -5,7 +5,7 @@ mod beginning;
 mod decide;
 mod explain;
 pub mod model;
-pub(crate) mod online;
+mod online;
 mod shrink;
 
 use testimony_history::{Model as Kind, Value};

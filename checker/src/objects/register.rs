@@ -6,7 +6,7 @@ mod consistency;
 mod decide;
 mod explain;
 pub mod model;
-pub(crate) mod online;
+mod online;
 mod shrink;
 pub(crate) mod zones;
 

@@ -5,7 +5,7 @@ mod consistency;
 mod decide;
 mod explain;
 pub mod model;
-pub(crate) mod shrink;
+mod shrink;
 
 use testimony_history::{Function, Model as Kind, Value};
 

@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use testimony_history::Outcome;
 
 use super::StreamSize;
-use super::watch::earlier::Earlier;
 use crate::spec::decode::Decode;
 use crate::spec::model::Model;
 use crate::spec::verdict::Reason;
@@ -94,4 +93,22 @@ pub(crate) struct Handover<M: Model> {
     pub(crate) done: Vec<u64>,
     /// The number of the next call.
     pub(crate) next: u64,
+}
+
+/// An operation that was called before an object was watched.
+pub(crate) struct Earlier<M: Model> {
+    pub(crate) input: M::Input,
+    pub(crate) fate: Fate<M::Output>,
+    /// When it was called and when it returned, as numbers that rise.
+    pub(crate) called: u64,
+    pub(crate) returned: Option<u64>,
+}
+
+/// What became of an operation, as far as it is known.
+pub(crate) enum Fate<O> {
+    Open,
+    Completed(O),
+    Failed,
+    /// Also of one that was open for too long.
+    Unknown,
 }

@@ -11,7 +11,8 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Answer, Call, Origin, Outcome, Position, Value};
 
-use super::watch::{Fate, Standing};
+use super::follow::Fate;
+use super::watch::Standing;
 use super::{EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched};
 use crate::decide::hints::Hints;
 use crate::decide::rounds::{Finding, Rounds};

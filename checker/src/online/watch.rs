@@ -34,13 +34,13 @@
 //! violations stay violations. If it does end after all, its answer can no longer be checked: from
 //! then on the object can be illegal or undecided, and not linearizable.
 
-pub(crate) mod earlier;
+mod earlier;
 
 use std::collections::VecDeque;
 
 use testimony_history::{Origin, Outcome};
 
-use super::follow::{Follow, Place};
+use super::follow::{Fate, Follow, Place};
 use super::frontier::{Frontier, Link, TooMany};
 use super::machine::{Machine, Move};
 use super::{EventId, StreamLimits};
@@ -103,15 +103,6 @@ struct Tracked<I, O> {
     ended: EventId,
     after: Option<u64>,
     before_another: bool,
-}
-
-/// What became of an operation, as far as it is known.
-pub(crate) enum Fate<O> {
-    Open,
-    Completed(O),
-    Failed,
-    /// Also of one that was open for too long.
-    Unknown,
 }
 
 /// An event that a frontier has not survived, or a limit.

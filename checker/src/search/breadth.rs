@@ -17,9 +17,8 @@ use super::found::LOOKS_PER_STEP;
 use super::lookahead::Lookahead;
 use super::table::DeadTable;
 use super::trails::Trails;
-use super::window::Window;
+use super::window::{NONE, Window};
 use super::{Answer, Found, Limits, Prunings, Work, honest};
-use crate::online::rows::NONE;
 use crate::spec::model::Model;
 use crate::spec::verdict::Reason;
 

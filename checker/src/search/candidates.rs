@@ -3,8 +3,7 @@
 use super::Prunings;
 use super::automaton::{Automaton, Label, StateId};
 use super::configuration::Configuration;
-use super::window::Window;
-use crate::online::rows::NONE;
+use super::window::{NONE, Window};
 use crate::spec::budget::Budget;
 use crate::spec::model::Model;
 

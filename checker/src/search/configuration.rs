@@ -3,8 +3,7 @@
 use std::ops::Range;
 
 use super::automaton::{Label, StateId};
-use super::window::{Class, Window};
-use crate::online::rows::NONE;
+use super::window::{Class, NONE, Window};
 use crate::spec::partition::narrow;
 
 /// A configuration, and what is needed to move to a neighbouring one and back.

@@ -11,8 +11,7 @@
 use super::Prunings;
 use super::automaton::Automaton;
 use super::configuration::Configuration;
-use super::window::Window;
-use crate::online::rows::NONE;
+use super::window::{NONE, Window};
 use crate::spec::model::Model;
 use crate::spec::partition::narrow;
 

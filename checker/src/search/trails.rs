@@ -1,6 +1,6 @@
 //! How each of many configurations was come to.
 
-use crate::online::rows::NONE;
+use super::window::NONE;
 use crate::spec::partition::narrow;
 
 /// Which operations led to each configuration, as chains that share their beginnings.

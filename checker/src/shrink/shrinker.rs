@@ -13,7 +13,7 @@
 //!   happen whatever was before.
 //! - *Start late*: of what was done to a set before some moment little is left, since each element
 //!   was there or was not; see [`late_start`](crate::objects::set::shrink::late_start).
-//! - *Elements* that play no part are left out; see [`erasure`](crate::shrink::erasure).
+//! - *Elements* that play no part are left out; each object's `shrink.rs` has the proof.
 //! - Operations that nobody can tell apart are *folded*: taken as one, or left out; see
 //!   [`folding`](crate::objects::log::shrink::folding).
 //! - A pure operation is *dropped*: it changes no state.

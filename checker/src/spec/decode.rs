@@ -158,7 +158,8 @@ pub(crate) fn decode_by_key<B: Decode>(history: &RecordedHistory) -> Result<Vec<
 
 /// Whether a recorded operation completed and changed no state.
 pub(crate) fn is_pure<B: Decode>(object: &B, operation: &Recorded) -> bool {
-    matches!(decode_one::<B>(operation), Ok((input, Some(seen))) if object.is_pure(&input, Some(&seen)))
+    decode_one::<B>(operation)
+        .is_ok_and(|(input, seen)| seen.is_some() && object.is_pure(&input, seen.as_ref()))
 }
 
 /// Decodes the operations of one key, none of which failed; they keep their numbers.

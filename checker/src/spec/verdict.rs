@@ -4,7 +4,7 @@ use std::fmt;
 
 use testimony_history::{Answer, Call, History, Value};
 
-use crate::explain::Explanation;
+use super::explanation::Explanation;
 
 /// The answer to "is this history linearizable", and what it cost. The type parameters are those of
 /// the history; for a recorded history they need not be named.

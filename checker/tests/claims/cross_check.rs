@@ -66,7 +66,7 @@ fn initial(model: Model, rng: &mut impl Rng) -> Value {
         Model::Mutex => Value::Null,
         Model::Kv => [number, Value::from("a"), Value::from("")][rng.random_range(0..3)].clone(),
         Model::Register | Model::CasRegister | Model::Counter => number,
-        Model::Set | Model::Queue | Model::Log => Value::list([number, Value::Int(3)]),
+        _ => Value::list([number, Value::Int(3)]),
     }
 }
 

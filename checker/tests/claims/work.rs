@@ -1,7 +1,7 @@
 //! How much work the checker does, for a fixed set of histories, in one file that is reviewed: a
 //! change that makes it work more, or decide less, shows there. Steps are the same on any machine.
 //!
-//! After a change that is meant: `INSTA_UPDATE=always cargo test -p testimony-checker --test work`.
+//! After a change that is meant: `INSTA_UPDATE=always cargo test -p testimony-checker work::`.
 
 use std::fmt::Write as _;
 

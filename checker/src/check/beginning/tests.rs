@@ -16,7 +16,6 @@ fn beginnings(kind: Kind) -> Vec<Value> {
     let texts = ["a", "b", "ab", "ba", "aab", "bab", "aba", "bba", "", "z"];
     match kind {
         Kind::Counter => (-12..12).map(Value::Int).collect(),
-        Kind::Mutex | Kind::Set | Kind::Queue | Kind::Log => vec![Value::Null],
         Kind::Register | Kind::CasRegister | Kind::Kv => {
             let numbers = (0..8).map(Value::Int);
             let texts = texts.map(Value::str);
@@ -26,6 +25,7 @@ fn beginnings(kind: Kind) -> Vec<Value> {
                 .chain(texts)
                 .collect()
         }
+        _ => vec![Value::Null],
     }
 }
 

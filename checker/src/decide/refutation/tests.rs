@@ -254,7 +254,7 @@ fn a_local_contradiction_takes_few_steps_however_long_the_history() {
         };
         let refuter = Refuter {
             model: &model,
-            hints: &*Cell::hints(),
+            hints: Cell::hints(),
             ops: &part.ops,
         };
         let refutation = refuter.refute(last, limits(&budget));

@@ -1,7 +1,7 @@
 //! How the history of a log shrinks.
 
 mod erasure;
-pub(crate) mod excerpt;
+mod excerpt;
 pub(crate) mod folding;
 
 use std::ops::Range;

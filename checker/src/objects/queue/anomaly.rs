@@ -2,7 +2,7 @@
 
 use testimony_history::Value;
 
-use super::shrink::turns::moved;
+use super::model::moved;
 use crate::spec::operations::Recorded;
 use crate::spec::values::distinct;
 

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use testimony_history::{Answer, Call, Function, Operation, Value};
 
-use super::anomaly::{Cause, Entry};
+use super::anomaly::{Anomaly, Cause, Entry};
 use super::decide::anomaly;
-use super::shrink::turns::{enqueued_in_turn, moved};
+use super::model::moved;
+use super::shrink::turns::enqueued_in_turn;
 use crate::explain::scene::{Scene, times};
 use crate::explain::words::values::short;
 use crate::spec::explanation::Explanation;
-use crate::spec::operations::links_as_positions;
+use crate::spec::operations::{Recorded, links_as_positions};
 use crate::spec::values::canonical;
 
 /// Introduces a counterexample that shows only some [turns](super::shrink::turns).
@@ -20,26 +21,63 @@ const OTHER_TURNS: &str =
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let operations = links_as_positions(scene.operations);
     let anomaly = anomaly(scene.start(), &operations)?;
-    let shown = |op: u32| {
-        scene
-            .operations
-            .iter()
-            .position(|it| it.call == operations[op as usize].call)
-    };
-    let dequeue = shown(anomaly.dequeue)?;
-    let values = anomaly
-        .values
-        .iter()
-        .filter_map(|entry| entry.value(scene.start(), &operations));
-    let values = values.map(short).collect::<Vec<_>>().join(", ");
+    let dequeue = shown(scene, &operations[anomaly.dequeue as usize])?;
     let mut unknown = scene.possible(&Function::Dequeue);
     unknown.retain(|&op| scene.answer(op).is_none() && !scene.precedes(dequeue, op));
     let is_excerpt = is_excerpt(scene);
+    let because = because(
+        scene,
+        &operations,
+        &anomaly,
+        is_excerpt,
+        !unknown.is_empty(),
+    )?;
+    let elements = anomaly.elements(scene.start(), &operations);
+    let mut involved: Vec<usize> = elements
+        .iter()
+        .flat_map(|value| moving(scene, value))
+        .chain([dequeue])
+        .collect();
+    if anomaly.values.len() > 1 {
+        involved.extend(unknown);
+    }
+    let mut found = scene.tell(format!("{}, {because}", scene.deed_at(dequeue)), &involved);
+    if anomaly.cause == Cause::Overtook {
+        let late = moving(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
+        found.cycle = late.and_then(|late| scene.cycle(dequeue, late));
+    }
+    if is_excerpt && found.sentences.len() > 1 && anomaly.cause != Cause::NotEmpty {
+        found.sentences.insert(0, OTHER_TURNS.to_owned());
+    }
+    Some(found)
+}
+
+fn shown(scene: &Scene<'_>, operation: &Recorded) -> Option<usize> {
+    scene
+        .operations
+        .iter()
+        .position(|it| it.call == operation.call)
+}
+
+/// The second half of the headline, for an anomaly that was found in `operations`.
+fn because(
+    scene: &Scene<'_>,
+    operations: &[Recorded],
+    anomaly: &Anomaly,
+    is_excerpt: bool,
+    has_unknown: bool,
+) -> Option<String> {
+    let dequeue = shown(scene, &operations[anomaly.dequeue as usize])?;
+    let values = anomaly
+        .values
+        .iter()
+        .filter_map(|entry| entry.value(scene.start(), operations));
+    let values = values.map(short).collect::<Vec<_>>().join(", ");
     let entered = |entry| {
         Some(match entry {
             Entry::Initial(_) => "it was there from the start".to_owned(),
             Entry::Enqueue(op) => {
-                let op = shown(op)?;
+                let op = shown(scene, &operations[op as usize])?;
                 match scene.answer(op) {
                     Some(_) => format!(
                         "{} had enqueued it {}",
@@ -72,10 +110,10 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         (Cause::NotEmpty, _) => format!(
             "but at every moment until {} one of {values} was inside{}",
             scene.words.ended(dequeue),
-            if unknown.is_empty() {
-                ""
-            } else {
+            if has_unknown {
                 ": too few dequeues can have taken them"
+            } else {
+                ""
             }
         ),
         (_, lost) => format!(
@@ -83,24 +121,7 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
             lost.len() - 1
         ),
     };
-    let elements = anomaly.elements(scene.start(), &operations);
-    let mut involved: Vec<usize> = elements
-        .iter()
-        .flat_map(|value| moving(scene, value))
-        .chain([dequeue])
-        .collect();
-    if anomaly.values.len() > 1 {
-        involved.extend(unknown);
-    }
-    let mut found = scene.tell(format!("{}, {because}", scene.deed_at(dequeue)), &involved);
-    if anomaly.cause == Cause::Overtook {
-        let late = moving(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
-        found.cycle = late.and_then(|late| scene.cycle(dequeue, late));
-    }
-    if is_excerpt && found.sentences.len() > 1 && anomaly.cause != Cause::NotEmpty {
-        found.sentences.insert(0, OTHER_TURNS.to_owned());
-    }
-    Some(found)
+    Some(because)
 }
 
 const UNTAKEN: &str = "and no dequeue can have taken it by then";

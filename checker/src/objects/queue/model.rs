@@ -3,10 +3,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use testimony_history::{Answer, Call, Function, Value};
+use testimony_history::{Answer, Call, Function, Outcome, Value};
 
 use crate::spec::decode::Decode;
 use crate::spec::model::Model;
+use crate::spec::operations::Recorded;
 use crate::spec::values::{argument, canonical, list_bytes, starting_elements, unknown_word};
 
 /// A queue without bounds.
@@ -144,4 +145,14 @@ impl Decode for Queue {
             _ => Ok(QueueOutput::Done),
         }
     }
+}
+
+/// The value that an operation put in or took out.
+pub(super) fn moved(operation: &Recorded) -> Option<&Value> {
+    let value = match (&operation.input.f, &operation.outcome) {
+        (Function::Enqueue, _) => &operation.input.value,
+        (_, Outcome::Completed(answer)) => &answer.value,
+        _ => return None,
+    };
+    value.as_ref().filter(|value| **value != Value::Null)
 }

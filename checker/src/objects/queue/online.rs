@@ -1,4 +1,4 @@
-//! Queues of a stream: followed as [loose](super::loose_queue) ones, which are in few states, until
+//! Queues of a stream: followed as [loose] ones, which are in few states, until
 //! a process turns out to have done several things at one time. These do not cover that, and the
 //! states of a queue proper do. So it is followed as well, until it is in too many.
 

@@ -12,11 +12,11 @@ use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Call, Function, Value};
 
 use super::decide::anomaly;
-use super::model::Queue;
+use super::model::{Queue, moved};
 use crate::shrink::reductions::{Anchor, Lead, Reductions};
 use crate::spec::operations::{Recorded, filter, returned_value};
 use crate::spec::values::{canonical, distinct};
-use turns::{Turns, moved};
+use turns::Turns;
 
 impl Reductions for Queue {
     fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {

@@ -1,5 +1,5 @@
-//! The registers of a history in columns, told to their [zones](crate::objects::register::zones) all at once: row `n`
-//! is operation `n`.
+//! The registers of a history in columns, told to their [zones](crate::objects::register::zones)
+//! all at once: row `n` is operation `n`.
 
 mod conflict;
 pub(crate) mod replay;

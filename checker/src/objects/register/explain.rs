@@ -23,8 +23,9 @@ use testimony_history::{Answer, Call, Function, Operation, Value};
 use crate::explain::scene::Scene;
 use crate::explain::words::{Words, short};
 use crate::explain::{CycleEdge, Explanation, Why};
+use crate::spec::operations::answer;
 use circle::tell;
-use effects::{completed, made, made_unknown, pair, precedes, seen};
+use effects::{made, made_unknown, pair, precedes, seen};
 
 /// Somebody in one group ended before somebody in another began.
 #[derive(Clone, Copy)]
@@ -229,7 +230,7 @@ fn swapped_twice(
     words: &Words<'_>,
 ) -> Option<Explanation> {
     let replaces = |&&op: &&usize| {
-        let (call, answer) = (&operations[op].input, completed(&operations[op]));
+        let (call, answer) = (&operations[op].input, answer(&operations[op]));
         let swapped = answer.is_some_and(|answer| answer.swapped == Some(true));
         swapped && pair(call).is_some_and(|(old, new)| old != new)
     };
@@ -333,7 +334,7 @@ fn stands_before(
     // The group of an unknown update that nobody saw may be nowhere at all.
     let happened = second
         .maker
-        .filter(|&maker| completed(&operations[maker]).is_some() || !second.seers.is_empty());
+        .filter(|&maker| answer(&operations[maker]).is_some() || !second.seers.is_empty());
     let swap = happened.filter(|&maker| {
         let call = &operations[maker].input;
         call.f == Function::Cas && pair(call).is_some_and(|(old, _)| old == first.value)

@@ -1,9 +1,9 @@
 //! A register that is watched by the zones of its values, while its history is written.
 //!
-//! [`crate::objects::register::zones`] says what zones are and why they decide: a value's operations stand together,
-//! from the first return among them, *f*, to the last call, *s*; two values are in conflict exactly
-//! if each has an *s* after the other's *f*; and there is an order exactly if no two are. An
-//! operation whose outcome is not known counts if its value was read.
+//! [`crate::objects::register::zones`] says what zones are and why they decide: a value's
+//! operations stand together, from the first return among them, *f*, to the last call, *s*; two
+//! values are in conflict exactly if each has an *s* after the other's *f*; and there is an order
+//! exactly if no two are. An operation whose outcome is not known counts if its value was read.
 //!
 //! Event by event this is little work. At the end of an operation its value's *f* is fixed, if it
 //! was not; that makes no conflict, since nobody has called anything after now. If it was, *s* may
@@ -47,8 +47,8 @@
 //!
 //! A value that is written while an equal one is not closed; compare-and-sets and whatever else is
 //! neither read nor write; positions that do not tell which of two operations of a process was
-//! first. Then the [search](super::watch) takes over. By the above it needs no history: of each
-//! value that is held a write and a read are made up with the same zone ([`Zoned::past`]).
+//! first. Then the [search](crate::online::watch) takes over. By the above it needs no history: of
+//! each value that is held a write and a read are made up with the same zone ([`Zoned::past`]).
 
 mod line;
 
@@ -59,9 +59,7 @@ use testimony_history::{Outcome, Value};
 
 use super::model::{Cell, CellInput, CellOutput};
 use crate::online::StreamSize;
-use crate::online::follow::{FastPath, Handover, Judged};
-use crate::online::watch::Fate;
-use crate::online::watch::earlier::Earlier;
+use crate::online::follow::{Earlier, FastPath, Fate, Handover, Judged};
 use crate::sorting::Sorting;
 use crate::spec::verdict::Reason;
 use line::{Line, Moment, Zone};

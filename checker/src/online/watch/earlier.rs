@@ -2,20 +2,10 @@
 
 use testimony_history::Origin;
 
-use super::{Event, Fate, HELD, Tracked, Watch};
+use super::{Event, HELD, Tracked, Watch};
 use crate::online::EventId;
-use crate::online::follow::Follow;
+use crate::online::follow::{Earlier, Fate, Follow};
 use crate::sorting::Sorting;
-use crate::spec::model::Model;
-
-/// An operation that was called before an object was watched.
-pub(crate) struct Earlier<M: Model> {
-    pub(crate) input: M::Input,
-    pub(crate) fate: Fate<M::Output>,
-    /// When it was called and when it returned, as numbers that rise.
-    pub(crate) called: u64,
-    pub(crate) returned: Option<u64>,
-}
 
 impl<M: Follow> Watch<M> {
     /// An object on which some operations have been called, given in the order of their calls. They

@@ -6,11 +6,10 @@ use std::collections::BinaryHeap;
 use rustc_hash::FxHashMap;
 
 use super::prices::Prices;
-use crate::online::rows::NONE;
 use crate::search::automaton::{Automaton, Label, StateId};
 use crate::search::found::LOOKS_PER_STEP;
 use crate::search::trails::Trails;
-use crate::search::window::Window;
+use crate::search::window::{NONE, Window};
 use crate::search::{Limits, Prunings, Work};
 use crate::spec::model::Model;
 use crate::spec::verdict::Reason;

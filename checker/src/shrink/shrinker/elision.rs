@@ -1,5 +1,4 @@
-//! Leaving out elements, by [`erasure`](crate::shrink::erasure) and [`excerpt`](crate::shrink::excerpt), and what
-//! nobody can tell apart, by [`folding`](crate::objects::log::shrink::folding).
+//! The passes that leave out elements, keep excerpts, and fold what no answer tells apart.
 
 use std::ops::Range;
 use std::slice;

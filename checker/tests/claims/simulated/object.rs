@@ -47,6 +47,7 @@ impl Object {
                 token: 0,
             },
             Model::Log => Object::Log(elements),
+            other => panic!("{other} is not simulated"),
         }
     }
 

@@ -68,7 +68,8 @@ pub(super) struct Holds<'a> {
     refused: Vec<u32>,
     /// Contradictions, if every process did one thing after the other.
     suspected: Vec<Anomaly>,
-    /// Whether each completed operation returned before its process called the next, and made sense.
+    /// Whether each completed operation returned before its process called the next, and made
+    /// sense.
     is_covered: bool,
 }
 

@@ -1,6 +1,6 @@
 //! A queue that leaves open in which order values came that were enqueued at the same time.
 //!
-//! A [`Queue`](crate::spec::decode::Queue) has its values in an order. Where enqueues overlap there are
+//! A [`Queue`](Queue) has its values in an order. Where enqueues overlap there are
 //! two orders for each such pair, and a queue of a hundred values can be in more states than
 //! anybody can follow, until they are dequeued. Here a state is a set: each value with the times
 //! between which its enqueue took effect. A value may be taken if no other is there whose enqueue
@@ -43,7 +43,7 @@
 //!
 //! Where a process did several things at one time, it did them in an order that positions do not
 //! tell, and then what can change places depends on all else that happens. See
-//! [`super::queues`].
+//! [`super`].
 
 use std::borrow::Cow;
 use std::hash::{Hash, Hasher};

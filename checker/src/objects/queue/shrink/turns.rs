@@ -94,16 +94,6 @@ pub(crate) fn enqueued_in_turn(operations: &[Recorded], dequeue: u64) -> Vec<&Va
     enqueues.filter_map(|op| op.input.value.as_ref()).collect()
 }
 
-/// The value that an operation put in or took out.
-pub(crate) fn moved(operation: &Recorded) -> Option<&Value> {
-    let value = match (&operation.input.f, &operation.outcome) {
-        (Function::Enqueue, _) => &operation.input.value,
-        (_, Outcome::Completed(answer)) => &answer.value,
-        _ => return None,
-    };
-    value.as_ref().filter(|value| **value != Value::Null)
-}
-
 /// Keeps whoever found nothing while others that are kept were busy.
 fn keep_looks(operations: &[Recorded], keep: &mut [bool]) {
     let kept = || operations.iter().zip(&*keep).filter(|(_, keep)| **keep);

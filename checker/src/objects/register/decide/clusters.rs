@@ -1,4 +1,5 @@
-//! A cell whose values are written once each, judged by its [zones](crate::objects::register::zones).
+//! A cell whose values are written once each, judged by its
+//! [zones](crate::objects::register::zones).
 
 use rustc_hash::FxHashMap;
 use testimony_history::Value;

@@ -2,10 +2,12 @@
 
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
+use crate::spec::operations::answer;
+
 /// The value that an operation makes, if it takes effect.
 pub(super) fn made(operation: &Operation<Call, Answer>) -> Option<Value> {
     let call = &operation.input;
-    let answer = completed(operation);
+    let answer = answer(operation);
     match (&call.f, answer) {
         (_, _) if operation.outcome == Outcome::Failed => None,
         (Function::Write, _) => call.value.clone(),
@@ -33,7 +35,7 @@ pub(super) fn made_unknown(operation: &Operation<Call, Answer>) -> bool {
 /// The value that a completed operation saw.
 pub(super) fn seen(operation: &Operation<Call, Answer>) -> Option<Value> {
     let call = &operation.input;
-    let answer = completed(operation)?;
+    let answer = answer(operation)?;
     match (&call.f, &answer.result) {
         (Function::Read, _) => Some(answer.value.clone().unwrap_or_default()),
         (Function::Cas, _) if answer.swapped == Some(true) => pair(call).map(|(old, _)| old),
@@ -52,13 +54,6 @@ pub(super) fn pair(call: &Call) -> Option<(Value, Value)> {
     match &call.value {
         Some(Value::List(pair)) if pair.len() == 2 => Some((pair[0].clone(), pair[1].clone())),
         _ => None,
-    }
-}
-
-pub(super) fn completed(operation: &Operation<Call, Answer>) -> Option<&Answer> {
-    match &operation.outcome {
-        Outcome::Completed(answer) => Some(answer),
-        Outcome::Failed | Outcome::Unknown => None,
     }
 }
 

@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
-use super::effects::{completed, precedes};
+use super::effects::precedes;
 use crate::explain::words::Words;
 use crate::explain::{CycleEdge, Explanation, Why};
+use crate::spec::operations::answer;
 
 /// Explains an illegal history of appends and reads, if two of its operations contradict each
 /// other.
@@ -48,7 +49,7 @@ fn shrinks(operation: &Operation<Call, Answer>) -> bool {
 /// A completed read of a text, or of nothing, and what it saw.
 fn read(numbered: (usize, &Operation<Call, Answer>)) -> Option<(usize, String)> {
     let (number, operation) = numbered;
-    let answer = completed(operation).filter(|_| operation.input.f == Function::Read)?;
+    let answer = answer(operation).filter(|_| operation.input.f == Function::Read)?;
     match answer.value.as_ref().unwrap_or(&Value::Null) {
         Value::Null => Some((number, String::new())),
         Value::Str(text) => Some((number, text.to_string())),

@@ -10,10 +10,11 @@ use std::collections::BTreeSet;
 
 use testimony_history::{Answer, Call, Operation, Value};
 
-use super::effects::{completed, made, pair, precedes, seen};
+use super::effects::{made, pair, precedes, seen};
 use crate::explain::Explanation;
 use crate::explain::scene::times;
 use crate::explain::words::{Words, short};
+use crate::spec::operations::answer;
 
 /// Operations that say by turns that a cell was a value and that it was not, each of which ended
 /// before the next began.
@@ -82,7 +83,7 @@ impl<'a> Turns<'a> {
             false => says_gone(op, self.value),
         };
         (0..self.operations.len())
-            .filter(|&op| completed(&self.operations[op]).is_some() && says(&self.operations[op]))
+            .filter(|&op| answer(&self.operations[op]).is_some() && says(&self.operations[op]))
             .filter(|&op| last.is_none_or(|last| precedes(self.operations, last, op)))
             .min_by_key(|&op| self.operations[op].returned)
     }
@@ -141,7 +142,7 @@ fn says_there(operation: &Operation<Call, Answer>, value: &Value) -> bool {
 /// Whether it says that the cell was another.
 fn says_gone(operation: &Operation<Call, Answer>, value: &Value) -> bool {
     let other = |it: Option<Value>| it.is_some_and(|it| it != *value);
-    let unmatched = completed(operation).is_some_and(|answer| answer.swapped == Some(false))
+    let unmatched = answer(operation).is_some_and(|answer| answer.swapped == Some(false))
         && pair(&operation.input).is_some_and(|(old, _)| old == *value);
     unmatched || other(seen(operation)) || other(made(operation))
 }
