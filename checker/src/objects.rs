@@ -5,6 +5,7 @@ pub(crate) mod guesses;
 pub(crate) mod log;
 pub(crate) mod mutex;
 pub(crate) mod object;
+pub(crate) mod priority_queue;
 pub(crate) mod queue;
 pub(crate) mod register;
 pub(crate) mod set;
@@ -22,6 +23,7 @@ macro_rules! for_object {
             Queue => queue::model::Queue,
             Mutex => mutex::model::Mutex,
             Log => log::model::Log,
+            PriorityQueue => priority_queue::PriorityQueue,
         )
     };
     (@table $kind:expr, $object:ident, $body:expr; $($($name:ident)|+ => $($path:ident)::+,)+) => {

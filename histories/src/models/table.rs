@@ -130,4 +130,12 @@ models! {
             (Read, Takes::Optional(Offset), Tells::Value(List)),
         ],
     }
+    /// Whole numbers, of which the least leaves first.
+    PriorityQueue = "priority-queue" {
+        contents: Contents::Bag,
+        functions: &[
+            (Enqueue, Takes::Needed(Int), Tells::Nothing),
+            (Dequeue, Takes::Nothing, Tells::Value(Any)),
+        ],
+    }
 }
