@@ -223,7 +223,7 @@ fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
         partitions,
         steps: work.steps,
         stored: work.stored,
-        algorithms: algorithms.iter().copied().collect(),
+        algorithms: algorithms.clone(),
     };
     match decision {
         Solved::Orders(orders) => {

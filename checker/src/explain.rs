@@ -10,9 +10,8 @@ pub(crate) mod words;
 
 use testimony_history::RecordedHistory;
 
-use crate::spec::decode::{Decode, decode};
+use crate::spec::decode::{Decode, decode_key};
 pub use crate::spec::explanation::{Accusation, CycleEdge, Explanation, NAMED, Why};
-use crate::spec::keyed::Keyed;
 use scene::Scene;
 use wording::{NameAnchor, Wording};
 use words::Words;
@@ -66,25 +65,23 @@ pub(crate) fn by_orders<B: Decode>(
     words: &Words<'_>,
     in_words: fn(&B::State) -> String,
 ) -> Explanation {
-    let Ok(decoded) = decode::<B>(history) else {
-        return Explanation::default();
+    let ops = decode_key::<B>(history.operations());
+    let apply = |state: &B::State, op: usize| {
+        let op = ops.get(op)?;
+        object.step(state, &op.input, op.seen.as_ref())
+    };
+    let but = if words.elides() {
+        ", apart from elements that play no part"
+    } else {
+        ""
     };
     frontier::explain(
-        &Keyed(object.clone()),
-        &decoded,
-        |op| words.sentence(op),
-        |op| words.step(op),
-        |states| {
-            let but = if words.elides() {
-                ", apart from elements that play no part"
-            } else {
-                ""
-            };
-            let (object, state) = (
-                words.object(),
-                frontier::either(states.iter().map(in_words)),
-            );
-            format!("the {object} is {state}{but}")
-        },
+        object.init(),
+        apply,
+        history.operations(),
+        &|op| words.sentence(op),
+        &|op| words.step(op),
+        in_words,
+        &|states| format!("the {} is {states}{but}", words.object()),
     )
 }

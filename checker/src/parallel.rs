@@ -38,11 +38,7 @@ pub(crate) fn map<T: Sync, R: Send>(
 fn share(threads: usize, count: usize, work: &(dyn Fn(usize) + Sync)) {
     let next = AtomicUsize::new(0);
     let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|at| *at < count);
-    thread::scope(|scope| {
-        for _ in 0..threads {
-            scope.spawn(|| std::iter::from_fn(take).for_each(work));
-        }
-    });
+    each_on_a_thread(threads, &|_| std::iter::from_fn(take).for_each(work));
 }
 
 /// Does the work on each part on a thread of its own, the first on the calling one. Results are in
@@ -51,21 +47,30 @@ pub(crate) fn side_by_side<T: Send, R: Send>(
     parts: Vec<T>,
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
-    let mut parts = parts.into_iter();
-    let Some(first) = parts.next() else {
-        return Vec::new();
-    };
-    if parts.len() == 0 {
-        return vec![work(first)];
+    let slots: Vec<_> = parts
+        .into_iter()
+        .map(|part| Mutex::new((Some(part), None)))
+        .collect();
+    each_on_a_thread(slots.len(), &|at| {
+        let mut slot = slots[at].lock().expect("each slot is locked once");
+        slot.1 = slot.0.take().map(&work);
+    });
+    slots
+        .into_iter()
+        .filter_map(|slot| slot.into_inner().ok()?.1)
+        .collect()
+}
+
+fn each_on_a_thread(count: usize, work: &(dyn Fn(usize) + Sync)) {
+    if count <= 1 {
+        return (0..count).for_each(work);
     }
-    let work = &work;
     thread::scope(|scope| {
-        let others: Vec<_> = parts.map(|part| scope.spawn(move || work(part))).collect();
-        let mut results = vec![work(first)];
-        let others = others.into_iter().map(|other| other.join());
-        results.extend(others.map(|result| result.expect("no part panics")));
-        results
-    })
+        for at in 1..count {
+            scope.spawn(move || work(at));
+        }
+        work(0);
+    });
 }
 
 /// The numbers below `end` in so many ranges of nearly equal length.

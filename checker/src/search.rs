@@ -43,7 +43,7 @@ mod window;
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Reason;
-use automaton::{Automaton, StateId};
+use automaton::{Automaton, Problem, StateId};
 use breadth::Breadth;
 use candidates::Lister;
 use configuration::Configuration;
@@ -74,8 +74,22 @@ pub(crate) fn search_while_it_gets_on<M: Model>(
     limits: Limits<'_>,
     patience: u64,
 ) -> Found {
-    let mut automaton = Automaton::new(model);
-    let Some(window) = Window::new(ops, &mut automaton, Alike::Unlinked) else {
+    depth_first(
+        Problem::of(model, Vec::new(), ops),
+        prunings,
+        limits,
+        patience,
+    )
+}
+
+fn depth_first(
+    problem: Problem<'_>,
+    prunings: Prunings,
+    limits: Limits<'_>,
+    patience: u64,
+) -> Found {
+    let mut automaton = problem.automaton;
+    let Some(window) = Window::new(&problem.ops, &automaton, Alike::Unlinked) else {
         return Found::impossible();
     };
     let mut search = Search::new(&window, &mut automaton, prunings, limits);
@@ -102,18 +116,21 @@ pub(crate) fn sweep<M: Model>(
     prunings: Prunings,
     limits: Limits<'_>,
 ) -> Found {
-    let mut automaton = Automaton::new(model);
-    match Window::new(ops, &mut automaton, Alike::Unlinked) {
+    breadth_first(Problem::of(model, starts, ops), prunings, limits)
+}
+
+fn breadth_first(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -> Found {
+    let mut automaton = problem.automaton;
+    match Window::new(&problem.ops, &automaton, Alike::Unlinked) {
         Some(window) => {
-            let starts: Vec<StateId> = starts.into_iter().map(|s| automaton.state(s)).collect();
-            Breadth::new(&window, &mut automaton, prunings, limits).run(&starts)
+            Breadth::new(&window, &mut automaton, prunings, limits).run(&problem.starts)
         }
         None => Found::impossible(),
     }
 }
 
 /// The answer, unless the model has broken its word about purity.
-fn honest<M: Model>(automaton: &Automaton<'_, M>, answer: Answer) -> Answer {
+fn honest(automaton: &Automaton<'_>, answer: Answer) -> Answer {
     match automaton.dishonest() {
         Some(op) => Answer::GaveUp(Reason::EvidenceFailed(format!(
             "the model calls an operation pure that changes the state: {op}"
@@ -122,9 +139,9 @@ fn honest<M: Model>(automaton: &Automaton<'_, M>, answer: Answer) -> Answer {
     }
 }
 
-struct Search<'a, 'm, M: Model> {
+struct Search<'a, 'm> {
     window: &'a Window,
-    automaton: &'a mut Automaton<'m, M>,
+    automaton: &'a mut Automaton<'m>,
     prunings: Prunings,
     limits: Limits<'a>,
     here: Configuration<'a>,
@@ -175,10 +192,10 @@ enum Stage {
     Others,
 }
 
-impl<'a, 'm, M: Model> Search<'a, 'm, M> {
+impl<'a, 'm> Search<'a, 'm> {
     fn new(
         window: &'a Window,
-        automaton: &'a mut Automaton<'m, M>,
+        automaton: &'a mut Automaton<'m>,
         prunings: Prunings,
         limits: Limits<'a>,
     ) -> Self {

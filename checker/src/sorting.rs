@@ -80,6 +80,15 @@ fn arrange<T>(things: &mut [T], mut from: Vec<usize>) {
     }
 }
 
+/// Each of the things once, in order: a `BTreeSet` that is only iterated, at a tenth of the code.
+pub(crate) fn sorted_once<T: Ord>(things: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut things: Vec<T> = things.into_iter().collect();
+    let places = places_by(things.len(), &|a, b| things[a].cmp(&things[b]));
+    arrange(&mut things, places);
+    things.dedup();
+    things
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

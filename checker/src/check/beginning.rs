@@ -4,14 +4,14 @@
 //! value explains them, the history is no violation; if none does, it is illegal whatever was
 //! there.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use rustc_hash::FxHashMap;
 use testimony_history::{CompactHistory, Model, RecordedHistory, Value};
 
 use super::decide_recorded;
 use crate::objects::for_object;
 use crate::objects::guesses::Guesses;
 use crate::objects::object::Object;
+use crate::sorting::sorted_once;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Counterexample, Exhausted, Judgement, Reason, Verdict, Witness};
 
@@ -101,13 +101,7 @@ fn add(whole: &mut Judgement, part: Judgement) -> Verdict {
     whole.partitions += part.partitions;
     whole.steps += part.steps;
     whole.stored += part.stored;
-    let all: BTreeSet<_> = whole
-        .algorithms
-        .iter()
-        .chain(&part.algorithms)
-        .copied()
-        .collect();
-    whole.algorithms = all.into_iter().collect();
+    whole.algorithms = sorted_once(whole.algorithms.iter().copied().chain(part.algorithms));
     part.verdict
 }
 
@@ -116,13 +110,13 @@ fn by_key(
     model: Model,
     history: &RecordedHistory,
 ) -> impl Iterator<Item = (Option<Value>, RecordedHistory)> {
-    let mut numbers: BTreeMap<Option<Value>, Vec<u32>> = BTreeMap::new();
+    let mut numbers: FxHashMap<Option<Value>, Vec<u32>> = FxHashMap::default();
     for (number, operation) in (0..).zip(history.operations()) {
         let key = operation.input.key.clone();
         numbers.entry(key).or_default().push(number);
     }
     let history = CompactHistory::of(model, history);
-    let parts = numbers.into_iter();
+    let parts = sorted_once(numbers).into_iter();
     parts.map(move |(key, numbers)| (key, history.select(&numbers)))
 }
 

@@ -7,13 +7,13 @@ use testimony_history::{History, Operation, Outcome, Value};
 use crate::decide::hints::NoHints;
 use crate::decide::solution::{Solution, judge_again, left_by, solve};
 use crate::explain;
-use crate::explain::frontier::either;
 use crate::search::found::Found;
 use crate::search::limits::Limits;
 use crate::shrink::judge::Judge;
 use crate::spec::budget::Budget;
 use crate::spec::explanation::Explanation;
 use crate::spec::model::Model;
+use crate::spec::operations::answer;
 use crate::spec::oracle;
 use crate::spec::partition::{Asked, Partition, malformed, split};
 use crate::spec::verdict::{ConfirmedBy, Witness};
@@ -121,10 +121,19 @@ impl<M: Model> Judge<M::Input, M::Output> for TypedJudge<'_, M> {
         _anchor: Option<u64>,
     ) -> Explanation {
         let sentence = |op: usize| self.sentence(&history.operations()[op], original);
-        let state = |states: &[M::State]| {
-            let states = states.iter().map(|state| format!("{state:?}"));
-            format!("the state is {}", either(states))
+        let operations = history.operations();
+        let apply = |state: &M::State, op: usize| {
+            self.model
+                .step(state, &operations[op].input, answer(&operations[op]))
         };
-        explain::frontier::explain(self.model, history, sentence, sentence, state)
+        explain::frontier::explain(
+            self.model.init(),
+            apply,
+            operations,
+            &sentence,
+            &sentence,
+            |state| format!("{state:?}"),
+            &|states| format!("the state is {states}"),
+        )
     }
 }

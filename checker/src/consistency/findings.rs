@@ -1,7 +1,5 @@
 //! What has been found on the keys looked at so far.
 
-use std::collections::BTreeMap;
-
 use testimony_history::{Outcome, RecordedHistory, Value};
 
 use super::delta::LeastDelta;
@@ -156,7 +154,7 @@ impl<'a> Findings<'a> {
 }
 
 /// The operations that may have happened, by key, in the order of their calls.
-fn by_key<B: Decode>(history: &Decoded<B>) -> BTreeMap<&Option<Value>, Vec<u32>> {
+fn by_key<B: Decode>(history: &Decoded<B>) -> Vec<(&Option<Value>, Vec<u32>)> {
     let mut numbers: rustc_hash::FxHashMap<&Option<Value>, usize> = Default::default();
     let mut lists: Vec<(&Option<Value>, Vec<u32>)> = Vec::new();
     for (number, operation) in (0..).zip(history.operations()) {
@@ -170,5 +168,6 @@ fn by_key<B: Decode>(history: &Decoded<B>) -> BTreeMap<&Option<Value>, Vec<u32>>
         });
         lists[list].1.push(number);
     }
-    lists.into_iter().collect()
+    lists.order_by_key(|(key, _)| *key);
+    lists
 }

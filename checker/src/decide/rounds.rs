@@ -6,12 +6,13 @@
 //! several illegal partitions the one with the fewest steps, then the smallest key, is taken: the
 //! answer does not depend on the number of threads.
 
-use std::collections::BTreeSet;
+use testimony_history::Value;
 
 use super::hints::Hints;
 use super::portfolio::{Portfolio, Result};
 use crate::parallel;
 use crate::search::{Answer, Limits, Work};
+use crate::sorting::sorted_once;
 use crate::spec::budget::Budget;
 use crate::spec::model::Model;
 use crate::spec::partition::Partition;
@@ -21,7 +22,7 @@ use crate::spec::verdict::{Algorithm, Difficulty, Exhausted, Reason};
 pub(crate) struct Outcome {
     pub(crate) finding: Finding,
     pub(crate) work: Work,
-    pub(crate) algorithms: BTreeSet<Algorithm>,
+    pub(crate) algorithms: Vec<Algorithm>,
 }
 
 /// What was found; operations by number in the history.
@@ -44,9 +45,44 @@ pub(crate) struct Rounds<'a, M: Model> {
 impl<M: Model> Rounds<'_, M> {
     /// Decides all partitions.
     pub(crate) fn run(&self) -> Outcome {
-        let mut results: Vec<Option<Result>> = self.partitions.iter().map(|_| None).collect();
-        let mut left: Vec<usize> = (0..self.partitions.len()).collect();
-        let mut spent = vec![Work::default(); self.partitions.len()];
+        let decide = |part: usize, round, spent: u64, crowd: u64| {
+            let portfolio = Portfolio {
+                model: self.model,
+                hints: self.hints,
+                ops: &self.partitions[part].ops,
+            };
+            let all = self.budget.steps.saturating_sub(spent);
+            let limits = Limits {
+                steps: portfolio.steps(round).min(all),
+                bytes: self.budget.bytes / crowd,
+                budget: self.budget,
+            };
+            portfolio.decide(round, all, limits)
+        };
+        let schedule = Schedule {
+            count: self.partitions.len(),
+            key: &|part| self.partitions[part].key.clone(),
+            decide: &decide,
+            budget: self.budget,
+        };
+        schedule.run()
+    }
+}
+
+/// The rounds without the model's types, so that they are compiled once.
+struct Schedule<'a> {
+    count: usize,
+    key: &'a (dyn Fn(usize) -> Option<Value> + Sync),
+    /// Decides a partition in a round, after so many steps spent, sharing memory with so many.
+    decide: &'a (dyn Fn(usize, u32, u64, u64) -> Result + Sync),
+    budget: &'a Budget,
+}
+
+impl Schedule<'_> {
+    fn run(&self) -> Outcome {
+        let mut results: Vec<Option<Result>> = (0..self.count).map(|_| None).collect();
+        let mut left: Vec<usize> = (0..self.count).collect();
+        let mut spent = vec![Work::default(); self.count];
         for round in 0.. {
             for (&part, result) in left.iter().zip(self.round(&left, round, &spent)) {
                 spent[part] += result.found.work;
@@ -69,29 +105,16 @@ impl<M: Model> Rounds<'_, M> {
     }
 
     fn round(&self, parts: &[usize], round: u32, spent: &[Work]) -> Vec<Result> {
-        let crowd = if self.partitions.len() > 1 {
+        let crowd = if self.count > 1 {
             parallel::MOST_THREADS as u64
         } else {
             1
         };
-        let decide = |part: usize, spent: u64, crowd| {
-            let portfolio = Portfolio {
-                model: self.model,
-                hints: self.hints,
-                ops: &self.partitions[part].ops,
-            };
-            let all = self.budget.steps.saturating_sub(spent);
-            let limits = Limits {
-                steps: portfolio.steps(round).min(all),
-                bytes: self.budget.bytes / crowd,
-                budget: self.budget,
-            };
-            portfolio.decide(round, all, limits)
-        };
+        let decide = |part, spent, crowd| (self.decide)(part, round, spent, crowd);
         let mut results = parallel::map(self.budget.threads, parts, |&part| {
             decide(part, spent[part].steps, crowd)
         });
-        // Whoever needs more than a thread's share of the memory gets all of it, alone.
+        // Retry partitions that ran out of memory one at a time, with the full budget.
         for (&part, result) in parts.iter().zip(&mut results) {
             if crowd > 1 && result.found.answer == Answer::GaveUp(Reason::Bytes) {
                 let so_far = result.found.work;
@@ -111,11 +134,7 @@ impl<M: Model> Rounds<'_, M> {
         let illegal = (0..results.len())
             .filter(|&part| is_illegal(&results[part]))
             .min_by_key(fewest);
-        let algorithms = results
-            .iter()
-            .flatten()
-            .map(|result| result.algorithm)
-            .collect();
+        let algorithms = sorted_once(results.iter().flatten().map(|result| result.algorithm));
         let finding = match illegal {
             Some(part) => {
                 let furthest = results[part]
@@ -159,7 +178,7 @@ impl<M: Model> Rounds<'_, M> {
         let found = result.as_ref().map(|result| &result.found);
         Exhausted {
             reason,
-            key: self.partitions[part].key.clone(),
+            key: (self.key)(part),
             partitions,
             furthest: found.and_then(|found| found.furthest).map(u64::from),
             steps: 0,

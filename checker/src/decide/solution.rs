@@ -1,7 +1,5 @@
 //! What the algorithms answer about the partitions of a history, named by their keys.
 
-use std::collections::BTreeSet;
-
 use testimony_history::Value;
 
 use super::equal_timestamps;
@@ -19,7 +17,7 @@ use crate::spec::verdict::{Algorithm, ConfirmedBy, Exhausted, Reason};
 pub(crate) struct Solution {
     pub(crate) decision: Solved,
     pub(crate) work: Work,
-    pub(crate) algorithms: BTreeSet<Algorithm>,
+    pub(crate) algorithms: Vec<Algorithm>,
     pub(crate) partitions: usize,
 }
 

@@ -1,12 +1,15 @@
 //! The explanation that always works: how far an order can get, and why nothing can follow.
 
+use std::cell::RefCell;
 use std::collections::HashSet;
+use std::hash::Hash;
 
-use testimony_history::{History, Operation, Outcome};
+use testimony_history::{Operation, Outcome};
 
 use super::Explanation;
+use crate::search::table::Interner;
+use crate::sorting::Sorting;
 use crate::spec::explanation::{ALL_STUCK, TRIED_STUCK};
-use crate::spec::model::Model;
 use crate::spec::operations::answer;
 
 /// The most configurations looked at, and the most work, where one takes the cube of the
@@ -21,28 +24,49 @@ const TOLD_MOST: usize = 12;
 const STATES_MOST: usize = 3;
 
 /// Sets of operations that have an order, each with the state that it leads to.
-type Reached<S> = HashSet<(Vec<usize>, S)>;
+type Reached = HashSet<(Vec<usize>, u32)>;
 
 /// An order of some operations, as far as it gets.
 #[derive(Clone)]
-struct Attempt<S> {
+struct Attempt {
     order: Vec<usize>,
     /// Completed operations in it.
     completed: usize,
-    state: S,
+    state: u32,
 }
 
-/// Explains by the longest order that works. `sentence` says what the operation with a number did,
-/// in the past tense, and `step` what it did in that order; `state` is a clause that describes a
-/// state, or one of several.
-pub(crate) fn explain<M: Model>(
-    model: &M,
-    history: &History<M::Input, M::Output>,
-    sentence: impl Fn(usize) -> String,
-    step: impl Fn(usize) -> String,
-    state: impl Fn(&[M::State]) -> String,
+/// Explains by the longest legal order; `apply` is the step of the operation with a number.
+/// `sentence` says what that operation did, `step` the same within an order, and `clause` that the
+/// object is in some states.
+pub(crate) fn explain<S: Eq + Hash, I, O>(
+    initial: S,
+    apply: impl Fn(&S, usize) -> Option<S>,
+    operations: &[Operation<I, O>],
+    sentence: &dyn Fn(usize) -> String,
+    step: &dyn Fn(usize) -> String,
+    in_words: impl Fn(&S) -> String,
+    clause: &dyn Fn(String) -> String,
 ) -> Explanation {
-    let operations = history.operations();
+    let states = RefCell::new(Interner::new());
+    states.borrow_mut().intern(initial);
+    let model = |state, op| {
+        let next = apply(states.borrow().get(state), op)?;
+        Some(states.borrow_mut().intern(next).0)
+    };
+    let state = |some: &[u32]| clause(either(some, &|state| in_words(states.borrow().get(state))));
+    by_numbers(&model, operations, sentence, step, &state)
+}
+
+/// The state after an operation, all by number, so that the rest is compiled once for all models.
+type Step<'a> = &'a dyn Fn(u32, usize) -> Option<u32>;
+
+fn by_numbers<I, O>(
+    model: Step<'_>,
+    operations: &[Operation<I, O>],
+    sentence: &dyn Fn(usize) -> String,
+    step: &dyn Fn(usize) -> String,
+    state: &dyn Fn(&[u32]) -> String,
+) -> Explanation {
     let mut tried = HashSet::new();
     let most = (MOST_WORK / operations.len().pow(3).max(1)).clamp(10, MOST_TRIED);
     let best = longest(model, operations, &mut tried, most);
@@ -76,11 +100,7 @@ pub(crate) fn explain<M: Model>(
             },
         ),
     };
-    let mut sentences = vec![way(
-        &best.order,
-        &step,
-        &state(std::slice::from_ref(&best.state)),
-    )];
+    let mut sentences = vec![way(&best.order, step, &state(&[best.state]))];
     for &op in stuck.iter().take(TOLD_MOST) {
         let clause = sentence(op);
         sentences.push(format!("This cannot come next: {clause}."));
@@ -105,12 +125,12 @@ pub(crate) fn explain<M: Model>(
 
 /// What an operation could have been answered from: the states in which any order lets it take
 /// effect, if they are few and it is illegal in each. `reached` are all configurations.
-fn states_refusing<M: Model>(
-    model: &M,
-    operations: &[Operation<M::Input, M::Output>],
-    reached: &Reached<M::State>,
+fn states_refusing<I, O>(
+    model: Step<'_>,
+    operations: &[Operation<I, O>],
+    reached: &Reached,
     op: usize,
-) -> Option<Vec<M::State>> {
+) -> Option<Vec<u32>> {
     let mut states = Vec::new();
     for (_, state) in reached
         .iter()
@@ -119,21 +139,19 @@ fn states_refusing<M: Model>(
         if states.contains(state) {
             continue;
         }
-        let is_legal = model
-            .step(state, &operations[op].input, answer(&operations[op]))
-            .is_some();
+        let is_legal = model(*state, op).is_some();
         if is_legal || states.len() == STATES_MOST {
             return None;
         }
-        states.push(state.clone());
+        states.push(*state);
     }
     Some(states)
 }
 
 /// "1 or 2", in an order that does not depend on how states hash.
-pub(crate) fn either(states: impl Iterator<Item = String>) -> String {
-    let mut states: Vec<String> = states.collect();
-    states.sort();
+pub(crate) fn either(states: &[u32], in_words: &dyn Fn(u32) -> String) -> String {
+    let mut states: Vec<String> = states.iter().copied().map(in_words).collect();
+    states.order_by_key(String::clone);
     states.join(" or ")
 }
 
@@ -158,26 +176,26 @@ fn way(order: &[usize], step: impl Fn(usize) -> String, state: &str) -> String {
 }
 
 /// The order with the most completed operations, and the fewest unknown ones among those.
-fn longest<M: Model>(
-    model: &M,
-    operations: &[Operation<M::Input, M::Output>],
-    tried: &mut Reached<M::State>,
+fn longest<I, O>(
+    model: Step<'_>,
+    operations: &[Operation<I, O>],
+    tried: &mut Reached,
     most: usize,
-) -> Attempt<M::State> {
+) -> Attempt {
     let start = Attempt {
         order: Vec::new(),
         completed: 0,
-        state: model.init(),
+        state: 0,
     };
     let mut best = start.clone();
     let mut open = vec![start];
     while let Some(attempt) = open.pop() {
         let mut set = attempt.order.clone();
         set.sort_unstable();
-        if tried.len() >= most || !tried.insert((set, attempt.state.clone())) {
+        if tried.len() >= most || !tried.insert((set, attempt.state)) {
             continue;
         }
-        let rank = |attempt: &Attempt<_>| (attempt.completed, usize::MAX - attempt.order.len());
+        let rank = |attempt: &Attempt| (attempt.completed, usize::MAX - attempt.order.len());
         if rank(&attempt) > rank(&best) {
             best = attempt.clone();
         }
@@ -191,15 +209,15 @@ fn longest<M: Model>(
     best
 }
 
-fn followed_by<M: Model>(
-    model: &M,
-    operations: &[Operation<M::Input, M::Output>],
-    attempt: &Attempt<M::State>,
+fn followed_by<I, O>(
+    model: Step<'_>,
+    operations: &[Operation<I, O>],
+    attempt: &Attempt,
     op: usize,
-) -> Option<Attempt<M::State>> {
+) -> Option<Attempt> {
     let operation = &operations[op];
     let seen = answer(operation);
-    let state = model.step(&attempt.state, &operation.input, seen)?;
+    let state = model(attempt.state, op)?;
     let mut order = attempt.order.clone();
     order.push(op);
     let completed = attempt.completed + usize::from(seen.is_some());

@@ -14,7 +14,7 @@
 mod closure;
 
 use super::follow::Follow;
-use super::machine::{Label, Machine, Move};
+use super::machine::{Label, Move, Steps};
 use super::rows;
 use super::rows::{NONE, Rows};
 use closure::Closure;
@@ -109,13 +109,7 @@ impl Frontier {
     }
 
     /// An operation is called that must happen, and returns at the event `returns`.
-    pub(super) fn call<M: Follow>(
-        &mut self,
-        machine: &mut Machine<M>,
-        link: Link,
-        label: Label,
-        returns: u64,
-    ) {
+    pub(super) fn call(&mut self, machine: &mut dyn Steps, link: Link, label: Label, returns: u64) {
         let after = link.after.and_then(|after| self.slot_of(after));
         let slot = self.free_slot();
         let linked = link.before_another || after.is_some();
@@ -139,12 +133,7 @@ impl Frontier {
     }
 
     /// An operation is called that may happen at any later time, or never.
-    pub(super) fn call_optional<M: Follow>(
-        &mut self,
-        machine: &Machine<M>,
-        after: Option<u64>,
-        label: Label,
-    ) {
+    pub(super) fn call_optional(&mut self, machine: &dyn Steps, after: Option<u64>, label: Label) {
         if machine.is_pure(label) {
             return;
         }
@@ -166,9 +155,9 @@ impl Frontier {
     }
 
     /// An operation returns: only configurations in which it has happened remain.
-    pub(super) fn end<M: Follow>(
+    pub(super) fn end(
         &mut self,
-        machine: &mut Machine<M>,
+        machine: &mut dyn Steps,
         op: u64,
         bounds: Bounds,
     ) -> Result<(), TooMany> {
@@ -253,7 +242,7 @@ impl Frontier {
 }
 
 /// Lets every open pure operation happen that is legal. Whether there was one.
-fn absorb<M: Follow>(slots: &[Option<Slot>], machine: &mut Machine<M>, row: &mut [u32]) -> bool {
+fn absorb(slots: &[Option<Slot>], machine: &mut dyn Steps, row: &mut [u32]) -> bool {
     let (mut again, mut any) = (true, false);
     while std::mem::take(&mut again) {
         for (number, slot) in slots.iter().enumerate() {

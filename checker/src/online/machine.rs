@@ -24,7 +24,7 @@ pub(super) struct Machine<M: Follow> {
     pure: Vec<bool>,
     states: Interner<M::State>,
     steps: FxHashMap<(StateId, Label), u32>,
-    needs: FxHashMap<(StateId, Label), Arc<[M::Input]>>,
+    needs: FxHashMap<(StateId, Label), Arc<[Label]>>,
     /// How many were taken, also those that were known.
     taken: u64,
     /// Bytes that the states own, as the model counts them.
@@ -75,50 +75,6 @@ impl<M: Follow> Machine<M> {
         self.label(&input, seen)
     }
 
-    /// An operation that happens for the sake of others that return before it.
-    pub(super) fn ahead(&mut self, label: Label) -> Label {
-        let (input, seen) = self.labels.get(label);
-        match M::ahead(input, seen.as_ref()) {
-            Some((input, seen)) => self.label(&input, seen.as_ref()),
-            None => label,
-        }
-    }
-
-    /// Whether it can matter to another operation that one happens before it.
-    pub(super) fn matters(&self, label: Label, other: Label) -> bool {
-        M::matters(&self.labels.get(label).0, &self.labels.get(other).0)
-    }
-
-    /// What has to happen before an operation, if that can be said.
-    pub(super) fn needs(&mut self, state: StateId, label: Label) -> Option<Arc<[M::Input]>> {
-        if let Some(needs) = self.needs.get(&(state, label)) {
-            return Some(Arc::clone(needs));
-        }
-        let (input, seen) = self.labels.get(label);
-        let needs: Arc<[M::Input]> = M::needs(self.states.get(state), input, seen.as_ref())?.into();
-        self.needs.insert((state, label), Arc::clone(&needs));
-        Some(needs)
-    }
-
-    /// Whether an operation asks for this.
-    pub(super) fn asks(&self, label: Label, input: &M::Input) -> bool {
-        self.labels.get(label).0 == *input
-    }
-
-    pub(super) fn is_pure(&self, label: Label) -> bool {
-        self.pure[label as usize]
-    }
-
-    /// The state after an operation, or `None` where it is illegal.
-    pub(super) fn step(&mut self, state: StateId, label: Label) -> Option<StateId> {
-        self.taken += 1;
-        let next = match self.steps.get(&(state, label)) {
-            Some(&next) => next,
-            None => self.compute(state, label),
-        };
-        (next != ILLEGAL).then_some(next)
-    }
-
     fn compute(&mut self, state: StateId, label: Label) -> u32 {
         let (input, seen) = self.labels.get(label);
         let next = self
@@ -153,14 +109,72 @@ impl<M: Follow> Machine<M> {
             + self.steps.capacity() * step
     }
 
-    /// Bytes that a state takes, on average.
-    pub(super) fn bytes_of_a_state(&self) -> usize {
-        self.owned / self.states.len() + size_of::<M::State>()
-    }
-
     /// Whether so much has piled up that it is time to move to a successor.
     pub(super) fn is_full(&self) -> bool {
         self.bytes() > self.full
+    }
+}
+
+/// A machine without its model's types, so that a frontier is compiled once for all models.
+pub(super) trait Steps {
+    /// An operation that happens for the sake of others that return before it.
+    fn ahead(&mut self, label: Label) -> Label;
+    /// Whether it can matter to another operation that one happens before it.
+    fn matters(&self, label: Label, other: Label) -> bool;
+    /// What has to happen before an operation, if that can be said.
+    fn needs(&mut self, state: StateId, label: Label) -> Option<Arc<[Label]>>;
+    /// Whether an operation has the input of one that is needed.
+    fn asks(&self, label: Label, need: Label) -> bool;
+    fn is_pure(&self, label: Label) -> bool;
+    /// The state after an operation, or `None` where it is illegal.
+    fn step(&mut self, state: StateId, label: Label) -> Option<StateId>;
+    /// Bytes that a state takes, on average.
+    fn bytes_of_a_state(&self) -> usize;
+}
+
+impl<M: Follow> Steps for Machine<M> {
+    fn ahead(&mut self, label: Label) -> Label {
+        let (input, seen) = self.labels.get(label);
+        match M::ahead(input, seen.as_ref()) {
+            Some((input, seen)) => self.label(&input, seen.as_ref()),
+            None => label,
+        }
+    }
+
+    fn matters(&self, label: Label, other: Label) -> bool {
+        M::matters(&self.labels.get(label).0, &self.labels.get(other).0)
+    }
+
+    fn needs(&mut self, state: StateId, label: Label) -> Option<Arc<[Label]>> {
+        if let Some(needs) = self.needs.get(&(state, label)) {
+            return Some(Arc::clone(needs));
+        }
+        let (input, seen) = self.labels.get(label);
+        let needs = M::needs(self.states.get(state), input, seen.as_ref())?;
+        let needs: Arc<[Label]> = needs.iter().map(|need| self.label(need, None)).collect();
+        self.needs.insert((state, label), Arc::clone(&needs));
+        Some(needs)
+    }
+
+    fn asks(&self, label: Label, need: Label) -> bool {
+        self.labels.get(label).0 == self.labels.get(need).0
+    }
+
+    fn is_pure(&self, label: Label) -> bool {
+        self.pure[label as usize]
+    }
+
+    fn step(&mut self, state: StateId, label: Label) -> Option<StateId> {
+        self.taken += 1;
+        let next = match self.steps.get(&(state, label)) {
+            Some(&next) => next,
+            None => self.compute(state, label),
+        };
+        (next != ILLEGAL).then_some(next)
+    }
+
+    fn bytes_of_a_state(&self) -> usize {
+        self.owned / self.states.len() + size_of::<M::State>()
     }
 }
 

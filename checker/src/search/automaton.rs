@@ -1,8 +1,7 @@
-//! A model seen through numbers: states and operations interned, transitions computed once.
+//! A model seen through numbers: states and operations interned, transitions computed once. The
+//! model's types end here, so that each search is compiled once for all models.
 
-use std::hash::BuildHasher;
-
-use rustc_hash::{FxBuildHasher, FxHashMap};
+use rustc_hash::FxHashMap;
 
 use super::table::Interner;
 use crate::spec::model::Model;
@@ -18,17 +17,13 @@ const ILLEGAL: u32 = u32::MAX;
 const UNKNOWN: u32 = u32::MAX - 1;
 
 /// The part of a model's behaviour that a search has met.
-pub(crate) struct Automaton<'m, M: Model> {
-    model: &'m M,
-    labels: Interner<(M::Input, Option<M::Output>)>,
+pub(crate) struct Automaton<'m> {
+    model: Box<dyn Numbered + 'm>,
     /// By label.
     natures: Vec<Nature>,
     /// Whether a state never grows into one that an operation's answer fits.
     lost: FxHashMap<(StateId, Label), bool>,
-    states: Interner<M::State>,
     transitions: Transitions,
-    /// Bytes that the states own, as the model counts them.
-    owned: usize,
     dishonest: Option<Label>,
     looked: u64,
 }
@@ -41,42 +36,121 @@ struct Nature {
     tells: bool,
 }
 
-impl<'m, M: Model> Automaton<'m, M> {
-    /// An automaton that knows only the initial state, which has number 0.
-    pub(crate) fn new(model: &'m M) -> Self {
-        let mut automaton = Automaton {
+/// An operation of which only the label is known.
+pub(crate) type Labelled = Op<Label, ()>;
+
+/// A partition as the searches take it.
+pub(crate) struct Problem<'m> {
+    pub(crate) automaton: Automaton<'m>,
+    pub(crate) ops: Vec<Labelled>,
+    /// The states to begin in. The model's initial state has number 0.
+    pub(crate) starts: Vec<StateId>,
+}
+
+impl<'m> Problem<'m> {
+    pub(crate) fn of<M: Model>(
+        model: &'m M,
+        starts: Vec<M::State>,
+        ops: &'m [Op<M::Input, M::Output>],
+    ) -> Self {
+        let mut typed = Typed {
             model,
             labels: Interner::new(),
-            natures: Vec::new(),
-            lost: FxHashMap::default(),
             states: Interner::new(),
-            transitions: Transitions::default(),
             owned: 0,
-            dishonest: None,
-            looked: 0,
         };
-        automaton.state(model.init());
-        automaton
-    }
-
-    /// The operation's label.
-    pub(crate) fn label(&mut self, op: &Op<M::Input, M::Output>) -> Label {
-        let hash = FxBuildHasher.hash_one((&op.input, &op.seen));
-        let same =
-            |(input, seen): &(M::Input, Option<M::Output>)| *input == op.input && *seen == op.seen;
-        let make = || (op.input.clone(), op.seen.clone());
-        let (label, new) = self.labels.intern_as(hash, same, make);
-        if new {
-            let seen = op.seen.as_ref();
-            self.natures.push(Nature {
-                pure: self.model.is_pure(&op.input, seen),
-                grows: self.model.grows(&op.input, seen),
-                tells: self.model.tells_growth(&op.input, seen),
+        typed.state(model.init());
+        let (mut natures, mut labelled) = (Vec::new(), Vec::with_capacity(ops.len()));
+        for op in ops {
+            let (input, seen) = (&op.input, op.seen.as_ref());
+            let (label, new) = typed.labels.intern((input, seen));
+            if new {
+                natures.push(Nature {
+                    pure: model.is_pure(input, seen),
+                    grows: model.grows(input, seen),
+                    tells: model.tells_growth(input, seen),
+                });
+            }
+            labelled.push(Op {
+                source: op.source,
+                input: label,
+                seen: None,
+                called: op.called,
+                returned: op.returned,
+                after: op.after,
             });
         }
-        label
+        Problem {
+            starts: starts.into_iter().map(|state| typed.state(state)).collect(),
+            ops: labelled,
+            automaton: Automaton {
+                model: Box::new(typed),
+                natures,
+                lost: FxHashMap::default(),
+                transitions: Transitions::default(),
+                dishonest: None,
+                looked: 0,
+            },
+        }
+    }
+}
+
+/// What an automaton asks of its model when it meets something new.
+trait Numbered {
+    fn step(&mut self, state: StateId, label: Label) -> Option<StateId>;
+    fn is_lost(&self, state: StateId, label: Label) -> bool;
+    fn describe(&self, label: Label) -> String;
+    fn states(&self) -> usize;
+    fn bytes(&self) -> usize;
+}
+
+/// A model, with what its numbers stand for.
+struct Typed<'m, M: Model> {
+    model: &'m M,
+    labels: Interner<(&'m M::Input, Option<&'m M::Output>)>,
+    states: Interner<M::State>,
+    /// Bytes that the states own, as the model counts them.
+    owned: usize,
+}
+
+impl<M: Model> Typed<'_, M> {
+    fn state(&mut self, state: M::State) -> StateId {
+        let bytes = self.model.state_bytes(&state);
+        let (number, new) = self.states.intern(state);
+        if new {
+            self.owned += bytes;
+        }
+        number
+    }
+}
+
+impl<M: Model> Numbered for Typed<'_, M> {
+    fn step(&mut self, state: StateId, label: Label) -> Option<StateId> {
+        let (input, seen) = *self.labels.get(label);
+        let next = self.model.step(self.states.get(state), input, seen)?;
+        Some(self.state(next))
     }
 
+    fn is_lost(&self, state: StateId, label: Label) -> bool {
+        let (input, seen) = *self.labels.get(label);
+        self.model.is_lost(self.states.get(state), input, seen)
+    }
+
+    fn describe(&self, label: Label) -> String {
+        let (input, seen) = *self.labels.get(label);
+        self.model.describe(input, seen)
+    }
+
+    fn states(&self) -> usize {
+        self.states.len()
+    }
+
+    fn bytes(&self) -> usize {
+        self.owned + self.states.bytes()
+    }
+}
+
+impl Automaton<'_> {
     pub(crate) fn is_pure(&self, label: Label) -> bool {
         self.natures[label as usize].pure
     }
@@ -97,11 +171,10 @@ impl<'m, M: Model> Automaton<'m, M> {
             return false;
         }
         self.looked += 1;
-        *self.lost.entry((state, label)).or_insert_with(|| {
-            let (input, seen) = self.labels.get(label);
-            self.model
-                .is_lost(self.states.get(state), input, seen.as_ref())
-        })
+        *self
+            .lost
+            .entry((state, label))
+            .or_insert_with(|| self.model.is_lost(state, label))
     }
 
     pub(crate) fn labels(&self) -> usize {
@@ -110,7 +183,7 @@ impl<'m, M: Model> Automaton<'m, M> {
 
     /// How many states were met.
     pub(crate) fn states(&self) -> usize {
-        self.states.len()
+        self.model.states()
     }
 
     /// The state after an operation, or `None` where it is illegal.
@@ -129,11 +202,7 @@ impl<'m, M: Model> Automaton<'m, M> {
     }
 
     fn compute(&mut self, state: StateId, label: Label) -> u32 {
-        let (input, seen) = self.labels.get(label);
-        let next = self
-            .model
-            .step(self.states.get(state), input, seen.as_ref());
-        let next = next.map_or(ILLEGAL, |next| self.state(next));
+        let next = self.model.step(state, label).unwrap_or(ILLEGAL);
         if self.is_pure(label) && next != ILLEGAL && next != state {
             self.dishonest = Some(label);
         }
@@ -141,26 +210,15 @@ impl<'m, M: Model> Automaton<'m, M> {
         next
     }
 
-    /// The number of a state.
-    pub(crate) fn state(&mut self, state: M::State) -> StateId {
-        let bytes = self.model.state_bytes(&state);
-        let (number, new) = self.states.intern(state);
-        if new {
-            self.owned += bytes;
-        }
-        number
-    }
-
     /// An operation that the model calls pure and that changed a state, if one was met.
     pub(crate) fn dishonest(&self) -> Option<String> {
-        let (input, seen) = self.labels.get(self.dishonest?);
-        Some(self.model.describe(input, seen.as_ref()))
+        Some(self.model.describe(self.dishonest?))
     }
 
     /// The memory in use, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         let lost = self.lost.capacity() * (size_of::<(StateId, Label, bool)>() + 1);
-        self.owned + self.states.bytes() + self.transitions.bytes() + lost * 3
+        self.model.bytes() + self.transitions.bytes() + lost * 3
     }
 }
 

@@ -19,13 +19,12 @@ use super::table::DeadTable;
 use super::trails::Trails;
 use super::window::{NONE, Window};
 use super::{Answer, Found, Limits, Prunings, Work, honest};
-use crate::spec::model::Model;
 use crate::spec::verdict::Reason;
 
 /// The search for an order in breadth.
-pub(super) struct Breadth<'a, 'm, M: Model> {
+pub(super) struct Breadth<'a, 'm> {
     window: &'a Window,
-    automaton: &'a mut Automaton<'m, M>,
+    automaton: &'a mut Automaton<'m>,
     prunings: Prunings,
     limits: Limits<'a>,
     here: Configuration<'a>,
@@ -67,10 +66,10 @@ struct Rows {
     used: Vec<u64>,
 }
 
-impl<'a, 'm, M: Model> Breadth<'a, 'm, M> {
+impl<'a, 'm> Breadth<'a, 'm> {
     pub(super) fn new(
         window: &'a Window,
-        automaton: &'a mut Automaton<'m, M>,
+        automaton: &'a mut Automaton<'m>,
         prunings: Prunings,
         limits: Limits<'a>,
     ) -> Self {

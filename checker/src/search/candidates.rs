@@ -5,7 +5,6 @@ use super::automaton::{Automaton, Label, StateId};
 use super::configuration::Configuration;
 use super::window::{NONE, Window};
 use crate::spec::budget::Budget;
-use crate::spec::model::Model;
 
 /// Lists candidates; holds the scratch memory for it.
 pub(super) struct Lister<'w> {
@@ -50,10 +49,10 @@ impl<'w> Lister<'w> {
     /// Appends what may happen next, other than the operation that returns next. Those after which
     /// that one is legal come last, to be taken first. `before` is the state before an optional
     /// operation that has just happened and must be followed by one that it affects.
-    pub(super) fn list<M: Model>(
+    pub(super) fn list(
         &mut self,
         here: &Configuration<'_>,
-        automaton: &mut Automaton<'_, M>,
+        automaton: &mut Automaton<'_>,
         before: Option<StateId>,
         candidates: &mut Vec<u32>,
     ) {
@@ -88,10 +87,10 @@ impl<'w> Lister<'w> {
         candidates.append(&mut self.hopeful);
     }
 
-    fn list_required<M: Model>(
+    fn list_required(
         &mut self,
         here: &Configuration<'_>,
-        automaton: &mut Automaton<'_, M>,
+        automaton: &mut Automaton<'_>,
         candidates: &mut Vec<u32>,
     ) {
         let start = candidates.len();
@@ -112,7 +111,7 @@ impl<'w> Lister<'w> {
                 }
             }
         }
-        sort_by_rank(&mut candidates[start..], &self.window.rank);
+        candidates[start..].sort_unstable_by_key(|&op| self.window.rank[op as usize]);
         if self.prunings.alike {
             self.keep_first_of_each_label(forced, start, candidates);
         }
@@ -141,10 +140,10 @@ impl<'w> Lister<'w> {
         std::mem::replace(&mut self.stamped[label as usize], self.stamp) != self.stamp
     }
 
-    fn list_optional<M: Model>(
+    fn list_optional(
         &mut self,
         here: &Configuration<'_>,
-        automaton: &mut Automaton<'_, M>,
+        automaton: &mut Automaton<'_>,
         candidates: &mut Vec<u32>,
     ) {
         for class in 0..self.window.classes.len() {
@@ -177,10 +176,10 @@ impl<'w> Lister<'w> {
 
     /// Whether some open operation can follow the next one of the class at once, which leads to
     /// `next`, that could not have come before it to the same effect.
-    fn affects<M: Model>(
+    fn affects(
         &self,
         here: &Configuration<'_>,
-        automaton: &mut Automaton<'_, M>,
+        automaton: &mut Automaton<'_>,
         class: usize,
         next: StateId,
     ) -> bool {
@@ -204,10 +203,10 @@ impl<'w> Lister<'w> {
 
     /// Whether an operation can happen after a change of state, and could not have come before it
     /// to the same effect.
-    pub(super) fn is_affected<M: Model>(
+    pub(super) fn is_affected(
         &self,
         here: &Configuration<'_>,
-        automaton: &mut Automaton<'_, M>,
+        automaton: &mut Automaton<'_>,
         other: u32,
         (before, next): (StateId, StateId),
     ) -> bool {
@@ -224,9 +223,4 @@ impl<'w> Lister<'w> {
             Some(without) => without != after,
         }
     }
-}
-
-/// A function of its own, or the sort would be compiled for each model.
-fn sort_by_rank(candidates: &mut [u32], rank: &[u32]) {
-    candidates.sort_unstable_by_key(|&op| rank[op as usize]);
 }

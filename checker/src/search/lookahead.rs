@@ -12,7 +12,6 @@ use super::Prunings;
 use super::automaton::Automaton;
 use super::configuration::Configuration;
 use super::window::{NONE, Window};
-use crate::spec::model::Model;
 use crate::spec::partition::narrow;
 
 /// For each position of a window, what to look ahead to.
@@ -26,11 +25,7 @@ pub(super) struct Lookahead {
 
 impl Lookahead {
     /// Looks through a window, if that is wanted and of use. O(n).
-    pub(super) fn new<M: Model>(
-        window: &Window,
-        automaton: &Automaton<'_, M>,
-        prunings: Prunings,
-    ) -> Self {
+    pub(super) fn new(window: &Window, automaton: &Automaton<'_>, prunings: Prunings) -> Self {
         let any = window.label.iter().any(|&label| automaton.grows(label));
         if !(prunings.lookahead && any) {
             return Lookahead { next: Vec::new() };
@@ -66,11 +61,11 @@ impl Lookahead {
 
     /// The rank of the return that a configuration never gets past, if that is plain: of the
     /// operation that returns next, or of one that is called later.
-    pub(super) fn hopeless<M: Model>(
+    pub(super) fn hopeless(
         &self,
         window: &Window,
         here: &Configuration<'_>,
-        automaton: &mut Automaton<'_, M>,
+        automaton: &mut Automaton<'_>,
     ) -> Option<u32> {
         let [pure, growing] = *self.next.get(here.position as usize)?;
         let ahead = [here.returning(), pure, growing];
@@ -81,11 +76,7 @@ impl Lookahead {
 }
 
 /// Whether everything that is open and has not happened is pure, or lets the object grow.
-fn only_growth<M: Model>(
-    window: &Window,
-    here: &Configuration<'_>,
-    automaton: &Automaton<'_, M>,
-) -> bool {
+fn only_growth(window: &Window, here: &Configuration<'_>, automaton: &Automaton<'_>) -> bool {
     let required = (0..here.words()).all(|word| {
         let mut slots = here.pending_updates(word);
         while slots != 0 {

@@ -18,7 +18,7 @@
 mod prices;
 mod walk;
 
-use super::automaton::{Automaton, StateId};
+use super::automaton::Problem;
 use super::window::{Alike, Window};
 use super::{Answer, Found, Limits, Prunings, honest};
 use crate::spec::model::Model;
@@ -37,11 +37,14 @@ pub(crate) fn search_priced<M: Model>(
     prunings: Prunings,
     limits: Limits<'_>,
 ) -> Found {
-    let mut automaton = Automaton::new(model);
-    let Some(window) = Window::new(ops, &mut automaton, Alike::All) else {
+    raise_prices(Problem::of(model, starts, ops), prunings, limits)
+}
+
+fn raise_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -> Found {
+    let mut automaton = problem.automaton;
+    let Some(window) = Window::new(&problem.ops, &automaton, Alike::All) else {
         return Found::impossible();
     };
-    let starts: Vec<StateId> = starts.into_iter().map(|s| automaton.state(s)).collect();
     let mut prices = Prices::equal(&window);
     let mut found = Found::gave_up(None, Reason::Steps);
     if window.slots > MOST_OPEN {
@@ -51,7 +54,7 @@ pub(crate) fn search_priced<M: Model>(
         let steps = limits.steps.saturating_sub(found.work.steps);
         let limits = Limits { steps, ..limits };
         let walk = Walk::new(&window, &mut automaton, &prices, prunings, limits);
-        let (end, work) = walk.run(&starts);
+        let (end, work) = walk.run(&problem.starts);
         found.work += work;
         match end {
             End::GaveUp(reason) => found.answer = Answer::GaveUp(reason),

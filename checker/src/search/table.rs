@@ -138,18 +138,6 @@ impl<T: Eq + Hash> Interner<T> {
         found.map_or_else(|| (self.push(hash, value), true), |number| (number, false))
     }
 
-    /// The number of the value with this hash for which `same` holds, and whether it is new and had
-    /// to be made.
-    pub(crate) fn intern_as(
-        &mut self,
-        hash: u64,
-        same: impl Fn(&T) -> bool,
-        make: impl FnOnce() -> T,
-    ) -> (u32, bool) {
-        let found = self.find(hash, same);
-        found.map_or_else(|| (self.push(hash, make()), true), |number| (number, false))
-    }
-
     fn find(&self, hash: u64, same: impl Fn(&T) -> bool) -> Option<u32> {
         let Interner { values, slots } = self;
         slots.find(hash, |entry| same(&values[entry as usize]))

@@ -8,9 +8,8 @@
 use rustc_hash::FxHashMap;
 use testimony_history::Position;
 
-use super::automaton::{Automaton, Label};
-use crate::spec::model::Model;
-use crate::spec::partition::{Op, narrow};
+use super::automaton::{Automaton, Label, Labelled};
+use crate::spec::partition::narrow;
 
 pub(crate) const NONE: u32 = u32::MAX;
 
@@ -63,18 +62,14 @@ pub(crate) struct Window {
 
 impl Window {
     /// `None` if some operation must happen before it is called: nothing can explain that.
-    pub(crate) fn new<M: Model>(
-        ops: &[Op<M::Input, M::Output>],
-        automaton: &mut Automaton<'_, M>,
-        alike: Alike,
-    ) -> Option<Self> {
+    pub(crate) fn new(ops: &[Labelled], automaton: &Automaton<'_>, alike: Alike) -> Option<Self> {
         if ops
             .iter()
             .any(|op| op.returned.is_some_and(|returned| returned < op.called))
         {
             return None;
         }
-        let label: Vec<Label> = ops.iter().map(|op| automaton.label(op)).collect();
+        let label: Vec<Label> = ops.iter().map(|op| op.input).collect();
         let returns = in_order_of_return(ops);
         let linked = linked(ops);
         let mut window = Window {
@@ -175,7 +170,7 @@ impl Window {
 }
 
 /// The operations that must happen, sorted by counting where positions leave few gaps.
-fn in_order_of_return<I, O>(ops: &[Op<I, O>]) -> Vec<u32> {
+fn in_order_of_return(ops: &[Labelled]) -> Vec<u32> {
     let ends = || {
         (0_u32..)
             .zip(ops)
@@ -212,7 +207,7 @@ fn ranks(returns: &[u32], count: usize) -> Vec<u32> {
 }
 
 /// For each return, how many operations were called by then.
-fn arrivals<I, O>(ops: &[Op<I, O>], returns: &[u32]) -> Vec<u32> {
+fn arrivals(ops: &[Labelled], returns: &[u32]) -> Vec<u32> {
     let mut called = 0;
     let by = |&op: &u32| {
         let returned = ops[op as usize].returned;
@@ -224,14 +219,14 @@ fn arrivals<I, O>(ops: &[Op<I, O>], returns: &[u32]) -> Vec<u32> {
     returns.iter().map(by).collect()
 }
 
-fn predecessors<I, O>(ops: &[Op<I, O>]) -> Vec<u32> {
+fn predecessors(ops: &[Labelled]) -> Vec<u32> {
     let required = |&before: &u32| ops[before as usize].returned.is_some();
     ops.iter()
         .map(|op| op.after.filter(required).unwrap_or(NONE))
         .collect()
 }
 
-fn linked<I, O>(ops: &[Op<I, O>]) -> Vec<bool> {
+fn linked(ops: &[Labelled]) -> Vec<bool> {
     let mut linked = vec![false; ops.len()];
     for (op, &before) in predecessors(ops).iter().enumerate() {
         if before != NONE {

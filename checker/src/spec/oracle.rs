@@ -3,9 +3,10 @@
 
 use std::collections::HashSet;
 
-use testimony_history::{History, Operation, Outcome, Value};
+use testimony_history::{History, Operation, Outcome};
 
 use super::model::Model;
+use crate::sorting::sorted_once;
 
 /// The most operations (failed ones excluded) that the oracle takes on.
 pub const MOST_OPERATIONS: usize = 24;
@@ -17,9 +18,7 @@ pub fn is_linearizable<M: Model>(
     history: &History<M::Input, M::Output>,
 ) -> Option<bool> {
     let operations = history.operations();
-    let mut keys: Vec<Option<Value>> = operations.iter().map(|op| model.key(&op.input)).collect();
-    keys.sort();
-    keys.dedup();
+    let keys = sorted_once(operations.iter().map(|op| model.key(&op.input)));
     for key in keys {
         let happened = |op: &Operation<_, _>| !matches!(op.outcome, Outcome::Failed);
         let part: Vec<usize> = (0..operations.len())

@@ -1,10 +1,9 @@
 //! What a counter may have held before its first recorded operation.
 
-use std::collections::BTreeSet;
-
 use testimony_history::{Function, Value};
 
 use crate::objects::guesses::{Guesses, MOST, added};
+use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer};
 
 /// The first number that is told is the initial one, what was added before, and some of what was
@@ -17,18 +16,18 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let (Some(number), Some(end)) = (told_of_counter(first), first.returned) else {
         return Guesses::all([]);
     };
-    let mut sums = BTreeSet::from([0_i64]);
+    let mut sums = vec![0_i64];
     for op in operations {
         let Some(added) = added(op).filter(|_| op.called <= end && op.call != first.call) else {
             continue;
         };
         let surely = op.returned.is_some_and(|returned| returned < first.called);
         let with = sums.iter().map(|sum| sum.saturating_add(added));
-        let with: BTreeSet<i64> = with.collect();
+        let with: Vec<i64> = with.collect();
         if surely {
             sums = with;
         } else {
-            sums.extend(with);
+            sums = sorted_once([sums, with].concat());
         }
         if sums.len() > MOST {
             break;

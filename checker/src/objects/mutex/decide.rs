@@ -12,13 +12,13 @@
 
 mod holds;
 
-use std::collections::BTreeSet;
+use rustc_hash::FxHashSet;
 
 use super::anomaly::Anomaly;
 use super::model::{Mutex, MutexInput, MutexOutput, MutexState};
 use crate::decide::hints::{Decided, Hints, Judged, Simplified};
 use crate::decide::stretch::{MOST_STATES, Stretch};
-use crate::sorting::Sorting;
+use crate::sorting::{Sorting, sorted_once};
 use crate::spec::budget::Budget;
 use crate::spec::decode::decode_key;
 use crate::spec::operations::Recorded;
@@ -43,7 +43,7 @@ impl Hints<Mutex> for MutexHints {
             MutexInput::Release { process } => Some(process),
             MutexInput::Acquire { .. } => None,
         };
-        let releasing: BTreeSet<u64> = ops.iter().filter_map(releases).collect();
+        let releasing: FxHashSet<u64> = ops.iter().filter_map(releases).collect();
         let matters = |op: &MutexOp| match op.input {
             MutexInput::Acquire { process } => {
                 op.returned.is_some() || releasing.contains(&process)
@@ -79,8 +79,8 @@ impl Hints<Mutex> for MutexHints {
         let who = |input: MutexInput| match input {
             MutexInput::Acquire { process } | MutexInput::Release { process } => process,
         };
-        let active: BTreeSet<u64> = stretch.ops.iter().map(|op| who(op.input)).collect();
-        let idle = (0..=u64::MAX).find(|process| !active.contains(process));
+        let active = sorted_once(stretch.ops.iter().map(|op| who(op.input)));
+        let idle = (0..=u64::MAX).find(|process| active.binary_search(process).is_err());
         let holders = active.iter().copied().chain(idle).map(Some);
         let state = |holder| MutexState {
             holder,

@@ -1,7 +1,6 @@
 //! The sentence of each anomaly of a queue.
 
-use std::collections::BTreeSet;
-
+use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Call, Function, Operation, Value};
 
 use super::anomaly::{Anomaly, Cause, Entry};
@@ -195,7 +194,7 @@ fn why_not(scene: &Scene<'_>, value: &Value, op: usize) -> String {
 /// Whether the counterexample lacks operations on its values.
 fn is_excerpt(scene: &Scene<'_>) -> bool {
     let shown = scene.operations.iter();
-    let values: BTreeSet<&Value> = shown.filter_map(moved).collect();
+    let values: FxHashSet<&Value> = shown.filter_map(moved).collect();
     let end = scene.words.ends_by();
     let mut others = scene
         .words

@@ -1,10 +1,11 @@
 //! What a register may have held before its first recorded operation.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use testimony_history::{Function, Position, Value};
 
 use crate::objects::guesses::{Guesses, MOST, added};
+use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer};
 
 /// Stands for a value that was there at first, and that no answer tells.
@@ -22,7 +23,7 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
         .find(|op| answer(op).is_some() && tells(op));
     let end = end.and_then(|op| op.returned).unwrap_or(Position::MAX);
     let early = || operations.iter().filter(|op| op.called <= end);
-    let appended: BTreeSet<&str> = early().filter_map(|op| appended(op)).collect();
+    let appended = sorted_once(early().filter_map(|op| appended(op)));
     let told: Vec<Value> = early().filter_map(|op| told_of_cell(op)).collect();
     let added = sums(early().filter_map(|op| added(op)));
     let numbers: Vec<Value> = told
@@ -48,14 +49,14 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
 }
 
 /// What some of these numbers may add up to; more than [`MOST`] if it may be too much.
-fn sums(numbers: impl Iterator<Item = i64>) -> BTreeSet<i64> {
-    let mut sums = BTreeSet::from([0]);
+fn sums(numbers: impl Iterator<Item = i64>) -> Vec<i64> {
+    let mut sums = vec![0];
     for number in numbers {
         let with: Vec<i64> = sums
             .iter()
             .map(|sum: &i64| sum.saturating_add(number))
             .collect();
-        sums.extend(with);
+        sums = sorted_once([sums, with].concat());
         if sums.len() > MOST {
             break;
         }
@@ -92,7 +93,7 @@ fn appended(op: &Recorded) -> Option<&str> {
 }
 
 /// What a text was before some of the appended ones were put behind it.
-fn before_appends(told: Vec<Value>, appended: &BTreeSet<&str>) -> Vec<Value> {
+fn before_appends(told: Vec<Value>, appended: &[&str]) -> Vec<Value> {
     let mut open: VecDeque<Value> = told.into();
     let mut all = Vec::new();
     while let Some(value) = open.pop_front() {

@@ -13,16 +13,17 @@ mod growth;
 mod recurrence;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use petgraph::algo::dijkstra;
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::EdgeRef;
+use rustc_hash::FxHashMap;
 use testimony_history::{Answer, Call, Function, Operation, Value};
 
 use crate::explain::scene::Scene;
 use crate::explain::words::{Words, short};
 use crate::explain::{CycleEdge, Explanation, Why};
+use crate::sorting::Sorting;
 use crate::spec::operations::answer;
 use circle::tell;
 use effects::{made, made_unknown, pair, precedes, seen};
@@ -103,13 +104,13 @@ fn groups(
     operations: &[Operation<Call, Answer>],
 ) -> Result<Vec<Group>, usize> {
     let start = initial.map(|initial| (initial.clone(), vec![None]));
-    let mut makers: BTreeMap<Value, Vec<Option<usize>>> = start.into_iter().collect();
+    let mut makers: FxHashMap<Value, Vec<Option<usize>>> = start.into_iter().collect();
     for (number, operation) in operations.iter().enumerate() {
         if let Some(value) = made(operation) {
             makers.entry(value).or_default().push(Some(number));
         }
     }
-    let mut seers: BTreeMap<Value, Vec<usize>> = BTreeMap::new();
+    let mut seers: FxHashMap<Value, Vec<usize>> = FxHashMap::default();
     for (number, operation) in operations.iter().enumerate() {
         if let Some(value) = seen(operation) {
             if !makers.contains_key(&value) {
@@ -127,7 +128,9 @@ fn groups(
             seers,
         }
     };
-    Ok(once.map(group).collect())
+    let mut groups: Vec<Group> = once.map(group).collect();
+    groups.order_by_key(|group| group.value.clone());
+    Ok(groups)
 }
 
 /// Somebody saw a value that nothing in the history makes: nothing that had been called by then, or

@@ -1,18 +1,18 @@
 //! What a set may have held before its first recorded operation.
 
-use std::collections::BTreeSet;
-
+use rustc_hash::FxHashSet;
 use testimony_history::{Function, Value};
 
 use super::shrink::late_start::Recorded;
 use crate::objects::guesses::{Guesses, makers};
+use crate::sorting::sorted_once;
 use crate::spec::operations::answer;
 
 /// An element was there at first if it was seen before any call that adds it.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let makers = makers(operations, &Function::Add);
-    let mut surely = BTreeSet::new();
-    let mut perhaps = BTreeSet::new();
+    let mut surely = FxHashSet::default();
+    let mut perhaps = FxHashSet::default();
     for op in operations {
         let Some(end) = op.returned else { continue };
         for element in seen_in_set(op) {
@@ -30,8 +30,11 @@ pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     if surely.is_empty() {
         return Guesses::all([]);
     }
-    let both: Vec<Value> = surely.union(&perhaps).copied().cloned().collect();
-    let guesses = Guesses::all([Value::list(surely.into_iter().cloned()), Value::list(both)]);
+    let both = sorted_once(surely.union(&perhaps).copied().cloned());
+    let guesses = Guesses::all([
+        Value::list(sorted_once(surely.into_iter().cloned())),
+        Value::list(both),
+    ]);
     Guesses { are_all, ..guesses }
 }
 

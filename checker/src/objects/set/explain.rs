@@ -1,13 +1,12 @@
 //! Contradictions of sets.
 
-use std::collections::BTreeSet;
-
 use testimony_history::{Function, Outcome, Value};
 
 use crate::explain::Explanation;
 use crate::explain::scene::{Scene, count, pairs};
 use crate::explain::words::Words;
 use crate::explain::words::values::short;
+use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, result};
 use crate::spec::values::canonical;
 
@@ -99,7 +98,7 @@ fn shown<'a>(scene: &'a Scene<'_>, op: usize) -> Option<&'a [Value]> {
 }
 
 /// All elements that anything is said of.
-fn elements(scene: &Scene<'_>) -> BTreeSet<Value> {
+fn elements(scene: &Scene<'_>) -> Vec<Value> {
     let named = [Function::Add, Function::Remove, Function::Contains]
         .iter()
         .flat_map(|f| scene.possible(f))
@@ -109,7 +108,7 @@ fn elements(scene: &Scene<'_>) -> BTreeSet<Value> {
         .into_iter()
         .flat_map(|op| shown(scene, op).unwrap_or_default().to_vec());
     let start = scene.start().iter().cloned();
-    named.chain(listed).chain(start).collect()
+    sorted_once(named.chain(listed).chain(start))
 }
 
 /// What is known of one element.

@@ -2,11 +2,11 @@
 
 mod members;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use testimony_history::{Answer, Call, Function, Value};
 
+use crate::sorting::sorted_once;
 use crate::spec::decode::Decode;
 use crate::spec::model::Model;
 use crate::spec::values::{argument, elements, starting_elements, truth, unknown_word};
@@ -61,7 +61,7 @@ pub(crate) type SetState = Arc<Members>;
 impl Set {
     /// A set that starts with elements.
     pub fn new(initial: impl IntoIterator<Item = Value>) -> Self {
-        let initial = BTreeSet::from_iter(initial);
+        let initial = sorted_once(initial);
         Set {
             initial: initial.into_iter().collect(),
         }

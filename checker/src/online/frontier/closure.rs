@@ -5,25 +5,24 @@
 //! in which operations are in parts as late as possible.
 //!
 //! - *For another.* An operation that does not return now happens only if it can matter to another
-//!   one that is open ([`Follow::matters`]). If it matters to none of those that follow it in its
+//!   one that is open ([`Steps::matters`]). If it matters to none of those that follow it in its
 //!   part, it can change places with them and happen after the return.
 //! - *All at once.* Some objects have parts that operations change one by one, and others see all
-//!   together, like the elements of a set ([`Follow::needs`]). What changes a part for the sake of
+//!   together, like the elements of a set ([`Steps::needs`]). What changes a part for the sake of
 //!   who sees it is done right before that, for all parts at once. Whatever else happens between
 //!   two such sights is about one part, and can be moved in front of it. So nobody has to try every
 //!   selection of the changes that are open.
 
 use super::{Bounds, Class, Frontier, Slot, TooMany, absorb, may_happen};
-use crate::online::follow::Follow;
-use crate::online::machine::{Label, Machine, StateId};
+use crate::online::machine::{Label, StateId, Steps};
 use crate::online::rows;
 use crate::online::rows::{NONE, Rows};
 
 /// The configurations reachable before one return.
-pub(super) struct Closure<'f, M: Follow> {
+pub(super) struct Closure<'f> {
     slots: &'f [Option<Slot>],
     classes: &'f [Class],
-    machine: &'f mut Machine<M>,
+    machine: &'f mut dyn Steps,
     /// The slot that returns.
     returning: usize,
     bounds: Bounds,
@@ -43,10 +42,10 @@ struct Reasons {
     optional: bool,
 }
 
-impl<'f, M: Follow> Closure<'f, M> {
+impl<'f> Closure<'f> {
     pub(super) fn of(
         frontier: &'f Frontier,
-        machine: &'f mut Machine<M>,
+        machine: &'f mut dyn Steps,
         returning: usize,
         bounds: Bounds,
     ) -> Self {
@@ -206,8 +205,8 @@ impl<'f, M: Follow> Closure<'f, M> {
     }
 
     /// Meets needs one by one, each in every way there is.
-    fn meet(&mut self, row: &[u32], needs: &[M::Input]) {
-        let Some((need, others)) = needs.split_first() else {
+    fn meet(&mut self, row: &[u32], needs: &[Label]) {
+        let Some((&need, others)) = needs.split_first() else {
             let mut row = row.to_vec();
             row[0] = NONE;
             absorb(self.slots, self.machine, &mut row);

@@ -11,7 +11,6 @@ use crate::search::found::LOOKS_PER_STEP;
 use crate::search::trails::Trails;
 use crate::search::window::{NONE, Window};
 use crate::search::{Limits, Prunings, Work};
-use crate::spec::model::Model;
 use crate::spec::verdict::Reason;
 
 /// The most operations that may be open at once: each has a bit of a number.
@@ -61,9 +60,9 @@ struct Way {
 }
 
 /// Goes from return to return, from each place on in the order of cost (Dijkstra 1959).
-pub(super) struct Walk<'a, 'm, M: Model> {
+pub(super) struct Walk<'a, 'm> {
     window: &'a Window,
-    automaton: &'a mut Automaton<'m, M>,
+    automaton: &'a mut Automaton<'m>,
     prices: &'a Prices<'a>,
     prunings: Prunings,
     position: usize,
@@ -91,11 +90,11 @@ pub(super) struct Walk<'a, 'm, M: Model> {
     looked: u64,
 }
 
-impl<'a, 'm, M: Model> Walk<'a, 'm, M> {
+impl<'a, 'm> Walk<'a, 'm> {
     /// A walk of a window with no more than [`MOST_OPEN`] slots.
     pub(super) fn new(
         window: &'a Window,
-        automaton: &'a mut Automaton<'m, M>,
+        automaton: &'a mut Automaton<'m>,
         prices: &'a Prices<'a>,
         prunings: Prunings,
         limits: Limits<'a>,

@@ -5,21 +5,21 @@
 //! one value that none of the operations mentions stands for all of its kind. Where texts grow, one
 //! that begins a mentioned text may grow into it, so it is told from the others as well.
 
-use std::collections::BTreeSet;
-
+use rustc_hash::FxHashSet;
 use testimony_history::Value;
 
 use super::{CellOp, appends, mentioned};
 use crate::decide::stretch::MOST_STATES;
 use crate::objects::register::model::Cell;
+use crate::sorting::sorted_once;
 use crate::spec::model::Model;
 
 /// The states; `None` if there are too many.
 pub(super) fn possible(model: &Cell, ops: &[CellOp]) -> Option<Vec<Value>> {
     let others = model.others()?;
-    let mut states: BTreeSet<Value> = mentioned(ops).into_iter().collect();
+    let mut states: FxHashSet<Value> = mentioned(ops).into_iter().collect();
     if appends(ops) {
-        let mut beginnings = BTreeSet::new();
+        let mut beginnings = FxHashSet::default();
         for value in &states {
             if let Value::Str(text) = value {
                 beginnings.extend(text.char_indices().map(|(at, _)| Value::str(&text[..at])));
@@ -33,5 +33,5 @@ pub(super) fn possible(model: &Cell, ops: &[CellOp]) -> Option<Vec<Value>> {
     states.insert(Value::Null);
     states.insert(model.init());
     states.extend(others);
-    (states.len() <= MOST_STATES).then(|| states.into_iter().collect())
+    (states.len() <= MOST_STATES).then(|| sorted_once(states))
 }

@@ -6,14 +6,13 @@
 //! have made it, no order explains it. Such contradictions are left where updates have an unknown
 //! outcome: each of these explains one wrong answer.
 
-use std::collections::BTreeSet;
-
 use testimony_history::{Answer, Call, Operation, Value};
 
 use super::effects::{made, pair, precedes, seen};
 use crate::explain::Explanation;
 use crate::explain::scene::times;
 use crate::explain::words::{Words, short};
+use crate::sorting::sorted_once;
 use crate::spec::operations::answer;
 
 /// Operations that say by turns that a cell was a value and that it was not, each of which ended
@@ -41,7 +40,7 @@ pub(super) fn explain(
         // What it was after all that was left out is not known.
         Some(None) => return None,
     };
-    let values: BTreeSet<Value> = operations.iter().filter_map(seen).collect();
+    let values = sorted_once(operations.iter().filter_map(seen));
     let turns = values
         .iter()
         .map(|value| Turns::of(value, operations, &start, first));

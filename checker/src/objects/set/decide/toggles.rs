@@ -132,8 +132,8 @@ impl Greedy<'_> {
     }
 
     fn finish(&mut self, op: u32) -> Option<()> {
-        if matches!(deed(&self.ops[op as usize]), Effect::Changed(there) if there == self.here.there)
-        {
+        let effect = deed(&self.ops[op as usize]);
+        if matches!(effect, Effect::Changed(there) if there == self.here.there) {
             self.change()?;
         }
         self.change()?;

@@ -194,7 +194,7 @@ impl<'a> Alone<'a> {
             return (Vec::new(), Found::nothing_to_do());
         };
         spans.extend(reads);
-        spans.sort_by_key(|span| span.from);
+        spans.order_by(|span| span.from);
         let op = |span: &Span| {
             let op = &self.ops[span.op as usize];
             let read = self.reads.seen(span.op).is_some();
