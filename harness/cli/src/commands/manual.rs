@@ -42,6 +42,7 @@ const PAGES: &[(&str, &str)] = pages![
     "systems/postgres",
     "systems/redis",
     "systems/zookeeper",
+    "add-a-model",
     "add-a-system",
     "algorithms",
     "benchmarks",
