@@ -1,5 +1,7 @@
 //! One node of the chain.
 
+pub(crate) mod one_order;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -9,7 +11,9 @@ use testimony_consensus::replica::{
 };
 use testimony_consensus::{NodeId, Replica};
 
-use crate::{Log, Message, OneOrder};
+use crate::log::Log;
+use crate::message::Message;
+use one_order::OneOrder;
 
 /// After so many ticks without news from its successor a node sends again what that lacks.
 const ASK_EVERY: u64 = 5;

@@ -45,9 +45,8 @@
 mod chain;
 mod log;
 mod message;
-mod one_order;
 
 pub use chain::Chain;
+pub use chain::one_order::OneOrder;
 pub use log::Log;
 pub use message::Message;
-pub use one_order::OneOrder;

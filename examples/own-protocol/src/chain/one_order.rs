@@ -6,7 +6,7 @@ use testimony_consensus::machine::StateMachine;
 use testimony_consensus::replica::{Audit, Breach, Output};
 use testimony_consensus::{NodeId, Replica};
 
-use crate::Chain;
+use super::Chain;
 
 /// The lab shows it every node after every step, also those that no client has asked yet. So a
 /// mistake is found where it is made, and not only when somebody reads its consequences.
