@@ -55,10 +55,7 @@ pub(crate) fn check() -> Result<()> {
         .exec()?;
     let mut wrong = wrong_edges(&metadata);
     for package in metadata.workspace_packages() {
-        // The exceptions: crates that declare no floors yet.
-        if !package.metadata["layers"].is_null() {
-            wrong.extend(wrong_imports(package, &metadata)?);
-        }
+        wrong.extend(wrong_imports(package, &metadata)?);
     }
     if !wrong.is_empty() {
         bail!("the layers are broken:\n{}", wrong.join("\n"));
