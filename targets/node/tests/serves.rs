@@ -533,10 +533,10 @@ async fn options_that_contradict_each_other_are_refused() {
             .to_string();
         assert!(error.contains(expected), "{error}");
     };
-    check(|options| options.peers.clear(), "no address for n2").await;
+    check(|options| options.peers.clear(), "member n2 has no address").await;
     check(
         |options| options.nodes.extend([NodeId(7)]),
-        "no address for n7",
+        "member n7 has no address",
     )
     .await;
     check(|options| set(options, "election", "50-50"), "election").await;

@@ -116,7 +116,7 @@ fn a_mistake_in_a_scenario_is_shown_with_its_line() {
     change(folder.path(), SCENARIO, "/kv/{key}", "/kv/{kye}");
     testimony(folder.path(), &["run", SCENARIO])
         .exits_with(2)
-        .complains(&["scenario.toml", "line 2", "{kye} means nothing"]);
+        .complains(&["scenario.toml", "line 2", "{kye} is not a placeholder"]);
 }
 
 /// What is only found when the gaps of the scenario are filled, too.
@@ -143,7 +143,7 @@ fn an_operation_that_is_not_described_is_not_made() {
     let words = ["run", SCENARIO, "--workload", "append"];
     testimony(folder.path(), &words)
         .exits_with(2)
-        .complains(&["scenario.toml, line 20", "makes `contains`"]);
+        .complains(&["scenario.toml, line 20", "invokes `contains`"]);
 }
 
 #[test]

@@ -198,8 +198,10 @@ fn an_interrupted_run_heals_judges_what_it_has_and_is_no_pass() {
     );
     let answer = harness.interrupt().exits_with(4);
     assert!(processes_in(folder.path()).is_empty());
+    // The lines break at different words, depending on the times in them.
+    let unwrapped = answer.stdout.replace("\n  ", " ");
     for words in ["tested in part only", "interrupted after", "not begun"] {
-        assert!(answer.stdout.contains(words), "{}", answer.stdout);
+        assert!(unwrapped.contains(words), "{}", answer.stdout);
     }
     assert_eq!(verdict(folder.path())["verdict"], "linearizable");
     let junit = fs::read_to_string(folder.path().join("junit.xml")).expect("it was left");
