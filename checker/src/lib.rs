@@ -101,7 +101,7 @@ pub use explain::{Accusation, CycleEdge, Explanation, Why};
 pub use model::Model;
 pub use online as stream;
 pub use shrink::log::{Kept, PassLog, ShrinkLog};
-pub use shrink::reductions::{ELIDED, GIVEN};
+pub use shrink::reductions::{ELIDED, GIVEN, JOINED, LATEST, OVERWRITES};
 pub use spec::budget::Budget;
 pub use spec::{budget, model, verdict, witness};
 pub use stream::{Stream, StreamLimits, StreamSize, StreamVerdict, Ticket, Violation};

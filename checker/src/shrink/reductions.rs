@@ -118,7 +118,9 @@ pub(crate) enum Anchor<I, O> {
 /// What the notes of a counterexample say of the operation that stands for all before it, where
 /// that is by what it saw. The counterexample has it as what would have led there.
 pub const GIVEN: &str = "what it saw is taken as given, so that nothing before it matters";
-pub(crate) const OVERWRITES: &str = "nothing before it matters";
+
+/// The note of an update that stands for all operations before it, since it overwrites them.
+pub const OVERWRITES: &str = "nothing before it matters";
 
 /// What the notes of a counterexample say of an operation that is told without some elements: its
 /// answer names the others only, and its offset counts without them.
@@ -126,11 +128,11 @@ pub const ELIDED: &str = "elements that play no part are left out of its answer,
     and offsets count without them";
 
 /// The note of an addition that stands for several.
-pub(crate) const JOINED: &str =
+pub const JOINED: &str =
     "with it are counted other additions that no answer here tells apart from it";
 
 /// The note of an update that stands for all earlier ones of its element.
-pub(crate) const LATEST: &str = "what was done to this element before is left out";
+pub const LATEST: &str = "what was done to this element before is left out";
 
 /// Operations that say less, and that no order explains only if none explains those they are from.
 #[derive(Debug)]

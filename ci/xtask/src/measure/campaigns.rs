@@ -116,7 +116,9 @@ impl Campaigns {
             let shrink = rate.needed.len() < SHRUNK_MAX && !rate.shrunk.is_some_and(Size::is_small);
             let keep = if shrink { "1" } else { "0" };
             let campaign = self.simulate(&[&words[..], &["--keep", keep]].concat())?;
-            let seeds = campaign["seeds"].as_u64().context("the campaign's report lacks its seeds")?;
+            let seeds = campaign["seeds"]
+                .as_u64()
+                .context("the campaign's report lacks its seeds")?;
             rate.tried += seeds;
             let Some(finding) = campaign["findings"].get(0) else {
                 break;
@@ -182,7 +184,10 @@ impl fmt::Display for Rate {
 
 fn targets(program: &Path) -> Result<Vec<Value>> {
     let all = testimony(program, &["targets", "--json"])?;
-    let all = all.as_array().cloned().context("`testimony targets` did not print a list")?;
+    let all = all
+        .as_array()
+        .cloned()
+        .context("`testimony targets` did not print a list")?;
     let simulated = |target: &Value| {
         let labs = target["labs"].as_array();
         labs.is_some_and(|labs| labs.contains(&Value::from("sim")))

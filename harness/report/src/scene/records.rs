@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use testimony_checker::{Counterexample, ELIDED, GIVEN, explain::NAMED};
+use testimony_checker::{
+    Counterexample, ELIDED, GIVEN, JOINED, LATEST, OVERWRITES, explain::NAMED,
+};
 use testimony_history::{
     Answer, Event, Function, Kind, Model, Order, Outcome, Position, Process, Recording, Value,
 };
@@ -15,13 +17,7 @@ use crate::blame::denied;
 use crate::words::phrase;
 
 /// Notes about operations that were left out: without them the table would not add up.
-const OF_OTHERS: [&str; 3] = [
-    NOTHING_BEFORE,
-    "what was done to this element before is left out",
-    JOINED,
-];
-const NOTHING_BEFORE: &str = "nothing before it matters";
-const JOINED: &str = "with it are counted other additions that no answer here tells apart from it";
+const OF_OTHERS: [&str; 3] = [OVERWRITES, LATEST, JOINED];
 
 /// A list is shown whole up to this many characters, which fit a table.
 const LIST_MAX: usize = 32;
@@ -117,7 +113,7 @@ impl<'a> Records<'a> {
             notes.retain(|text| text == GIVEN || OF_OTHERS.contains(&text.as_str()));
             for note in &mut notes {
                 match (note.as_str(), &operation.input.value) {
-                    (GIVEN, _) => NOTHING_BEFORE.clone_into(note),
+                    (GIVEN, _) => OVERWRITES.clone_into(note),
                     (JOINED, Some(sum)) => {
                         *note = format!("with additions not shown: {sum} in all");
                     }
