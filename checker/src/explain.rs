@@ -75,7 +75,7 @@ pub(crate) fn by_orders<B: Decode>(
     } else {
         ""
     };
-    frontier::explain(
+    let mut explanation = frontier::explain(
         object.init(),
         apply,
         history.operations(),
@@ -83,5 +83,17 @@ pub(crate) fn by_orders<B: Decode>(
         &|op| words.step(op),
         in_words,
         &|states| format!("the {} is {states}{but}", words.object()),
-    )
+    );
+    // The order above may skip an operation that had returned, and would look wrong without this.
+    let is_weakened = |op| {
+        let (recorded, relaxed) = (words.recorded(op), words.relaxed(op));
+        recorded.returned.is_some() && relaxed.returned.is_none()
+    };
+    if (0..ops.len()).any(is_weakened) {
+        explanation.sentences.insert(0, OPENED.to_owned());
+    }
+    explanation
 }
+
+const OPENED: &str =
+    "The proof even lets some of these updates take effect late or never, and does not count them.";

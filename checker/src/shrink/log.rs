@@ -114,7 +114,10 @@ impl fmt::Display for ShrinkLog {
                 row.does
             )?;
         }
-        writeln!(f, "\nwhy each operation stays")?;
+        writeln!(
+            f,
+            "\nwhy each operation stays (the rest counts as weakened for the proof)"
+        )?;
         self.kept
             .iter()
             .try_for_each(|kept| writeln!(f, "  {}: {}", kept.sentence, kept.reason))

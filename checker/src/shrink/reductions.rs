@@ -20,6 +20,10 @@ pub(crate) trait Reductions<I = Call, O = Answer> {
     fn looser(&self, _operation: &Operation<I, O>) -> Option<Relaxed<I, O>> {
         None
     }
+    /// Whether the answer at a place has to stay, or the counterexample would blame another.
+    fn keeps_answer(&self, _operations: &[Operation<I, O>], _place: usize) -> bool {
+        false
+    }
     /// The state after an operation, if the operation alone tells it. `only` is what
     /// [`only_element`](Reductions::only_element) found.
     fn anchor(&self, _operation: &Operation<I, O>, _only: Option<&Value>) -> Option<Anchor<I, O>> {

@@ -534,7 +534,8 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let mut notes = Vec::new();
         for place in group {
             let is_open = relaxed[place].returned.is_none();
-            if is_open || !self.is_free(place) || self.is_of_a_drain(place) {
+            let is_kept = self.reductions.keeps_answer(&self.current, place);
+            if is_open || is_kept || !self.is_free(place) || self.is_of_a_drain(place) {
                 continue;
             }
             // One that is dropped still hands on whom it came after.

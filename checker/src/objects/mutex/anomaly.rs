@@ -1,5 +1,7 @@
 //! Every way in which a mutex can fail: what a counterexample keeps of it, and its sentence.
 
+use testimony_history::Function;
+
 use crate::explain::scene::Scene;
 use crate::explain::words::Words;
 use crate::shrink::reductions::Lead;
@@ -31,6 +33,9 @@ pub(super) struct Held {
     pub(super) grant: usize,
     pub(super) release: Option<usize>,
 }
+
+const NEVER_RELEASED: &str =
+    "An acquire of unknown outcome is never released, so it cannot come before another grant.";
 
 impl Anomaly {
     /// The completed operations whose answers cannot all be true; the last one is blamed.
@@ -127,7 +132,15 @@ impl Anomaly {
                 .words
                 .of_one(place(op).map_or(&operations[op], |place| scene.words.recorded(place)))
         };
-        shown.map(|shown| scene.tell(self.headline(words), &shown))
+        let shown = shown?;
+        let mut told = scene.tell(self.headline(words), &shown);
+        let may_hold = |&op: &usize| scene.words.recorded(op).returned.is_none();
+        if matches!(self, Anomaly::NotBusy { .. })
+            && scene.possible(&Function::Acquire).iter().any(may_hold)
+        {
+            told.sentences.push(NEVER_RELEASED.to_owned());
+        }
+        Some(told)
     }
 }
 

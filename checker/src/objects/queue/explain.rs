@@ -32,6 +32,9 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         !unknown.is_empty(),
     )?;
     let elements = anomaly.elements(scene.start(), &operations);
+    let later = taken_later(scene, dequeue, &elements)
+        .filter(|_| anomaly.cause != Cause::Surplus && !is_excerpt)
+        .unwrap_or_default();
     let mut involved: Vec<usize> = elements
         .iter()
         .flat_map(|value| moving(scene, value))
@@ -40,7 +43,10 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     if anomaly.values.len() > 1 {
         involved.extend(unknown);
     }
-    let mut found = scene.tell(format!("{}, {because}", scene.deed_at(dequeue)), &involved);
+    let mut found = scene.tell(
+        format!("{}, {because}{later}", scene.deed_at(dequeue)),
+        &involved,
+    );
     if anomaly.cause == Cause::Overtook {
         let late = moving(scene, &elements[0]).find(|&op| scene.precedes(dequeue, op));
         found.cycle = late.and_then(|late| scene.cycle(dequeue, late));
@@ -123,6 +129,23 @@ fn because(
     Some(because)
 }
 
+/// Why dequeues of unknown outcome that are not shown did not take a value: a later one did.
+fn taken_later(scene: &Scene<'_>, dequeue: usize, values: &[Value]) -> Option<String> {
+    let (words, end) = (scene.words, scene.words.recorded(dequeue).returned);
+    let hidden = || {
+        words
+            .since_anchor()
+            .filter(|op| op.input.f == Function::Dequeue && !words.shows(op))
+    };
+    hidden().find(|op| op.returned.is_none() && Some(op.called) <= end)?;
+    let takes = |op: &Recorded| {
+        moved(op)
+            .is_some_and(|it| values.contains(it) && Some(it) != moved(&scene.operations[dequeue]))
+    };
+    let later = hidden().find(|op| op.returned >= end && takes(op))?;
+    Some(format!(", given that {}", words.of_one(later).deed_at(0)))
+}
+
 const UNTAKEN: &str = "and no dequeue can have taken it by then";
 
 /// The operations that enqueued or dequeued a value.
@@ -156,7 +179,7 @@ fn surplus(scene: &Scene<'_>, dequeue: usize) -> Option<String> {
             scene.words.returned(other)
         ),
         (there, _) => format!(
-            "but others dequeued it {}, and it had been in the queue at most {}",
+            "but other dequeues took it {}, and it had been in the queue at most {}",
             times(takes.len()),
             times(there)
         ),
@@ -182,7 +205,7 @@ fn why_not(scene: &Scene<'_>, value: &Value, op: usize) -> String {
         [] => "but by then as many values had been dequeued as enqueued".to_owned(),
         [other] if other != value => format!("when it was the turn of {other}"),
         _ if !was_left(scene, value, op) => {
-            format!("but others had dequeued each {value} that was enqueued by then")
+            format!("but other dequeues had taken each {value} that was enqueued by then")
         }
         _ if turn.iter().any(|other| *other != value) => {
             "when it was the turn of another value".to_owned()
@@ -207,8 +230,12 @@ fn is_excerpt(scene: &Scene<'_>) -> bool {
 #[cfg(test)]
 mod tests {
     use testimony_history::Model::Queue;
+    use testimony_history::Value;
 
-    use crate::objects::tests::lines::{explained, headline};
+    use crate::check::check_recorded;
+    use crate::objects::tests::lines::{explained, headline, history};
+    use crate::spec::budget::Budget;
+    use crate::spec::verdict::Verdict;
 
     const ONE_TWO: &str =
         "1 invoke enqueue 1\n1 ok enqueue 1\n1 invoke enqueue 2\n1 ok enqueue 2\n";
@@ -293,6 +320,37 @@ mod tests {
         );
         let two = format!("{lost}5 invoke dequeue\n2 invoke dequeue\n2 ok dequeue 3");
         assert_eq!(headline(Queue, &two), "none");
+    }
+
+    /// The headline after shrinking, of a queue that starts with values.
+    fn checked(initial: &str, lines: &str) -> String {
+        let initial = Value::parse(initial).unwrap();
+        match check_recorded(
+            Queue,
+            Some(&initial),
+            &history(Queue, lines),
+            &Budget::for_tests(),
+        )
+        .verdict
+        {
+            Verdict::Illegal(found) => found.explanation.headline,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn an_initial_value_that_leaves_twice_is_blamed() {
+        let lines = [3, 2, 3].map(|it| format!("1 invoke dequeue\n1 ok dequeue {it}\n"));
+        let told = checked("[3,2]", &lines.concat());
+        assert!(told.contains("dequeued it too"), "{told}");
+    }
+
+    #[test]
+    fn a_later_dequeue_that_rules_out_an_unknown_one_is_named() {
+        let lines = "2 invoke dequeue\n1 invoke dequeue\n1 ok dequeue null\n\
+            1 invoke dequeue\n1 ok dequeue 1";
+        let told = checked("[1]", lines);
+        assert!(told.contains("given that p1 dequeued 1"), "{told}");
     }
 
     #[test]

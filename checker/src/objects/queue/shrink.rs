@@ -19,6 +19,19 @@ use crate::spec::values::{canonical, distinct};
 use turns::Turns;
 
 impl Reductions for Queue {
+    /// A queue starts as `[3, 2]` and gives 3, 2, 3. Without the first answer, only the last can
+    /// have taken the 3, and what remains accuses the correct dequeue of 2.
+    fn keeps_answer(&self, operations: &[Recorded], place: usize) -> bool {
+        let Some(value) = returned_value(&operations[place]) else {
+            return false;
+        };
+        let mut takers = operations
+            .iter()
+            .filter(|op| returned_value(op) == Some(value));
+        let copies = self.initial().iter().filter(|it| *it == value).count();
+        copies > 0 && takers.nth(copies).is_some()
+    }
+
     fn anchor(&self, operation: &Recorded, _only: Option<&Value>) -> Option<Anchor<Call, Answer>> {
         let found_empty = operation.input.f == Function::Dequeue
             && returned_value(operation) == Some(&Value::Null);
