@@ -13,7 +13,7 @@ jobs:
           - aarch64-unknown-linux-gnu
           - x86_64-apple-darwin
           - aarch64-apple-darwin
-    runs-on: ubuntu-latest
+    runs-on: ${{ endsWith(matrix.target, 'darwin') && 'macos-latest' || 'ubuntu-latest' }}
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v4
