@@ -99,7 +99,7 @@ impl Costs {
                     "kill-leader" => self.by_leader(folder, (protocol, nodes)),
                     _ => {
                         let run = self.run(folder, (protocol, nodes), CALM, FAR, 1)?;
-                        vec![("nobody leads", run)]
+                        vec![("no leader", run)]
                     }
                 };
                 for (leader, run) in rows {
