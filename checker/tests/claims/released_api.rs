@@ -143,6 +143,10 @@ fn history_of(file: &[u8]) -> RecordedHistory {
     history
 }
 
+// cargo-semver-checks does not compare types.
+const _: [testimony_history::Format; 4] = testimony_history::Format::ALL;
+const _: [testimony_history::Model; 8] = testimony_history::Model::ALL;
+
 #[test]
 fn a_model_of_the_user_gets_a_witness() {
     let mut history = History::builder();

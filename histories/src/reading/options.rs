@@ -64,17 +64,29 @@ pub struct ReadOptions {
 }
 
 impl Format {
-    /// Every format, in the order of the documentation.
-    pub const ALL: [Format; 8] = [
+    /// The first four formats. Its length is part of its type, so later ones are only in
+    /// [`Format::all`].
+    pub const ALL: [Format; 4] = [
         Format::JsonLines,
         Format::Edn,
         Format::PorcupineLog,
         Format::PorcupineKv,
-        Format::JepsenText,
-        Format::JepsenLog,
-        Format::Records,
-        Format::Table,
     ];
+
+    /// Every format, in the order of the documentation.
+    pub fn all() -> impl Iterator<Item = Format> {
+        [
+            Format::JsonLines,
+            Format::Edn,
+            Format::PorcupineLog,
+            Format::PorcupineKv,
+            Format::JepsenText,
+            Format::JepsenLog,
+            Format::Records,
+            Format::Table,
+        ]
+        .into_iter()
+    }
 
     /// The word on the command line.
     pub fn name(self) -> &'static str {
@@ -96,7 +108,7 @@ impl Format {
             "json" | "json-lines" | "testimony" => Some(Format::JsonLines),
             "jepsen" | "knossos" => Some(Format::Edn),
             "porcupine-etcd" => Some(Format::PorcupineLog),
-            _ => Format::ALL.into_iter().find(|format| format.name() == word),
+            _ => Format::all().find(|format| format.name() == word),
         }
     }
 }

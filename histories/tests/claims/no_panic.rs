@@ -6,7 +6,7 @@ use testimony_history::{FailedCas, Format, Keyed, Model, ReadOptions, read, writ
 
 /// Reads bytes in every way, and does with the result whatever can be done.
 fn survives(bytes: &[u8]) {
-    let formats = Format::ALL.into_iter().map(Some).chain([None]);
+    let formats = Format::all().map(Some).chain([None]);
     for format in formats {
         for (keyed, failed_cas, sort_by_time) in [
             (Keyed::Detect, FailedCas::Silent, false),

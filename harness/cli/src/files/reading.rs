@@ -109,7 +109,10 @@ fn options(reading: &Reading, sort_by_time: bool) -> Result<ReadOptions, Failure
 
 /// The format of that name.
 pub(crate) fn format_named(word: &str) -> Result<Format, Failure> {
-    let known = Format::ALL.map(Format::name).join(", ");
+    let known = Format::all()
+        .map(Format::name)
+        .collect::<Vec<_>>()
+        .join(", ");
     Format::from_name(word)
         .ok_or_else(|| Failure::usage(anyhow!("no format is called {word:?}; there are {known}")))
 }
