@@ -94,7 +94,7 @@ fn a_failed_write_that_would_explain_the_rest_is_said_to() {
     has(
         &said,
         &[
-            "p2 read 1 at 0.700 s, but 2 was already",
+            "p2 read 1 at 0.700 s, but p0 had already written 2",
             would,
             "write 1 → failed",
         ],
