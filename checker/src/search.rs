@@ -31,7 +31,6 @@
 mod automaton;
 mod breadth;
 mod candidates;
-mod configuration;
 pub(crate) mod found;
 pub(crate) mod limits;
 mod lookahead;
@@ -46,13 +45,13 @@ use crate::spec::verdict::Reason;
 use automaton::{Automaton, Problem, StateId};
 use breadth::Breadth;
 use candidates::Lister;
-use configuration::Configuration;
 use found::LOOKS_PER_STEP;
 pub(crate) use found::{Answer, Found, Work};
 pub(crate) use limits::{Limits, Prunings};
 use lookahead::Lookahead;
 pub(crate) use priced_unknowns::search_priced;
 use table::DeadTable;
+use window::configuration::Configuration;
 use window::{Alike, NONE, Window};
 
 /// Searches for an order of the operations that the model accepts, depth first.

@@ -11,9 +11,9 @@ mod shrinker;
 use rustc_hash::FxHashSet;
 use testimony_history::{History, Operation, Outcome, Value};
 
-use crate::explain::Explanation;
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
+use crate::spec::explanation::Explanation;
 use crate::spec::operations::{ranked, select};
 use crate::spec::verdict::{Counterexample, Exhausted, Reason, Verdict};
 use judge::Judge;

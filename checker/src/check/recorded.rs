@@ -7,7 +7,7 @@ use testimony_history::{
 use crate::decide::solution::{Solution, judge_again, left_by, solve};
 use crate::explain::scene::Scene;
 use crate::explain::words::Words;
-use crate::explain::{Explanation, by_orders, explain_recorded};
+use crate::explain::{by_orders, explain_recorded};
 use crate::objects::object::Object;
 use crate::online;
 use crate::search::{Found, Limits};
@@ -15,6 +15,7 @@ use crate::shrink::judge::Judge;
 use crate::shrink::reductions::Reductions;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode, decode_by_key, is_pure, key_of, verify_recorded_witness};
+use crate::spec::explanation::Explanation;
 use crate::spec::keyed::Keyed;
 use crate::spec::oracle;
 use crate::spec::partition::{Part, malformed};

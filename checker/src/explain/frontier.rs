@@ -6,10 +6,9 @@ use std::hash::Hash;
 
 use testimony_history::{Operation, Outcome};
 
-use super::Explanation;
 use crate::search::table::Interner;
 use crate::sorting::Sorting;
-use crate::spec::explanation::{ALL_STUCK, TRIED_STUCK};
+use crate::spec::explanation::{ALL_STUCK, Explanation, TRIED_STUCK};
 use crate::spec::operations::answer;
 
 /// The most configurations looked at, and the most work, where one takes the cube of the

@@ -3,7 +3,7 @@
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
 use super::words::Words;
-use super::{CycleEdge, Explanation, Why};
+use crate::spec::explanation::{CycleEdge, Explanation, Why};
 use crate::spec::operations::{answer, precedes, result};
 use crate::spec::values::items;
 

@@ -8,8 +8,8 @@ use testimony_history::{
     Answer, Call, Function, Naming, Operation, Origin, Outcome, Position, RecordedHistory, Value,
 };
 
-use super::NAMED;
 use super::wording::Wording;
+use crate::spec::explanation::NAMED;
 use crate::spec::operations::Recorded;
 use times::{decimals, seconds};
 pub(crate) use values::{plain, short};

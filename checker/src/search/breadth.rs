@@ -12,11 +12,11 @@
 
 use super::automaton::{Automaton, StateId};
 use super::candidates::Lister;
-use super::configuration::Configuration;
 use super::found::LOOKS_PER_STEP;
 use super::lookahead::Lookahead;
 use super::table::DeadTable;
 use super::trails::Trails;
+use super::window::configuration::Configuration;
 use super::window::{NONE, Window};
 use super::{Answer, Found, Limits, Prunings, Work, honest};
 use crate::spec::verdict::Reason;

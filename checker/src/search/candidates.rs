@@ -2,7 +2,7 @@
 
 use super::Prunings;
 use super::automaton::{Automaton, Label, StateId};
-use super::configuration::Configuration;
+use super::window::configuration::Configuration;
 use super::window::{NONE, Window};
 use crate::spec::budget::Budget;
 

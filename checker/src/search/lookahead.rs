@@ -10,7 +10,7 @@
 
 use super::Prunings;
 use super::automaton::Automaton;
-use super::configuration::Configuration;
+use super::window::configuration::Configuration;
 use super::window::{NONE, Window};
 use crate::spec::partition::narrow;
 

@@ -5,6 +5,8 @@
 //! earlier has happened and everything called later has not, so a set of slots says exactly which
 //! operations have happened. Optional operations never return; each has a bit of its own for good.
 
+pub(super) mod configuration;
+
 use rustc_hash::FxHashMap;
 use testimony_history::Position;
 

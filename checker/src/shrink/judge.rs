@@ -4,9 +4,9 @@ use testimony_history::{History, Operation, Position, Value};
 
 use super::reductions::{NoReductions, Reductions};
 use crate::decide::solution::Solution;
-use crate::explain::Explanation;
 use crate::search::{Found, Limits};
 use crate::spec::budget::Budget;
+use crate::spec::explanation::Explanation;
 use crate::spec::verdict::{ConfirmedBy, Witness};
 
 /// Judges histories with inputs `I` and outputs `O`.

@@ -5,9 +5,9 @@ use testimony_history::{Function, Value};
 use super::divisor;
 use super::leap::Bounds;
 use super::model::number;
-use crate::explain::Explanation;
 use crate::explain::scene::Scene;
 use crate::explain::words::Words;
+use crate::spec::explanation::Explanation;
 
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let counter = Counter::new(scene)?;

@@ -7,11 +7,10 @@ mod appends;
 
 use testimony_history::{Function, Operation, Value};
 
-use crate::explain::Explanation;
 use crate::explain::scene::{Scene, count, pairs, times};
 use crate::explain::words::Words;
 use crate::explain::words::values::{short, with_gaps};
-use crate::spec::explanation::NAMED;
+use crate::spec::explanation::{Explanation, NAMED};
 use crate::spec::operations::{answer, returned_value};
 use crate::spec::values::items;
 use appends::Appends;

@@ -22,8 +22,8 @@ use testimony_history::{Answer, Call, Function, Operation, Value};
 
 use crate::explain::scene::Scene;
 use crate::explain::words::{Words, short};
-use crate::explain::{CycleEdge, Explanation, Why};
 use crate::sorting::Sorting;
+use crate::spec::explanation::{CycleEdge, Explanation, Why};
 use crate::spec::operations::answer;
 use circle::tell;
 use effects::{made, made_unknown, pair, precedes, seen};

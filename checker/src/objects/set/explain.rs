@@ -2,11 +2,11 @@
 
 use testimony_history::{Function, Outcome, Value};
 
-use crate::explain::Explanation;
 use crate::explain::scene::{Scene, count, pairs};
 use crate::explain::words::Words;
 use crate::explain::words::values::short;
 use crate::sorting::sorted_once;
+use crate::spec::explanation::Explanation;
 use crate::spec::operations::{Recorded, result};
 use crate::spec::values::canonical;
 

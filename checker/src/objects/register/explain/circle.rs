@@ -5,7 +5,7 @@ use testimony_history::{Answer, Call, Operation, Outcome};
 use super::effects::made;
 use super::{Before, Group, Reason, Step, edge};
 use crate::explain::words::{Words, short};
-use crate::explain::{Accusation, CycleEdge, Explanation, Why};
+use crate::spec::explanation::{Accusation, CycleEdge, Explanation, Why};
 
 /// Says why the groups go round in a circle, step by step.
 pub(super) fn tell(

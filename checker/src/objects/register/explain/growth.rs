@@ -7,7 +7,7 @@ use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
 use super::effects::precedes;
 use crate::explain::words::Words;
-use crate::explain::{CycleEdge, Explanation, Why};
+use crate::spec::explanation::{CycleEdge, Explanation, Why};
 use crate::spec::operations::answer;
 
 /// Explains an illegal history of appends and reads, if two of its operations contradict each
