@@ -13,6 +13,7 @@ use testimony_checker::{Budget, Decision, decide_compact};
 use testimony_history::{CompactHistory, Value};
 
 use crate::case::Case;
+use crate::load::Load;
 use crate::memory;
 use crate::peer::{self, Prepared};
 use crate::recorded::Set;
@@ -94,12 +95,14 @@ impl Judge {
     }
 
     pub(crate) fn case(&mut self, case: &Case) -> Row {
-        let item = Item {
-            history: CompactHistory::of(case.load.model(), &case.load.history()),
+        let item = |seed| Item {
+            history: CompactHistory::of(case.load.model(), &Load { seed, ..case.load }.history()),
             initial: None,
             legal: !case.load.stale,
         };
-        self.row(&case.series(), &[item])
+        // The processor learns the branches of one short history that is judged again and again.
+        let count = 5_000_u64.div_ceil(case.load.operations as u64);
+        self.row(&case.series(), &(1..=count).map(item).collect::<Vec<_>>())
     }
 
     pub(crate) fn recorded(&mut self, set: &Set) -> Row {
@@ -138,9 +141,10 @@ impl Judge {
     /// Our time to decide, with the steps that it took.
     fn ours(&self, items: &[Item]) -> (Measured, u64) {
         let steps = Cell::new(0);
+        // To start the watchdog's thread takes as long as to decide a thousand operations.
+        let watchdog = Watchdog::start(self.time);
+        let budget = budget(&watchdog);
         let measured = self.measure(|| {
-            let watchdog = Watchdog::start(self.time);
-            let budget = budget(&watchdog);
             steps.set(0);
             items.iter().all(|item| {
                 let decision = item.decide(&budget);
@@ -178,9 +182,12 @@ impl Judge {
         let Some(prepared) = prepared else {
             return Measured::Skipped(MODEL);
         };
+        // Only the first run needs the peer's timer.
+        let limit = Cell::new(Some(self.time));
         self.measure(|| {
+            let limit = limit.take();
             prepared.iter().all(|(history, legal)| {
-                let verdict = history.judge(self.time);
+                let verdict = history.judge(limit);
                 assert!(
                     verdict.is_none_or(|it| it == *legal),
                     "the peer's verdict is another"
@@ -213,8 +220,8 @@ impl Judge {
 fn verdict(items: &[Item]) -> String {
     let legal = items.iter().filter(|item| item.legal).count();
     match (legal, items.len()) {
-        (1, 1) => "linearizable".to_owned(),
-        (0, 1) => "illegal".to_owned(),
+        (legal, all) if legal == all => "linearizable".to_owned(),
+        (0, _) => "illegal".to_owned(),
         (legal, all) => format!("{legal} linearizable, {} illegal", all - legal),
     }
 }
