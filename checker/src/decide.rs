@@ -5,7 +5,7 @@ pub(crate) mod equal_timestamps;
 pub(crate) mod hints;
 pub(crate) mod keys;
 pub(crate) mod monotone;
-mod portfolio;
+pub(crate) mod portfolio;
 mod refutation;
 pub(crate) mod rounds;
 pub(crate) mod solution;

@@ -28,10 +28,11 @@
 //!   has no completion at all; see [`lookahead`].
 //! - *Dominance.* What is dead with some optional operations used is dead with more of them used.
 
-mod automaton;
+pub(crate) mod automaton;
 mod breadth;
 mod candidates;
 pub(crate) mod found;
+pub(crate) mod lazy;
 pub(crate) mod limits;
 mod lookahead;
 mod priced_unknowns;
@@ -61,37 +62,26 @@ pub(crate) fn search<M: Model>(
     prunings: Prunings,
     limits: Limits<'_>,
 ) -> Found {
-    search_while_it_gets_on(model, ops, prunings, limits, u64::MAX)
-}
-
-/// The same, for who knows what else to try: gives up after so many steps, too, in which no further
-/// return was got past.
-pub(crate) fn search_while_it_gets_on<M: Model>(
-    model: &M,
-    ops: &[Op<M::Input, M::Output>],
-    prunings: Prunings,
-    limits: Limits<'_>,
-    patience: u64,
-) -> Found {
     depth_first(
-        Problem::of(model, Vec::new(), ops),
+        &mut Problem::of(model, Vec::new(), ops),
         prunings,
         limits,
-        patience,
+        u64::MAX,
     )
 }
 
-fn depth_first(
-    problem: Problem<'_>,
+/// The same, but it also gives up after `patience` steps that got past no further return.
+pub(crate) fn depth_first(
+    problem: &mut Problem<'_>,
     prunings: Prunings,
     limits: Limits<'_>,
     patience: u64,
 ) -> Found {
-    let mut automaton = problem.automaton;
-    let Some(window) = Window::new(&problem.ops, &automaton, Alike::Unlinked) else {
+    let automaton = &mut problem.automaton;
+    let Some(window) = Window::new(&problem.ops, automaton, Alike::Unlinked) else {
         return Found::impossible();
     };
-    let mut search = Search::new(&window, &mut automaton, prunings, limits);
+    let mut search = Search::new(&window, automaton, prunings, limits);
     search.patience = patience;
     search.run()
 }
@@ -128,12 +118,10 @@ fn breadth_first(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -
     }
 }
 
-/// The answer, unless the model has broken its word about purity.
+/// The answer, unless the model has broken its word.
 fn honest(automaton: &Automaton<'_>, answer: Answer) -> Answer {
     match automaton.dishonest() {
-        Some(op) => Answer::GaveUp(Reason::EvidenceFailed(format!(
-            "the model calls an operation pure that changes the state: {op}"
-        ))),
+        Some(how) => Answer::GaveUp(Reason::EvidenceFailed(how)),
         None => answer,
     }
 }

@@ -15,8 +15,11 @@ use crate::decide::keys::Keys;
 use crate::decide::solution::Solved;
 use crate::objects::for_object;
 use crate::objects::object::Object;
+use crate::objects::register::columns;
 use crate::objects::register::columns::Columns;
+use crate::objects::register::columns::search::search;
 use crate::objects::register::zones::{Conflict, Zoned};
+use crate::search::Answer;
 use crate::shrink::log::{Pass, ShrinkLog};
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
@@ -45,7 +48,8 @@ pub fn decide_compact<'a>(
         check.decide_registers()
     } else {
         let excused = vec![true; check.keys.len() as usize];
-        check.decide_rest(&excused, Vec::new())
+        let judgement = check.judgement(&excused);
+        check.decide_rest(judgement, &excused, Vec::new())
     }
 }
 
@@ -62,11 +66,10 @@ impl<'a> ColumnCheck<'a> {
         let initial = self.initial.as_ref().map(canonical).unwrap_or_default();
         let initial = self.history.values().find(&initial);
         let threads = threads_for(self.history, &self.budget);
-        let zones =
-            crate::objects::register::columns::zones(self.history, &self.keys, initial, threads);
+        let zones = columns::zones(self.history, &self.keys, initial, threads);
         if zones.excuse_all() {
             let excused = vec![true; self.keys.len() as usize];
-            return self.decide_rest(&excused, Vec::new());
+            return self.search_registers(excused, Vec::new());
         }
         let Zoned {
             order,
@@ -80,16 +83,73 @@ impl<'a> ColumnCheck<'a> {
         if let Some(conflict) = conflicts.into_iter().min_by_key(smallest) {
             return self.illegal(&excused, conflict);
         }
-        match crate::objects::register::columns::replay::registers(
-            self.history,
-            &self.keys,
-            initial,
-            &excused,
-            &order,
-        ) {
-            Ok(()) => self.decide_rest(&excused, order),
+        match columns::replay::registers(self.history, &self.keys, initial, &excused, &order) {
+            Ok(()) => self.search_registers(excused, order),
             Err(why) => self.gave_up(&excused, Reason::EvidenceFailed(why)),
         }
+    }
+
+    /// Searches the registers that zones do not cover. `order` is that of the others.
+    fn search_registers(self, mut excused: Vec<bool>, mut order: Vec<Vec<u32>>) -> Decision<'a> {
+        let mut judgement = self.judgement(&excused);
+        let initial = self.initial.as_ref().map(canonical).unwrap_or_default();
+        let threads = threads_for(self.history, &self.budget);
+        let mut illegal = Vec::new();
+        for searched in search(
+            self.history,
+            &self.keys,
+            &excused,
+            &initial,
+            &self.budget,
+            threads,
+        ) {
+            let (key, work) = (searched.key, searched.found.work);
+            match searched.found.answer {
+                Answer::Order(of_key) => order.push(of_key),
+                Answer::NoOrder => illegal.push(searched),
+                Answer::GaveUp(reason @ Reason::EvidenceFailed(_)) => {
+                    return self.gave_up(&excused, reason);
+                }
+                // The rounds begin with the same search, and count its steps.
+                Answer::GaveUp(_) => continue,
+            }
+            excused[key as usize] = false;
+            judgement.steps += work.steps;
+            judgement.stored += work.stored;
+            judgement.algorithms.push(Algorithm::LazySearch);
+        }
+        judgement.algorithms.dedup();
+        let Some(first) = illegal
+            .into_iter()
+            .min_by_key(|it| (it.found.work.steps, it.key))
+        else {
+            return self.decide_rest(judgement, &excused, order);
+        };
+        let key = self.keys.value(self.history, first.key);
+        self.illegal_among(judgement, first.numbers, key, first.found.furthest)
+    }
+
+    /// A key is illegal; `furthest` is a place in `numbers`.
+    fn illegal_among(
+        self,
+        judgement: Judgement,
+        numbers: Vec<u32>,
+        key: Option<Value>,
+        furthest: Option<u32>,
+    ) -> Decision<'a> {
+        Decision::illegal(judgement, move |log| {
+            let rest = self.history.select(&numbers);
+            let (model, initial) = (self.history.model(), self.initial.as_ref());
+            conclude_recorded(
+                model,
+                initial,
+                &rest,
+                None,
+                (&key, furthest),
+                &self.budget,
+                log,
+            )
+        })
     }
 
     /// What is known before there is a verdict.
@@ -139,11 +199,15 @@ impl<'a> ColumnCheck<'a> {
     }
 
     /// Decides what no fast algorithm covers, key by key. `order` is that of all the others.
-    fn decide_rest(self, excused: &[bool], order: Vec<Vec<u32>>) -> Decision<'a> {
+    fn decide_rest(
+        self,
+        mut judgement: Judgement,
+        excused: &[bool],
+        order: Vec<Vec<u32>>,
+    ) -> Decision<'a> {
         if self.budget.stopped() {
             return self.gave_up(excused, Reason::Stopped);
         }
-        let mut judgement = self.judgement(excused);
         let rest = Rest::of(self.history, &self.keys, excused);
         let solution = match rest.solve(self.initial.as_ref(), &self.budget) {
             Ok(solution) => solution,
@@ -167,19 +231,7 @@ impl<'a> ColumnCheck<'a> {
             }
             Solved::Illegal(key, furthest) => {
                 let numbers = rest.numbers;
-                Decision::illegal(judgement, move |log| {
-                    let rest = self.history.select(&numbers);
-                    let (model, initial) = (self.history.model(), self.initial.as_ref());
-                    conclude_recorded(
-                        model,
-                        initial,
-                        &rest,
-                        None,
-                        (&key, furthest),
-                        &self.budget,
-                        log,
-                    )
-                })
+                self.illegal_among(judgement, numbers, key, furthest)
             }
         }
     }

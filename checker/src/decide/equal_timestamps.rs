@@ -55,8 +55,21 @@ pub(crate) fn search<M: Model>(
     ops: &[Op<M::Input, M::Output>],
     limits: Limits<'_>,
 ) -> Option<(Found, Algorithm)> {
+    search_by(
+        &mut |ops, limits| hints.search(model, ops, limits),
+        ops,
+        limits,
+    )
+}
+
+/// The same by any search that knows no links.
+pub(super) fn search_by<I: Clone, O: Clone>(
+    search: &mut impl FnMut(&[Op<I, O>], Limits<'_>) -> Option<(Found, Algorithm)>,
+    ops: &[Op<I, O>],
+    limits: Limits<'_>,
+) -> Option<(Found, Algorithm)> {
     if !is_linked(ops) {
-        return hints.search(model, ops, limits);
+        return search(ops, limits);
     }
     let mut work = Work::default();
     let mut last = None;
@@ -67,7 +80,7 @@ pub(crate) fn search<M: Model>(
             limits.steps.saturating_sub(work.steps)
         };
         let limits = Limits { steps, ..limits };
-        let (found, algorithm) = hints.search(model, &neighbour.ops, limits)?;
+        let (found, algorithm) = search(&neighbour.ops, limits)?;
         work += found.work;
         let mut found = neighbour.numbered(Found { work, ..found });
         let speaks = match &found.answer {

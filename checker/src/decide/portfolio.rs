@@ -3,8 +3,8 @@
 //! A special algorithm, if the object has one that covers the partition. Or else, round by round
 //! with more steps each time:
 //!
-//! 1. The search, depth first, on the partition as it is. Most histories are explained by nearly
-//!    the first order that is tried, and are done before anything clever was worth its cost.
+//! 1. A search of the partition as it is, with [lazy writes](crate::search::lazy) if the model has
+//!    writes. Most histories are explained by nearly the first order that is tried.
 //! 2. The search that suits the object, if the object has one that covers the partition.
 //! 3. The search after simplification.
 //! 4. When that stalls, the [refutation](crate::decide::refutation) of a window that ends where it
@@ -15,9 +15,9 @@
 use super::equal_timestamps;
 use super::hints::{Hints, Simplified};
 use super::refutation::Refuter;
-use crate::search::{
-    Answer, Found, Limits, Prunings, Work, search, search_breadth, search_while_it_gets_on,
-};
+use crate::search::automaton::{Labelled, Problem};
+use crate::search::lazy::{Row, search_lazily};
+use crate::search::{Answer, Found, Limits, Prunings, Work, depth_first, search, search_breadth};
 use crate::spec::model::Model;
 use crate::spec::partition::{Op, narrow, retain};
 use crate::spec::verdict::{Algorithm, Reason};
@@ -97,14 +97,9 @@ impl<M: Model> Portfolio<'_, M> {
     }
 
     fn search_as_it_is(&self, limits: Limits<'_>) -> Option<Result> {
-        let steps = AS_IT_IS + AS_IT_IS_EACH * self.ops.len() as u64;
-        let limits = Limits {
-            steps: steps.min(limits.steps),
-            ..limits
-        };
-        let patience = PATIENCE + self.ops.len() as u64 / PATIENCE_EACH;
-        let found = search_while_it_gets_on(self.model, self.ops, Prunings::ALL, limits, patience);
-        Some(self.named(self.ops, found, Algorithm::WindowedSearch))
+        let (found, algorithm) =
+            search_first(Problem::of(self.model, Vec::new(), self.ops), limits);
+        Some(self.named(self.ops, found, algorithm))
     }
 
     /// The search that suits the object, if there is one.
@@ -281,4 +276,51 @@ fn without_unseen_reads<M: Model>(
         ops = retain(ops, &keep);
     }
     ops
+}
+
+/// The steps of the search with lazy writes.
+pub(crate) fn first_steps(operations: usize) -> u64 {
+    FIRST_ROUND + AS_IT_IS_EACH * operations as u64
+}
+
+/// With lazy writes where they pay, or else as long as the general search gets on. That one also
+/// goes first where a coarse clock links operations: it knows links, and the lazy one runs twice.
+fn search_first(mut problem: Problem<'_>, limits: Limits<'_>) -> (Found, Algorithm) {
+    let is_linked = problem.ops.iter().any(|op| op.after.is_some());
+    if !is_linked && let Some(found) = with_lazy_writes(&mut problem, limits) {
+        return found;
+    }
+    let count = problem.ops.len() as u64;
+    let steps = limits.steps.min(AS_IT_IS + AS_IT_IS_EACH * count);
+    let found = depth_first(
+        &mut problem,
+        Prunings::ALL,
+        Limits { steps, ..limits },
+        PATIENCE + count / PATIENCE_EACH,
+    );
+    let steps = limits.steps.saturating_sub(found.work.steps);
+    if is_linked
+        && is_stalled(&found)
+        && let Some((mut lazy, algorithm)) =
+            with_lazy_writes(&mut problem, Limits { steps, ..limits })
+    {
+        lazy.work += found.work;
+        return (lazy.after(&found), algorithm);
+    }
+    (found, Algorithm::WindowedSearch)
+}
+
+fn with_lazy_writes(problem: &mut Problem<'_>, limits: Limits<'_>) -> Option<(Found, Algorithm)> {
+    if !problem.automaton.has_plain_writes() {
+        return None;
+    }
+    let mut search = |ops: &[Labelled], limits: Limits<'_>| {
+        let rows: Vec<Row> = ops.iter().map(Row::of).collect();
+        Some((
+            search_lazily(&mut problem.automaton, &rows, limits)?,
+            Algorithm::LazySearch,
+        ))
+    };
+    let steps = limits.steps.min(first_steps(problem.ops.len()));
+    equal_timestamps::search_by(&mut search, &problem.ops, Limits { steps, ..limits })
 }

@@ -5,7 +5,7 @@ use rustc_hash::FxHashMap;
 
 use super::table::Interner;
 use crate::spec::model::Model;
-use crate::spec::partition::Op;
+use crate::spec::partition::{Op, narrow};
 
 /// A state's number.
 pub(crate) type StateId = u32;
@@ -24,6 +24,8 @@ pub(crate) struct Automaton<'m> {
     /// Whether a state never grows into one that an operation's answer fits.
     lost: FxHashMap<(StateId, Label), bool>,
     transitions: Transitions,
+    /// The state that each write has led to.
+    written: FxHashMap<Label, StateId>,
     dishonest: Option<Label>,
     looked: u64,
 }
@@ -32,6 +34,7 @@ pub(crate) struct Automaton<'m> {
 #[derive(Clone, Copy, Debug)]
 struct Nature {
     pure: bool,
+    overwrites: bool,
     grows: bool,
     tells: bool,
 }
@@ -67,6 +70,7 @@ impl<'m> Problem<'m> {
             if new {
                 natures.push(Nature {
                     pure: model.is_pure(input, seen),
+                    overwrites: model.overwrites(input, seen) && !model.is_pure(input, seen),
                     grows: model.grows(input, seen),
                     tells: model.tells_growth(input, seen),
                 });
@@ -88,6 +92,7 @@ impl<'m> Problem<'m> {
                 natures,
                 lost: FxHashMap::default(),
                 transitions: Transitions::default(),
+                written: FxHashMap::default(),
                 dishonest: None,
                 looked: 0,
             },
@@ -155,6 +160,36 @@ impl Automaton<'_> {
         self.natures[label as usize].pure
     }
 
+    pub(crate) fn overwrites(&self, label: Label) -> bool {
+        self.natures[label as usize].overwrites
+    }
+
+    /// Whether lazy writes pay: some operation overwrites, and none needs the lookahead for growth.
+    pub(crate) fn has_plain_writes(&self) -> bool {
+        self.natures.iter().any(|it| it.overwrites) && !self.natures.iter().any(|it| it.grows)
+    }
+
+    /// All states that the operations can lead to, however often each happens; `None` if they are more
+    /// than `most`.
+    pub(crate) fn reachable(&mut self, most: usize) -> Option<Vec<StateId>> {
+        let (mut states, mut at) = (vec![0], 0);
+        while let Some(&state) = states.get(at) {
+            for label in 0..narrow(self.labels()) {
+                if !self.is_pure(label)
+                    && let Some(next) = self.step(state, label)
+                    && !states.contains(&next)
+                {
+                    if states.len() == most {
+                        return None;
+                    }
+                    states.push(next);
+                }
+            }
+            at += 1;
+        }
+        Some(states)
+    }
+
     /// Whether an operation lets the object grow, whatever it is.
     pub(crate) fn grows(&self, label: Label) -> bool {
         self.natures[label as usize].grows
@@ -187,6 +222,7 @@ impl Automaton<'_> {
     }
 
     /// The state after an operation, or `None` where it is illegal.
+    #[inline(always)]
     pub(crate) fn step(&mut self, state: StateId, label: Label) -> Option<StateId> {
         self.looked += 1;
         let next = match self.transitions.get(state, label) {
@@ -201,18 +237,34 @@ impl Automaton<'_> {
         self.looked
     }
 
+    #[inline(never)]
     fn compute(&mut self, state: StateId, label: Label) -> u32 {
         let next = self.model.step(state, label).unwrap_or(ILLEGAL);
         if self.is_pure(label) && next != ILLEGAL && next != state {
             self.dishonest = Some(label);
         }
+        if self.overwrites(label) {
+            let written = self.written.entry(label).or_insert(next);
+            if next == ILLEGAL || *written != next {
+                self.dishonest = Some(label);
+            }
+        }
         self.transitions.set(state, label, next, self.natures.len());
         next
     }
 
-    /// An operation that the model calls pure and that changed a state, if one was met.
+    /// How the model broke its word about an operation, if that was noticed.
     pub(crate) fn dishonest(&self) -> Option<String> {
-        Some(self.model.describe(self.dishonest?))
+        let label = self.dishonest?;
+        let claim = if self.is_pure(label) {
+            "pure that changes"
+        } else {
+            "an overwrite that depends on"
+        };
+        Some(format!(
+            "the model calls an operation {claim} the state: {}",
+            self.model.describe(label)
+        ))
     }
 
     /// The memory in use, in bytes.
@@ -243,6 +295,7 @@ impl Transitions {
     /// How many maps there are.
     const MAPS: usize = 64;
 
+    #[inline(always)]
     fn get(&self, state: StateId, label: Label) -> u32 {
         if (label as usize) < self.stride {
             let at = state as usize * self.stride + label as usize;
@@ -250,6 +303,11 @@ impl Transitions {
                 return next;
             }
         }
+        self.hashed(state, label)
+    }
+
+    #[inline(never)]
+    fn hashed(&self, state: StateId, label: Label) -> u32 {
         if self.others.is_empty() {
             return UNKNOWN;
         }

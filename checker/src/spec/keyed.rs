@@ -48,6 +48,10 @@ impl<M: Model> Model for Keyed<M> {
         self.0.is_pure(&input.input, seen)
     }
 
+    fn overwrites(&self, input: &Self::Input, seen: Option<&Self::Output>) -> bool {
+        self.0.overwrites(&input.input, seen)
+    }
+
     fn key(&self, input: &Self::Input) -> Option<Value> {
         input.key.clone()
     }

@@ -62,6 +62,14 @@ pub trait Model: Sync {
         false
     }
 
+    /// Whether the operation, with the answer that was seen, is legal in every state and always leads
+    /// to the same one: a write. The search then skips the orders of writes that no read saw. `false`
+    /// is always right and merely slower; test a `true` with [`breach`].
+    fn overwrites(&self, input: &Self::Input, seen: Option<&Self::Output>) -> bool {
+        let _ = (input, seen);
+        false
+    }
+
     /// Whether the operation, with the answer that was seen, lets every state only *grow*, wherever
     /// it is legal: a log, a text that is appended to. What growth is, is for the model to say,
     /// with [`is_lost`](Model::is_lost). `false` is always right and merely slower.
@@ -113,7 +121,7 @@ pub trait Model: Sync {
     }
 }
 
-/// How a model breaks its word; see [`Model`].
+/// How a model breaks its word; see [`Model`]. Later releases may add variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Breach<S, I, O> {
     /// The step is legal with this answer seen, and illegal with no answer seen.
@@ -124,10 +132,13 @@ pub enum Breach<S, I, O> {
     PureChangesState(S, I, Option<O>),
     /// [`Model::advance`] does not do what [`Model::step`] does.
     AdvancesElsewhere(S, I, Option<O>),
+    /// The step is said to overwrite, yet it is illegal, or leads elsewhere than from the start.
+    OverwriteDependsOnState(S, I, Option<O>),
 }
 
-/// Looks for a breach of the model law, of [`Model::is_pure`] and of [`Model::advance`], among all
-/// combinations of the samples. A successor counts as the same if it is equal.
+/// Looks for a breach of the model law, of [`Model::is_pure`], [`Model::overwrites`] and
+/// [`Model::advance`], among all combinations of the samples. A successor counts as the same if it
+/// is equal.
 pub fn breach<M: Model>(
     model: &M,
     states: &[M::State],
@@ -145,6 +156,14 @@ pub fn breach<M: Model>(
                     state.clone(),
                     input.clone(),
                     None,
+                ));
+            }
+            let mut answers = [None].into_iter().chain(outputs.iter().map(Some));
+            if let Some(seen) = answers.find(|&seen| overwrites_badly(model, state, input, seen)) {
+                return Some(Breach::OverwriteDependsOnState(
+                    state.clone(),
+                    input.clone(),
+                    seen.cloned(),
                 ));
             }
             for output in outputs {
@@ -198,4 +217,15 @@ fn changes<M: Model>(
     next: Option<&M::State>,
 ) -> bool {
     model.is_pure(input, seen) && next.is_some_and(|next| next != state)
+}
+
+fn overwrites_badly<M: Model>(
+    model: &M,
+    state: &M::State,
+    input: &M::Input,
+    seen: Option<&M::Output>,
+) -> bool {
+    let from = |state| model.step(state, input, seen);
+    model.overwrites(input, seen)
+        && (from(state).is_none() || from(state) != model.step(&model.init(), input, seen))
 }

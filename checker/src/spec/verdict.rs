@@ -38,7 +38,7 @@ pub enum Verdict<I = Call, O = Answer> {
     Undecided(Exhausted),
 }
 
-/// How a partition was decided.
+/// How a partition was decided. Later releases may add variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Algorithm {
     /// Windowed depth-first search; good for any model.
@@ -71,6 +71,9 @@ pub enum Algorithm {
     SetGreedy,
     /// The search for the moments at which all elements of a set were read.
     SetSights,
+    /// Depth-first search that puts off the order of writes; for models with
+    /// [`overwrites`](crate::Model::overwrites).
+    LazySearch,
 }
 
 /// An order of the operations that the model accepts.
@@ -220,6 +223,7 @@ impl Algorithm {
             Algorithm::SetChain => "set-chain",
             Algorithm::SetGreedy => "set-greedy",
             Algorithm::SetSights => "set-sights",
+            Algorithm::LazySearch => "lazy-search",
         }
     }
 }

@@ -3,6 +3,7 @@
 
 mod conflict;
 pub(crate) mod replay;
+pub(crate) mod search;
 
 use std::ops::Range;
 

@@ -230,6 +230,11 @@ impl Model for Cell {
         }
     }
 
+    fn overwrites(&self, input: &CellInput, seen: Option<&CellOutput>) -> bool {
+        matches!(input, CellInput::Write(_) | CellInput::Remove)
+            && matches!(seen, None | Some(CellOutput::Done))
+    }
+
     /// A text, or no value at all, becomes a longer text; anything else is not appended to.
     fn grows(&self, input: &CellInput, _seen: Option<&CellOutput>) -> bool {
         matches!(input, CellInput::Append(_))

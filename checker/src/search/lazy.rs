@@ -1,0 +1,310 @@
+//! The search with lazy writes: depth first, for models whose writes hide what came before.
+//!
+//! Operations are of three kinds: *pure* ones, *writes* ([`overwrites`](crate::Model::overwrites)),
+//! and other *updates*, such as a compare-and-set. As in the general search, operations take effect
+//! only when a return forces them to. A configuration also knows the *past*: the operations that
+//! were open when the last write took effect. A write in the past may have happened just before
+//! that one, with the pure operations that saw it, and no answer can tell. So the search does not
+//! decide that until one of them returns, and never tries the orders of writes that no read saw.
+//!
+//! At the return of an operation *r* that has not happened, these moves are tried:
+//!
+//! - *Now.* An open update happens; or a write that is *r*, makes *r* legal, or is followed at once
+//!   by an update.
+//! - *Hidden.* If *r* is in the past: a write in the past that is *r*, or makes *r* legal, goes
+//!   before the last write, with every pure operation in the past that fits.
+//!
+//! # Why nothing is lost
+//!
+//! Take an order, and cut what happens at one return into units that begin with a write. A unit with
+//! an update is made of moves *now*, and so is the last unit, which ends with *r*. Any other unit is
+//! a write and pure operations, all open when the next write happens. They stay in the past as long
+//! as they are open, so the unit can be *hidden* when the first of them returns. The rules *eager*
+//! and *alike* of the [general search](super) hold as there; [`dead`] has dominance.
+//!
+//! # Windows
+//!
+//! A stale read would send the search back through the whole history. So when it stalls, it starts
+//! some returns earlier from every state that the operations can lead to, with open pure operations
+//! done, open writes in the past, each selection of the open updates done, and no unknown operation
+//! used. One of these dominates whatever was possible there. If none gets past the furthest return,
+//! no order exists.
+
+mod dead;
+mod moves;
+mod position;
+#[cfg(test)]
+mod tests;
+mod trail;
+
+use testimony_history::Position;
+use testimony_history::compact::NEVER;
+
+use super::automaton::{Automaton, Label, Labelled, StateId};
+use super::{Answer, Found, Limits, Work, honest};
+use crate::spec::partition::narrow;
+use crate::spec::verdict::Reason;
+use dead::Dead;
+use moves::Move;
+use position::{Here, Walker};
+
+/// The steps at one return after which a window is tried; then so many times as many.
+const PATIENCE: u64 = 32;
+const GROWTH: u64 = 4;
+/// The steps without progress after which other algorithms are more promising.
+const HOPELESS: u64 = 2048;
+/// The returns of the smallest window.
+const SMALLEST: u32 = 8;
+/// The most states, and open updates, at the start of a window.
+const MOST_STATES: usize = 64;
+const MOST_UPDATES: u32 = 2;
+
+/// An operation as this search takes it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Row {
+    pub(crate) called: Position,
+    /// [`NEVER`] for an unknown outcome.
+    pub(crate) returned: Position,
+    pub(crate) label: Label,
+}
+
+impl Row {
+    pub(crate) fn of(op: &Labelled) -> Self {
+        Row {
+            called: op.called,
+            returned: op.returned.unwrap_or(NEVER),
+            label: op.input,
+        }
+    }
+}
+
+/// Searches operations without links, in the order of their calls. `None` if more than 64 are open
+/// at once, or more than 64 updates have an unknown outcome.
+pub(crate) fn search_lazily(
+    automaton: &mut Automaton<'_>,
+    rows: &[Row],
+    limits: Limits<'_>,
+) -> Option<Found> {
+    with_patience(automaton, rows, limits, PATIENCE, SMALLEST)
+}
+
+fn with_patience(
+    automaton: &mut Automaton<'_>,
+    rows: &[Row],
+    limits: Limits<'_>,
+    patience: u64,
+    smallest: u32,
+) -> Option<Found> {
+    let mut search = Search {
+        walker: Walker::new(automaton, rows)?,
+        limits,
+        dead: Dead::default(),
+        frames: Vec::new(),
+        moves: Vec::new(),
+        steps: 0,
+        furthest: 0,
+        steps_there: 0,
+    };
+    let answer = match search.decide(patience, smallest) {
+        End::Through => Answer::Order(search.walker.trail.order()),
+        End::Dead => Answer::NoOrder,
+        End::Stalled => Answer::GaveUp(Reason::Steps),
+        End::Exhausted(reason) => Answer::GaveUp(reason),
+    };
+    Some(Found {
+        answer: honest(search.walker.automaton, answer),
+        work: Work {
+            steps: search.steps,
+            stored: search.dead.len() as u64,
+        },
+        furthest: search.walker.returning_at(search.furthest),
+        states: search.walker.automaton.states(),
+    })
+}
+
+struct Search<'a, 'm> {
+    walker: Walker<'a, 'm>,
+    limits: Limits<'a>,
+    dead: Dead,
+    /// Only configurations that may have another move.
+    frames: Vec<Frame>,
+    /// The moves that are left to the frames, the next one last.
+    moves: Vec<Move>,
+    steps: u64,
+    furthest: u32,
+    steps_there: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Frame {
+    here: Here,
+    trail: u32,
+    moves: u32,
+    /// The move that was guessed; the others are listed only when it fails.
+    guess: Option<Move>,
+    is_listed: bool,
+}
+
+#[derive(PartialEq)]
+enum End {
+    Through,
+    Dead,
+    Stalled,
+    Exhausted(Reason),
+}
+
+impl Search<'_, '_> {
+    fn decide(&mut self, first: u64, smallest: u32) -> End {
+        let (mut patience, mut stalled_at, mut states) = (first, 0, None);
+        loop {
+            let end = self.run(self.walker.returns(), |search| {
+                search.steps_there
+                    + if search.furthest == stalled_at {
+                        patience
+                    } else {
+                        first
+                    }
+            });
+            if end != End::Stalled {
+                return end;
+            }
+            if stalled_at != self.furthest {
+                (patience, stalled_at) = (first, self.furthest);
+            }
+            if patience > HOPELESS {
+                return end;
+            }
+            patience *= GROWTH;
+            let states = states.get_or_insert_with(|| self.walker.automaton.reachable(MOST_STATES));
+            if let Some(states) = states
+                && self.refute(states, smallest, self.steps + patience)
+            {
+                return End::Dead;
+            }
+            self.steps_there = self.steps;
+        }
+    }
+
+    /// Goes on until it is past so many returns, or has taken the steps that `until` allows.
+    fn run(&mut self, end: u32, until: impl Fn(&Self) -> u64) -> End {
+        while let Some(slot) = self.walker.advance(end) {
+            if self.walker.here.position > self.furthest {
+                (self.furthest, self.steps_there) = (self.walker.here.position, self.steps);
+            }
+            if self.steps > until(self) {
+                return End::Stalled;
+            }
+            if let Some(reason) = self
+                .limits
+                .exhausted(self.steps, self.steps + 1, || self.bytes())
+            {
+                return End::Exhausted(reason);
+            }
+            self.steps += 1;
+            if !self.dead.contains(&self.walker.here) {
+                let guess = self.walker.guess(slot);
+                if guess.is_none() || self.walker.has_choice(slot) {
+                    self.frames.push(Frame {
+                        here: self.walker.here,
+                        trail: self.walker.trail.len(),
+                        moves: narrow(self.moves.len()),
+                        guess,
+                        is_listed: false,
+                    });
+                }
+                if let Some(guess) = guess {
+                    self.walker.make(guess, slot);
+                    continue;
+                }
+            }
+            if !self.backtrack() {
+                return End::Dead;
+            }
+        }
+        End::Through
+    }
+
+    /// Makes the next move of the last frame that has one.
+    fn backtrack(&mut self) -> bool {
+        while let Some(frame) = self.frames.last_mut() {
+            let slot = self.walker.go_back(&frame.here);
+            self.walker.trail.truncate(frame.trail);
+            if !std::mem::replace(&mut frame.is_listed, true) {
+                self.walker.list(slot, frame.guess, &mut self.moves);
+            }
+            if self.moves.len() > frame.moves as usize
+                && let Some(next) = self.moves.pop()
+            {
+                self.walker.make(next, slot);
+                return true;
+            }
+            // With moves ruled out, others may still lead on from the same configuration.
+            if !frame.here.needs_update {
+                self.dead.insert(&frame.here);
+            }
+            self.frames.pop();
+        }
+        false
+    }
+
+    /// Whether some window that ends with the furthest return has no order.
+    fn refute(&mut self, states: &[StateId], smallest: u32, until: u64) -> bool {
+        let (frames, moves) = (
+            std::mem::take(&mut self.frames),
+            std::mem::take(&mut self.moves),
+        );
+        let (here, open, trail) = (
+            self.walker.here,
+            self.walker.open,
+            std::mem::take(&mut self.walker.trail),
+        );
+        let (mut size, mut end) = (smallest, End::Through);
+        for frame in frames.iter().rev() {
+            if frame.here.position + size > self.furthest
+                || frame.here.updates.count_ones() > MOST_UPDATES
+            {
+                continue;
+            }
+            end = self.search_window(&frame.here, states, until);
+            if end != End::Through {
+                break;
+            }
+            size = (self.furthest - frame.here.position).saturating_mul(2);
+        }
+        (self.frames, self.moves) = (frames, moves);
+        (self.walker.here, self.walker.open, self.walker.trail) = (here, open, trail);
+        end == End::Dead
+    }
+
+    fn search_window(&mut self, start: &Here, states: &[StateId], until: u64) -> End {
+        let fewer = |&some: &u64| Some(some.checked_sub(1)? & start.updates);
+        for updates in std::iter::successors(Some(start.updates), fewer) {
+            for &state in states {
+                self.walker.go_back(&Here {
+                    state,
+                    done: start.pure | updates,
+                    past: start.writes,
+                    used: 0,
+                    unknown_past: start.unknown,
+                    needs_update: false,
+                    ..*start
+                });
+                self.frames.clear();
+                self.moves.clear();
+                self.walker.trail.truncate(0);
+                let end = self.run(self.furthest + 1, |_| until);
+                if end != End::Dead {
+                    return end;
+                }
+            }
+        }
+        End::Dead
+    }
+
+    /// Memory in use, counting what growing would add.
+    fn bytes(&self) -> u64 {
+        let stacks =
+            self.frames.capacity() * size_of::<Frame>() + self.moves.capacity() * size_of::<Move>();
+        (3 * stacks + self.dead.bytes() + self.walker.bytes()) as u64
+    }
+}

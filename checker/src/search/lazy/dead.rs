@@ -1,0 +1,82 @@
+//! Configurations from which no order leads on, and those that they dominate.
+//!
+//! At one return and state, with the same updates done, a configuration can do all that another can
+//! if: it has done the pure operations that the other has; it has every write left that the other
+//! has, and any further one is in its past, where it can be hidden; what both have left is in its
+//! past if it is in the other's; and it has used no unknown operation that the other has not.
+
+use rustc_hash::FxHashMap;
+
+use super::position::Here;
+use crate::search::automaton::StateId;
+
+/// How many dead configurations of one key are compared. To miss one costs only time.
+const MOST_COMPARED: usize = 48;
+
+#[derive(Default)]
+pub(super) struct Dead {
+    /// The latest entry for each position, state and set of updates done.
+    latest: FxHashMap<(u32, StateId, u64), usize>,
+    entries: Vec<Entry>,
+    /// No position from this one on has an entry.
+    end: u32,
+}
+
+struct Entry {
+    done: u64,
+    past: u64,
+    used: u64,
+    unknown_past: u8,
+    earlier: Option<usize>,
+}
+
+fn key(here: &Here) -> (u32, StateId, u64) {
+    (here.position, here.state, here.done & here.updates)
+}
+
+impl Entry {
+    fn dominates(&self, other: &Here) -> bool {
+        let lacks = other.done & !self.done & (other.pure | !self.past);
+        let has_spent = self.done & !other.done & other.writes;
+        let cannot_hide = other.past & !self.past & !(self.done | other.done | other.updates);
+        lacks | has_spent | cannot_hide | (self.used & !other.used) == 0
+            && self.unknown_past >= other.unknown_past
+    }
+}
+
+impl Dead {
+    #[inline]
+    pub(super) fn contains(&self, here: &Here) -> bool {
+        here.position < self.end && self.dominates(here)
+    }
+
+    fn dominates(&self, here: &Here) -> bool {
+        let alike = std::iter::successors(self.latest.get(&key(here)).copied(), |&at| {
+            self.entries[at].earlier
+        });
+        alike
+            .take(MOST_COMPARED)
+            .any(|at| self.entries[at].dominates(here))
+    }
+
+    pub(super) fn insert(&mut self, here: &Here) {
+        self.end = self.end.max(here.position + 1);
+        let earlier = self.latest.insert(key(here), self.entries.len());
+        self.entries.push(Entry {
+            done: here.done,
+            past: here.past,
+            used: here.used,
+            unknown_past: here.unknown_past,
+            earlier,
+        });
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
+    /// Memory in use, counting what growing would add.
+    pub(super) fn bytes(&self) -> usize {
+        3 * (self.entries.capacity() + self.latest.capacity()) * size_of::<Entry>()
+    }
+}

@@ -1,0 +1,53 @@
+//! The operations that have happened, and their order.
+
+use std::hint::select_unpredictable;
+
+use crate::spec::partition::narrow;
+
+/// Marks a write, and an operation that goes before the last write. Numbers are below 2^30.
+pub(super) const WRITE: u32 = 1 << 30;
+pub(super) const HIDDEN: u32 = 1 << 31;
+
+/// Marked operations, in the order of the moves. Which operation comes next is as good as random,
+/// so nothing here branches on it.
+#[derive(Default)]
+pub(super) struct Trail(Vec<u32>);
+
+impl Trail {
+    pub(super) fn with_capacity(operations: usize) -> Self {
+        Trail(Vec::with_capacity(operations + 1))
+    }
+
+    pub(super) fn push_if(&mut self, happens: bool, marked: u32) {
+        let length = self.0.len() + usize::from(happens);
+        self.0.push(marked);
+        self.0.truncate(length);
+    }
+
+    pub(super) fn len(&self) -> u32 {
+        narrow(self.0.len())
+    }
+
+    pub(super) fn truncate(&mut self, length: u32) {
+        self.0.truncate(length as usize);
+    }
+
+    /// The order, with hidden operations before the write that hides them.
+    pub(super) fn order(&self) -> Vec<u32> {
+        let spare = self.0.len();
+        let mut order = vec![0; spare + 1];
+        // Each other operation moves on by the hidden ones between it and the next write.
+        let mut shift = 0;
+        for (at, &op) in self.0.iter().enumerate().rev() {
+            order[select_unpredictable(op >= HIDDEN, spare, at + shift)] = op % WRITE;
+            shift = select_unpredictable(op & WRITE != 0, 0, shift + usize::from(op >= HIDDEN));
+        }
+        let mut gap = 0;
+        for (at, &op) in self.0.iter().enumerate() {
+            order[select_unpredictable(op >= HIDDEN, gap, spare)] = op % WRITE;
+            gap = select_unpredictable(op & WRITE != 0, at, gap + usize::from(op >= HIDDEN));
+        }
+        order.pop();
+        order
+    }
+}
