@@ -149,10 +149,11 @@ fn unmade(
     };
     let was_there = value == *initial || words.original().iter().any(makes);
     let gone = was_there.then(|| gone(seer, &value, operations, words));
+    let when = words.anchor().map_or("by then", |_| "since");
     gone.flatten().or_else(|| {
         Some(Explanation {
             headline: format!(
-                "{} at {}, but no operation can have written {} by then",
+                "{} at {}, but no operation can have written {} {when}",
                 words.deed(seer),
                 words.began(seer),
                 short(&value)

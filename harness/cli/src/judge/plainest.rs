@@ -125,8 +125,10 @@ impl Comparison {
 }
 
 fn difficulty(found: &Counterexample) -> (bool, usize) {
+    // A headline that begins after another operation asks the reader to follow that one too.
+    let preface = usize::from(found.explanation.headline.starts_with("after "));
     (
         !found.explanation.is_plain(),
-        found.operations.operations().len(),
+        found.operations.operations().len() + 2 * preface,
     )
 }
