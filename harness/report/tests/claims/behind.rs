@@ -43,7 +43,7 @@ fn explained(written: &str, first: &str, second: &str) -> Explanation {
 #[test]
 fn a_stale_answer_is_blamed_and_not_the_right_one_after_it() {
     let told = explained(r#""zxid":"0x6""#, r#""zxid":"0x5""#, r#""zxid":"0x6""#);
-    insta::assert_snapshot!(told.headline, @"p2 read 1 at 0.500 s, but 2 was already made by p1, which ended at 0.400 s");
+    insta::assert_snapshot!(told.headline, @"p2 read 1 at 0.500 s, but p1 had already written 2 (returned at 0.400 s)");
     let said = told.sentences.last().expect("there are some");
     insta::assert_snapshot!(said, @"n2 was behind: it answered p2's read at zxid 0x5, when n1 had answered p1's write at zxid 0x6.");
 }
