@@ -28,7 +28,8 @@
 //! some returns earlier from every state that the operations can lead to, with open pure operations
 //! done, open writes in the past, each selection of the open updates done, and no unknown operation
 //! used. One of these dominates whatever was possible there. If none gets past the furthest return,
-//! no order exists.
+//! no order exists. In a window an unknown operation may happen again after each return: that only
+//! allows more, and saves trying which of forty were used.
 
 mod dead;
 mod moves;
@@ -52,7 +53,9 @@ use position::{Here, Walker};
 const PATIENCE: u64 = 32;
 const GROWTH: u64 = 4;
 /// The steps without progress after which other algorithms are more promising.
-const HOPELESS: u64 = 2048;
+const HOPELESS: u64 = 512;
+/// With more unknown updates than this, a window seldom ends; the simplified search drops most.
+const MANY_UNKNOWN: u8 = 16;
 /// The returns of the smallest window.
 const SMALLEST: u32 = 8;
 /// The most states, and open updates, at the start of a window.
@@ -171,13 +174,15 @@ impl Search<'_, '_> {
             if stalled_at != self.furthest {
                 (patience, stalled_at) = (first, self.furthest);
             }
-            if patience > HOPELESS {
+            let is_crowded = self.walker.here.unknown > MANY_UNKNOWN;
+            if patience > HOPELESS || is_crowded && patience > first {
                 return end;
             }
             patience *= GROWTH;
             let states = states.get_or_insert_with(|| self.walker.automaton.reachable(MOST_STATES));
-            if let Some(states) = states
-                && self.refute(states, smallest, self.steps + patience)
+            if !is_crowded
+                && let Some(states) = states
+                && self.refute(states, smallest, self.steps + 2 * patience)
             {
                 return End::Dead;
             }
@@ -265,7 +270,9 @@ impl Search<'_, '_> {
             {
                 continue;
             }
+            self.walker.counted = 0;
             end = self.search_window(&frame.here, states, until);
+            self.walker.counted = u64::MAX;
             if end != End::Through {
                 break;
             }

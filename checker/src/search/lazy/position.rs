@@ -57,6 +57,8 @@ pub(super) struct Walker<'a, 'm> {
     pub(super) open: [Open; 2 * SLOTS as usize],
     /// The unknown operations that are no writes.
     pub(super) unknown_updates: u64,
+    /// The unknown operations that stay used after a return: all, except in a window.
+    pub(super) counted: u64,
     pub(super) here: Here,
     pub(super) trail: Trail,
 }
@@ -82,6 +84,7 @@ impl<'a, 'm> Walker<'a, 'm> {
             slots: vec![0; rows.len()],
             open,
             unknown_updates,
+            counted: u64::MAX,
             here: Here::default(),
             trail: Trail::with_capacity(rows.len()),
         })
@@ -115,6 +118,7 @@ impl<'a, 'm> Walker<'a, 'm> {
             here.updates &= others;
             here.done &= others;
             here.past &= others;
+            here.used &= self.counted;
             here.position += 1;
             here.needs_update = false;
         }
