@@ -12,6 +12,7 @@
 //! The interface for clients talks to a [`Service`]. A system that is no replica of ours can be one
 //! too: [`serve_service`].
 
+mod bundled;
 mod error;
 mod http;
 mod listen;
@@ -26,6 +27,7 @@ mod storage;
 
 #[cfg(feature = "systems")]
 pub use self::openraft::serve_openraft;
+pub use bundled::serve_bundled;
 pub use error::NodeError;
 pub use options::{NodeOptions, PeerAddress};
 pub use server::node::{Addresses, Node};

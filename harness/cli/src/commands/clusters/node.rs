@@ -6,10 +6,7 @@ use std::path::PathBuf;
 use anyhow::{Context, anyhow, bail};
 use testimony_consensus::NodeId;
 use testimony_consensus::bug::Bug;
-use testimony_consensus::protocols::{self, Task};
-use testimony_consensus::replica::Servable;
-use testimony_engine::BoxFuture;
-use testimony_node::{NodeError, NodeOptions, PeerAddress, serve};
+use testimony_node::{NodeOptions, PeerAddress, serve_bundled};
 use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, target};
 
@@ -20,7 +17,9 @@ use crate::shell::failure::Failure;
 pub(crate) fn run(arguments: &NodeArguments) -> Result<RunOutcome, Failure> {
     let options = options(arguments).map_err(Failure::usage)?;
     let unknown = anyhow!("no protocol is called {:?}", options.protocol);
-    let served = server(options).ok_or(unknown).map_err(Failure::usage)?;
+    let served = serve_bundled(options)
+        .ok_or(unknown)
+        .map_err(Failure::usage)?;
     let runtime = tokio::runtime::Builder::new_multi_thread()
         // The core has a thread of its own; a second one for sockets mostly wakes the first.
         .worker_threads(1)
@@ -31,30 +30,6 @@ pub(crate) fn run(arguments: &NodeArguments) -> Result<RunOutcome, Failure> {
     let served = runtime.block_on(served);
     served.map_err(|error| Failure::Broken(error.into()))?;
     Ok(RunOutcome::Pass)
-}
-
-/// A server that runs until SIGTERM.
-type Server = BoxFuture<'static, Result<(), NodeError>>;
-
-/// The server that `options` describe; `None` if no protocol is called so.
-fn server(options: NodeOptions) -> Option<Server> {
-    #[cfg(feature = "systems")]
-    if options.protocol == "openraft" {
-        let served = testimony_node::serve_openraft(options, std::future::pending());
-        return Some(Box::pin(served));
-    }
-    protocols::with(&options.protocol.clone(), Serve(options))
-}
-
-/// Runs a node of whichever bundled protocol it is.
-struct Serve(NodeOptions);
-
-impl Task for Serve {
-    type Outcome = Server;
-
-    fn carry_out<R: Servable>(self) -> Self::Outcome {
-        Box::pin(serve::<R>(self.0, std::future::pending()))
-    }
 }
 
 fn options(arguments: &NodeArguments) -> anyhow::Result<NodeOptions> {
