@@ -169,8 +169,8 @@ impl Automaton<'_> {
         self.natures.iter().any(|it| it.overwrites) && !self.natures.iter().any(|it| it.grows)
     }
 
-    /// All states that the operations can lead to, however often each happens; `None` if they are more
-    /// than `most`.
+    /// All states that the operations can lead to, however often each happens; `None` if they are
+    /// more than `most`.
     pub(crate) fn reachable(&mut self, most: usize) -> Option<Vec<StateId>> {
         let (mut states, mut at) = (vec![0], 0);
         while let Some(&state) = states.get(at) {

@@ -16,11 +16,11 @@
 //!
 //! # Why nothing is lost
 //!
-//! Take an order, and cut what happens at one return into units that begin with a write. A unit with
-//! an update is made of moves *now*, and so is the last unit, which ends with *r*. Any other unit is
-//! a write and pure operations, all open when the next write happens. They stay in the past as long
-//! as they are open, so the unit can be *hidden* when the first of them returns. The rules *eager*
-//! and *alike* of the [general search](super) hold as there; [`dead`] has dominance.
+//! Take an order, and cut what happens at one return into units that begin with a write. A unit
+//! with an update is made of moves *now*, and so is the last unit, which ends with *r*. Any other
+//! unit is a write and pure operations, all open when the next write happens. They stay in the past
+//! as long as they are open, so the unit can be *hidden* when the first of them returns. The rules
+//! *eager* and *alike* of the [general search](super) hold as there; [`dead`] has dominance.
 //!
 //! # Windows
 //!

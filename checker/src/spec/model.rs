@@ -62,9 +62,9 @@ pub trait Model: Sync {
         false
     }
 
-    /// Whether the operation, with the answer that was seen, is legal in every state and always leads
-    /// to the same one: a write. The search then skips the orders of writes that no read saw. `false`
-    /// is always right and merely slower; test a `true` with [`breach`].
+    /// Whether the operation, with the answer that was seen, is legal in every state and always
+    /// leads to the same one: a write. The search then skips the orders of writes that no read saw.
+    /// `false` is always right and merely slower; test a `true` with [`breach`].
     fn overwrites(&self, input: &Self::Input, seen: Option<&Self::Output>) -> bool {
         let _ = (input, seen);
         false

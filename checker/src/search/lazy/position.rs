@@ -98,7 +98,8 @@ impl<'a, 'm> Walker<'a, 'm> {
         Some(self.returns.get(position as usize)?.1)
     }
 
-    /// Gets past returns until an operation returns that has not happened; its slot. `None` at `end`.
+    /// Gets past returns until an operation returns that has not happened; its slot. `None` at
+    /// `end`.
     #[inline(always)]
     pub(super) fn advance(&mut self, end: u32) -> Option<u8> {
         while self.here.position < end {

@@ -25,7 +25,8 @@ const MOST_WRITES: usize = 32;
 /// What the search made of one key.
 pub(crate) struct Searched {
     pub(crate) key: u32,
-    /// An order is by number in the history and has been replayed; `furthest` is a place in `numbers`.
+    /// An order is by number in the history and has been replayed; `furthest` is a place in
+    /// `numbers`.
     pub(crate) found: Found,
     pub(crate) numbers: Vec<u32>,
 }
