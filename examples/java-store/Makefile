@@ -1,0 +1,2 @@
+classes/Node.class: Node.java
+	javac -Xlint:all -Werror -d classes Node.java
