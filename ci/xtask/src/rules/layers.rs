@@ -24,9 +24,11 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "testimony-consensus",
         ],
     ),
+    ("testimony-box", &["testimony-engine"]),
     (
         "testimony-lab",
         &[
+            "testimony-box",
             "testimony-engine",
             "testimony-history",
             "testimony-consensus",

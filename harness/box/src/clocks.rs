@@ -1,0 +1,77 @@
+//! Virtual time: one monotonic clock for all, and a time of day for each process.
+//!
+//! Times are nanoseconds of the monotonic clock. Programs read it from the shared page without a
+//! stop. Only one thread runs, so the page holds the time of day of that thread's process.
+
+pub(crate) mod day;
+mod vdso;
+
+use std::time::Duration;
+
+use rustix::io::{Errno, Result};
+
+use crate::kernel::page::{self, Page};
+use crate::kernel::tracee::Tracee;
+
+pub(crate) const MICROSECOND: u64 = 1_000;
+pub(crate) const MILLISECOND: u64 = 1_000_000;
+pub(crate) const SECOND: u64 = 1_000_000_000;
+/// The monotonic clock at the start. Programs subtract spans from it.
+pub(crate) const START: u64 = 100_000 * SECOND;
+pub(crate) const NEVER: u64 = u64::MAX;
+
+/// How often a thread may read the clock before it has to yield.
+const READINGS: u64 = 2_000;
+
+/// The monotonic clock.
+pub(crate) struct Clock {
+    pub(crate) page: Page,
+}
+
+impl Clock {
+    pub(crate) fn new() -> Result<Self> {
+        let page = Page::new()?;
+        page.fill(0, &vdso::image());
+        page.set(page::NOW, START);
+        Ok(Clock { page })
+    }
+
+    pub(crate) fn now(&self) -> u64 {
+        self.page.get(page::NOW)
+    }
+
+    pub(crate) fn elapsed(&self) -> Duration {
+        Duration::from_nanos(self.now().saturating_sub(START))
+    }
+
+    /// Reads the clock for a program.
+    pub(crate) fn read(&self) -> u64 {
+        self.advance(self.now() + page::READING_NANOS);
+        self.now()
+    }
+
+    /// The clock never goes back.
+    pub(crate) fn advance(&self, to: u64) {
+        self.page.set(page::NOW, self.now().max(to));
+    }
+
+    /// Prepares the page for a thread whose process has this time of day.
+    pub(crate) fn show(&self, day: &day::Day) {
+        self.page.set(page::READS_LEFT, READINGS);
+        self.page.set(page::DAY_OFFSET, day.offset(self.now()));
+    }
+}
+
+/// Reads a `timespec`, or with `unit` a microsecond a `timeval`.
+pub(crate) fn read_span(thread: Tracee, address: u64, unit: u64) -> Result<u64> {
+    let [seconds, rest] = thread.words(address)?;
+    if seconds.cast_signed() < 0 || rest >= SECOND / unit {
+        return Err(Errno::INVAL);
+    }
+    Ok(seconds.saturating_mul(SECOND).saturating_add(rest * unit))
+}
+
+/// The fields of a `timespec`, or with `unit` a microsecond of a `timeval`.
+pub(crate) fn span_words(nanos: u64, unit: u64) -> [u64; 2] {
+    [nanos / SECOND, nanos % SECOND / unit]
+}

@@ -1,0 +1,204 @@
+//! Files look the same in every box, whichever file system holds them.
+//!
+//! Files from outside cannot change during a run. Reading them takes no virtual time and lets no
+//! other thread run, so it does not matter where a loader finds a library, or whether Python finds
+//! a module compiled.
+
+mod listing;
+mod procfs;
+mod status;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Component, Path, PathBuf};
+
+use libc::{AT_FDCWD, SYS_creat, SYS_open, SYS_openat};
+use rustix::fs::FileType;
+use rustix::io::{Errno, Result};
+
+use crate::kernel::page::SCRATCH;
+use crate::kernel::tracee::Tracee;
+use crate::kernel::{int, register};
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::terms::{Order, paths};
+use crate::walls::facts::FILES;
+use crate::walls::mounts::{OWN_FOLDERS, SPARE};
+use listing::Listings;
+use procfs::Content;
+use status::Inodes;
+pub(crate) use status::statfs;
+
+/// Python would find a module compiled on one machine and not on the next, and then read other
+/// files than those that a run's folder carries.
+const PYTHON_CACHE: &str = "__pycache__";
+
+/// Where a file comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Origin {
+    /// Programs make it during the run.
+    Run,
+    /// The order's project.
+    Project,
+    /// `/proc` or `/sys`.
+    Kernel,
+    /// The rest of the machine.
+    System,
+}
+
+pub(crate) struct Files {
+    shown: Vec<PathBuf>,
+    pub(crate) inodes: Inodes,
+    listings: Listings,
+    /// The files of the project that the run has written, and so does not depend on.
+    written: BTreeSet<PathBuf>,
+}
+
+impl Files {
+    pub(crate) fn new(order: &Order) -> Self {
+        Files {
+            shown: order.shown.clone(),
+            inodes: Inodes::default(),
+            listings: BTreeMap::new(),
+            written: BTreeSet::new(),
+        }
+    }
+
+    fn origin(&self, path: &Path) -> Origin {
+        let is_own = OWN_FOLDERS.iter().any(|folder| path.starts_with(folder));
+        match path {
+            _ if path.starts_with(paths::PROJECT) => Origin::Project,
+            _ if path.starts_with("/proc") || path.starts_with("/sys") => Origin::Kernel,
+            _ if self.shown.iter().any(|shown| path.starts_with(shown)) => Origin::System,
+            // A pipe or a socket has no path.
+            _ if is_own && path != Path::new(paths::PROGRAM) || path.is_relative() => Origin::Run,
+            _ => Origin::System,
+        }
+    }
+
+    /// Whether a call that names a file only looks at one that cannot change.
+    pub(crate) fn only_looks(&self, call: &Call) -> bool {
+        let opens = matches!(call.number, SYS_open | SYS_openat | SYS_creat);
+        !(opens && opens_to_write(call))
+            && path_of(call).is_ok_and(|path| {
+                self.origin(&path) != Origin::Run && !self.written.contains(&path)
+            })
+    }
+
+    /// `open`, `openat` and `creat`.
+    pub(crate) fn open(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
+        let path = path_of(call)?;
+        let origin = self.origin(&path);
+        let opened = match origin {
+            Origin::Project if is_hidden(&path) => return Err(Errno::NOENT),
+            Origin::Kernel => match procfs::content(machine, call, &path) {
+                Content::Real => machine.execute(call)?,
+                Content::Absent => return Err(Errno::NOENT),
+                Content::Text(text) => open_text(machine, call, &text)?,
+            },
+            _ => machine.execute(call)?,
+        };
+        let number = int(register(opened));
+        let file = machine.descriptor(call, number)?;
+        if opens_to_write(call) {
+            self.inodes.create(&file.stat, machine.clock.now());
+            self.written
+                .extend((origin == Origin::Project).then_some(path));
+        } else if origin != Origin::Run && !self.written.contains(&path) {
+            machine.process(call.process)?.unchanging.insert(number);
+            if origin != Origin::Kernel && file.kind() == FileType::RegularFile {
+                self.note(machine, &path);
+            }
+        }
+        Ok(Reply::Value(opened))
+    }
+
+    /// A process has become the program at `path`, which the kernel has loaded with its loader.
+    pub(crate) fn note_program(&self, machine: &mut Machine, process: Tracee, path: &Path) {
+        self.note(machine, path);
+        for mapping in process.proc("maps").lines() {
+            let path = mapping.find(" /").map(|at| Path::new(&mapping[at + 1..]));
+            path.into_iter().for_each(|path| self.note(machine, path));
+        }
+    }
+
+    /// The run depends on this file. A file of the project goes by the name that programs use.
+    fn note(&self, machine: &mut Machine, path: &Path) {
+        match (self.origin(path), fs::canonicalize(path)) {
+            (Origin::Project, Ok(_)) => machine.journal.files.insert(path.to_owned()),
+            (_, Ok(real)) if self.origin(&real) == Origin::System && !is_of_the_box(&real) => {
+                machine.journal.files.insert(real)
+            }
+            _ => false,
+        };
+    }
+}
+
+/// Whether the box has put the file there, or it only lists where libraries are.
+fn is_of_the_box(path: &Path) -> bool {
+    let mut own = FILES
+        .iter()
+        .map(|(path, _)| *path)
+        .chain(["/etc/ld.so.cache"]);
+    own.any(|own| path == Path::new(own))
+}
+
+fn is_hidden(path: &Path) -> bool {
+    path.iter().any(|name| name == PYTHON_CACHE)
+}
+
+fn opens_to_write(call: &Call) -> bool {
+    let flags = match call.number {
+        SYS_creat => return true,
+        SYS_open => call.int(1),
+        _ => call.int(2),
+    };
+    flags & (libc::O_ACCMODE | libc::O_CREAT | libc::O_TRUNC) != 0
+}
+
+/// Has the call open a fresh file with this text.
+fn open_text(machine: &mut Machine, call: &mut Call, text: &str) -> Result<i64> {
+    let path = Path::new(SPARE).join("text");
+    fs::write(&path, text).map_err(|_| Errno::NOSPC)?;
+    let name = machine
+        .clock
+        .page
+        .fill(SCRATCH, path.as_os_str().as_bytes());
+    let opened = machine.execute_as(call, SYS_open, &[name, register(libc::O_CLOEXEC)]);
+    rustix::fs::unlink(&path).and(opened)
+}
+
+/// The absolute path that a call names, without `.` and `..`. Links are not followed.
+pub(crate) fn path_of(call: &Call) -> Result<PathBuf> {
+    let (folder, name) = match call.number {
+        SYS_openat
+        | libc::SYS_newfstatat
+        | libc::SYS_faccessat
+        | libc::SYS_faccessat2
+        | libc::SYS_readlinkat
+        | libc::SYS_execveat => (call.int(0), call.args[1]),
+        _ => (AT_FDCWD, call.args[0]),
+    };
+    let name = call.thread.path(name)?;
+    let mut path = match name.is_absolute() {
+        true => PathBuf::new(),
+        false => path_of_descriptor(call, folder)?,
+    };
+    for part in name.components() {
+        match part {
+            Component::CurDir => {}
+            Component::ParentDir => drop(path.pop()),
+            part => path.push(part),
+        }
+    }
+    Ok(path)
+}
+
+fn path_of_descriptor(call: &Call, number: i32) -> Result<PathBuf> {
+    let link = match number {
+        AT_FDCWD => format!("/proc/{}/cwd", call.thread.0),
+        number => format!("/proc/{}/fd/{number}", call.thread.0),
+    };
+    fs::read_link(link).map_err(|_| Errno::BADF)
+}

@@ -1,0 +1,73 @@
+//! Lists a folder by name. Each file system has an order of its own.
+
+use std::collections::BTreeMap;
+use std::mem::MaybeUninit;
+
+use rustix::fs::{RawDir, tell};
+use rustix::io::Errno;
+
+use super::{Files, Origin, PYTHON_CACHE, path_of_descriptor};
+use crate::kernel::size;
+use crate::kernel::tracee::Tracee;
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Reply};
+
+/// What is left of the listings in progress, by process and descriptor: name, inode and type.
+pub(super) type Listings = BTreeMap<(Tracee, i32), BTreeMap<Vec<u8>, (u64, u8)>>;
+
+/// The bytes of a `struct linux_dirent64` before its name.
+const HEAD: usize = 19;
+
+impl Files {
+    pub(crate) fn getdents64(&mut self, machine: &mut Machine, call: &Call) -> Answer {
+        let (folder, key) = (
+            machine.descriptor(call, call.int(0))?,
+            (call.process, call.int(0)),
+        );
+        // Reading it whole moves its offset, so it is at 0 only when it is new or rewound.
+        if tell(&folder.file)? == 0 {
+            let mut buffer = vec![MaybeUninit::uninit(); 1 << 15];
+            let (mut reader, mut entries) =
+                (RawDir::new(&folder.file, &mut buffer), BTreeMap::new());
+            while let Some(entry) = reader.next().transpose()? {
+                let kind = (entry.file_type().as_raw_mode() >> 12).to_le_bytes()[0];
+                entries.insert(
+                    entry.file_name().to_bytes().to_vec(),
+                    (entry.ino(), kind % 15),
+                );
+            }
+            if self.origin(&path_of_descriptor(call, call.int(0))?) == Origin::Project {
+                entries.remove(PYTHON_CACHE.as_bytes());
+            }
+            self.listings.insert(key, entries);
+        }
+        let mut entries = self.listings.remove(&key).unwrap_or_default();
+        let mut bytes = Vec::new();
+        while let Some(entry) = entries.first_entry() {
+            let length = (HEAD + entry.key().len() + 1).next_multiple_of(8);
+            let end = bytes.len() + length;
+            if end > size(call.args[2]) {
+                break;
+            }
+            let (name, (inode, kind)) = entry.remove_entry();
+            bytes.extend(
+                self.inodes
+                    .number((folder.stat.st_dev, inode))
+                    .to_ne_bytes(),
+            );
+            bytes.extend(end.to_ne_bytes());
+            bytes.extend(&length.to_le_bytes()[..2]);
+            bytes.extend([kind].into_iter().chain(name));
+            bytes.resize(end, 0);
+        }
+        if !entries.is_empty() {
+            self.listings.insert(key, entries);
+            if bytes.is_empty() {
+                return Err(Errno::INVAL);
+            }
+        }
+        call.thread
+            .write(call.args[1], &bytes)
+            .and(Reply::count(bytes.len()))
+    }
+}

@@ -1,0 +1,119 @@
+//! What programs find in `/proc`. Most of it tells of real time or of the machine, and is absent.
+
+use std::path::Path;
+
+use crate::clocks::SECOND;
+use crate::kernel::tracee::Tracee;
+use crate::machine::Machine;
+use crate::machine::call::Call;
+use crate::walls::facts::{HOST, MEMORY_BYTES, PROCESSORS, RELEASE};
+
+pub(super) enum Content {
+    /// What the kernel has.
+    Real,
+    Text(String),
+    Absent,
+}
+
+/// The files of a process that the run alone decides.
+const REAL: &str = "auxv children cmdline comm cwd environ exe fd limits maps root task";
+
+pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Content {
+    let Some(parts) = path.to_str().and_then(|path| path.strip_prefix("/proc/")) else {
+        // The box has a `/sys` of its own.
+        return Content::Real;
+    };
+    let parts: Vec<&str> = parts.split('/').collect();
+    let number = |word: &str| word.parse().ok().map(Tracee);
+    let (owner, rest) = match parts[..] {
+        [_, "task", thread, ref rest @ ..] => (number(thread), rest),
+        ["self", ref rest @ ..] => (Some(call.process), rest),
+        ["thread-self", ref rest @ ..] => (Some(call.thread), rest),
+        [process, ref rest @ ..] => (number(process), rest),
+        [] => (None, &[][..]),
+    };
+    let text = match (owner, rest) {
+        (Some(_), []) => return Content::Real,
+        (Some(_), [name, ..]) if REAL.split(' ').any(|it| it == *name) => return Content::Real,
+        (Some(owner), ["stat"]) => stat(machine, owner),
+        (Some(owner), ["status"]) => status(machine, owner),
+        (Some(_), ["statm"]) => Some("4096 1024 0 0 0 0 0\n".to_owned()),
+        (Some(_), ["mounts"]) => of_machine(machine, call, "mounts"),
+        (Some(_), _) => None,
+        (None, _) => of_machine(machine, call, &parts.join("/")),
+    };
+    text.map_or(Content::Absent, Content::Text)
+}
+
+fn of_machine(machine: &mut Machine, call: &Call, name: &str) -> Option<String> {
+    let kilobytes = MEMORY_BYTES / 1024;
+    let text = match name {
+        "cpuinfo" => String::from_iter((0..PROCESSORS).map(|it| format!("processor\t: {it}\n\n"))),
+        "meminfo" => ["MemTotal", "MemFree", "MemAvailable"]
+            .map(|name| format!("{name}: {kilobytes} kB"))
+            .join("\n"),
+        "loadavg" => "0.00 0.00 0.00 1/1 1".to_owned(),
+        "mounts" => "box / ext4 rw 0 0".to_owned(),
+        "uptime" => format!("{}.00 0.00", machine.clock.now() / SECOND),
+        "sys/kernel/hostname" => HOST.to_owned(),
+        "sys/kernel/osrelease" => RELEASE.to_owned(),
+        "sys/kernel/random/boot_id" => uuid(0),
+        "sys/kernel/random/uuid" => {
+            let bytes = machine.random(call.thread, 16).ok()?;
+            uuid(u128::from_le_bytes(bytes.try_into().ok()?))
+        }
+        "sys/net/core/somaxconn" => "4096".to_owned(),
+        "sys/vm/overcommit_memory" => "1".to_owned(),
+        _ => return None,
+    };
+    Some(text + "\n")
+}
+
+fn uuid(bits: u128) -> String {
+    let digits = format!("{bits:032x}");
+    let part = |from: usize, to: usize| &digits[from..to];
+    let (time, node) = (part(0, 8), part(20, 32));
+    format!(
+        "{time}-{}-4{}-8{}-{node}",
+        part(8, 12),
+        part(13, 16),
+        part(17, 20)
+    )
+}
+
+/// To the kernel every thread here is stopped by its tracer.
+fn state(machine: &Machine, thread: Tracee) -> char {
+    match machine.threads.get(&thread) {
+        None => 'Z',
+        Some(thread) if thread.is_stopped => 'T',
+        Some(thread) if thread.wait.is_some() => 'S',
+        Some(_) => 'R',
+    }
+}
+
+fn stat(machine: &Machine, thread: Tracee) -> Option<String> {
+    let real = thread.proc("stat");
+    let (name, fields) = real.rsplit_once(") ")?;
+    // Parent, group, session, the number of threads and the start of the stack; proc_pid_stat(5).
+    let kept = |(field, number)| match number {
+        4..=6 | 20 | 28 => field,
+        _ => "0",
+    };
+    let fields = Vec::from_iter(fields.split(' ').zip(3..=52).skip(1).map(kept));
+    Some(format!(
+        "{name}) {} {}\n",
+        state(machine, thread),
+        fields.join(" ")
+    ))
+}
+
+fn status(machine: &Machine, thread: Tracee) -> Option<String> {
+    const KEPT: [&str; 7] = ["Name", "Tgid", "Pid", "PPid", "Uid", "Gid", "Threads"];
+    let real = Some(thread.proc("status")).filter(|text| !text.is_empty())?;
+    let is_kept = |line: &&str| line.split_once(':').is_some_and(|it| KEPT.contains(&it.0));
+    let kept = Vec::from_iter(real.lines().filter(is_kept)).join("\n");
+    let state = state(machine, thread);
+    Some(format!(
+        "{kept}\nState:\t{state}\nVmSize:\t16384 kB\nVmRSS:\t4096 kB\n"
+    ))
+}

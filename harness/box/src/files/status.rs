@@ -1,0 +1,118 @@
+//! `stat` and `statfs` without what a file system chooses: numbers, blocks and real times.
+
+use std::collections::BTreeMap;
+
+use rustix::fs::Stat;
+use rustix::io::Errno;
+
+use super::{Files, Origin, is_hidden, path_of, path_of_descriptor};
+use crate::clocks::day::Day;
+use crate::clocks::{START, span_words};
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::walls::facts::{DISK_BYTES, USER};
+
+const BLOCK: u64 = 4096;
+
+/// A device and an inode, as the kernel numbers them.
+type Key = (u64, u64);
+
+#[derive(Default)]
+pub(crate) struct Inodes {
+    /// In the order in which programs have seen them.
+    numbers: BTreeMap<Key, u64>,
+    modified: BTreeMap<Key, u64>,
+    /// When a file was last made, renamed or removed. Every folder of the run tells this time.
+    pub(crate) renamed: u64,
+}
+
+impl Inodes {
+    pub(super) fn number(&mut self, key: Key) -> u64 {
+        let next = self.numbers.len() as u64 + 2;
+        *self.numbers.entry(key).or_insert(next)
+    }
+
+    /// A file is opened for writing, which may make or empty it.
+    pub(super) fn create(&mut self, file: &Stat, now: u64) {
+        if file.st_size == 0 {
+            self.renamed = now;
+            self.modify(file, now);
+        }
+    }
+
+    pub(crate) fn modify(&mut self, file: &Stat, now: u64) {
+        self.modified.insert((file.st_dev, file.st_ino), now);
+    }
+}
+
+impl Files {
+    /// `stat`, `lstat`, `fstat` and `newfstatat`.
+    pub(crate) fn stat(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
+        let (path, address) = match call.number {
+            libc::SYS_fstat => (path_of_descriptor(call, call.int(0))?, call.args[1]),
+            libc::SYS_newfstatat => (path_of(call)?, call.args[2]),
+            _ => (path_of(call)?, call.args[1]),
+        };
+        let origin = self.origin(&path);
+        if origin == Origin::Project && is_hidden(&path) {
+            return Err(Errno::NOENT);
+        }
+        machine.execute(call)?;
+        let real: [u64; 15] = call.thread.words(address)?;
+        let [
+            device,
+            inode,
+            links,
+            mode,
+            _,
+            special,
+            size,
+            _,
+            _,
+            _,
+            _,
+            seconds,
+            nanos,
+            ..,
+        ] = real;
+        let mode = mode & 0xffff_ffff;
+        let is_folder = mode & u64::from(libc::S_IFMT) == u64::from(libc::S_IFDIR);
+        let (links, size) = if is_folder { (1, BLOCK) } else { (links, size) };
+        let modified = match self.inodes.modified.get(&(device, inode)) {
+            Some(modified) => *modified,
+            None if is_folder && origin == Origin::Run => self.inodes.renamed.max(START),
+            None => START,
+        };
+        let time = match origin {
+            // Python and Java check their caches by these times, which packages fix.
+            Origin::System if !is_folder => [seconds, nanos],
+            _ => span_words(Day::default().reading(libc::CLOCK_REALTIME, modified), 1),
+        };
+        let (number, user) = (self.inodes.number((device, inode)), u64::from(USER));
+        let blocks = size.div_ceil(BLOCK) * (BLOCK / 512);
+        let fields = [
+            1,
+            number,
+            links,
+            mode | user << 32,
+            user,
+            special,
+            size,
+            BLOCK,
+            blocks,
+        ];
+        call.thread
+            .put(address, &[&fields[..], &time, &time, &time].concat())?;
+        Reply::DONE
+    }
+}
+
+/// `statfs` and `fstatfs`: an empty ext4.
+pub(crate) fn statfs(machine: &mut Machine, call: &mut Call) -> Answer {
+    machine.execute(call)?;
+    let (blocks, files) = (DISK_BYTES / BLOCK, 1 << 20);
+    let fields = [
+        0xef53, BLOCK, blocks, blocks, blocks, files, files, 0, 255, BLOCK, 0x20,
+    ];
+    call.thread.put(call.args[1], &fields).and(Reply::DONE)
+}

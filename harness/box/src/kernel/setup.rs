@@ -1,0 +1,105 @@
+//! Prepares the box and its first process.
+
+use std::ffi::CString;
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
+
+use rustix::io::{Errno, Result};
+
+use super::tracee::Tracee;
+use super::{checked, int, register, size};
+use crate::terms::SKEW_CALL;
+
+/// Returns the child in the parent, and `None` in the child. Refuses a process with threads.
+pub(crate) fn fork() -> io::Result<Option<Tracee>> {
+    if std::fs::read_dir("/proc/self/task")?.count() > 1 {
+        return Err(io::Error::other("the supervisor must have one thread"));
+    }
+    // SAFETY: no other thread can hold a lock that the child needs.
+    let child = int(register(checked(unsafe { libc::fork() })?));
+    Ok((child != 0).then_some(Tracee(child)))
+}
+
+/// Makes a mount and all below it read-only.
+pub(crate) fn make_read_only(path: &Path) -> Result<()> {
+    let path = CString::new(path.as_os_str().as_bytes()).map_err(|_| Errno::INVAL)?;
+    // `struct mount_attr`: what to set, what to clear, the propagation, a namespace.
+    let attributes = [libc::MOUNT_ATTR_RDONLY, 0, 0, 0];
+    // SAFETY: the path ends with a zero, and the size of the attributes is given.
+    let done = unsafe {
+        libc::syscall(
+            libc::SYS_mount_setattr,
+            libc::AT_FDCWD,
+            path.as_ptr(),
+            libc::AT_RECURSIVE,
+            attributes.as_ptr(),
+            size_of_val(&attributes),
+        )
+    };
+    checked(done).map(drop)
+}
+
+/// Brings up `lo` in the network namespace of the socket.
+pub(crate) fn raise_loopback(socket: &OwnedFd) -> Result<()> {
+    // `struct ifreq`: a name of 16 bytes, then the flags.
+    let mut request = [0_u8; size_of::<libc::ifreq>()];
+    request[..2].copy_from_slice(b"lo");
+    request[16..20].copy_from_slice(&libc::IFF_UP.to_le_bytes());
+    // SAFETY: the request has the size that the kernel reads.
+    let done = unsafe { libc::ioctl(socket.as_raw_fd(), 0x8914, request.as_ptr()) };
+    checked(done).map(drop)
+}
+
+/// Drops what this process would pass on to a program from the caller's shell: ignored and blocked
+/// signals, and open files. Switches random addresses off, and lets `rdtsc` fault.
+pub(crate) fn forget_the_caller() -> Result<()> {
+    // `struct sigaction` with the default handler, and an empty set of signals.
+    let zeros = [0_u64; 4];
+    // SAFETY: the kernel reads at most these four words. Descriptors stay open until the exec.
+    unsafe {
+        for signal in 1..=64 {
+            libc::syscall(libc::SYS_rt_sigaction, signal, zeros.as_ptr(), 0_u64, 8_u64);
+        }
+        let (set, all) = (libc::SIG_SETMASK, u32::MAX);
+        libc::syscall(libc::SYS_rt_sigprocmask, set, zeros.as_ptr(), 0_u64, 8_u64);
+        let at_exec = libc::CLOSE_RANGE_CLOEXEC;
+        checked(libc::syscall(libc::SYS_close_range, 3, all, at_exec))?;
+        checked(libc::personality(register(libc::ADDR_NO_RANDOMIZE)))?;
+        checked(libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV)).map(drop)
+    }
+}
+
+/// Has the kernel run a filter on every call of this process and of all that it starts.
+pub(crate) fn install_filter(filter: &[libc::sock_filter]) -> Result<()> {
+    let program = libc::sock_fprog {
+        len: u16::try_from(filter.len()).map_err(|_| Errno::TOOBIG)?,
+        filter: filter.as_ptr().cast_mut(),
+    };
+    rustix::thread::set_no_new_privs(true)?;
+    // Before Linux 5.16 a filter also switches on slow defences against speculation.
+    let (mode, flags) = (
+        libc::SECCOMP_SET_MODE_FILTER,
+        libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW,
+    );
+    // SAFETY: the program points to as many instructions as it says; the kernel only reads them.
+    checked(unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) }).map(drop)
+}
+
+/// Asks which lock keeps `lock`, a `struct flock`, from being taken; `command` says for whom.
+pub(crate) fn test_lock(file: &OwnedFd, command: i32, lock: &mut [u64; 4]) -> Result<()> {
+    const { assert!(size_of::<libc::flock>() == 32) };
+    if !matches!(command, libc::F_GETLK | libc::F_OFD_GETLK) {
+        return Err(Errno::INVAL);
+    }
+    // SAFETY: both commands read and write one such structure.
+    checked(unsafe { libc::fcntl(file.as_raw_fd(), command, lock.as_mut_ptr()) }).map(drop)
+}
+
+/// In the box: asks the supervisor to skew the clock of a process.
+pub(crate) fn ask_for_skew(process: u32, jump_ms: i64, drift_ppm: i64) -> io::Result<usize> {
+    // SAFETY: all arguments are numbers. Outside the box the kernel knows no such call.
+    let changed = unsafe { libc::syscall(SKEW_CALL, u64::from(process), jump_ms, drift_ppm) };
+    Ok(size(register(checked(changed)?)))
+}

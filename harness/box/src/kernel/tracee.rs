@@ -1,0 +1,212 @@
+//! A thread under ptrace: its stops, registers and memory.
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+
+use rustix::io::{Errno, Result};
+
+use super::{checked, int, register, size};
+
+pub(crate) type Registers = libc::user_regs_struct;
+
+const PAGE_BYTES: u64 = 4096;
+
+/// A thread by its number. The first thread of a process has the number of the process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Tracee(pub(crate) i32);
+
+/// Why a thread no longer runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stop {
+    /// It is about to make a call that the filter stops.
+    Call,
+    /// It enters or leaves a call that it was stepped through.
+    Step,
+    /// It has made a thread or a process.
+    Birth,
+    /// It has become another program.
+    Exec,
+    /// It is about to receive this signal.
+    Signal(i32),
+    /// It is new, or ptrace has something else to say that needs no answer.
+    Notice,
+    /// It has ended with this exit code; 128 and its number for a signal.
+    Gone(i32),
+}
+
+/// Waits for the next stop of any thread.
+pub(crate) fn next_stop() -> Result<(Tracee, Stop)> {
+    let mut status = 0;
+    // SAFETY: the pointer is to an int.
+    let wait = || checked(unsafe { libc::waitpid(-1, &raw mut status, libc::__WALL) });
+    let thread = rustix::io::retry_on_intr(wait)?;
+    let stop = match (libc::WSTOPSIG(status), status >> 16) {
+        _ if libc::WIFEXITED(status) => Stop::Gone(libc::WEXITSTATUS(status)),
+        _ if libc::WIFSIGNALED(status) => Stop::Gone(128 + libc::WTERMSIG(status)),
+        (_, libc::PTRACE_EVENT_SECCOMP) => Stop::Call,
+        (_, libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK) => {
+            Stop::Birth
+        }
+        (_, libc::PTRACE_EVENT_EXEC) => Stop::Exec,
+        (signal, 0) if signal == libc::SIGTRAP | 0x80 => Stop::Step,
+        (signal, 0) => Stop::Signal(signal),
+        _ => Stop::Notice,
+    };
+    Ok((Tracee(int(register(thread))), stop))
+}
+
+impl Tracee {
+    /// Begins to trace it and all that it starts, and stops it.
+    pub(crate) fn seize(self) -> Result<()> {
+        let options = libc::PTRACE_O_TRACESECCOMP
+            | libc::PTRACE_O_TRACECLONE
+            | libc::PTRACE_O_TRACEFORK
+            | libc::PTRACE_O_TRACEVFORK
+            | libc::PTRACE_O_TRACEEXEC
+            | libc::PTRACE_O_TRACESYSGOOD
+            | libc::PTRACE_O_EXITKILL;
+        self.tell(libc::PTRACE_SEIZE, 0, register(options))?;
+        self.tell(libc::PTRACE_INTERRUPT, 0, 0)
+    }
+
+    /// Lets it run, and receive the signal that it stopped for unless that is 0.
+    pub(crate) fn resume(self, signal: i32) -> Result<()> {
+        self.tell(libc::PTRACE_CONT, 0, register(signal))
+    }
+
+    /// Lets it run until it enters or leaves a call.
+    pub(crate) fn step(self) -> Result<()> {
+        self.tell(libc::PTRACE_SYSCALL, 0, 0)
+    }
+
+    /// Overwrites eight bytes, also of code.
+    pub(crate) fn poke(self, address: u64, word: u64) -> Result<()> {
+        self.tell(libc::PTRACE_POKETEXT, address, word)
+    }
+
+    fn tell(self, request: libc::c_uint, address: u64, data: u64) -> Result<()> {
+        // SAFETY: the requests above take numbers, and touch no memory of this process.
+        checked(unsafe { libc::ptrace(request, self.0, address, data) }).map(drop)
+    }
+
+    /// The thread that it has made, or that it was before an exec. Fails once it is being killed.
+    pub(crate) fn message(self) -> Result<Tracee> {
+        let mut message = 0_u64;
+        // SAFETY: the kernel writes one word.
+        checked(unsafe { libc::ptrace(libc::PTRACE_GETEVENTMSG, self.0, 0, &raw mut message) })?;
+        Ok(Tracee(int(message)))
+    }
+
+    pub(crate) fn registers(self) -> Result<Registers> {
+        // SAFETY: all its fields are numbers.
+        let mut registers: Registers = unsafe { std::mem::zeroed() };
+        // SAFETY: the kernel writes one such structure.
+        checked(unsafe { libc::ptrace(libc::PTRACE_GETREGS, self.0, 0, &raw mut registers) })?;
+        Ok(registers)
+    }
+
+    pub(crate) fn set_registers(self, registers: &Registers) -> Result<()> {
+        let registers = std::ptr::from_ref(registers);
+        // SAFETY: the kernel reads one such structure.
+        checked(unsafe { libc::ptrace(libc::PTRACE_SETREGS, self.0, 0, registers) }).map(drop)
+    }
+
+    /// Sends a signal to its process.
+    pub(crate) fn kill(self, signal: i32) -> Result<()> {
+        // SAFETY: both arguments are numbers.
+        checked(unsafe { libc::kill(self.0, signal) }).map(drop)
+    }
+
+    /// Sends a signal to this thread alone.
+    pub(crate) fn interrupt(self, signal: i32) -> Result<()> {
+        // SAFETY: both arguments are numbers.
+        checked(unsafe { libc::syscall(libc::SYS_tkill, self.0, signal) }).map(drop)
+    }
+
+    /// Fills `bytes` from its memory.
+    pub(crate) fn read_into(self, address: u64, bytes: &mut [u8]) -> Result<()> {
+        let [here, there] = spans(bytes.as_mut_ptr(), address, bytes.len());
+        // SAFETY: the kernel writes at most the length of `bytes` into them.
+        let moved = unsafe { libc::process_vm_readv(self.0, &here, 1, &there, 1, 0) };
+        whole(moved, bytes.len())
+    }
+
+    pub(crate) fn write(self, address: u64, bytes: &[u8]) -> Result<()> {
+        let [here, there] = spans(bytes.as_ptr().cast_mut(), address, bytes.len());
+        // SAFETY: the kernel only reads `bytes`.
+        let moved = unsafe { libc::process_vm_writev(self.0, &here, 1, &there, 1, 0) };
+        whole(moved, bytes.len())
+    }
+
+    pub(crate) fn read(self, address: u64, length: usize) -> Result<Vec<u8>> {
+        let mut bytes = vec![0; length];
+        self.read_into(address, &mut bytes).map(|()| bytes)
+    }
+
+    /// Reads a structure of 64-bit fields.
+    pub(crate) fn words<const N: usize>(self, address: u64) -> Result<[u64; N]> {
+        let mut words = [[0; 8]; N];
+        self.read_into(address, words.as_flattened_mut())?;
+        Ok(words.map(u64::from_ne_bytes))
+    }
+
+    pub(crate) fn int(self, address: u64) -> Result<i32> {
+        let mut bytes = [0; 4];
+        self.read_into(address, &mut bytes)?;
+        Ok(i32::from_ne_bytes(bytes))
+    }
+
+    /// Writes a structure of 64-bit fields, unless the address is null.
+    pub(crate) fn put(self, address: u64, words: &[u64]) -> Result<()> {
+        if address == 0 {
+            return Ok(());
+        }
+        let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_ne_bytes()).collect();
+        self.write(address, &bytes)
+    }
+
+    /// Reads a C string, page by page: the page after its end may not be mapped.
+    pub(crate) fn path(self, mut address: u64) -> Result<PathBuf> {
+        let mut path = Vec::new();
+        while path.len() < size(register(libc::PATH_MAX)) {
+            let length = (PAGE_BYTES - address % PAGE_BYTES).min(256);
+            let part = self.read(address, size(length))?;
+            path.extend(part.iter().take_while(|byte| **byte != 0));
+            if part.contains(&0) {
+                return Ok(OsString::from_vec(path).into());
+            }
+            address += length;
+        }
+        Err(Errno::NAMETOOLONG)
+    }
+
+    /// One of its files in `/proc`; empty if it is gone.
+    pub(crate) fn proc(self, file: &str) -> String {
+        let bytes = std::fs::read(format!("/proc/{}/{file}", self.0)).unwrap_or_default();
+        String::from_utf8_lossy(&bytes).into_owned()
+    }
+
+    /// A field of its `stat`, numbered as in proc_pid_stat(5), from 3 on.
+    pub(crate) fn stat_field(self, number: usize) -> Option<String> {
+        // The command's name stands in parentheses and may itself contain anything.
+        let stat = self.proc(&format!("task/{}/stat", self.0));
+        let (_, fields) = stat.rsplit_once(") ")?;
+        fields.split(' ').nth(number - 3).map(str::to_owned)
+    }
+}
+
+fn spans(here: *mut u8, there: u64, length: usize) -> [libc::iovec; 2] {
+    let bases = [here.cast(), std::ptr::without_provenance_mut(size(there))];
+    bases.map(|iov_base| libc::iovec {
+        iov_base,
+        iov_len: length,
+    })
+}
+
+fn whole(moved: isize, length: usize) -> Result<()> {
+    match usize::try_from(moved) {
+        Ok(moved) if moved == length => Ok(()),
+        _ => Err(Errno::FAULT),
+    }
+}

@@ -1,0 +1,58 @@
+//! The supervisor's copy of a program's descriptor. Both share one open file, with its flags.
+
+use std::os::fd::OwnedFd;
+
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::{FileType, OFlags, Stat, fcntl_getfl, fstat};
+use rustix::io::{Result, retry_on_intr};
+
+pub(crate) struct Descriptor {
+    pub(crate) file: OwnedFd,
+    pub(crate) stat: Stat,
+}
+
+impl Descriptor {
+    pub(crate) fn of(file: OwnedFd) -> Result<Self> {
+        let stat = fstat(&file)?;
+        Ok(Descriptor { file, stat })
+    }
+
+    pub(crate) fn kind(&self) -> FileType {
+        FileType::from_raw_mode(self.stat.st_mode)
+    }
+
+    /// Whether a call on it may wait for another thread: it is a socket, a pipe or an eventfd.
+    pub(crate) fn may_wait(&self) -> bool {
+        let kind = self.kind();
+        matches!(kind, FileType::Socket | FileType::Fifo | FileType::Unknown)
+    }
+
+    pub(crate) fn blocks(&self) -> Result<bool> {
+        Ok(!fcntl_getfl(&self.file)?.contains(OFlags::NONBLOCK))
+    }
+
+    /// Whether it is `/dev/random` or `/dev/urandom`.
+    pub(crate) fn is_random(&self) -> bool {
+        self.kind() == FileType::CharacterDevice && matches!(self.stat.st_rdev, 0x108 | 0x109)
+    }
+
+    /// Which of these events it has now, errors and hang-ups included.
+    pub(crate) fn events(&self, events: PollFlags) -> Result<PollFlags> {
+        let mut one = [PollFd::new(&self.file, events)];
+        look_at(&mut one)?;
+        Ok(one[0].revents())
+    }
+}
+
+/// Polls without waiting. Returns how many have an event.
+pub(crate) fn look_at(all: &mut [PollFd<'_>]) -> Result<usize> {
+    retry_on_intr(|| poll(all, Some(&Timespec::default())))
+}
+
+/// The process that a pidfd stands for.
+pub(crate) fn process_of(pidfd: &OwnedFd) -> Option<i32> {
+    use std::os::fd::AsRawFd;
+    let info = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", pidfd.as_raw_fd())).ok()?;
+    let number = info.lines().find_map(|line| line.strip_prefix("Pid:"))?;
+    number.trim().parse().ok().filter(|number| *number > 0)
+}

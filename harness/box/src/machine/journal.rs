@@ -1,0 +1,86 @@
+//! What has happened so far: a digest to compare runs by, and what a person has to be told.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use xxhash_rust::xxh64::{Xxh64, xxh64};
+
+use super::call::Call;
+use crate::clocks::START;
+use crate::names;
+use crate::terms::{Account, Ending, paths};
+
+pub(crate) struct Journal {
+    digest: Xxh64,
+    calls: u64,
+    trace: Option<BufWriter<File>>,
+    pub(crate) unknown_calls: BTreeSet<String>,
+    pub(crate) preempted: BTreeSet<String>,
+    pub(crate) files: BTreeSet<PathBuf>,
+}
+
+impl Journal {
+    pub(super) fn new(trace: bool) -> io::Result<Self> {
+        let create = || File::create(Path::new(paths::FOLDER).join(paths::TRACE));
+        Ok(Journal {
+            digest: Xxh64::new(0),
+            calls: 0,
+            trace: trace.then(create).transpose()?.map(BufWriter::new),
+            unknown_calls: BTreeSet::new(),
+            preempted: BTreeSet::new(),
+            files: BTreeSet::new(),
+        })
+    }
+
+    /// A call is tried. Addresses stay out: another kernel may lay memory out otherwise.
+    pub(crate) fn call(&mut self, now: u64, call: &Call) {
+        self.calls += 1;
+        for word in [now.cast_signed(), call.thread.0.into(), call.number] {
+            self.digest.update(&word.to_le_bytes());
+        }
+        self.trace(|| {
+            let time = Duration::from_nanos(now - START).as_secs_f64();
+            let (process, thread) = (call.process.0, call.thread.0);
+            format!(
+                "{time:.9} {process}/{thread} {}",
+                names::of_call(call.number)
+            )
+        });
+    }
+
+    /// The call writes these bytes.
+    pub(crate) fn written(&mut self, bytes: &[u8]) {
+        self.digest.update(bytes);
+        self.trace(|| {
+            let start = bytes[..bytes.len().min(80)].escape_ascii();
+            format!(
+                "    {} bytes, {:016x}: {start}",
+                bytes.len(),
+                xxh64(bytes, 0)
+            )
+        });
+    }
+
+    /// A trace that cannot be written costs the run nothing.
+    fn trace(&mut self, line: impl FnOnce() -> String) {
+        if let Some(trace) = &mut self.trace {
+            let _ = writeln!(trace, "{}", line());
+        }
+    }
+
+    pub(crate) fn close(self, ending: Ending, elapsed: Duration) -> Account {
+        Account {
+            ending,
+            digest: self.digest.digest(),
+            elapsed,
+            calls: self.calls,
+            unknown_calls: self.unknown_calls,
+            preempted: self.preempted,
+            // The account travels as JSON.
+            files: BTreeSet::from_iter(self.files.into_iter().filter(|it| it.to_str().is_some())),
+        }
+    }
+}

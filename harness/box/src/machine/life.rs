@@ -1,0 +1,130 @@
+//! Threads stop, are born and die.
+//!
+//! The threads of a killed process die in real time and in any order. So their stops are put aside
+//! until all have come, and nothing else runs until the last of their sockets is closed.
+
+use rustix::io::{Errno, Result};
+
+use super::Machine;
+use super::call::{Call, Cause};
+use super::thread::{Process, Thread};
+use crate::clocks::NEVER;
+use crate::kernel::int;
+use crate::kernel::tracee::{Stop, Tracee, next_stop};
+
+impl Machine {
+    /// Waits until a thread that runs has stopped. Its death stays noted for [`Machine::bury`].
+    pub(crate) fn await_stop(&mut self, thread: Tracee) -> Stop {
+        loop {
+            match self.early.get(&thread).copied() {
+                Some(gone @ Stop::Gone(_)) => return gone,
+                Some(stop) => return self.early.remove(&thread).unwrap_or(stop),
+                None => {}
+            }
+            match next_stop() {
+                // A thread that execs takes the number of its process.
+                Ok((_, Stop::Exec)) => return Stop::Exec,
+                Ok((stopped, stop)) if stopped == thread && !matches!(stop, Stop::Gone(_)) => {
+                    return stop;
+                }
+                Ok((stopped, stop)) => self.early.insert(stopped, stop),
+                // No thread is left at all.
+                Err(_) => self.early.insert(thread, Stop::Gone(128 + libc::SIGKILL)),
+            };
+        }
+    }
+
+    /// Registers what the thread has made with `call`, and parks both.
+    pub(crate) fn give_birth(&mut self, call: &Call) -> Result<()> {
+        let flags = match call.number {
+            libc::SYS_clone => int(call.args[0]),
+            libc::SYS_vfork => libc::CLONE_VFORK,
+            _ => 0,
+        };
+        let child = call.thread.message()?;
+        self.await_stop(child);
+        let is_thread = flags & libc::CLONE_THREAD != 0;
+        if !is_thread {
+            let mut process = Process::new(child)?;
+            let parent = self.process(call.process)?;
+            process.day = parent.day;
+            process.unchanging.clone_from(&parent.unchanging);
+            self.processes.insert(child, process);
+        }
+        let parent = self.thread(call.thread)?;
+        let is_calm = is_thread && parent.place.is_calm;
+        let place = parent.place.child(parent.births, is_calm);
+        parent.births += 1;
+        let mut thread = Thread::new(if is_thread { call.process } else { child }, place, NEVER);
+        if flags & libc::CLONE_CHILD_CLEARTID != 0 && is_thread {
+            thread.exit_futex = call.args[3];
+        }
+        self.threads.insert(child, thread);
+        self.wake(child);
+        self.wake(call.thread);
+        if flags & libc::CLONE_VFORK != 0 {
+            let parent = self.thread(call.thread)?;
+            parent.wait = Some(super::call::Wait::on(Cause::Vfork(child)));
+            parent.due = NEVER;
+        }
+        Ok(())
+    }
+
+    /// A thread has become another program, and the only thread of its process.
+    pub(crate) fn take_over(&mut self, thread: Tracee, process: Tracee) -> Result<()> {
+        let mut survivor = self.threads.remove(&thread).ok_or(Errno::SRCH)?;
+        survivor.exit_futex = 0;
+        self.threads.retain(|_, it| it.process != process);
+        self.threads.insert(process, survivor);
+        self.process(process)?.close(&(0..=i32::MAX));
+        self.wake_all(|_, cause| matches!(cause, Cause::Vfork(child) if *child == process));
+        Ok(())
+    }
+
+    /// Waits for every thread that is dying, and tells the parents of processes that have ended.
+    pub(crate) fn bury(&mut self) {
+        // One death may cause others: a child can ask to die with its parent.
+        loop {
+            let dying = self.threads.keys().filter(|it| it.message().is_err());
+            let dying = Vec::from_iter(dying.copied());
+            for thread in &dying {
+                self.await_death(*thread);
+            }
+            self.threads.retain(|thread, _| !dying.contains(thread));
+            let is_empty =
+                |process: &&Tracee| !self.threads.values().any(|it| it.process == **process);
+            let ended = Vec::from_iter(self.processes.keys().filter(is_empty).copied());
+            if dying.is_empty() && ended.is_empty() {
+                self.early.clear();
+                return;
+            }
+            ended.into_iter().for_each(|process| self.mourn(process));
+        }
+    }
+
+    fn await_death(&mut self, thread: Tracee) -> i32 {
+        loop {
+            match self.await_stop(thread) {
+                Stop::Gone(code) => return code,
+                _ => drop(thread.resume(0)),
+            }
+        }
+    }
+
+    fn mourn(&mut self, process: Tracee) {
+        let code = self.await_death(process);
+        self.processes.remove(&process);
+        if process == self.first.0 {
+            self.first.1 = Some(code);
+        }
+        self.wake_all(|_, cause| match cause {
+            Cause::Vfork(child) => *child == process,
+            cause => matches!(cause, Cause::Children),
+        });
+        // A child that its parent need not wait for is gone from `/proc`, and sends no signal.
+        let parent = process.stat_field(4).and_then(|it| it.parse().ok());
+        if let Some(parent) = parent {
+            self.signalled(Tracee(parent));
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Signals stay pending in the kernel until a thread runs. This wakes the thread that takes them.
+
+use super::Machine;
+use super::call::{Cause, OnSignal, Wait};
+use crate::kernel::tracee::Tracee;
+
+/// The set with one signal.
+pub(crate) const fn set_of(signal: i32) -> u64 {
+    1 << (signal - 1)
+}
+
+/// The signals that do nothing unless they are caught.
+const HARMLESS: u64 =
+    set_of(libc::SIGCHLD) | set_of(libc::SIGCONT) | set_of(libc::SIGURG) | set_of(libc::SIGWINCH);
+
+/// The sets of signals of one thread.
+pub(crate) struct Signals {
+    own: u64,
+    shared: u64,
+    blocked: u64,
+    ignored: u64,
+    pub(crate) caught: u64,
+}
+
+impl Signals {
+    pub(crate) fn of(thread: Tracee) -> Self {
+        let status = thread.proc("status");
+        let set = |name| {
+            let digits = status.lines().find_map(|line| line.strip_prefix(name));
+            digits.map_or(0, |it| u64::from_str_radix(it.trim(), 16).unwrap_or(0))
+        };
+        Signals {
+            own: set("SigPnd:"),
+            shared: set("ShdPnd:"),
+            blocked: set("SigBlk:"),
+            ignored: set("SigIgn:"),
+            caught: set("SigCgt:"),
+        }
+    }
+
+    pub(crate) fn pending(&self) -> u64 {
+        self.own | self.shared
+    }
+
+    /// The pending signals that end this wait. A traced process is also sent those that it ignores.
+    pub(crate) fn interrupting(&self, thread: Tracee, wait: &Wait) -> u64 {
+        let blocked = match (wait.on_signal, &wait.cause) {
+            (_, Cause::Vfork(_)) => u64::MAX,
+            (OnSignal::FailUnderMask(mask), _) => thread.words(mask).map_or(0, |[mask]| mask),
+            _ => self.blocked,
+        };
+        self.pending() & !blocked & !self.ignored & (self.caught | !HARMLESS)
+    }
+}
+
+impl Machine {
+    /// A signal has been sent to the process or to one of its threads.
+    ///
+    /// Whichever thread runs next would take a signal of the process. Linux prefers the first
+    /// thread, and Python depends on that, so the chosen thread is due at once.
+    pub(crate) fn signalled(&mut self, process: Tracee) {
+        let (mut taken, mut pending) = (0, 0);
+        for (number, thread) in self.threads.iter_mut().filter(|it| it.1.process == process) {
+            let signals = Signals::of(*number);
+            pending |= signals.pending();
+            let takes = match &thread.wait {
+                Some(wait) => match wait.cause {
+                    Cause::Signals(set) => signals.pending() & set,
+                    _ => 0,
+                }
+                .max(signals.interrupting(*number, wait)),
+                None => signals.interrupting(*number, &Wait::on(Cause::Time)),
+            };
+            if takes & (signals.own | !taken) != 0 {
+                taken |= takes & signals.shared;
+                thread.due = thread.due.min(self.moment);
+            }
+        }
+        if let Some(process) = self.processes.get_mut(&process) {
+            process.is_signalled = pending != 0;
+        }
+    }
+
+    /// Whether a signal keeps the thread from beginning this wait.
+    pub(crate) fn is_interrupted(&mut self, thread: Tracee, process: Tracee, wait: &Wait) -> bool {
+        if !self.process(process).is_ok_and(|it| it.is_signalled) {
+            return false;
+        }
+        if Signals::of(thread).interrupting(thread, wait) != 0 {
+            return true;
+        }
+        self.signalled(process);
+        false
+    }
+}

@@ -1,0 +1,105 @@
+//! What the supervisor knows of a thread and of a process.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::os::fd::OwnedFd;
+
+use rustix::io::{Errno, Result};
+use rustix::process::{Pid, PidfdFlags, pidfd_open};
+
+use super::call::{Call, Wait};
+use crate::clocks::day::Day;
+use crate::kernel::tracee::Tracee;
+use crate::scheduler::Place;
+
+/// A thread. Unless it is the one that runs, it stands in a ptrace stop.
+pub(crate) struct Thread {
+    pub(crate) process: Tracee,
+    pub(crate) place: Place,
+    /// When it goes on, unless it is woken earlier.
+    pub(crate) due: u64,
+    /// The call that it stands before; none if it only has to be resumed.
+    pub(crate) call: Option<Box<Call>>,
+    pub(crate) wait: Option<Wait>,
+    /// Whether its process has received `SIGSTOP`.
+    pub(crate) is_stopped: bool,
+    /// How many threads and processes it has made.
+    pub(crate) births: u64,
+    /// The futex that tells others of its end.
+    pub(crate) exit_futex: u64,
+    /// How often in a row it has yielded.
+    pub(crate) yields: u32,
+    /// Whether its last turn was ended by its processor time.
+    pub(crate) spins: bool,
+}
+
+impl Thread {
+    pub(crate) fn new(process: Tracee, place: Place, due: u64) -> Self {
+        Thread {
+            process,
+            place,
+            due,
+            call: None,
+            wait: None,
+            is_stopped: false,
+            births: 0,
+            exit_futex: 0,
+            yields: 0,
+            spins: false,
+        }
+    }
+}
+
+pub(crate) struct Process {
+    pub(crate) handle: OwnedFd,
+    pub(crate) day: Day,
+    /// Whether a signal may be pending.
+    pub(crate) is_signalled: bool,
+    /// Its descriptors of files from outside the box, which cannot change.
+    pub(crate) unchanging: BTreeSet<i32>,
+    pub(crate) timers: BTreeMap<Bell, Timer>,
+}
+
+impl Process {
+    pub(crate) fn new(process: Tracee) -> Result<Self> {
+        let process = Pid::from_raw(process.0).ok_or(Errno::SRCH)?;
+        Ok(Process {
+            handle: pidfd_open(process, PidfdFlags::empty())?,
+            day: Day::default(),
+            is_signalled: false,
+            unchanging: BTreeSet::new(),
+            timers: BTreeMap::new(),
+        })
+    }
+
+    /// Forgets descriptors that are being closed.
+    pub(crate) fn close(&mut self, numbers: &std::ops::RangeInclusive<i32>) {
+        self.unchanging.retain(|number| !numbers.contains(number));
+        let is_closed = |bell: &Bell| matches!(bell, Bell::Descriptor(it) if numbers.contains(it));
+        self.timers.retain(|bell, _| !is_closed(bell));
+    }
+}
+
+/// How a timer tells that it has expired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Bell {
+    /// By `SIGALRM`.
+    Alarm,
+    /// This descriptor becomes readable.
+    Descriptor(i32),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Timer {
+    pub(crate) clock: i32,
+    pub(crate) due: u64,
+    /// 0 if it expires once.
+    pub(crate) every: u64,
+}
+
+/// A thread as a person can find it: `thread 31 (worker) of "python3 server.py n1"`.
+pub(crate) fn describe(thread: Tracee) -> String {
+    let name = thread.proc(&format!("task/{}/comm", thread.0));
+    let command = thread.proc("cmdline").replace('\0', " ");
+    let command: String = command.trim_end().chars().take(100).collect();
+    format!("thread {} ({}) of {command:?}", thread.0, name.trim_end())
+}

@@ -1,0 +1,75 @@
+//! Prepares a program that has just been loaded, before its first instruction.
+
+use rustix::io::{Errno, Result};
+
+use crate::kernel::page::ADDRESS;
+use crate::kernel::register;
+use crate::kernel::tracee::{Stop, Tracee};
+use crate::machine::Machine;
+use crate::machine::call::pass;
+
+/// The instruction `syscall`.
+const SYSCALL: u64 = 0x050f;
+/// From `linux/shm.h`.
+const SHM_EXEC: u64 = 0o100_000;
+
+/// Gives the process the box's clock and its first random bytes.
+pub(crate) fn prepare(machine: &mut Machine, process: Tracee) -> Result<()> {
+    // To the end of `execve`: before that, the kernel still changes the registers.
+    let mut postponed = Vec::new();
+    step(machine, process, &mut postponed)?;
+    let start = process.registers()?;
+    let [code] = process.words(start.rip)?;
+    process.poke(start.rip, SYSCALL)?;
+    let mut attach = start;
+    attach.rax = register(libc::SYS_shmat);
+    pass(
+        &mut attach,
+        &[register(machine.clock.page.id), ADDRESS, SHM_EXEC],
+    );
+    process.set_registers(&attach)?;
+    step(machine, process, &mut postponed)?;
+    step(machine, process, &mut postponed)?;
+    if process.registers()?.rax != ADDRESS {
+        return Err(Errno::NOEXEC);
+    }
+    process.poke(start.rip, code)?;
+    process.set_registers(&start)?;
+    rewrite_auxiliary_vector(machine, process, start.rsp)?;
+    postponed
+        .into_iter()
+        .try_for_each(|signal| process.kill(signal))
+}
+
+/// Lets the process go to the next entry or exit of a call. Signals on the way are for the program.
+fn step(machine: &mut Machine, process: Tracee, postponed: &mut Vec<i32>) -> Result<()> {
+    loop {
+        process.step()?;
+        match machine.await_stop(process) {
+            Stop::Step => return Ok(()),
+            Stop::Gone(_) => return Err(Errno::SRCH),
+            Stop::Signal(libc::SIGSEGV | libc::SIGILL) => return Err(Errno::NOEXEC),
+            Stop::Signal(signal) => postponed.push(signal),
+            _ => {}
+        }
+    }
+}
+
+/// The stack holds the number of arguments, two lists that end with null, and then the vector.
+fn rewrite_auxiliary_vector(machine: &mut Machine, process: Tracee, stack: u64) -> Result<()> {
+    let [arguments] = process.words(stack)?;
+    let mut at = stack + 8 * (arguments + 2);
+    while process.words(at)? != [0] {
+        at += 8;
+    }
+    at += 8;
+    loop {
+        match process.words(at)? {
+            [libc::AT_NULL, _] => return Ok(()),
+            [libc::AT_SYSINFO_EHDR, _] => process.put(at + 8, &[ADDRESS])?,
+            [libc::AT_RANDOM, bytes] => process.write(bytes, &machine.random(process, 16)?)?,
+            _ => {}
+        }
+        at += 16;
+    }
+}

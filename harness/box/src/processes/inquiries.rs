@@ -1,0 +1,107 @@
+//! What programs ask about the time, chance and the machine. Every box gives the same answers.
+
+use rustix::io::{Errno, Result};
+
+use super::children::{USAGE, family};
+use crate::clocks::day::Day;
+use crate::clocks::{MICROSECOND, MILLISECOND, SECOND, START, span_words};
+use crate::kernel::size;
+use crate::kernel::tracee::Tracee;
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::walls::facts::{HOST, MEMORY_BYTES, PROCESSORS, RELEASE};
+
+/// The unit of `times`.
+const TICK: u64 = 10 * MILLISECOND;
+/// `getrandom` may return less than was asked for.
+const RANDOM_BYTES_MAX: usize = 1 << 20;
+
+/// The calls that tell the time, for programs that pass the vDSO by.
+pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
+    let (day, now) = (machine.process(call.process)?.day, machine.clock.read());
+    let of_day = day.reading(libc::CLOCK_REALTIME, now);
+    let [first, second, ..] = call.args;
+    let put = |address, words: &[u64], result: u64| {
+        call.thread.put(address, words)?;
+        Ok(Reply::Value(result.cast_signed()))
+    };
+    match call.number {
+        libc::SYS_clock_gettime => put(second, &span_words(day.reading(call.int(0), now), 1), 0),
+        libc::SYS_clock_getres => put(second, &[0, 1], 0),
+        libc::SYS_gettimeofday => put(first, &span_words(of_day, MICROSECOND), 0),
+        libc::SYS_times => put(first, &[(now - START) / TICK, 0, 0, 0], now / TICK),
+        libc::SYS_getrusage => {
+            let mut usage = USAGE;
+            usage[..2].copy_from_slice(&span_words(now - START, MICROSECOND));
+            put(second, &usage, 0)
+        }
+        _ => put(first, &[of_day / SECOND], of_day / SECOND),
+    }
+}
+
+/// Answers `rdtsc` or `rdtscp`, if that is what the thread has faulted on.
+pub(crate) fn count_cycles(machine: &Machine, thread: Tracee) -> Result<bool> {
+    let mut registers = thread.registers()?;
+    match thread.read(registers.rip, 3).as_deref() {
+        Ok([0x0f, 0x31, _]) => registers.rip += 2,
+        Ok([0x0f, 0x01, 0xf9]) => (registers.rip, registers.rcx) = (registers.rip + 3, 0),
+        _ => return Ok(false),
+    }
+    let cycles = machine.clock.read();
+    (registers.rax, registers.rdx) = (cycles & 0xffff_ffff, cycles >> 32);
+    thread.set_registers(&registers).map(|()| true)
+}
+
+/// The harness asks to skew the time of day of a node.
+pub(crate) fn skew(machine: &mut Machine, call: &Call) -> Answer {
+    let day = Day {
+        jump_ms: call.args[1].cast_signed(),
+        drift_ppm: call.args[2].cast_signed(),
+        since: machine.clock.now(),
+    };
+    let family = family(machine, Tracee(call.int(0)));
+    for member in &family {
+        machine.process(*member)?.day = day;
+    }
+    match family.len() {
+        0 => Err(Errno::SRCH),
+        count => Reply::count(count),
+    }
+}
+
+pub(crate) fn getrandom(machine: &mut Machine, call: &Call) -> Answer {
+    let bytes = machine.random(call.thread, size(call.args[1]).min(RANDOM_BYTES_MAX))?;
+    call.thread.write(call.args[0], &bytes)?;
+    Reply::count(bytes.len())
+}
+
+pub(crate) fn uname(call: &Call) -> Answer {
+    let fields = ["Linux", HOST, RELEASE, "#1", "x86_64", "(none)"];
+    let padded = fields.map(|field| format!("{field:\0<65}")).concat();
+    call.thread
+        .write(call.args[0], padded.as_bytes())
+        .and(Reply::DONE)
+}
+
+pub(crate) fn sysinfo(machine: &Machine, call: &Call) -> Answer {
+    // The uptime, three loads, all and free memory; at the end one process and the unit, a byte.
+    let (uptime, memory) = (machine.clock.now() / SECOND, MEMORY_BYTES);
+    let info = [uptime, 0, 0, 0, memory, memory, 0, 0, 0, 0, 1, 0, 0, 1];
+    call.thread.put(call.args[0], &info).and(Reply::DONE)
+}
+
+pub(crate) fn sched_getaffinity(call: &Call) -> Answer {
+    if call.int(1) < 8 {
+        return Err(Errno::INVAL);
+    }
+    call.thread
+        .put(call.args[2], &[(1 << PROCESSORS) - 1])
+        .and(Reply::count(8))
+}
+
+pub(crate) fn getcpu(call: &Call) -> Answer {
+    let mut asked = call.args[..2].iter().filter(|address| **address != 0);
+    asked
+        .try_for_each(|address| call.thread.write(*address, &[0; 4]))
+        .and(Reply::DONE)
+}

@@ -1,0 +1,80 @@
+//! Sending signals. A stop is only noted: a stopped process is one that the scheduler passes over.
+
+use libc::{SIGCONT, SIGKILL, SIGSTOP};
+use rustix::io::Result;
+
+use super::children::group_of;
+use crate::kernel::tracee::Tracee;
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::descriptor::process_of;
+use crate::machine::signals::{Signals, set_of};
+
+/// `kill` and the other calls that send a signal.
+pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
+    let signal = match call.number {
+        libc::SYS_tgkill | libc::SYS_rt_tgsigqueueinfo => call.int(2),
+        _ => call.int(1),
+    };
+    let receivers = receivers(machine, call)?;
+    if receivers.is_empty() || signal == 0 {
+        return Ok(Reply::Kernel);
+    }
+    if !matches!(signal, SIGKILL | SIGSTOP | SIGCONT) {
+        machine.execute(call)?;
+    }
+    for process in receivers {
+        match signal {
+            // One after the other, so that their sockets close in order.
+            SIGKILL if process.kill(SIGKILL).is_ok() => machine.bury(),
+            SIGKILL => {}
+            SIGSTOP => stop(machine, process, true),
+            SIGCONT => go_on(machine, process),
+            _ => machine.signalled(process),
+        }
+    }
+    Reply::DONE
+}
+
+fn stop(machine: &mut Machine, process: Tracee, is_stopped: bool) {
+    for thread in machine
+        .threads
+        .values_mut()
+        .filter(|it| it.process == process)
+    {
+        thread.is_stopped = is_stopped;
+        // What fell due during a pause happens after it, in an order of its own.
+        if thread.due <= machine.moment {
+            thread.due = machine.scheduler.due(thread.place, machine.moment);
+        }
+    }
+}
+
+fn go_on(machine: &mut Machine, process: Tracee) {
+    stop(machine, process, false);
+    if Signals::of(process).caught & set_of(SIGCONT) != 0 && process.kill(SIGCONT).is_ok() {
+        machine.signalled(process);
+    }
+}
+
+/// The processes that get the signal and still run.
+fn receivers(machine: &mut Machine, call: &Call) -> Result<Vec<Tracee>> {
+    let target = match call.number {
+        libc::SYS_pidfd_send_signal => process_of(&machine.copy(call, call.int(0))?),
+        libc::SYS_kill => Some(call.int(0)),
+        _ => Some(call.int(0)).filter(|target| *target > 0),
+    };
+    let all = machine.processes.keys().copied();
+    let members = |group| all.clone().filter(|it| group_of(*it) == group).collect();
+    Ok(match target {
+        None => Vec::new(),
+        Some(-1) => all.filter(|it| *it != call.process).collect(),
+        Some(0) => members(group_of(call.process)),
+        Some(group @ ..0) => members(Some(group.saturating_neg())),
+        Some(one) => {
+            let owner = machine.threads.get(&Tracee(one)).map(|it| it.process);
+            all.filter(|it| *it == owner.unwrap_or(Tracee(one)))
+                .collect()
+        }
+    })
+}

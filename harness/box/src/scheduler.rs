@@ -1,0 +1,118 @@
+//! Decides how long each call is delayed, and so the order of threads.
+//!
+//! Every thread has a time of its own at which it is due, and the earliest runs next. A delay
+//! depends only on the seed, the interleaving, the thread's place and its moment. So one call less
+//! in one thread leaves the others as they were, until they hear from it.
+//!
+//! The width of a race is unknown, so delays have no typical length: one that is twice as long is
+//! half as likely. Each length thus takes the same share of a thread's time.
+
+use testimony_engine::Nanos;
+use testimony_engine::{Chance, Moments};
+
+use crate::clocks::{MICROSECOND, MILLISECOND};
+
+/// How often a delay can double.
+const DOUBLINGS: u32 = 12;
+/// A shorter delay after a call is not worth the second stop that it needs.
+const HOLD_MIN: u64 = 100 * MICROSECOND;
+/// What making data durable takes, from a fast disk to an ordinary one.
+const SYNC: (u64, u64) = (200 * MICROSECOND, 2 * MILLISECOND);
+
+/// Names a thread by its descent. Its number would change with every other thread that is made.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Place {
+    pub(crate) key: u64,
+    /// Whether it is never held for long: a harness that lags would test less.
+    pub(crate) is_calm: bool,
+}
+
+impl Place {
+    /// The place of the thread that this one makes after `earlier` others.
+    pub(crate) fn child(self, earlier: u64, is_calm: bool) -> Place {
+        let key = xxhash_rust::xxh64::xxh64(&earlier.to_le_bytes(), self.key);
+        Place { key, is_calm }
+    }
+}
+
+/// The delays of one run.
+pub(crate) struct Scheduler {
+    before: Moments,
+    after: Moments,
+    syncs: Moments,
+    /// Half of the delays are shorter than this. It differs between interleavings.
+    unit: u64,
+}
+
+impl Scheduler {
+    pub(crate) fn new(seed: u64, interleaving: u64) -> Self {
+        let name = |what| format!("{what} of interleaving {interleaving}");
+        Scheduler {
+            before: Moments::new(seed, &name("delays")),
+            after: Moments::new(seed, &name("holds")),
+            syncs: Moments::new(seed, &name("syncs")),
+            unit: (2 * MICROSECOND) << Chance::new(seed, &name("unit")).below(3),
+        }
+    }
+
+    /// When a thread goes on that has reached a call, or was woken, at `moment`.
+    pub(crate) fn due(&self, place: Place, moment: u64) -> u64 {
+        moment.saturating_add(self.delay(self.before, place, moment))
+    }
+
+    /// When a thread goes on whose call was carried out at `moment`, unless at once.
+    pub(crate) fn hold(&self, place: Place, moment: u64) -> Option<u64> {
+        let delay = self.delay(self.after, place, moment);
+        (delay >= HOLD_MIN).then_some(moment + delay)
+    }
+
+    /// How long a sync takes.
+    pub(crate) fn sync(&self, place: Place, moment: u64) -> u64 {
+        self.syncs
+            .at(place.key, Nanos(moment))
+            .between(SYNC.0, SYNC.1)
+    }
+
+    fn delay(&self, moments: Moments, place: Place, moment: u64) -> u64 {
+        let mut chance = moments.at(place.key, Nanos(moment));
+        let longest = match place.is_calm {
+            true => 2 * MICROSECOND,
+            false => self.unit << chance.below(u64::MAX).trailing_zeros().min(DOUBLINGS),
+        };
+        chance.between(MICROSECOND, longest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn delays(scheduler: &Scheduler, is_calm: bool) -> Vec<u64> {
+        let place = Place::default().child(3, is_calm);
+        (0..100_000)
+            .map(|at| scheduler.due(place, at) - at)
+            .collect()
+    }
+
+    #[test]
+    fn a_delay_depends_on_place_and_moment_and_not_on_earlier_calls() {
+        let (busy, idle) = (Scheduler::new(1, 2), Scheduler::new(1, 2));
+        let all = delays(&busy, false);
+        let place = Place::default().child(3, false);
+        assert_eq!(idle.due(place, 77_777) - 77_777, all[77_777]);
+        assert_ne!(delays(&Scheduler::new(1, 3), false), all);
+        assert_ne!(delays(&Scheduler::new(2, 2), false), all);
+    }
+
+    #[test]
+    fn delays_reach_milliseconds_and_cost_microseconds() {
+        for interleaving in 0..6 {
+            let scheduler = Scheduler::new(1, interleaving);
+            let all = delays(&scheduler, false);
+            assert!(all.iter().any(|delay| *delay > 4 * MILLISECOND));
+            assert!(all.iter().sum::<u64>() / 100_000 < 40 * MICROSECOND);
+            let calm = delays(&scheduler, true);
+            assert!(calm.iter().all(|delay| *delay <= 2 * MICROSECOND));
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The loop of the box: the thread that is due first takes a turn, until the command has ended.
+
+mod calls;
+mod turn;
+mod watchdog;
+
+use std::io;
+use std::sync::Arc;
+
+use crate::clocks::{Clock, NEVER};
+use crate::files::Files;
+use crate::machine::Machine;
+use crate::machine::thread::describe;
+use crate::network::Network;
+use crate::terms::{Ending, Note, Order};
+use crate::waiting::{self, timers};
+use crate::{names, walls};
+use watchdog::Watchdog;
+
+/// So many threads are named where all wait for ever.
+const NAMED_MAX: usize = 5;
+
+/// Process 1 of the box.
+struct Supervisor {
+    machine: Machine,
+    files: Files,
+    network: Network,
+    watchdog: Arc<Watchdog>,
+}
+
+/// Reads the order, carries it out, and sends the account.
+pub(crate) fn serve() -> io::Result<()> {
+    let order: Order = serde_json::from_slice(&first_line()?)?;
+    if !walls::enter(&order)? {
+        return Ok(());
+    }
+    let clock = Clock::new()?;
+    let first = walls::first::start(&order, calls::FREE)?;
+    let mut supervisor = Supervisor {
+        machine: Machine::new(&order, clock, first)?,
+        files: Files::new(&order),
+        network: Network::default(),
+        watchdog: Watchdog::start(order.patience)?,
+    };
+    let ending = supervisor.run()?;
+    supervisor.watchdog.rest();
+    walls::mounts::put_away(&order)?;
+    let Machine { journal, clock, .. } = supervisor.machine;
+    Note::Ended(journal.close(ending, clock.elapsed())).send();
+    Ok(())
+}
+
+/// Byte by byte: what follows the line is for the watchdog.
+fn first_line() -> io::Result<Vec<u8>> {
+    let (mut line, mut byte) = (Vec::new(), [0]);
+    while rustix::io::read(io::stdin(), &mut byte)? == 1 && byte != *b"\n" {
+        line.extend(byte);
+    }
+    Ok(line)
+}
+
+impl Supervisor {
+    fn run(&mut self) -> io::Result<Ending> {
+        loop {
+            if let Some(stall) = self.watchdog.stall() {
+                return Ok(Ending::Stalled(stall));
+            }
+            let (first, None) = self.machine.first else {
+                return Ok(Ending::Exited(self.machine.first.1.unwrap_or_default()));
+            };
+            if self.watchdog.is_interrupted() {
+                first.kill(libc::SIGINT)?;
+                self.machine.signalled(first);
+            }
+            let thread = self.machine.next().filter(|(due, _)| *due != NEVER);
+            let soonest = thread.map_or(NEVER, |(due, _)| due);
+            match (timers::next(&self.machine), thread) {
+                (Some((due, process, bell)), _) if due < soonest => {
+                    self.advance(due);
+                    timers::ring(&mut self.machine, process, bell)?;
+                }
+                (_, Some((due, thread))) => {
+                    self.advance(due);
+                    self.turn(thread)?;
+                }
+                (_, None) => return Ok(Ending::Stalled(self.deadlock())),
+            }
+            waiting::wake_the_ready(&mut self.machine)?;
+        }
+    }
+
+    fn advance(&mut self, to: u64) {
+        self.machine.moment = self.machine.moment.max(to);
+        self.machine.clock.advance(to);
+        self.watchdog.advance(self.machine.clock.elapsed());
+    }
+
+    fn deadlock(&self) -> String {
+        let calls = self
+            .machine
+            .threads
+            .values()
+            .filter_map(|it| it.call.as_ref());
+        let waits =
+            calls.map(|it| format!("{} in {}", describe(it.thread), names::of_call(it.number)));
+        let waits = Vec::from_iter(waits.take(NAMED_MAX)).join("; ");
+        format!("every thread waits for ever: {waits}")
+    }
+}

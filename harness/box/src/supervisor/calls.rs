@@ -1,0 +1,214 @@
+//! The table of system calls: which ones take virtual time, and which part of the box decides them.
+//! A call that stands nowhere in it is unknown.
+
+use libc::*;
+use rustix::io::Errno;
+
+use super::Supervisor;
+use crate::kernel::register;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::descriptor::Descriptor;
+use crate::processes::{children, inquiries, kills};
+use crate::terms::SKEW_CALL;
+use crate::waiting::{futex, locks, polls, sleeps, streams, timers};
+use crate::{files, names};
+
+/// These never block and give the same answer in every run, so they do not even stop.
+#[rustfmt::skip]
+pub(super) const FREE: &[i64] = &[
+    SYS_mmap, SYS_munmap, SYS_mprotect, SYS_mremap, SYS_madvise, SYS_brk, SYS_mincore,
+    SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_rt_sigreturn, SYS_rt_sigpending, SYS_sigaltstack,
+    SYS_getpid, SYS_gettid, SYS_getppid, SYS_getpgid, SYS_getpgrp, SYS_getsid, SYS_setpgid,
+    SYS_setsid, SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid, SYS_getresuid, SYS_getresgid,
+    SYS_setuid, SYS_setgid, SYS_setreuid, SYS_setregid, SYS_setresuid, SYS_setresgid,
+    SYS_setgroups, SYS_capget, SYS_capset, SYS_arch_prctl, SYS_prctl, SYS_set_robust_list,
+    SYS_getrlimit, SYS_setrlimit, SYS_prlimit64, SYS_umask, SYS_getcwd, SYS_chdir, SYS_fchdir,
+    SYS_lseek, SYS_dup, SYS_pipe, SYS_pipe2, SYS_socketpair, SYS_eventfd, SYS_eventfd2,
+    SYS_epoll_create, SYS_epoll_create1, SYS_epoll_ctl, SYS_memfd_create, SYS_pidfd_open,
+    SYS_ioctl, SYS_fadvise64, SYS_readahead, SYS_shmget, SYS_shmat, SYS_shmdt, SYS_shmctl,
+];
+
+/// The box is a kernel without these. Their callers know how to do without: by an older call, or
+/// by going on without the service.
+#[rustfmt::skip]
+const ABSENT: &[i64] = &[
+    SYS_clone3, SYS_statx, SYS_openat2, SYS_rseq, SYS_membarrier, SYS_copy_file_range,
+    SYS_get_mempolicy, SYS_set_mempolicy, SYS_mbind,
+];
+
+/// These only tune the machine, and succeed without doing so.
+#[rustfmt::skip]
+const IDLE: &[i64] = &[
+    SYS_sched_setaffinity, SYS_sched_setscheduler, SYS_sched_setparam, SYS_sched_getscheduler,
+    SYS_setpriority, SYS_ioprio_set, SYS_mlock, SYS_mlock2, SYS_mlockall, SYS_munlock,
+    SYS_munlockall, SYS_getgroups, SYS_sync, SYS_syncfs,
+];
+
+/// These ask what no other thread can change.
+#[rustfmt::skip]
+const TIMELESS: &[i64] = &[
+    SYS_uname, SYS_sysinfo, SYS_sched_getaffinity, SYS_getcpu, SYS_getpriority, SYS_clock_getres,
+    SYS_sched_getparam, SYS_sched_get_priority_max, SYS_sched_get_priority_min,
+    SYS_set_tid_address, SYS_statfs, SYS_fstatfs, SYS_getsockname, SYS_getpeername,
+    SYS_setsockopt, SYS_getsockopt, SYS_execve, SYS_execveat, SYS_socket,
+];
+
+/// These change the names in a folder.
+#[rustfmt::skip]
+const RENAMING: &[i64] = &[
+    SYS_rename, SYS_renameat, SYS_renameat2, SYS_unlink, SYS_unlinkat, SYS_mkdir, SYS_mkdirat,
+    SYS_rmdir, SYS_link, SYS_linkat, SYS_symlink, SYS_symlinkat, SYS_mknod, SYS_mknodat,
+];
+
+/// The kernel carries these out in their turn. None blocks.
+#[rustfmt::skip]
+const PLAIN: &[i64] = &[
+    SYS_clone, SYS_fork, SYS_vfork, SYS_execve, SYS_execveat, SYS_exit, SYS_exit_group,
+    SYS_shutdown, SYS_access, SYS_faccessat, SYS_faccessat2, SYS_readlink, SYS_readlinkat,
+    SYS_chmod, SYS_fchmod, SYS_fchmodat, SYS_chown, SYS_fchown, SYS_lchown, SYS_fchownat,
+    SYS_truncate, SYS_utime, SYS_utimes, SYS_utimensat, SYS_sched_get_priority_max,
+    SYS_sched_get_priority_min,
+];
+
+/// Extended attributes, which not every file system has.
+const ATTRIBUTES: std::ops::RangeInclusive<i64> = SYS_setxattr..=SYS_fremovexattr;
+
+impl Supervisor {
+    /// Whether the call takes no virtual time, and no other thread may run before it.
+    pub(super) fn is_timeless(&mut self, call: &Call) -> bool {
+        let process = self.machine.process(call.process);
+        match call.number {
+            SYS_read | SYS_pread64 | SYS_readv | SYS_fstat | SYS_getdents64 | SYS_close => {
+                process.is_ok_and(|it| it.unchanging.contains(&call.int(0)))
+            }
+            SYS_open | SYS_openat | SYS_stat | SYS_lstat | SYS_newfstatat | SYS_access
+            | SYS_faccessat | SYS_faccessat2 | SYS_readlink | SYS_readlinkat => {
+                self.files.only_looks(call)
+            }
+            SYS_fcntl => !matches!(call.int(1), F_SETLK | F_SETLKW | F_OFD_SETLK | F_OFD_SETLKW),
+            number => [TIMELESS, ABSENT, IDLE]
+                .iter()
+                .any(|it| it.contains(&number)),
+        }
+    }
+
+    pub(super) fn decide(&mut self, call: &mut Call) -> Answer {
+        let machine = &mut self.machine;
+        match call.number {
+            SYS_futex => futex::futex(machine, call),
+            SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => polls::epoll_wait(machine, call),
+            SYS_poll | SYS_ppoll => polls::poll(machine, call),
+            SYS_select | SYS_pselect6 => polls::select(machine, call),
+            SYS_nanosleep | SYS_clock_nanosleep => sleeps::sleep(machine, call),
+            SYS_sched_yield => sleeps::sched_yield(machine, call),
+            SYS_fsync | SYS_fdatasync | SYS_sync_file_range | SYS_msync => {
+                sleeps::sync(machine, call)
+            }
+            SYS_pause | SYS_rt_sigsuspend => sleeps::suspend(call),
+            SYS_rt_sigtimedwait => sleeps::rt_sigtimedwait(machine, call),
+            SYS_flock => locks::flock(machine, call),
+            SYS_fcntl => locks::fcntl(machine, call),
+            SYS_alarm => timers::alarm(machine, call),
+            SYS_getitimer | SYS_setitimer => timers::itimer(machine, call),
+            SYS_timerfd_create => timers::timerfd_create(machine, call),
+            SYS_timerfd_gettime | SYS_timerfd_settime => timers::timerfd(machine, call),
+            SYS_wait4 | SYS_waitid => children::wait(machine, call),
+            SYS_kill
+            | SYS_tkill
+            | SYS_tgkill
+            | SYS_pidfd_send_signal
+            | SYS_rt_sigqueueinfo
+            | SYS_rt_tgsigqueueinfo => kills::kill(machine, call),
+            SYS_open | SYS_openat | SYS_creat => self.files.open(machine, call),
+            SYS_stat | SYS_lstat | SYS_fstat | SYS_newfstatat => self.files.stat(machine, call),
+            SYS_statfs | SYS_fstatfs => files::statfs(machine, call),
+            SYS_getdents64 => self.files.getdents64(machine, call),
+            SYS_socket => self.network.socket(machine, call),
+            SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom
+            | SYS_recvmsg | SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_pwritev2
+            | SYS_sendto | SYS_sendmsg | SYS_sendfile | SYS_ftruncate | SYS_fallocate
+            | SYS_bind | SYS_listen | SYS_connect | SYS_accept | SYS_accept4 | SYS_getsockname
+            | SYS_getpeername | SYS_setsockopt | SYS_getsockopt => {
+                let descriptor = machine.descriptor(call, call.int(0))?;
+                self.decide_on(call, descriptor)
+            }
+            _ => self.decide_the_rest(call),
+        }
+    }
+
+    /// The calls whose first argument is a descriptor.
+    fn decide_on(&mut self, call: &mut Call, on: Descriptor) -> Answer {
+        let (machine, network) = (&mut self.machine, &mut self.network);
+        match call.number {
+            SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom
+            | SYS_recvmsg => {
+                network.check_reset(&on)?;
+                streams::read(machine, call, on)
+            }
+            SYS_bind => network.bind(call, &on),
+            SYS_listen => network.listen(&on),
+            SYS_connect => network.connect(machine, call, &on),
+            SYS_accept | SYS_accept4 => network.accept(machine, call, on),
+            SYS_getsockname | SYS_getpeername => network.name(call, &on),
+            SYS_setsockopt => network.setsockopt(call, &on),
+            SYS_getsockopt => network.getsockopt(call, &on),
+            writing => {
+                if !on.may_wait() {
+                    self.files.inodes.modify(&on.stat, machine.clock.now());
+                } else if matches!(writing, SYS_sendto | SYS_sendmsg) {
+                    network.prepare_send(&on)?;
+                }
+                match writing {
+                    SYS_ftruncate | SYS_fallocate => Ok(Reply::Kernel),
+                    SYS_sendfile => streams::sendfile(machine, call, on),
+                    _ => streams::write(machine, call, on),
+                }
+            }
+        }
+    }
+
+    fn decide_the_rest(&mut self, call: &Call) -> Answer {
+        let machine = &mut self.machine;
+        let mut close = |first, last| {
+            machine.process(call.process)?.close(&(first..=last));
+            Ok(Reply::Kernel)
+        };
+        match call.number {
+            SYS_close => close(call.int(0), call.int(0)),
+            SYS_dup2 | SYS_dup3 => close(call.int(1), call.int(1)),
+            SYS_close_range if call.args[2] & u64::from(CLOSE_RANGE_CLOEXEC) != 0 => {
+                Ok(Reply::Kernel)
+            }
+            SYS_close_range => close(call.int(0), call.int(1) & i32::MAX),
+            SYS_set_tid_address => {
+                machine.thread(call.thread)?.exit_futex = call.args[0];
+                Ok(Reply::Kernel)
+            }
+            SYS_clock_gettime | SYS_clock_getres | SYS_gettimeofday | SYS_time | SYS_times
+            | SYS_getrusage => inquiries::time(machine, call),
+            SYS_getrandom => inquiries::getrandom(machine, call),
+            SYS_uname => inquiries::uname(call),
+            SYS_sysinfo => inquiries::sysinfo(machine, call),
+            SYS_sched_getaffinity => inquiries::sched_getaffinity(call),
+            SYS_sched_getparam => call.thread.write(call.args[1], &[0; 4]).and(Reply::DONE),
+            SYS_getcpu => inquiries::getcpu(call),
+            SKEW_CALL => inquiries::skew(machine, call),
+            // The kernel's way to say "nice 0".
+            SYS_getpriority => Ok(Reply::Value(20)),
+            // As for a file that does not support it; Go and Rust then read and write.
+            SYS_splice => Err(Errno::INVAL),
+            SYS_clone if call.args[0] & register(CLONE_UNTRACED | CLONE_NEWPID) != 0 => Ok(
+                Reply::Unknown("clone out of the supervisor's sight".to_owned()),
+            ),
+            number if RENAMING.contains(&number) => {
+                self.files.inodes.renamed = machine.clock.now();
+                Ok(Reply::Kernel)
+            }
+            number if PLAIN.contains(&number) => Ok(Reply::Kernel),
+            number if IDLE.contains(&number) => Reply::DONE,
+            number if ABSENT.contains(&number) => Err(Errno::NOSYS),
+            number if ATTRIBUTES.contains(&number) => Err(Errno::NOTSUP),
+            number => Ok(Reply::Unknown(names::of_call(number))),
+        }
+    }
+}

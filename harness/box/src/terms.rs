@@ -1,0 +1,137 @@
+//! What the box is asked to do, and what it tells afterwards.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// Where things are inside the box, wherever they are outside.
+pub mod paths {
+    /// [`Order::program`](super::Order::program).
+    pub const PROGRAM: &str = "/box/testimony";
+    /// [`Order::folder`](super::Order::folder).
+    pub const FOLDER: &str = "/box/run";
+    /// The top of the [`Project`](super::Project).
+    pub const PROJECT: &str = "/box/work";
+    /// An empty home folder.
+    pub const HOME: &str = "/box/home";
+    /// In the folder: the standard output and error of the command.
+    pub const OUTPUT: &str = "harness.log";
+    /// In the folder: every call in order, if the order asks for a trace.
+    pub const TRACE: &str = "calls.log";
+}
+
+/// Set in the environment of the command.
+pub(crate) const INSIDE: &str = "TESTIMONY_BOX";
+
+/// The system call by which a program asks the supervisor to skew a clock. Linux has none near it.
+pub(crate) const SKEW_CALL: i64 = 0x7e57;
+
+/// What to run. Equal orders give equal runs, wherever their files and folders lie.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Order {
+    /// The first program and its arguments. The run ends with it, and it is never held for long.
+    pub command: Vec<String>,
+    /// Its whole environment.
+    pub environment: BTreeMap<String, String>,
+    /// Decides the random bytes that programs get.
+    pub seed: u64,
+    /// Decides, with the seed, the delays of calls and so the order of threads.
+    pub interleaving: u64,
+    /// The only folder whose changes outlive the box.
+    pub folder: PathBuf,
+    /// Folders below it that are kept in memory during the run, so that no file system shows.
+    pub in_memory: Vec<PathBuf>,
+    /// A program to show at [`paths::PROGRAM`].
+    pub program: Option<PathBuf>,
+    /// The files among which the command starts.
+    pub project: Option<Project>,
+    /// What the box's own `/tmp` must not hide of the machine's.
+    pub shown: Vec<PathBuf>,
+    /// How long virtual time may stand still.
+    pub patience: Duration,
+    /// Whether to write [`paths::TRACE`].
+    pub trace: bool,
+}
+
+impl Order {
+    /// Runs `command` with seed 0 and an empty environment.
+    pub fn new(command: Vec<String>, folder: PathBuf) -> Self {
+        Order {
+            command,
+            environment: BTreeMap::new(),
+            seed: 0,
+            interleaving: 0,
+            folder,
+            in_memory: Vec::new(),
+            program: None,
+            project: None,
+            shown: Vec::new(),
+            patience: Duration::from_secs(60),
+            trace: false,
+        }
+    }
+}
+
+/// A folder that is shown below [`paths::PROJECT`]. Programs may change it, but only in the box.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Project {
+    /// The folder on this machine.
+    pub source: PathBuf,
+    /// Where it is shown, relative to [`paths::PROJECT`].
+    pub place: PathBuf,
+    /// Where the command starts, relative to [`paths::PROJECT`].
+    pub start: PathBuf,
+}
+
+/// What happened in the box.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Account {
+    /// How it ended.
+    pub ending: Ending,
+    /// A hash of the order of threads, their calls, the times of these, and the bytes written.
+    pub digest: u64,
+    /// How much virtual time passed.
+    pub elapsed: Duration,
+    /// How many calls the scheduler ordered.
+    pub calls: u64,
+    /// The calls that the supervisor does not know, and answered with `ENOSYS`.
+    pub unknown_calls: BTreeSet<String>,
+    /// The threads that were interrupted by their processor time. Such a run is not repeatable.
+    pub preempted: BTreeSet<String>,
+    /// The programs, libraries and other files from outside that were read, by their paths inside.
+    pub files: BTreeSet<PathBuf>,
+}
+
+/// How a run in the box ended. It may gain variants.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Ending {
+    /// The command ended with this exit code; 128 and its number for a signal.
+    Exited(i32),
+    /// Virtual time could not go on. The text names the thread.
+    Stalled(String),
+}
+
+/// A line from the supervisor to its caller.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Note {
+    /// So much virtual time has passed.
+    Elapsed(Duration),
+    Ended(Account),
+    /// This machine cannot run the box, or the supervisor failed.
+    Refused(String),
+}
+
+impl Note {
+    /// Writes the line. A caller that is gone needs none.
+    pub(crate) fn send(&self) {
+        use std::io::Write;
+        if let Ok(line) = serde_json::to_string(self) {
+            let _ = writeln!(std::io::stdout(), "{line}");
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Futexes, as futex(2) describes them. The kernel never hears of one.
+
+use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME};
+use rustix::io::{Errno, Result};
+
+use crate::clocks::{NEVER, read_span};
+use crate::kernel::int;
+use crate::kernel::tracee::Tracee;
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Cause, FutexKey, OnSignal, Reply, Wait};
+
+const ANY: u32 = u32::MAX;
+
+pub(crate) fn futex(machine: &mut Machine, call: &mut Call) -> Answer {
+    let operation = call.int(1) & libc::FUTEX_CMD_MASK;
+    let bits = call.int(5).cast_unsigned();
+    let count = |index| usize::try_from(call.int(index)).unwrap_or(usize::MAX);
+    match operation {
+        libc::FUTEX_WAIT_BITSET | libc::FUTEX_WAKE_BITSET if bits == 0 => Err(Errno::INVAL),
+        libc::FUTEX_WAIT => wait(machine, call, ANY, false),
+        libc::FUTEX_WAIT_BITSET => wait(machine, call, bits, true),
+        libc::FUTEX_WAKE => Reply::count(wake(machine, &key(call, 0), ANY, count(2).max(1))),
+        libc::FUTEX_WAKE_BITSET => {
+            Reply::count(wake(machine, &key(call, 0), bits, count(2).max(1)))
+        }
+        libc::FUTEX_CMP_REQUEUE if call.thread.int(call.args[0])? != call.int(5) => {
+            Err(Errno::AGAIN)
+        }
+        libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
+            let woken = wake(machine, &key(call, 0), ANY, count(2));
+            Reply::count(woken + requeue(machine, &key(call, 0), &key(call, 4), count(3)))
+        }
+        libc::FUTEX_WAKE_OP => {
+            let second = match operate(call)? {
+                true => wake(machine, &key(call, 4), ANY, count(3)),
+                false => 0,
+            };
+            Reply::count(second + wake(machine, &key(call, 0), ANY, count(2)))
+        }
+        _ => Ok(Reply::Unknown(format!("futex operation {operation}"))),
+    }
+}
+
+/// A thread of the process has ended, and the kernel has cleared this word.
+pub(crate) fn tell_of_exit(machine: &mut Machine, process: Tracee, address: u64) {
+    wake(machine, &FutexKey::Private(process, address), ANY, 1);
+}
+
+fn wait(machine: &mut Machine, call: &mut Call, bits: u32, is_absolute: bool) -> Answer {
+    if call.progress > 0 {
+        return Reply::DONE;
+    }
+    let (now, day) = (machine.clock.now(), machine.process(call.process)?.day);
+    let until = call.deadline(|call| {
+        let clock = match call.int(1) & libc::FUTEX_CLOCK_REALTIME {
+            0 => CLOCK_MONOTONIC,
+            _ => CLOCK_REALTIME,
+        };
+        Ok(match call.args[3] {
+            0 => NEVER,
+            at if is_absolute => day.instant(clock, read_span(call.thread, at, 1)?, now),
+            at => now.saturating_add(read_span(call.thread, at, 1)?),
+        })
+    })?;
+    if call.has_waited && now >= until {
+        return Err(Errno::TIMEDOUT);
+    }
+    if call.thread.int(call.args[0])? != call.int(2) {
+        return Err(Errno::AGAIN);
+    }
+    let (key, since) = (key(call, 0), machine.moment);
+    let on_signal = match call.args[3] {
+        0 => OnSignal::Kernel,
+        _ => OnSignal::Fail,
+    };
+    Wait::until(Cause::Futex { key, bits, since }, until, on_signal)
+}
+
+/// The threads that wait on a futex, the longest first.
+fn waiters(machine: &Machine, wanted: &FutexKey, mask: u32, count: usize) -> Vec<Tracee> {
+    let waiting =
+        machine
+            .threads
+            .iter()
+            .filter_map(|(number, thread)| match &thread.wait.as_ref()?.cause {
+                Cause::Futex { key, bits, since } if key == wanted && bits & mask != 0 => {
+                    Some((*since, *number))
+                }
+                _ => None,
+            });
+    let waiting = std::collections::BTreeSet::from_iter(waiting);
+    waiting.into_iter().take(count).map(|it| it.1).collect()
+}
+
+fn wake(machine: &mut Machine, key: &FutexKey, bits: u32, count: usize) -> usize {
+    let woken = waiters(machine, key, bits, count);
+    for thread in &woken {
+        if let Some(call) = machine.thread(*thread).ok().and_then(|it| it.call.as_mut()) {
+            call.progress = 1;
+        }
+        machine.wake(*thread);
+    }
+    woken.len()
+}
+
+fn requeue(machine: &mut Machine, from: &FutexKey, to: &FutexKey, count: usize) -> usize {
+    let moved = waiters(machine, from, ANY, count);
+    for thread in &moved {
+        let wait = machine.thread(*thread).ok().and_then(|it| it.wait.as_mut());
+        if let Some(Cause::Futex { key, .. }) = wait.map(|wait| &mut wait.cause) {
+            key.clone_from(to);
+        }
+    }
+    moved.len()
+}
+
+/// Changes the second word of `FUTEX_WAKE_OP`. Whether its old value passes the comparison.
+fn operate(call: &Call) -> Result<bool> {
+    let (code, old) = (call.int(5), call.thread.int(call.args[4])?);
+    let (mut operand, compared) = (code << 8 >> 20, code << 20 >> 20);
+    if code < 0 {
+        operand = 1 << (operand & 31);
+    }
+    let new = match code >> 28 & 7 {
+        libc::FUTEX_OP_SET => operand,
+        libc::FUTEX_OP_ADD => old.wrapping_add(operand),
+        libc::FUTEX_OP_OR => old | operand,
+        libc::FUTEX_OP_ANDN => old & !operand,
+        libc::FUTEX_OP_XOR => old ^ operand,
+        _ => return Err(Errno::NOSYS),
+    };
+    call.thread.write(call.args[4], &new.to_ne_bytes())?;
+    match code >> 24 & 15 {
+        libc::FUTEX_OP_CMP_EQ => Ok(old == compared),
+        libc::FUTEX_OP_CMP_NE => Ok(old != compared),
+        libc::FUTEX_OP_CMP_LT => Ok(old < compared),
+        libc::FUTEX_OP_CMP_LE => Ok(old <= compared),
+        libc::FUTEX_OP_CMP_GT => Ok(old > compared),
+        libc::FUTEX_OP_CMP_GE => Ok(old >= compared),
+        _ => Err(Errno::NOSYS),
+    }
+}
+
+/// The futex at the address in an argument.
+fn key(call: &Call, index: usize) -> FutexKey {
+    let address = call.args[index];
+    let may_be_shared = int(call.args[1]) & libc::FUTEX_PRIVATE_FLAG == 0;
+    let shared = may_be_shared.then(|| shared_key(&call.thread.proc("maps"), address));
+    let private = FutexKey::Private(call.process, address);
+    shared.flatten().unwrap_or(private)
+}
+
+/// Processes may map one file at different addresses.
+fn shared_key(maps: &str, address: u64) -> Option<FutexKey> {
+    let hex = |digits| u64::from_str_radix(digits, 16).ok();
+    maps.lines().find_map(|line| {
+        let mut fields = line.split(' ');
+        let (start, end) = fields.next()?.split_once('-')?;
+        let (start, end) = (hex(start)?, hex(end)?);
+        ((start..end).contains(&address) && fields.next()?.ends_with('s')).then_some(())?;
+        let offset = hex(fields.next()?)? + address - start;
+        let file = format!("{} {}", fields.next()?, fields.next()?);
+        Some(FutexKey::Shared(file, offset))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shared_futex_is_the_same_wherever_it_is_mapped() {
+        let one = "1000-3000 rw-s 00000000 00:01 77 /dev/zero\n3000-4000 rw-p 00000000 00:00 0";
+        let other = "9000-a000 rw-s 00001000 00:01 77 /dev/zero";
+        assert!(shared_key(one, 0x2010).is_some());
+        assert_eq!(shared_key(one, 0x2010), shared_key(other, 0x9010));
+        assert_eq!(shared_key(one, 0x3010), None);
+    }
+}

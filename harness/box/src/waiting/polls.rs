@@ -1,0 +1,171 @@
+//! `epoll_wait`, `poll` and `select`, answered from copies of the descriptors.
+
+use std::os::fd::OwnedFd;
+
+use libc::{SYS_epoll_pwait2, SYS_epoll_wait, SYS_poll, SYS_select};
+use rustix::buffer::spare_capacity;
+use rustix::event::{PollFd, PollFlags, Timespec, epoll};
+use rustix::io::{Errno, Result};
+
+use crate::clocks::{MICROSECOND, MILLISECOND, NEVER, read_span, span_words};
+use crate::kernel::size;
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
+use crate::machine::descriptor::look_at;
+
+/// More than a process in the box can have open.
+const DESCRIPTORS_MAX: usize = 4096;
+
+type Watched = Vec<(OwnedFd, PollFlags)>;
+
+pub(crate) fn epoll_wait(machine: &mut Machine, call: &mut Call) -> Answer {
+    let room = usize::try_from(call.int(2)).ok().filter(|room| *room > 0);
+    let room = room.ok_or(Errno::INVAL)?.min(DESCRIPTORS_MAX);
+    let until = match call.number {
+        SYS_epoll_pwait2 => after_span(machine, call, 3, 1)?,
+        _ => after_milliseconds(machine, call, 3)?,
+    };
+    let file = machine.copy(call, call.int(0))?;
+    let mut events = Vec::with_capacity(room);
+    epoll::wait(
+        &file,
+        spare_capacity(&mut events),
+        Some(&Timespec::default()),
+    )?;
+    if events.is_empty() && machine.clock.now() < until {
+        let mask = if call.number == SYS_epoll_wait {
+            0
+        } else {
+            call.args[4]
+        };
+        return wait(vec![(file, PollFlags::IN)], until, mask);
+    }
+    let mut bytes = Vec::with_capacity(12 * events.len());
+    for epoll::Event { flags, data } in events.iter().copied() {
+        bytes.extend(flags.bits().to_ne_bytes());
+        bytes.extend(data.u64().to_ne_bytes());
+    }
+    call.thread.write(call.args[1], &bytes)?;
+    Reply::count(events.len())
+}
+
+/// `poll` and `ppoll`.
+pub(crate) fn poll(machine: &mut Machine, call: &mut Call) -> Answer {
+    let count = Some(size(call.args[1])).filter(|count| *count <= DESCRIPTORS_MAX);
+    let mut bytes = call
+        .thread
+        .read(call.args[0], 8 * count.ok_or(Errno::INVAL)?)?;
+    let (until, mask) = match call.number {
+        SYS_poll => (after_milliseconds(machine, call, 2)?, 0),
+        _ => (after_span(machine, call, 2, 1)?, call.args[3]),
+    };
+    // `struct pollfd`: the descriptor, the events asked for, the events found.
+    let entries = bytes.as_chunks_mut::<8>().0;
+    let (mut watched, mut places) = (Vec::new(), Vec::new());
+    for (place, [a, b, c, d, e, f, found @ ..]) in entries.iter_mut().enumerate() {
+        let number = i32::from_ne_bytes([*a, *b, *c, *d]);
+        *found = [0; 2];
+        match machine.copy(call, number) {
+            Ok(file) => {
+                watched.push((
+                    file,
+                    PollFlags::from_bits_retain(u16::from_ne_bytes([*e, *f])),
+                ));
+                places.push(place);
+            }
+            Err(_) if number < 0 => {}
+            Err(_) => *found = PollFlags::NVAL.bits().to_ne_bytes(),
+        }
+    }
+    for (place, found) in places.into_iter().zip(events(&watched)?) {
+        entries[place][6..].copy_from_slice(&found.bits().to_ne_bytes());
+    }
+    let ready = entries.iter().filter(|entry| entry[6..] != [0, 0]).count();
+    if ready == 0 && machine.clock.now() < until {
+        return wait(watched, until, mask);
+    }
+    call.thread.write(call.args[0], &bytes)?;
+    Reply::count(ready)
+}
+
+/// `select` and `pselect6`.
+pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
+    let count = usize::try_from(call.int(0)).map_err(|_| Errno::INVAL)?;
+    let count = count.min(DESCRIPTORS_MAX);
+    let (unit, mask) = match (call.number, call.args[5]) {
+        (SYS_select, _) => (MICROSECOND, 0),
+        (_, 0) => (1, 0),
+        (_, pair) => (1, call.thread.words::<1>(pair)?[0]),
+    };
+    let until = after_span(machine, call, 4, unit)?;
+    // What each of the three sets asks for, and what else counts as that; see fs/select.c.
+    let kinds = [
+        (PollFlags::IN, PollFlags::HUP | PollFlags::ERR),
+        (PollFlags::OUT, PollFlags::ERR),
+        (PollFlags::PRI, PollFlags::empty()),
+    ];
+    let (mut watched, mut answers, mut ready) = (Vec::new(), Vec::new(), 0);
+    for (address, (asked, besides)) in call.args[1..4].iter().zip(kinds).filter(|it| *it.0 != 0) {
+        let mut set = call.thread.read(*address, count.div_ceil(8))?;
+        for number in 0..count {
+            let (byte, bit) = (&mut set[number / 8], 1 << (number % 8));
+            if *byte & bit == 0 {
+                continue;
+            }
+            let one = vec![(
+                machine.copy(call, crate::kernel::int(number as u64))?,
+                asked,
+            )];
+            match events(&one)?[0] {
+                found if found.intersects(asked | besides) => ready += 1,
+                found => {
+                    *byte &= !bit;
+                    // A hang-up that does not count would end the wait again and again.
+                    watched.extend(one.into_iter().filter(|_| found.is_empty()));
+                }
+            }
+        }
+        answers.push((*address, set));
+    }
+    let left = until.saturating_sub(machine.clock.now());
+    call.thread.put(call.args[4], &span_words(left, unit))?;
+    if ready == 0 && left > 0 {
+        return wait(watched, until, mask);
+    }
+    for (address, set) in answers {
+        call.thread.write(address, &set)?;
+    }
+    Reply::count(ready)
+}
+
+fn events(watched: &Watched) -> Result<Vec<PollFlags>> {
+    let mut all = Vec::from_iter(watched.iter().map(|it| PollFd::new(&it.0, it.1)));
+    look_at(&mut all)?;
+    Ok(all.iter().map(PollFd::revents).collect())
+}
+
+fn wait(watched: Watched, until: u64, mask: u64) -> Answer {
+    let on_signal = match mask {
+        0 => OnSignal::Fail,
+        mask => OnSignal::FailUnderMask(mask),
+    };
+    Wait::until(Cause::Descriptors(watched), until, on_signal)
+}
+
+fn after_milliseconds(machine: &Machine, call: &mut Call, index: usize) -> Result<u64> {
+    let after = |span: u64| machine.clock.now() + span * MILLISECOND;
+    call.deadline(|call| Ok(u64::try_from(call.int(index)).map_or(NEVER, after)))
+}
+
+/// The deadline of a call whose argument points to a span, or is null.
+pub(super) fn after_span(
+    machine: &Machine,
+    call: &mut Call,
+    index: usize,
+    unit: u64,
+) -> Result<u64> {
+    call.deadline(|call| match call.args[index] {
+        0 => Ok(NEVER),
+        at => Ok(read_span(call.thread, at, unit)?.saturating_add(machine.clock.now())),
+    })
+}

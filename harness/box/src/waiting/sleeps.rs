@@ -1,0 +1,84 @@
+//! Calls that wait for time to pass or for a signal.
+
+use rustix::io::Errno;
+
+use super::polls::after_span;
+use crate::clocks::{MICROSECOND, NEVER, read_span};
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
+use crate::machine::signals::Signals;
+
+/// Any sleep may take longer than asked. Go's watchdog thread naps for 20 µs, which would be a
+/// third of all calls.
+const SLEEP_MIN: u64 = 500 * MICROSECOND;
+
+/// `nanosleep` and `clock_nanosleep`.
+pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
+    let (is_absolute, span, rest) = match call.number {
+        libc::SYS_nanosleep => (false, call.args[0], call.args[1]),
+        _ => (
+            call.int(1) & libc::TIMER_ABSTIME != 0,
+            call.args[2],
+            call.args[3],
+        ),
+    };
+    let (now, day) = (machine.clock.now(), machine.process(call.process)?.day);
+    let until = call.deadline(|call| {
+        let span = read_span(call.thread, span, 1)?;
+        let asked = match is_absolute {
+            true => day.instant(call.int(0), span, now),
+            false => now.saturating_add(span),
+        };
+        Ok(asked.max(now + SLEEP_MIN))
+    })?;
+    let on_signal = OnSignal::FailWithRest(if is_absolute { 0 } else { rest });
+    pass_time(machine, until, on_signal)
+}
+
+/// A thread that keeps yielding waits for another one, and each further yield takes longer.
+pub(crate) fn sched_yield(machine: &mut Machine, call: &mut Call) -> Answer {
+    let now = machine.clock.now();
+    let thread = machine.thread(call.thread)?;
+    thread.yields = thread.yields.saturating_add(u32::from(!call.has_waited));
+    let span = MICROSECOND << (thread.yields / 2).min(9);
+    let until = call.deadline(|_| Ok(now + span))?;
+    pass_time(machine, until, OnSignal::Return(0))
+}
+
+/// `fsync` and its kin take time, as on a disk. No signal cuts them short.
+pub(crate) fn sync(machine: &mut Machine, call: &mut Call) -> Answer {
+    if call.has_waited {
+        return Ok(Reply::Kernel);
+    }
+    let place = machine.thread(call.thread)?.place;
+    let until = machine.moment + machine.scheduler.sync(place, machine.moment);
+    Wait::until(Cause::Time, until, OnSignal::Kernel)
+}
+
+/// `pause` and `rt_sigsuspend`.
+pub(crate) fn suspend(call: &Call) -> Answer {
+    let on_signal = match call.number {
+        libc::SYS_pause => OnSignal::Fail,
+        _ => OnSignal::FailUnderMask(call.args[0]),
+    };
+    Wait::until(Cause::Time, NEVER, on_signal)
+}
+
+pub(crate) fn rt_sigtimedwait(machine: &mut Machine, call: &mut Call) -> Answer {
+    let [set] = call.thread.words(call.args[0])?;
+    let until = after_span(machine, call, 2, 1)?;
+    if Signals::of(call.thread).pending() & set != 0 {
+        return Ok(Reply::Kernel);
+    }
+    if machine.clock.now() >= until {
+        return Err(Errno::AGAIN);
+    }
+    Wait::until(Cause::Signals(set), until, OnSignal::Fail)
+}
+
+fn pass_time(machine: &Machine, until: u64, on_signal: OnSignal) -> Answer {
+    match machine.clock.now() >= until {
+        true => Reply::DONE,
+        false => Wait::until(Cause::Time, until, on_signal),
+    }
+}

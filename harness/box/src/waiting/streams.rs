@@ -1,0 +1,199 @@
+//! Reads and writes. A call goes to the kernel once it cannot block there.
+
+use libc::{SYS_pread64, SYS_pwrite64, SYS_read, SYS_recvfrom, SYS_recvmsg, SYS_sendmsg};
+use libc::{SYS_sendto, SYS_write};
+use rustix::event::PollFlags;
+use rustix::fs::{FileType, OFlags, fcntl_getfl, fcntl_setfl};
+use rustix::io::{Errno, Result};
+use rustix::net::SocketType;
+use rustix::net::sockopt::{Timeout, socket_timeout, socket_type};
+
+use super::locks::look_again;
+use crate::clocks::NEVER;
+use crate::kernel::size;
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
+use crate::machine::descriptor::Descriptor;
+
+/// How much of a call's bytes is looked at in one try.
+const BYTES_MAX: usize = 1 << 20;
+/// `UIO_MAXIOV`.
+const BUFFERS_MAX: usize = 1024;
+/// What a socket or pipe that polls as writable takes without blocking.
+const SURE_BYTES: u64 = 4096;
+
+/// The `read` and `recv` families.
+pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: Descriptor) -> Answer {
+    if from.is_random() {
+        let (address, length) = buffers(call)?.first().copied().unwrap_or_default();
+        let bytes = machine.random(call.thread, length.min(BYTES_MAX))?;
+        return call
+            .thread
+            .write(address, &bytes)
+            .and(Reply::count(bytes.len()));
+    }
+    if !may_block(call, &from)? {
+        return Ok(Reply::Kernel);
+    }
+    let events = from.events(PollFlags::IN | PollFlags::RDHUP)?;
+    if events.is_empty() {
+        return wait_for(machine, call, from, PollFlags::IN);
+    }
+    if flags(call) & libc::MSG_WAITALL != 0 && events == PollFlags::IN && is_stream(&from) {
+        return read_all(machine, call, &from);
+    }
+    Ok(Reply::Kernel)
+}
+
+/// The kernel would block until the buffers are full.
+fn read_all(machine: &mut Machine, call: &mut Call, from: &Descriptor) -> Answer {
+    let wanted: usize = buffers(call)?.iter().map(|buffer| buffer.1).sum();
+    let there = size(rustix::io::ioctl_fionread(&from.file)?);
+    match there {
+        _ if there >= wanted => Ok(Reply::Kernel),
+        // The sender may be waiting for room. Linux also returns less, after a signal.
+        _ if there > call.progress => {
+            call.progress = there;
+            look_again(machine)
+        }
+        _ if there < 1 << 16 => look_again(machine),
+        _ => without_blocking(from, || machine.execute(call)).map(Reply::Value),
+    }
+}
+
+/// The `write` and `send` families.
+pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Descriptor) -> Answer {
+    let buffers = buffers(call)?;
+    let bytes = gather(call, &buffers, call.progress)?;
+    if !call.has_waited {
+        machine.journal.written(&bytes);
+    }
+    if !may_block(call, &to)? {
+        return Ok(Reply::Kernel);
+    }
+    let has_control = call.number == SYS_sendmsg && call.thread.words::<6>(call.args[1])?[5] > 0;
+    if has_control || !is_stream(&to) {
+        return match to.events(PollFlags::OUT)?.is_empty() {
+            true => wait_for(machine, call, to, PollFlags::OUT),
+            false => without_blocking(&to, || machine.execute(call)).map(Reply::Value),
+        };
+    }
+    // A blocking write returns when all is written, which may take many turns of the reader.
+    match without_blocking(&to, || rustix::io::write(&to.file, &bytes)) {
+        Ok(written) => call.progress += written,
+        Err(Errno::AGAIN) => {}
+        Err(_) if call.progress > 0 => return Reply::count(call.progress),
+        // It fails there too, and raises SIGPIPE where that is due.
+        Err(Errno::PIPE) => return Ok(Reply::Kernel),
+        Err(error) => return Err(error),
+    }
+    match call.progress < buffers.iter().map(|buffer| buffer.1).sum() {
+        true => wait_for(machine, call, to, PollFlags::OUT),
+        false => Reply::count(call.progress),
+    }
+}
+
+pub(crate) fn sendfile(machine: &mut Machine, call: &mut Call, to: Descriptor) -> Answer {
+    if !may_block(call, &to)? {
+        return Ok(Reply::Kernel);
+    }
+    if to.events(PollFlags::OUT)?.is_empty() {
+        return wait_for(machine, call, to, PollFlags::OUT);
+    }
+    let [to, from, offset, count, ..] = call.args;
+    let args = [to, from, offset, count.min(SURE_BYTES)];
+    machine
+        .execute_as(call, call.number, &args)
+        .map(Reply::Value)
+}
+
+/// Waits for an event, no longer than the socket's timeout.
+pub(crate) fn wait_for(
+    machine: &Machine,
+    call: &mut Call,
+    on: Descriptor,
+    event: PollFlags,
+) -> Answer {
+    let now = machine.clock.now();
+    let direction = if event == PollFlags::IN {
+        Timeout::Recv
+    } else {
+        Timeout::Send
+    };
+    let until = call.deadline(|_| {
+        let timeout = socket_timeout(&on.file, direction).ok().flatten();
+        let timeout = timeout.and_then(|span| u64::try_from(span.as_nanos()).ok());
+        Ok(timeout.map_or(NEVER, |span| now.saturating_add(span)))
+    })?;
+    let cause = Cause::Descriptors(vec![(on.file, event)]);
+    match (call.progress, until) {
+        (0, _) if now >= until => Err(Errno::AGAIN),
+        (0, NEVER) => Wait::until(cause, until, OnSignal::Kernel),
+        (0, _) => Wait::until(cause, until, OnSignal::Fail),
+        (done, _) if now >= until => Reply::count(done),
+        (done, _) => Wait::until(cause, until, OnSignal::Return(done)),
+    }
+}
+
+pub(crate) fn may_block(call: &Call, on: &Descriptor) -> Result<bool> {
+    Ok(on.may_wait() && flags(call) & libc::MSG_DONTWAIT == 0 && on.blocks()?)
+}
+
+/// No other thread runs, so none sees the flag.
+pub(crate) fn without_blocking<T>(on: &Descriptor, act: impl FnOnce() -> Result<T>) -> Result<T> {
+    let flags = fcntl_getfl(&on.file)?;
+    fcntl_setfl(&on.file, flags | OFlags::NONBLOCK)?;
+    let result = act();
+    fcntl_setfl(&on.file, flags)?;
+    result
+}
+
+fn is_stream(it: &Descriptor) -> bool {
+    it.kind() == FileType::Fifo || socket_type(&it.file) == Ok(SocketType::STREAM)
+}
+
+fn flags(call: &Call) -> i32 {
+    match call.number {
+        SYS_recvfrom | SYS_sendto => call.int(3),
+        SYS_recvmsg | SYS_sendmsg => call.int(2),
+        _ => 0,
+    }
+}
+
+/// The addresses and lengths of the call's buffers.
+fn buffers(call: &Call) -> Result<Vec<(u64, usize)>> {
+    let length = |register: u64| size(register.min(u64::from(u32::MAX)));
+    let (list, count) = match call.number {
+        SYS_read | SYS_pread64 | SYS_recvfrom | SYS_write | SYS_pwrite64 | SYS_sendto => {
+            return Ok(vec![(call.args[1], length(call.args[2]))]);
+        }
+        SYS_recvmsg | SYS_sendmsg => {
+            let [_, _, list, count] = call.thread.words(call.args[1])?;
+            (list, count)
+        }
+        _ => (call.args[1], call.args[2]),
+    };
+    let count = Some(size(count)).filter(|count| *count <= BUFFERS_MAX);
+    let bytes = call.thread.read(list, 16 * count.ok_or(Errno::INVAL)?)?;
+    let words = bytes.as_chunks::<8>().0.as_chunks::<2>().0;
+    let buffer = |pair: &[[u8; 8]; 2]| {
+        (
+            u64::from_ne_bytes(pair[0]),
+            length(u64::from_ne_bytes(pair[1])),
+        )
+    };
+    Ok(words.iter().map(buffer).collect())
+}
+
+/// The bytes of the buffers after the first `skipped`.
+fn gather(call: &Call, buffers: &[(u64, usize)], mut skipped: usize) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    for (address, length) in buffers {
+        let (from, start) = (skipped.min(*length), bytes.len());
+        skipped -= from;
+        bytes.resize(BYTES_MAX.min(start + length - from), 0);
+        call.thread
+            .read_into(address.wrapping_add(from as u64), &mut bytes[start..])?;
+    }
+    Ok(bytes)
+}

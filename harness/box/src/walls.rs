@@ -1,0 +1,60 @@
+//! Builds the box: namespaces in which every run finds the same user, host, paths and limits.
+
+pub(crate) mod facts;
+pub(crate) mod first;
+pub(crate) mod mounts;
+
+use std::fmt::Display;
+use std::{fs, io};
+
+use rustix::net::{AddressFamily, SocketType, socket};
+use rustix::process::{Signal, WaitOptions, getegid, geteuid, set_parent_process_death_signal};
+use rustix::thread::{CpuSet, UnshareFlags, sched_getcpu, sched_setaffinity};
+
+use crate::kernel::setup;
+use crate::terms::Order;
+use facts::{HOST, USER};
+
+/// Leaves for new namespaces. Returns true in their first process, which finds them ready, and
+/// false in the caller once that process has ended.
+pub(crate) fn enter(order: &Order) -> io::Result<bool> {
+    let (user, group) = (geteuid().as_raw(), getegid().as_raw());
+    let own = UnshareFlags::NEWUSER
+        | UnshareFlags::NEWNS
+        | UnshareFlags::NEWPID
+        | UnshareFlags::NEWNET
+        | UnshareFlags::NEWIPC
+        | UnshareFlags::NEWUTS;
+    let refused = |error: io::Error| {
+        let advice = "user.max_user_namespaces, kernel.apparmor_restrict_unprivileged_userns or a \
+                      container's profile forbids them";
+        refusal("no user namespaces", error, advice)
+    };
+    #[expect(
+        deprecated,
+        reason = "the replacement is unsafe for the sake of other flags"
+    )]
+    rustix::thread::unshare(own).map_err(|error| refused(error.into()))?;
+    fs::write("/proc/self/setgroups", "deny").map_err(refused)?;
+    fs::write("/proc/self/uid_map", format!("{USER} {user} 1")).map_err(refused)?;
+    fs::write("/proc/self/gid_map", format!("{USER} {group} 1")).map_err(refused)?;
+    if setup::fork()?.is_some() {
+        rustix::io::retry_on_intr(|| rustix::process::wait(WaitOptions::empty()))?;
+        return Ok(false);
+    }
+    set_parent_process_death_signal(Some(Signal::KILL))?;
+    rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o022));
+    mounts::build(order)?;
+    rustix::system::sethostname(HOST.as_bytes())?;
+    setup::raise_loopback(&socket(AddressFamily::INET, SocketType::DGRAM, None)?)?;
+    // The supervisor and the programs take turns. Across two cores a turn takes thrice as long.
+    let mut core = CpuSet::new();
+    core.set(sched_getcpu());
+    sched_setaffinity(None, &core)?;
+    Ok(true)
+}
+
+/// One line that says why this machine cannot run the box.
+fn refusal(what: impl Display, error: impl Into<io::Error>, advice: &str) -> io::Error {
+    io::Error::other(format!("{what} ({}): {advice}", error.into()))
+}

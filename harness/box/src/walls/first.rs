@@ -1,0 +1,124 @@
+//! Starts the order's command under ptrace and the filter.
+
+use std::fs::File;
+use std::io::{self, Read, Write};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+use libc::sock_filter;
+use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+use super::refusal;
+use crate::kernel::setup::{forget_the_caller, fork, install_filter};
+use crate::kernel::tracee::{Tracee, next_stop};
+use crate::terms::{INSIDE, Order, paths};
+
+/// `AUDIT_ARCH_X86_64`.
+const ARCHITECTURE: u32 = 0xc000_003e;
+
+/// The limits that programs size their stacks and tables by. Every distribution allows these.
+const LIMITS: [(Resource, u64); 3] = [
+    (Resource::Stack, 8 << 20),
+    (Resource::Nofile, 4096),
+    (Resource::Core, 0),
+];
+
+/// The first process, stopped. Calls that are not among the `free` ones stop it again.
+pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
+    let (mut gate, mut opener) = io::pipe()?;
+    let Some(first) = fork()? else {
+        drop(opener);
+        if gate.read_exact(&mut [0]).is_ok() {
+            let error = become_command(order, free);
+            let _ = writeln!(io::stderr(), "cannot start {:?}: {error}", order.command);
+        }
+        std::process::exit(127);
+    };
+    // A container may allow ptrace itself, and forbid the call that copies descriptors.
+    let process = Pid::from_raw(first.0).ok_or(io::ErrorKind::InvalidData)?;
+    let copy = || {
+        pidfd_getfd(
+            pidfd_open(process, PidfdFlags::empty())?,
+            0,
+            PidfdGetfdFlags::empty(),
+        )
+    };
+    first.seize().and_then(|()| copy()).map_err(|error| {
+        let advice = "kernel.yama.ptrace_scope, a container's profile or a debugger is in the way";
+        refusal("ptrace is forbidden", error, advice)
+    })?;
+    if !Path::new("/proc/thread-self/children").exists() {
+        return Err(io::Error::other(
+            "this kernel was built without CONFIG_PROC_CHILDREN",
+        ));
+    }
+    next_stop()?;
+    opener.write_all(b"!")?;
+    // The supervisor holds a copy of every descriptor that a thread waits for.
+    let most = getrlimit(Resource::Nofile).maximum;
+    setrlimit(
+        Resource::Nofile,
+        Rlimit {
+            current: most,
+            maximum: most,
+        },
+    )?;
+    Ok(first)
+}
+
+fn become_command(order: &Order, free: &[i64]) -> io::Error {
+    let prepare = || {
+        let output = Path::new(paths::FOLDER).join(paths::OUTPUT);
+        let output = File::options().create(true).append(true).open(output)?;
+        rustix::stdio::dup2_stdin(File::open("/dev/null")?)?;
+        rustix::stdio::dup2_stdout(&output)?;
+        rustix::stdio::dup2_stderr(&output)?;
+        let start = order.project.as_ref().map(|project| project.start.clone());
+        std::env::set_current_dir(Path::new(paths::PROJECT).join(start.unwrap_or_default()))?;
+        rustix::process::setsid()?;
+        for (resource, limit) in LIMITS {
+            let limit = Some(limit.min(getrlimit(resource).maximum.unwrap_or(limit)));
+            setrlimit(
+                resource,
+                Rlimit {
+                    current: limit,
+                    maximum: limit,
+                },
+            )?;
+        }
+        let [program, args @ ..] = &order.command[..] else {
+            return Err(io::Error::other("the command is empty"));
+        };
+        #[expect(clippy::disallowed_methods, reason = "the box starts its command")]
+        let mut command = Command::new(program);
+        command
+            .args(args)
+            .env_clear()
+            .envs(&order.environment)
+            .env(INSIDE, "1");
+        forget_the_caller()?;
+        install_filter(&filter(free))?;
+        Ok(command)
+    };
+    prepare().map_or_else(|error| error, |mut command| command.exec())
+}
+
+/// Lets the free calls pass and stops all others. Numbers of another architecture mean other calls,
+/// so 32-bit code ends its process with `SIGSYS`.
+fn filter(free: &[i64]) -> Vec<sock_filter> {
+    let instruction = |code, k, jt, jf| sock_filter { code, jt, jf, k };
+    let load = |offset| instruction(0x20, offset, 0, 0);
+    let end = |verdict| instruction(0x06, verdict, 0, 0);
+    let mut filter = vec![load(4), instruction(0x15, ARCHITECTURE, 1, 0)];
+    filter.extend([end(libc::SECCOMP_RET_KILL_PROCESS), load(0)]);
+    for number in free.iter().filter_map(|number| u32::try_from(*number).ok()) {
+        filter.extend([
+            instruction(0x15, number, 0, 1),
+            end(libc::SECCOMP_RET_ALLOW),
+        ]);
+    }
+    filter.push(end(libc::SECCOMP_RET_TRACE));
+    filter
+}

@@ -1,0 +1,218 @@
+//! The files of the box: the machine's, read-only, around folders of its own that start empty.
+
+use std::ffi::{CStr, CString};
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags};
+use rustix::mount::{mount, mount_bind, mount_bind_recursive, mount_change, unmount};
+
+use super::facts::FILES;
+use super::refusal;
+use crate::kernel::setup::make_read_only;
+use crate::terms::{Order, Project, paths};
+
+/// The folders whose content is the run's own.
+pub(crate) const OWN_FOLDERS: [&str; 5] = ["/box", "/dev", "/run", "/tmp", "/var/tmp"];
+/// For the supervisor's files.
+pub(crate) const SPARE: &str = "/box/.supervisor";
+/// The machine's root while the box is built.
+const OLD: &str = "/.outside";
+const DEVICES: [&str; 5] = ["full", "null", "random", "urandom", "zero"];
+
+pub(super) fn build(order: &Order) -> io::Result<()> {
+    let real = |path: &Path| {
+        fs::canonicalize(path)
+            .map(|path| outside(&path))
+            .map_err(at(path))
+    };
+    let folder = real(&order.folder)?;
+    let program = order.program.as_deref().map(real).transpose()?;
+    let source = order
+        .project
+        .as_ref()
+        .map(|it| real(&it.source))
+        .transpose()?;
+    change_root().map_err(|error| {
+        let advice = "the virtual lab needs Linux 5.12, and in a container an unmasked /proc";
+        refusal("no mounts in user namespaces", error, advice)
+    })?;
+    for name in DEVICES {
+        let device = Path::new("/dev").join(name);
+        bind(&outside(&device), &device)?;
+    }
+    symlink("/proc/self/fd", "/dev/fd")?;
+    for (name, number) in ["stdin", "stdout", "stderr"].into_iter().zip(0..) {
+        symlink(format!("/proc/self/fd/{number}"), format!("/dev/{name}"))?;
+    }
+    for own in ["/dev/shm", "/run", "/tmp", paths::HOME, SPARE] {
+        fs::create_dir_all(own)?;
+    }
+    if Path::new("/var/tmp").is_dir() {
+        in_memory(Path::new("/var/tmp"))?;
+    }
+    for (path, text) in FILES {
+        replace(Path::new(path), text)?;
+    }
+    for path in order.shown.iter().filter(|path| outside(path).exists()) {
+        show(&outside(path), path)?;
+    }
+    if let Some(program) = program {
+        show(&program, Path::new(paths::PROGRAM))?;
+    }
+    fs::create_dir_all(paths::PROJECT)?;
+    if let Some((project, source)) = order.project.as_ref().zip(source) {
+        lend(project, &source)?;
+    }
+    bind(&folder, Path::new(paths::FOLDER))?;
+    for (own, kept) in kept_in_memory(order) {
+        fs::create_dir_all(&kept)?;
+        bind(&kept, &own)?;
+    }
+    unmount(OLD, UnmountFlags::DETACH)?;
+    fs::remove_dir(OLD)
+}
+
+/// Writes what was kept in memory to the order's folder.
+pub(crate) fn put_away(order: &Order) -> io::Result<()> {
+    kept_in_memory(order).try_for_each(|(own, kept)| {
+        unmount(&own, UnmountFlags::DETACH)?;
+        copy(&kept, &own)
+    })
+}
+
+/// Where each such folder is seen, and where it is kept.
+fn kept_in_memory(order: &Order) -> impl Iterator<Item = (PathBuf, PathBuf)> {
+    let places = |path| {
+        (
+            Path::new(paths::FOLDER).join(path),
+            Path::new(SPARE).join("kept").join(path),
+        )
+    };
+    order.in_memory.iter().map(places)
+}
+
+fn copy(from: &Path, to: &Path) -> io::Result<()> {
+    fs::create_dir_all(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
+        if kind.is_dir() {
+            copy(&entry.path(), &to)?;
+        } else if kind.is_file() {
+            fs::copy(entry.path(), to)?;
+        }
+    }
+    Ok(())
+}
+
+/// Makes a root in memory, with the machine's folders in it and the old root at [`OLD`].
+fn change_root() -> io::Result<()> {
+    mount_change(
+        "/",
+        MountPropagationFlags::REC | MountPropagationFlags::PRIVATE,
+    )?;
+    // Any folder will do: the change of root uncovers it again.
+    in_memory(Path::new("/dev"))?;
+    let old = format!("/dev{OLD}");
+    fs::create_dir(&old)?;
+    rustix::process::pivot_root("/dev", old)?;
+    std::env::set_current_dir("/")?;
+    fs::create_dir("/proc")?;
+    let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+    mount("proc", "/proc", "proc", flags, None::<&CStr>)?;
+    for entry in fs::read_dir(OLD)? {
+        let entry = entry?;
+        let path = Path::new("/").join(entry.file_name());
+        if OWN_FOLDERS
+            .iter()
+            .chain(&["/proc", "/sys"])
+            .any(|own| path == Path::new(own))
+        {
+            continue;
+        }
+        match entry.file_type()? {
+            kind if kind.is_symlink() => symlink(fs::read_link(entry.path())?, path)?,
+            kind if kind.is_dir() => show(&entry.path(), &path)?,
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Shows the project under a layer in memory, so that no run sees what an earlier one wrote. Where
+/// the kernel refuses that, as for a folder with mounts in it, the project is read-only.
+fn lend(project: &Project, source: &Path) -> io::Result<()> {
+    let place = Path::new(paths::PROJECT).join(&project.place);
+    // The options of a mount cannot hold every path.
+    let [lower, upper, work] = ["lower", "upper", "work"].map(|it| format!("{SPARE}/{it}"));
+    show(source, Path::new(&lower))?;
+    for folder in [Path::new(&upper), Path::new(&work), &place] {
+        fs::create_dir_all(folder)?;
+    }
+    let options = CString::new(format!(
+        "lowerdir={lower},upperdir={upper},workdir={work},userxattr"
+    ))?;
+    if mount(
+        "overlay",
+        &place,
+        "overlay",
+        MountFlags::empty(),
+        options.as_c_str(),
+    )
+    .is_err()
+    {
+        show(source, &place)?;
+    }
+    fs::create_dir_all(Path::new(paths::PROJECT).join(&project.start))
+}
+
+/// Covers a file of the machine, or makes one in the box's own folders.
+fn replace(path: &Path, text: &str) -> io::Result<()> {
+    if path.starts_with("/sys") {
+        fs::create_dir_all(path.parent().unwrap_or(path))?;
+        return fs::write(path, text);
+    }
+    // A link that leads into `/run` leads nowhere here, which is as good.
+    if path.is_file() {
+        let own = Path::new(SPARE).join(path.file_name().unwrap_or_default());
+        fs::write(&own, text)?;
+        fs::File::open(&own)?.set_modified(std::time::UNIX_EPOCH)?;
+        mount_bind(own, path)?;
+    }
+    Ok(())
+}
+
+fn show(source: &Path, place: &Path) -> io::Result<()> {
+    bind(source, place)?;
+    make_read_only(place).map_err(at(place))
+}
+
+fn bind(source: &Path, place: &Path) -> io::Result<()> {
+    if source.is_dir() {
+        fs::create_dir_all(place).map_err(at(place))?;
+    } else {
+        fs::create_dir_all(place.parent().unwrap_or(place))?;
+        fs::File::create(place).map_err(at(place))?;
+    }
+    mount_bind_recursive(source, place).map_err(at(place))
+}
+
+fn in_memory(place: &Path) -> io::Result<()> {
+    Ok(mount(
+        "box",
+        place,
+        "tmpfs",
+        MountFlags::empty(),
+        c"mode=755",
+    )?)
+}
+
+fn outside(path: &Path) -> PathBuf {
+    Path::new(OLD).join(path.strip_prefix("/").unwrap_or(path))
+}
+
+fn at<E: Into<io::Error>>(path: &Path) -> impl FnOnce(E) -> io::Error {
+    move |error| io::Error::other(format!("{}: {}", path.display(), error.into()))
+}
