@@ -18,7 +18,7 @@ use crate::commands::clusters::{client, dry_run, merge, node, replay, report, ru
 use crate::commands::histories::{check, convert, explain, follow, shrink};
 use crate::commands::{doctor, init, manual, targets};
 use crate::files::browser;
-use crate::running::namespaces;
+use crate::running::{namespaces, performer};
 use crate::shell::args::{Arguments, Command, ExecArguments, ReplayArguments, RunArguments};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -51,6 +51,11 @@ fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
         Command::Exec(arguments) => exec(arguments),
         Command::Enter(arguments) => namespaces::cross(arguments),
         Command::First(arguments) => namespaces::be_first(arguments),
+        Command::Supervise => {
+            testimony_box::supervise();
+            Ok(0)
+        }
+        Command::Boxed => performer::perform_in_the_box().map(|()| 0),
         Command::Try if arguments.inside => doctor::try_out(),
         command if !arguments.inside && namespaces::is_elsewhere(command) => namespaces::enter(),
         command => carry_out(command).map(RunOutcome::exit_code),
@@ -78,9 +83,12 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         Command::Completions(arguments) => manual::completions(arguments),
         Command::Man(arguments) => manual::man(arguments),
         Command::Node(arguments) => node::run(arguments),
-        Command::Exec(_) | Command::Enter(_) | Command::First(_) | Command::Try => {
-            Ok(RunOutcome::Pass)
-        }
+        Command::Exec(_)
+        | Command::Enter(_)
+        | Command::First(_)
+        | Command::Try
+        | Command::Supervise
+        | Command::Boxed => Ok(RunOutcome::Pass),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Takes a scenario to a plan, and a plan to a finished run.
 
+pub(crate) mod boxed;
 pub(crate) mod campaign;
 pub(crate) mod namespaces;
 pub(crate) mod output;

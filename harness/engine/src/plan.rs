@@ -1,6 +1,7 @@
 //! A fully resolved run: nothing is left to chance or to a default. Printed first, kept with the
 //! recording, and read back to do the same again.
 
+pub mod boxed;
 pub mod draft;
 pub mod isolation;
 pub mod promise;
@@ -18,6 +19,7 @@ use crate::cluster::site::SiteDelays;
 use crate::own::{External, OwnSystem, carriage};
 use crate::units::span;
 use crate::workload::WorkloadParams;
+use boxed::Boxed;
 
 mod error;
 mod line;
@@ -146,9 +148,12 @@ impl Plan {
     // with the caller, and not for speed as the conductor is.
     #[inline]
     pub fn to_toml(&self) -> String {
-        let (plan, system) = self.apart_from_system();
+        let (mut plan, system) = self.apart_from_system();
+        let boxed = plan.settings.remove(boxed::VIRTUAL);
+        let boxed = boxed.map(|table| format!("\n{table}")).unwrap_or_default();
         let body = toml::to_string(&plan).expect("a plan is tables, words and 64-bit numbers");
-        format!("# A Testimony plan: `testimony run FILE` does the same again.\n{body}{system}")
+        let head = "# A Testimony plan: `testimony run FILE` does the same again.";
+        format!("{head}\n{body}{system}{boxed}")
     }
 
     /// Reads `plan.toml`. A scenario with gaps is read by
@@ -158,9 +163,10 @@ impl Plan {
     /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
     #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let (system, rest) = carriage::read(text)?;
+        let (system, table, rest) = carriage::read(text)?;
         let mut plan = Plan::deserialize(rest).map_err(|error| carriage::quoting(error, text))?;
         plan.system = system.map(|system| carriage::pack(system, &mut plan.settings));
+        Boxed::file(table, text, &mut plan.settings)?;
         check_version(Some(plan.version))?;
         plan.validate()?;
         Ok(plan)

@@ -1,4 +1,5 @@
 //! The `process` and `netns` labs: a cluster of local processes, joined by proxies or by a bridge.
+//! The `virtual` lab is the process lab, run in the box by its caller.
 
 mod equipment;
 pub(crate) mod faults;
@@ -8,12 +9,14 @@ pub(crate) mod site;
 use std::sync::Arc;
 
 use testimony_consensus::SmallMap;
+use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, FaultKind, NodeName, NodeStatus, Plan,
     ProcessId, Target,
 };
 
 use crate::namespaces::netns::Post;
+use crate::recording::messages;
 use crate::run::host::LabHost;
 use crate::run::{BuildVenue, Ended, LabOptions, perform};
 use crate::venue::Venue;
@@ -42,6 +45,9 @@ pub async fn run(
                 |_| LabHost::attach(&plan.lab, &*target, launcher.clone(), folder, notes.breaks);
             let host = plan.system.as_ref().map(attach).transpose()?;
             let site = Arc::new(Site::build(plan, target, launcher, folder, notes.deaths).await?);
+            if let (Wires::Proxies(links), VIRTUAL) = (&site.wires, plan.lab.as_str()) {
+                links.watch(messages::note_in(folder, notes.clock)?);
+            }
             let power = Power::new(Arc::clone(&site), plan, folder, notes.clock);
             let faults = Faults::new(Arc::clone(&site), plan.verify_timeout).with_power(power);
             if let Some(host) = &host {

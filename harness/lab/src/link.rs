@@ -13,7 +13,9 @@ use std::sync::Arc;
 use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link, NodeName};
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
+pub(crate) use gate::RESEND;
 pub use gate::{Shape, Traffic};
 pub(crate) use probe::Probe;
 use proxy::{Proxy, Way};
@@ -92,6 +94,24 @@ impl Links {
         Ok(())
     }
 
+    /// Lets a link lose so many packets in a hundred. See [`RESEND`].
+    pub(crate) fn lose(&self, link: &Link, percent: u32) -> Result<(), NoSuchLink> {
+        self.proxy(link)?.forward.gate.lose(percent);
+        Ok(())
+    }
+
+    /// From now on tells of every piece of the nodes' traffic that crosses, and when it was sent.
+    pub(crate) fn watch(&self, watcher: impl Fn(&Link, Instant) + Send + Sync + 'static) {
+        let watcher = Arc::new(watcher);
+        for (link, proxy) in &self.proxies {
+            let (link, watcher) = (link.clone(), Arc::clone(&watcher));
+            proxy
+                .forward
+                .counters
+                .watch(move |sent| watcher(&link, sent));
+        }
+    }
+
     /// What a link does at present.
     ///
     /// # Errors
@@ -166,5 +186,15 @@ pub(crate) fn shape(action: &Action, link: &Link) -> Shape {
             ..Shape::default()
         },
         _ => Shape::default(),
+    }
+}
+
+/// How many packets in a hundred an action by itself makes a link's sender send again.
+pub(crate) fn losses(action: &Action, link: &Link) -> u32 {
+    match action {
+        Action::Lossy { links, flaws } if links.contains(link) => {
+            flaws.lost.saturating_add(flaws.late)
+        }
+        _ => 0,
     }
 }

@@ -1,5 +1,6 @@
 //! The results of a check or a run, before a format lays them out.
 
+pub(crate) mod boxed;
 pub mod check_report;
 pub(crate) mod consistency;
 pub(crate) mod errors;

@@ -83,8 +83,12 @@ fn why(out: &mut String, report: &RunReport<'_>) {
         }
         _ => {}
     }
-    for shortcoming in report.shortcomings() {
-        let _ = writeln!(out, "- {}", plain(&shortcoming));
+    for remark in report
+        .shortcomings()
+        .into_iter()
+        .chain(report.remarks_in_sentences())
+    {
+        let _ = writeln!(out, "- {}", plain(&remark));
     }
     if let Some(advice) = report.after_broken() {
         let _ = writeln!(out, "\n{advice}\n");

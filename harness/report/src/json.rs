@@ -12,6 +12,7 @@ use testimony_engine::RunSummary;
 use testimony_history::{Event, Model, Recording};
 
 use crate::blame::denied;
+use crate::findings::boxed::Repetition;
 use crate::findings::check_report::{CheckReport, Timings};
 use crate::findings::consistency::Consistency;
 use crate::findings::errors::Errors;
@@ -149,6 +150,8 @@ struct Run<'a> {
     invariant: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     unavailable: Option<&'a str>,
+    #[serde(rename = "virtual", skip_serializing_if = "Option::is_none")]
+    repetition: Option<Repetition>,
     summary: &'a RunSummary,
     errors: Vec<Errors>,
     warnings: Vec<String>,
@@ -177,6 +180,7 @@ pub fn run(report: &RunReport<'_>) -> String {
             .unavailable
             .as_deref()
             .filter(|_| report.plan.lab != "sim"),
+        repetition: Repetition::of(report.plan),
         summary: report.summary,
         errors: report.errors(),
         warnings: report

@@ -65,7 +65,9 @@ fn of(name: &str, summary: &str) -> TargetInfo {
     TargetInfo {
         name: name.to_owned(),
         summary: summary.to_owned(),
-        labs: ["process", "netns", "sim"].map(str::to_owned).into(),
+        labs: ["process", "netns", "sim", "virtual"]
+            .map(str::to_owned)
+            .into(),
         models: vec![
             Model::Kv,
             Model::CasRegister,

@@ -5,12 +5,14 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::Context;
+use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::{FaultKind, TargetInfo};
 use testimony_lab::netns::{self, Faculty};
 use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, own, target, targets};
 
 use crate::files::run_folder::SIMULATED_LAB;
+use crate::running::boxed;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -31,7 +33,7 @@ struct Examined {
 
 /// Looks, and says what it saw. Without the process lab it exits 4: nothing else needs less.
 pub(crate) fn run() -> Result<RunOutcome, Failure> {
-    let labs = [process_lab(), netns_lab(), simulated_lab()];
+    let labs = [process_lab(), virtual_lab(), netns_lab(), simulated_lab()];
     let mut text = String::new();
     for lab in &labs {
         describe(&mut text, &format!("{} lab", lab.name), &lab.findings);
@@ -88,6 +90,19 @@ fn process_lab() -> Examined {
         faults: possible("process").filter(|_| works).collect(),
         findings,
         works,
+    }
+}
+
+fn virtual_lab() -> Examined {
+    let missing = boxed::obstacle();
+    Examined {
+        name: VIRTUAL,
+        works: missing.is_none(),
+        findings: vec![Finding {
+            what: "the box".to_owned(),
+            missing,
+        }],
+        faults: possible(VIRTUAL).collect(),
     }
 }
 

@@ -81,6 +81,16 @@ impl RunFolder {
         Ok(folder)
     }
 
+    /// Makes a folder at this very path, and writes the plan into it.
+    pub(crate) fn make_at(path: &Path, plan: &Plan) -> Result<Self, Failure> {
+        fs::create_dir_all(path)?;
+        let folder = RunFolder {
+            path: path.to_owned(),
+        };
+        folder.write("plan.toml", plan.to_toml().as_bytes())?;
+        Ok(folder)
+    }
+
     /// Whether a folder's name begins as those do that are made here.
     pub(crate) fn is_name(name: &str) -> bool {
         chrono::NaiveDateTime::parse_and_remainder(name, TIME).is_ok()
@@ -120,6 +130,26 @@ impl RunFolder {
         write_to(&self.file(name), |out| out.write_all(content))
     }
 
+    /// Writes a file anew. On a full disk the old one stays.
+    pub(crate) fn replace(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
+        let fresh = format!(".{name}");
+        self.write(&fresh, content)?;
+        Ok(fs::rename(self.file(&fresh), self.file(name))?)
+    }
+
+    /// Writes `summary.json`.
+    pub(crate) fn close(&self, closing: &Closing) -> Result<(), Failure> {
+        write_to(&self.file("summary.json"), |out| {
+            Ok(serde_json::to_writer_pretty(out, closing)?)
+        })
+    }
+
+    pub(crate) fn plan(&self) -> anyhow::Result<Plan> {
+        let name = "plan.toml";
+        let text = fs::read_to_string(self.file(name)).context(name)?;
+        Plan::from_toml(&text).map_err(|error| placed(error, name, &text))
+    }
+
     /// Reads back what the run left. A harness that was killed left no summary.
     pub(crate) fn leftovers(&self) -> Result<Leftovers, Failure> {
         self.leftovers_with(None)
@@ -128,10 +158,8 @@ impl RunFolder {
     /// The same of a run whose summary is at hand, and need not have reached the disk.
     pub(crate) fn leftovers_with(&self, closing: Option<Closing>) -> Result<Leftovers, Failure> {
         let read = || -> anyhow::Result<Leftovers> {
-            let name = "plan.toml";
-            let text = fs::read_to_string(self.file(name)).context(name)?;
             Ok(Leftovers {
-                plan: Plan::from_toml(&text).map_err(|error| placed(error, name, &text))?,
+                plan: self.plan()?,
                 closing: closing.map_or_else(|| self.closing(), Ok)?,
                 injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
                 status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
@@ -161,7 +189,7 @@ impl RunFolder {
         }
     }
 
-    fn closing(&self) -> anyhow::Result<Closing> {
+    pub(crate) fn closing(&self) -> anyhow::Result<Closing> {
         match fs::read(self.file("summary.json")) {
             Ok(bytes) => serde_json::from_slice(&bytes).context("summary.json"),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Closing::default()),

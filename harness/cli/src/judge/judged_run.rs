@@ -7,7 +7,8 @@ use std::time::Duration;
 use testimony_checker::examination::Examination;
 use testimony_checker::transactions::Assessment;
 use testimony_checker::{Judgement, ShrinkLog, Verdict};
-use testimony_engine::{Nanos, Plan, Recovery, RunSummary};
+use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::{Moment, Nanos, Plan, Recovery, RunSummary, TargetInfo, story};
 use testimony_history::Warning;
 use testimony_lab::sim::{Costs, Finding};
 use testimony_report::{RunOutcome, RunReport, Timings, counted, evidence, html, json, power};
@@ -90,8 +91,8 @@ impl JudgedRun {
             // One of the two is wrong, so nobody knows.
             judged.judgement.verdict = judging::disagrees(None, &stopped.to_string());
         }
-        // No file of a simulated run depends on a clock.
-        let timings = (!is_simulated(&leftovers.plan)).then(|| judged.timings(&file));
+        // No file of a run in virtual time depends on a clock.
+        let timings = (!has_fixed_bytes(&leftovers.plan)).then(|| judged.timings(&file));
         // In virtual time nothing else can have held the cluster up.
         let simulated = is_simulated(&leftovers.plan).then_some(leftovers.plan.recovery);
         let required = require_recovery.or(simulated);
@@ -167,11 +168,29 @@ impl JudgedRun {
 
     /// The report, as a terminal shows it.
     pub(crate) fn text(&self) -> String {
-        terminal::layout().run_with_levels(
+        let layout = terminal::layout();
+        let text = layout.run_with_levels(
             &self.report_here(),
             self.page().as_deref(),
             self.levels.as_ref(),
-        )
+        );
+        text + &self
+            .search()
+            .map(|command| layout.virtual_search(&command))
+            .unwrap_or_default()
+    }
+
+    /// Completes a run of the virtual lab by its stamped plan, and by its story around the messages
+    /// that the links have noted.
+    pub(crate) fn complete(&mut self, plan: Plan) {
+        let it = &mut self.leftovers;
+        let (events, messages) = (&self.file.recording.events, std::mem::take(&mut it.story));
+        it.story = story::of_recording(events, &it.injections, &it.status, messages);
+        it.plan = plan;
+        terminal::survive(
+            self.folder
+                .write("story.jsonl", &Moment::to_lines(&it.story)),
+        );
     }
 
     /// One of its reports as JSON.
@@ -196,9 +215,9 @@ impl JudgedRun {
         self.folder.path()
     }
 
-    /// Where the recording is. A simulated run is the same wherever it lies.
+    /// Where the recording is. A run in virtual time is the same wherever it lies.
     fn folder_as_told(&self) -> String {
-        match is_simulated(&self.leftovers.plan) {
+        match has_fixed_bytes(&self.leftovers.plan) {
             true => format!(
                 "{}-{}",
                 self.leftovers.plan.target, self.leftovers.plan.seed
@@ -208,24 +227,53 @@ impl JudgedRun {
     }
 
     fn command(&self) -> String {
-        match is_simulated(&self.leftovers.plan) {
-            true => "testimony run plan.toml   (in this folder: the same bytes again)".to_owned(),
-            false => self.command_here(),
+        match self.leftovers.plan.lab.as_str() {
+            SIMULATED_LAB => {
+                "testimony run plan.toml   (in this folder: the same bytes again)".to_owned()
+            }
+            VIRTUAL => self.replay("."),
+            _ => self.command_here(),
         }
     }
 
     /// What a person types to see it again. On real processes one more run need not be red.
     fn command_here(&self) -> String {
-        let quoted = |path: &Path| testimony_lab::quoted(&path.display().to_string());
-        let needs_luck =
-            self.outcome == RunOutcome::Violation && !is_simulated(&self.leftovers.plan);
-        let command = match needs_luck {
-            true => format!(
-                "testimony replay {} --until-violation 5",
-                quoted(self.folder())
-            ),
-            false => format!("testimony run {}", quoted(&self.folder.file("plan.toml"))),
+        self.replay(&quoted(self.folder()))
+    }
+
+    fn replay(&self, folder: &str) -> String {
+        let plan = &self.leftovers.plan;
+        let needs_luck = self.outcome == RunOutcome::Violation && !is_simulated(plan);
+        let command = match plan.boxed().ran {
+            Some(stamp) if needs_luck && !stamp.is_repeatable() => {
+                format!("testimony replay {folder} --interleavings 0..200")
+            }
+            _ if plan.lab == VIRTUAL => format!("testimony replay {folder}"),
+            _ if needs_luck => format!("testimony replay {folder} --until-violation 5"),
+            _ => format!("testimony run {}", quoted(&self.folder.file("plan.toml"))),
         };
+        self.with_limits(command)
+    }
+
+    /// The command that looks for this violation in the virtual lab, if it can be there.
+    fn search(&self) -> Option<String> {
+        let plan = &self.leftovers.plan;
+        let has_it = |info: &TargetInfo| {
+            info.name == plan.target && info.labs.iter().any(|lab| lab == VIRTUAL)
+        };
+        // A system of the user's own is in the netns lab because it needs addresses of its own.
+        let fits = plan.lab == "process" || (plan.lab != VIRTUAL && plan.system.is_none());
+        let loses_power = plan.injections.iter().any(|it| it.kind.is_of_power());
+        let can = self.outcome == RunOutcome::Violation && fits && !loses_power;
+        (can && testimony_systems::targets().iter().any(has_it)).then(|| {
+            self.with_limits(format!(
+                "testimony replay {} --interleavings 0..200",
+                quoted(self.folder())
+            ))
+        })
+    }
+
+    fn with_limits(&self, command: String) -> String {
         [&[command], &self.limits[..]].concat().join(" ")
     }
 
@@ -308,6 +356,14 @@ pub(crate) fn as_recorded(plan: &Plan) -> Reading {
 
 fn is_simulated(plan: &Plan) -> bool {
     plan.lab == SIMULATED_LAB
+}
+
+fn has_fixed_bytes(plan: &Plan) -> bool {
+    is_simulated(plan) || plan.lab == VIRTUAL
+}
+
+fn quoted(path: &Path) -> String {
+    testimony_lab::quoted(&path.display().to_string())
 }
 
 fn invariant(found: &Finding) -> String {

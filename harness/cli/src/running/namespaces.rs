@@ -22,10 +22,12 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
             written.ok().and_then(|(draft, _)| draft.lab)
         }
         Command::Run(arguments) if !arguments.dry_run => planning::lab(arguments),
-        Command::Replay(arguments) => RunFolder::open(&arguments.run)
-            .and_then(|folder| folder.leftovers())
-            .ok()
-            .map(|leftovers| leftovers.plan.lab),
+        Command::Replay(arguments) if arguments.interleavings.is_none() => {
+            RunFolder::open(&arguments.run)
+                .and_then(|folder| folder.leftovers())
+                .ok()
+                .map(|leftovers| leftovers.plan.lab)
+        }
         Command::Try => return true,
         _ => None,
     };

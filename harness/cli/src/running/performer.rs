@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::{FaultKind, Plan, Target};
 use testimony_lab::maelstrom;
 use testimony_report::{RunOutcome, counted};
 use testimony_systems::own::OwnTarget;
 
-use crate::files::disk::write_to;
-use crate::files::run_folder::{RunFolder, SIMULATED_LAB};
+use crate::files::run_folder::{Closing, RunFolder, SIMULATED_LAB};
 use crate::files::runs::{Hold, Runs};
 use crate::judge::judged_run::JudgedRun;
+use crate::running::boxed::BoxedRun;
 use crate::running::session::{self, Setting};
 use crate::running::simulation;
 use crate::shell::args::Limits;
@@ -43,18 +44,7 @@ impl<'a> Performer<'a> {
 
     /// From a plan to its report.
     pub(crate) fn perform(&mut self, plan: &Plan) -> Result<JudgedRun, Failure> {
-        // What this program cannot start is refused before there is anything of it.
-        let setting = setting(plan)?;
-        let (folder, _hold) = self.runs.begin(plan)?;
-        if self.announces {
-            announce(plan, &folder);
-        }
-        let judged = self.carry_out(plan, setting, folder.clone());
-        let outcome = judged
-            .as_ref()
-            .map_or(RunOutcome::Broken, |judged| judged.outcome);
-        self.runs.end(&folder, outcome);
-        judged
+        self.perform_after(plan, None)
     }
 
     /// The same with a plan that comes from an earlier run, which does not make room for this one.
@@ -64,30 +54,59 @@ impl<'a> Performer<'a> {
         earlier: &RunFolder,
     ) -> Result<JudgedRun, Failure> {
         let _hold = Hold::on(earlier.path());
-        self.perform(plan)
+        self.perform_after(plan, Some(earlier))
             .map_err(|failure| earlier.excuse(failure))
     }
 
-    /// Without a setting the run is simulated.
-    fn carry_out(
-        &self,
+    fn perform_after(
+        &mut self,
         plan: &Plan,
-        setting: Option<Setting>,
-        folder: RunFolder,
+        earlier: Option<&RunFolder>,
     ) -> Result<JudgedRun, Failure> {
-        let closing = match setting {
-            None => simulation::perform(plan, &folder)?,
-            Some(setting) => session::run(plan, setting, folder.path(), self.to_the_end)?,
+        // What this program cannot start is refused before there is anything of it.
+        let setting = setting(plan)?;
+        let boxed = (plan.lab == VIRTUAL).then(|| BoxedRun::prepare(plan, earlier));
+        let boxed = boxed.transpose()?;
+        let plan = boxed.as_ref().map_or(plan, |boxed| &boxed.plan);
+        let (folder, _hold) = self.runs.begin(plan)?;
+        if self.announces {
+            announce(plan, &folder);
+        }
+        let judge = |closing| self.judge(&folder, closing);
+        let mut judged = match (&boxed, setting) {
+            (Some(boxed), _) => boxed.perform(&folder, judge),
+            (None, None) => simulation::perform(plan, &folder).and_then(judge),
+            (None, Some(setting)) => {
+                session::run(plan, setting, folder.path(), self.to_the_end).and_then(judge)
+            }
         };
-        terminal::survive(write_to(&folder.file("summary.json"), |out| {
-            Ok(serde_json::to_writer_pretty(out, &closing)?)
-        }));
-        let leftovers = folder.leftovers_with(Some(closing))?;
-        let mut judged =
-            JudgedRun::of_leftovers(folder, leftovers, self.limits, self.require_recovery)?;
-        judged.write();
-        Ok(judged)
+        let outcome = judged.as_mut().map_or(RunOutcome::Broken, |judged| {
+            judged.write();
+            judged.outcome
+        });
+        self.runs.end(&folder, outcome);
+        judged
     }
+
+    fn judge(&self, folder: &RunFolder, closing: Closing) -> Result<JudgedRun, Failure> {
+        terminal::survive(folder.close(&closing));
+        let leftovers = folder.leftovers_with(Some(closing))?;
+        JudgedRun::of_leftovers(
+            folder.clone(),
+            leftovers,
+            self.limits,
+            self.require_recovery,
+        )
+    }
+}
+
+/// Is the harness in the box of the virtual lab. It only records, and goes on to the end: a stop at
+/// the first violation would come at a moment of real time.
+pub(crate) fn perform_in_the_box() -> Result<(), Failure> {
+    let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
+    let plan = folder.plan().map_err(Failure::Broken)?;
+    let setting = Setting::of(&plan, target_of(&plan)?);
+    folder.close(&session::run(&plan, setting, folder.path(), true)?)
 }
 
 /// What is started for a plan; nothing if it is simulated.
@@ -123,6 +142,15 @@ pub(crate) fn headline(plan: &Plan) -> String {
 /// The seed and the plan, before anything happens.
 fn announce(plan: &Plan, folder: &RunFolder) {
     terminal::progress(&headline(plan));
+    if plan.lab == VIRTUAL {
+        let boxed = plan.boxed();
+        let names = Vec::from_iter(boxed.environment.into_keys()).join(", ");
+        let variables = match names.is_empty() {
+            true => names,
+            false => format!("; of your environment, programs get only {names}"),
+        };
+        terminal::progress(&format!("interleaving {}{variables}", boxed.interleaving));
+    }
     if let Some(promise) = plan.promise() {
         terminal::progress(&format!("judged at its end by the promise \"{promise}\""));
     }

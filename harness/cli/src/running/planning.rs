@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
+use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::{Draft, NemesisDraft, Plan, TargetInfo, WorkloadDraft, WorkloadKind};
 use testimony_lab::maelstrom;
 use testimony_systems::{own, settle_isolation, targets};
@@ -80,13 +81,22 @@ pub(crate) fn target_name(draft: &Draft) -> String {
 }
 
 pub(crate) fn typed(arguments: &RunArguments) -> Result<Draft, Failure> {
+    let lab = match (arguments.lab.as_deref(), &arguments.interleavings) {
+        (None | Some(VIRTUAL), Some(_)) => Some(VIRTUAL),
+        (Some(lab), Some(_)) => {
+            return Err(Failure::usage(anyhow!(
+                "only the virtual lab has interleavings; leave out --lab {lab}, or use --seeds"
+            )));
+        }
+        (lab, None) => lab,
+    };
     let nodes = arguments.nodes.map(u32::try_from).transpose();
     let clients = arguments.clients.map(u32::try_from).transpose();
     Ok(Draft {
         seed: arguments.seed,
         target: arguments.target.clone(),
         bug: arguments.bug.clone(),
-        lab: arguments.lab.clone(),
+        lab: lab.map(str::to_owned),
         nodes: nodes
             .context("--nodes is too large")
             .map_err(Failure::usage)?,

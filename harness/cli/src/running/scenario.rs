@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use testimony_engine::Draft;
-use testimony_lab::maelstrom;
+use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_lab::{maelstrom, netns};
 
 use crate::files::run_folder::SIMULATED_LAB;
 use crate::shell::args::RunArguments;
@@ -25,11 +26,10 @@ pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raf
                                   for yours";
 
 /// The scenario of a run: the one that was typed, or the usual one if it is here and no target, bug
-/// or lab was typed.
+/// or lab was typed. The virtual lab is typed to run that very scenario there.
 pub(crate) fn of(arguments: &RunArguments) -> Option<PathBuf> {
-    let is_typed = [&arguments.target, &arguments.bug, &arguments.lab]
-        .iter()
-        .any(|word| word.is_some());
+    let lab = arguments.lab.as_ref().filter(|lab| *lab != VIRTUAL);
+    let is_typed = arguments.target.is_some() || arguments.bug.is_some() || lab.is_some();
     let usual = || (!is_typed && is_here()).then(|| USUAL.into());
     arguments.scenario.clone().or_else(usual)
 }
@@ -46,6 +46,7 @@ pub(crate) fn remark(arguments: &RunArguments) -> Option<&'static str> {
     let is_named = arguments.target.is_some() || arguments.bug.is_some();
     match of(arguments) {
         _ if arguments.scenario.is_some() || !is_here() => None,
+        Some(_) if arguments.lab.is_some() => Some("using scenario.toml"),
         Some(_) => Some("using scenario.toml, since no target, bug or lab was given"),
         None if is_named => None,
         None => Some("ignoring scenario.toml, since a lab was given; name the file to use it"),
@@ -66,17 +67,27 @@ pub(crate) fn names_a_system(draft: &Draft) -> bool {
 
 /// What was typed, over what a scenario says, if there is one.
 pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> {
-    let (draft, was_simulated) = as_written(path, typed)?;
-    match draft.lab.clone() {
-        Some(lab) if was_simulated && lab != SIMULATED_LAB => Ok(outside(draft, &lab)),
+    let (draft, written_for) = as_written(path, typed)?;
+    match (written_for.as_deref(), draft.lab.clone()) {
+        (Some(SIMULATED_LAB), Some(lab)) if lab != SIMULATED_LAB => Ok(outside(draft, &lab)),
+        (Some(netns::LAB), Some(lab)) if lab == VIRTUAL => {
+            let draft = Draft {
+                clients_at: None,
+                ..draft
+            };
+            Ok(only_possible(draft, &lab, "only the netns lab can do that"))
+        }
         _ => Ok(draft),
     }
 }
 
-/// The same as it was written, and whether the scenario is that of a simulation.
-pub(crate) fn as_written(path: Option<&Path>, typed: Draft) -> Result<(Draft, bool), Failure> {
+/// The same as it was written, and the lab that the scenario names.
+pub(crate) fn as_written(
+    path: Option<&Path>,
+    typed: Draft,
+) -> Result<(Draft, Option<String>), Failure> {
     let Some(path) = path else {
-        return Ok((typed, false));
+        return Ok((typed, None));
     };
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
@@ -88,8 +99,8 @@ pub(crate) fn as_written(path: Option<&Path>, typed: Draft) -> Result<(Draft, bo
              writes one to start from"
         )));
     }
-    let simulated = scenario.lab.as_deref() == Some(SIMULATED_LAB);
-    Ok((scenario.overlay(typed), simulated))
+    let lab = scenario.lab.clone();
+    Ok((scenario.overlay(typed), lab))
 }
 
 /// What to type for something that is no scenario, if another command takes it.
@@ -120,6 +131,11 @@ fn outside(mut draft: Draft, lab: &str) -> Draft {
     if draft.site_delays.take().is_some() {
         terminal::tell("left out: the latency between sites: only a simulation has it");
     }
+    only_possible(draft, lab, "only a simulation can do that")
+}
+
+/// The draft without the listed injections that the lab cannot do. It says which, and why.
+fn only_possible(mut draft: Draft, lab: &str, why: &str) -> Draft {
     if let Some(injections) = &mut draft.injections {
         let (kept, left): (Vec<_>, Vec<_>) = std::mem::take(injections)
             .into_iter()
@@ -127,7 +143,7 @@ fn outside(mut draft: Draft, lab: &str) -> Draft {
         *injections = kept;
         for injection in left {
             terminal::tell(&format!(
-                "left out: injection {}, {}: only a simulation can do that",
+                "left out: injection {}, {}: {why}",
                 injection.id, injection.kind
             ));
         }

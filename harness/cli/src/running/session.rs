@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::{Plan, RunSummary, Target};
 use testimony_lab::{Death, LabError, LabOptions, Launcher, external, maelstrom};
 use tokio::runtime::Builder;
@@ -68,7 +69,7 @@ pub(crate) fn run(
     // Waking another thread for each call and each reply costs more than the call. The other labs
     // have work that blocks, such as entering a namespace.
     let mut runtime = match plan.lab.as_str() {
-        "process" => Builder::new_current_thread(),
+        "process" | VIRTUAL => Builder::new_current_thread(),
         _ => Builder::new_multi_thread(),
     };
     let runtime = runtime
@@ -103,7 +104,7 @@ pub(crate) fn run(
             (ended.summary, Death::in_sentences(&ended.deaths))
         }
     };
-    let has_commands = plan.system.is_some() || plan.program.is_some();
+    let has_commands = (plan.system.is_some() || plan.program.is_some()) && plan.lab != VIRTUAL;
     Ok(Closing {
         summary,
         deaths,
@@ -116,7 +117,7 @@ pub(crate) fn run(
 /// The first Ctrl-C ends the run early, with heal and final reads; the second at once. So do the
 /// signals of `timeout`, of a job that is cancelled and of a terminal that is closed: a cluster of
 /// the user's own would stay broken else.
-async fn forward_interrupts(interrupter: Interrupter) {
+pub(super) async fn forward_interrupts(interrupter: Interrupter) {
     let signals = [
         SignalKind::interrupt(),
         SignalKind::terminate(),

@@ -115,6 +115,12 @@ pub(crate) enum Command {
     /// Try what namespaces of its own allow (for the lab's own use).
     #[command(name = "__try", hide = true)]
     Try,
+    /// Supervise the box of the virtual lab (for the lab's own use).
+    #[command(name = "__box", hide = true)]
+    Supervise,
+    /// Be the harness in that box (for the lab's own use).
+    #[command(name = "__boxed", hide = true)]
+    Boxed,
 }
 
 // When the checker gives up, honestly.
@@ -270,13 +276,13 @@ pub(crate) struct ShrinkArguments {
     /// Where to write the smaller history. [default: stdout]
     #[arg(long, short)]
     pub(crate) output: Option<PathBuf>,
-    /// For a simulated run: try at most this many smaller plans.
+    /// For a run in the sim or virtual lab: try at most this many smaller plans.
     #[arg(long, value_name = "N", default_value_t = 20_000)]
     pub(crate) tries: u64,
-    /// For a simulated run: look for smaller plans for this long.
-    #[arg(long, default_value = "2m", value_parser = humantime::parse_duration)]
-    pub(crate) within: Duration,
-    /// For a simulated run: create the smaller run's folder here.
+    /// For such a run: look for smaller plans for this long. [default: 2m; virtual lab: 10m]
+    #[arg(long, value_parser = humantime::parse_duration)]
+    pub(crate) within: Option<Duration>,
+    /// For such a run: create the smaller run's folder here.
     #[arg(long, default_value = "runs")]
     pub(crate) out: PathBuf,
     #[command(flatten)]

@@ -214,7 +214,8 @@ impl FaultKind {
     /// In the lab of network namespaces whatever is outside a node's program can be broken; the
     /// contents of its disk and what it says cannot. On loopback there are no packets to lose and
     /// no disk of a node's own. Single messages only a lab that
-    /// knows them loses, and a cluster that already runs only its user breaks.
+    /// knows them loses, and a cluster that already runs only its user breaks. The virtual lab is
+    /// loopback with a time of day for each node, where a lost packet delays its stream.
     pub fn is_possible_in(self, lab: &str) -> bool {
         let outside = matches!(
             self,
@@ -240,7 +241,10 @@ impl FaultKind {
             "external" => self == FaultKind::Command,
             _ if self == FaultKind::Command => false,
             _ if self.is_of_power() => lab == "netns",
-            _ if self == FaultKind::RollingUpgrade => matches!(lab, "process" | "netns"),
+            _ if self == FaultKind::RollingUpgrade => {
+                matches!(lab, "process" | "netns" | "virtual")
+            }
+            "virtual" if single || self == FaultKind::ClockSkew => true,
             "sim" => !outside,
             "netns" => !inside,
             "maelstrom" => !(inside || outside || both),

@@ -15,6 +15,9 @@ use super::description::Description;
 /// The setting that holds what [`OwnSystem`] has no field for.
 pub const SETTING: &str = "system";
 
+/// The table, and the setting, that says what a run in the virtual lab depends on.
+pub(crate) const VIRTUAL: &str = "virtual";
+
 type Settings = BTreeMap<String, String>;
 
 #[derive(Serialize, Deserialize)]
@@ -22,16 +25,23 @@ struct File {
     system: Option<Description>,
 }
 
-/// Reads the `[system]` of a file, and returns a reader for its other keys.
-pub(crate) fn read(text: &str) -> Result<(Option<Description>, Deserializer<'_>), Error> {
+/// A file's `[system]`, a reader for its `[virtual]` if it has one, and a reader for its other keys.
+type Parts<'a> = (
+    Option<Description>,
+    Option<Deserializer<'a>>,
+    Deserializer<'a>,
+);
+
+pub(crate) fn read(text: &str) -> Result<Parts<'_>, Error> {
     let mut rest = DeTable::parse(text)?;
     file_promise(rest.get_mut());
-    let system = DeTable::from_iter(rest.get_mut().remove_entry("system"));
-    let file = File::deserialize(Deserializer::from(Spanned::new(rest.span(), system)));
-    Ok((
-        file.map_err(|error| quoting(error, text))?.system,
-        rest.into(),
-    ))
+    let mut apart = |name: &str| {
+        let table = DeTable::from_iter([rest.get_mut().remove_entry(name)?]);
+        Some(Deserializer::from(Spanned::new(rest.span(), table)))
+    };
+    let (system, boxed) = (apart(SETTING).map(File::deserialize), apart(VIRTUAL));
+    let system = system.transpose().map_err(|error| quoting(error, text))?;
+    Ok((system.and_then(|file| file.system), boxed, rest.into()))
 }
 
 /// A scenario's `promise` has no field either, so it is read as if it stood under `[settings]`.

@@ -8,6 +8,7 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::boxed::Boxed;
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
 use crate::fault::{FaultKind, PlannedInjection, UnknownFaultKind};
@@ -171,9 +172,10 @@ impl Draft {
     // Inline for the reason that `Plan::to_toml` gives.
     #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let (system, rest) = carriage::read(text)?;
+        let (system, table, rest) = carriage::read(text)?;
         let mut draft = Draft::deserialize(rest).map_err(|error| carriage::quoting(error, text))?;
         draft.system = system.map(|system| carriage::pack(system, &mut draft.settings));
+        Boxed::file(table, text, &mut draft.settings)?;
         crate::plan::check_version(draft.version)?;
         Ok(draft)
     }

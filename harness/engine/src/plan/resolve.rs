@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::boxed::{Boxed, VIRTUAL};
 use super::draft::{Draft, NemesisDraft, WorkloadDraft};
 use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION, isolation};
 use crate::cluster::place::ClientPlace;
@@ -56,6 +57,7 @@ impl Plan {
             injections: Vec::new(),
             script: draft.script,
         };
+        Boxed::fit(&mut plan.settings, &plan.lab);
         plan.validate()?;
         plan.check_own()?;
         plan.injections = match draft.injections {
@@ -271,7 +273,8 @@ fn settings(
     let mut settings = target.settings.clone();
     for (name, value) in profile.settings.iter().chain(&draft.settings) {
         let is_system = draft.system.is_some() && name == crate::own::SETTING;
-        if !isolation::is_setting(name) && name != super::promise::PROMISE && !is_system {
+        let is_carried = is_system || [super::promise::PROMISE, VIRTUAL].contains(&name.as_str());
+        if !isolation::is_setting(name) && !is_carried {
             known(target, "setting", name, target.settings.keys().cloned())?;
         }
         settings.insert(name.clone(), value.clone());

@@ -1,9 +1,13 @@
-//! What went on inside a simulated cluster: the lines of `story.jsonl`, for those who draw and
-//! tell it.
+//! What went on inside a cluster in virtual time: the lines of `story.jsonl`.
+
+mod recorded;
 
 use serde::{Deserialize, Serialize};
+use testimony_history::{Call, Ending};
 
 use crate::units::nanos::Nanos;
+
+pub use recorded::of_recording;
 
 /// One thing that happened.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -135,5 +139,43 @@ impl Moment {
     /// If the line is no moment.
     pub fn from_line(line: &[u8]) -> serde_json::Result<Self> {
         serde_json::from_slice(line)
+    }
+
+    /// The lines of `story.jsonl`.
+    pub fn to_lines(story: &[Moment]) -> Vec<u8> {
+        let mut lines = Vec::new();
+        for moment in story {
+            serde_json::to_writer(&mut lines, moment).expect("a moment is words and numbers");
+            lines.push(b'\n');
+        }
+        lines
+    }
+}
+
+/// A call in a few words.
+pub fn call_in_words(call: &Call) -> String {
+    let parts = [
+        Some(call.f.to_string()),
+        call.key.as_ref().map(ToString::to_string),
+    ];
+    let value = call.value.as_ref().map(ToString::to_string);
+    let parts = parts.into_iter().chain([value]).flatten();
+    parts.collect::<Vec<_>>().join(" ")
+}
+
+/// What became of a call, in a few words.
+pub fn ending_in_words(ending: &Ending) -> String {
+    match ending {
+        Ending::Ok(answer) => {
+            let swapped = answer.swapped.map(|swapped| match swapped {
+                true => "swapped".to_owned(),
+                false => "no match".to_owned(),
+            });
+            let value = answer.value.as_ref().or(answer.result.as_ref());
+            let said = swapped.or(value.map(ToString::to_string));
+            said.map_or_else(|| "ok".to_owned(), |said| format!("ok {said}"))
+        }
+        Ending::Fail(why) => format!("fail: {why}"),
+        Ending::Info(why) => format!("info: {why}"),
     }
 }

@@ -19,7 +19,7 @@ use testimony_engine::{Action, Link, NodeName};
 use tokio::sync::{Mutex as Turn, OwnedMutexGuard};
 
 use super::site::{Site, Wires};
-use crate::link::{Links, Shape, shape};
+use crate::link::{Links, Shape, losses, shape};
 use crate::namespaces::clocks::Skew;
 
 use crate::namespaces::netns::Counts;
@@ -167,6 +167,9 @@ impl Faults {
             (Wires::Proxies(proxies), Action::Slow { .. } | Action::Throttle { .. }) => {
                 self.slow(proxies, action, links).await
             }
+            (Wires::Proxies(proxies), Action::Lossy { .. }) => {
+                self.lose(proxies, action, links).await
+            }
             (Wires::Proxies(_), _) => Err(IMPOSSIBLE.to_owned()),
             (Wires::Bridge(network), _) => self.treat(network, injection, action, links).await,
         }
@@ -241,6 +244,11 @@ impl Faults {
         for link in links {
             let shape = composed(&active, link);
             proxies.set(link, shape).map_err(|e| e.to_string())?;
+            let on_links = active.values().filter(|active| !active.has_left_links);
+            let lost = on_links.map(|active| losses(&active.action, link)).max();
+            proxies
+                .lose(link, lost.unwrap_or(0))
+                .map_err(|e| e.to_string())?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use tokio::net::TcpStream;
@@ -66,6 +66,16 @@ pub(crate) struct Counters {
     passed_bytes: AtomicU64,
     passed_messages: AtomicU64,
     connections: AtomicU64,
+    watcher: OnceLock<Watcher>,
+}
+
+/// Hears of bytes that have crossed, and when they were sent.
+struct Watcher(Box<dyn Fn(Instant) + Send + Sync>);
+
+impl std::fmt::Debug for Watcher {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Watcher")
+    }
 }
 
 /// What has happened on one direction of a link since it was made.
@@ -90,7 +100,14 @@ impl Counters {
         self.connections.fetch_add(1, Ordering::SeqCst);
     }
 
-    fn passed(&self, bytes: usize) {
+    pub(crate) fn watch(&self, watcher: impl Fn(Instant) + Send + Sync + 'static) {
+        self.watcher.get_or_init(|| Watcher(Box::new(watcher)));
+    }
+
+    fn passed(&self, bytes: usize, sent: Instant) {
+        if let Some(watcher) = self.watcher.get() {
+            watcher.0(sent);
+        }
         self.passed_bytes.fetch_add(bytes as u64, Ordering::SeqCst);
         self.passed_messages.fetch_add(1, Ordering::SeqCst);
     }
@@ -130,6 +147,8 @@ pub(crate) struct Gate {
 #[derive(Debug)]
 struct State {
     shape: Shape,
+    /// How many packets in a hundred are lost.
+    losses: u32,
     /// When the throttle lets the next byte through.
     free_at: Option<Instant>,
 }
@@ -138,10 +157,16 @@ struct State {
 const THROTTLE_PIECES_PER_SECOND: u64 = 50;
 const THROTTLE_PIECE_MIN: u64 = 64;
 
+/// A lost packet holds up its stream until TCP sends it again: after Linux's least timeout
+/// (`TCP_RTO_MIN`), and twice as long after each further loss.
+pub(crate) const RESEND: Duration = Duration::from_millis(200);
+const RESENDS_MAX: i32 = 5;
+
 impl Gate {
     pub(crate) fn new() -> Self {
         let state = State {
             shape: Shape::default(),
+            losses: 0,
             free_at: None,
         };
         Gate {
@@ -153,6 +178,11 @@ impl Gate {
     /// Changes the shape. When this returns, no byte passes any more under the old one.
     pub(crate) fn set(&self, shape: Shape) {
         self.lock().shape = shape;
+        self.changes.send_replace(());
+    }
+
+    pub(crate) fn lose(&self, percent: u32) {
+        self.lock().losses = percent;
         self.changes.send_replace(());
     }
 
@@ -175,7 +205,7 @@ impl Gate {
         match receiver.try_write(&offer.bytes[..most]) {
             Ok(written) => {
                 state.charge(written, now);
-                offer.counters.passed(written);
+                offer.counters.passed(written, offer.arrived);
                 Turn::Passed(written)
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Turn::Full,
@@ -211,7 +241,10 @@ impl State {
         if self.shape.cut {
             return Err(Turn::Cut);
         }
-        let due = offer.arrived + self.shape.delay + self.shape.jitter.mul_f64(offer.luck);
+        let lost = f64::from(self.losses) / 100.0;
+        let resends = (1..=RESENDS_MAX).take_while(|times| offer.luck < lost.powi(*times));
+        let held = RESEND * ((1 << resends.count()) - 1);
+        let due = offer.arrived + held + self.shape.delay + self.shape.jitter.mul_f64(offer.luck);
         if now < due {
             return Err(Turn::Until(due));
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use testimony_checker::examination::Examination;
 use testimony_checker::{Judgement, Verdict};
+use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
     RunSummary, Shortcoming, StatusSample, Trouble,
@@ -11,6 +12,7 @@ use testimony_engine::{
 use testimony_history::{Event, Model, Recording};
 
 use crate::blame::power;
+use crate::findings::boxed::Repetition;
 use crate::findings::check_report::Timings;
 use crate::findings::errors::Errors;
 use crate::findings::isolation;
@@ -82,8 +84,31 @@ impl RunReport<'_> {
             plan.clients_at
                 .map(|place| format!(" {place}"))
                 .unwrap_or_default(),
-            plan.seed,
+            self.seed(),
         ))
+    }
+
+    /// The seed, with the interleaving where there is one.
+    fn seed(&self) -> String {
+        match Repetition::of(self.plan) {
+            Some(it) => format!("{}, interleaving {}", self.plan.seed, it.interleaving),
+            None => self.plan.seed.to_string(),
+        }
+    }
+
+    /// What a reader has to know of a run in the virtual lab, beside a word each.
+    pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
+        let repetition = Repetition::of(self.plan);
+        repetition
+            .map(|it| it.remarks(self.outcome))
+            .unwrap_or_default()
+    }
+
+    /// The same in sentences.
+    pub(crate) fn remarks_in_sentences(&self) -> impl Iterator<Item = String> {
+        let sentence =
+            |(word, text)| phrase::printable(&phrase::sentence(&format!("{word}: {text}.")));
+        self.remarks().into_iter().map(sentence)
     }
 
     /// How many clients, and where, if the lab has places.
@@ -104,7 +129,7 @@ impl RunReport<'_> {
 
     /// What it came to, in a few words.
     pub(crate) fn title(&self) -> String {
-        let (target, seed) = (self.target(), self.plan.seed);
+        let (target, seed) = (self.target(), self.seed());
         let is_by_history =
             self.is_illegal() || matches!(self.outcome, RunOutcome::Pass | RunOutcome::Undecided);
         let judgement = self.judgement.filter(|_| is_by_history);
@@ -341,7 +366,7 @@ impl RunReport<'_> {
         let plan = self.plan;
         let span = |span: std::time::Duration| testimony_engine::span::format(span);
         let mut rows = vec![
-            ("Seed", plan.seed.to_string()),
+            ("Seed", self.seed()),
             ("Target", self.target()),
             (
                 "Planted bug",
@@ -358,7 +383,7 @@ impl RunReport<'_> {
         let settings = plan
             .settings
             .iter()
-            .filter(|(name, _)| *name != testimony_engine::own::SETTING)
+            .filter(|(name, _)| ![testimony_engine::own::SETTING, VIRTUAL].contains(&name.as_str()))
             .map(|(name, value)| format!("{name}={value}"));
         let settings: Vec<String> = settings.collect();
         if !settings.is_empty() {

@@ -70,6 +70,7 @@ fn banner(report: &RunReport<'_>) -> Banner {
         meaning.push(advice::after_undecided(&exhausted.reason).to_owned());
     }
     meaning.extend(report.after_broken().map(str::to_owned));
+    meaning.extend(report.remarks_in_sentences());
     let outcome = phrase::sentence(report.outcome.name());
     Banner {
         outcome: report.outcome,

@@ -65,6 +65,9 @@ impl Layout {
         if let Some(timings) = report.timings {
             page.entry("took", &took(timings));
         }
+        for (word, text) in report.remarks() {
+            page.entry(word, &text);
+        }
         page.verbatim("folder", &report.folder);
         if let Some(html) = html {
             page.verbatim("report", html);
@@ -76,6 +79,14 @@ impl Layout {
             );
         }
         page.verbatim("again", &report.command);
+        page.into_text()
+    }
+
+    /// One more line for a violation in another lab: the command that looks for it in the virtual
+    /// one, where it can be repeated.
+    pub fn virtual_search(self, command: &str) -> String {
+        let mut page = Page::new(self);
+        page.verbatim("pin down", command);
         page.into_text()
     }
 }

@@ -12,7 +12,9 @@ pub fn about() -> TargetInfo {
     TargetInfo {
         name: NAME.to_owned(),
         summary: "a system of your own, described in a scenario: `testimony init`".to_owned(),
-        labs: ["process", "netns", "external"].map(str::to_owned).into(),
+        labs: ["process", "netns", "external", "virtual"]
+            .map(str::to_owned)
+            .into(),
         models: vec![
             Model::Kv,
             Model::CasRegister,

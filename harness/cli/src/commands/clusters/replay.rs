@@ -1,11 +1,14 @@
 //! `testimony replay`: the same plan again. On real processes that fixes the plan, not the
-//! interleaving, so a violation may take several tries.
+//! interleaving, so a violation may take several tries. In the virtual lab it fixes both.
 
+use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::{Draft, Plan};
 use testimony_report::{RunOutcome, counted};
 
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::performer::Performer;
+use crate::running::{planning, scenario};
 use crate::shell::args::ReplayArguments;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -13,15 +16,24 @@ use crate::shell::terminal;
 /// Repeats a run until a violation, or as often as asked, and says how many were red.
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     let earlier = RunFolder::open(&arguments.run)?;
-    let plan = earlier.leftovers()?.plan;
+    let mut plan = earlier.leftovers()?.plan;
+    if arguments.interleavings.is_some() && plan.lab != VIRTUAL {
+        plan = for_the_virtual_lab(&earlier)?;
+    }
+    let tries = arguments.interleavings.clone();
+    let tries = tries.unwrap_or(0..arguments.until_violation.into());
     let mut performer = Performer {
         require_recovery: arguments.require_recovery,
         ..Performer::new(Runs::new(&arguments.keeping), &arguments.limits)
     };
     let mut outcome = RunOutcome::Pass;
     let (mut runs, mut red) = (0, 0);
-    while runs < arguments.until_violation {
-        let judged = performer.repeat(&plan, &earlier)?;
+    for number in tries {
+        let interleaved = arguments
+            .interleavings
+            .as_ref()
+            .map(|_| plan.interleaved(number));
+        let judged = performer.repeat(interleaved.as_ref().unwrap_or(&plan), &earlier)?;
         runs += 1;
         outcome = outcome.worse(judged.outcome);
         terminal::verdict(&judged.text());
@@ -35,7 +47,20 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     }
     terminal::verdict(&format!(
         "{red} of {} found a violation\n",
-        counted(runs.into(), "run")
+        counted(runs, "run")
     ));
     Ok(outcome)
+}
+
+fn for_the_virtual_lab(earlier: &RunFolder) -> Result<Plan, Failure> {
+    let (path, lab) = (earlier.file("plan.toml"), Some(VIRTUAL.to_owned()));
+    let draft = scenario::over(
+        Some(&path),
+        Draft {
+            lab,
+            ..Draft::default()
+        },
+    )?;
+    let info = planning::info(&draft)?;
+    planning::resolved(draft, &info, Some(&path))
 }

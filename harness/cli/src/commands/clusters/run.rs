@@ -1,5 +1,6 @@
 //! `testimony run`: a plan, a cluster under faults, a recording, a verdict.
 
+use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 
 use testimony_engine::Draft;
@@ -20,7 +21,7 @@ use crate::shell::{chance, terminal};
 const ONE_SEED: &str =
     "one pass says little, rare bugs need more seeds: --seeds 20 (`testimony manual ci` says why)";
 
-/// One run, or one for each seed.
+/// One run, or one for each seed and interleaving.
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let mut output = Output::new(arguments);
     let scenario = scenario::of(arguments);
@@ -46,12 +47,12 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
         ..Performer::new(Runs::new(&arguments.keeping), &arguments.limits)
     };
     let mut outcome = RunOutcome::Pass;
-    for seed in seeds.clone() {
+    for (seed, interleaving, left) in schedule(seeds, arguments.interleavings.clone()) {
         let draft = Draft {
             seed: Some(seed),
             ..draft.clone()
         };
-        let judged = match run_once(draft, scenario.as_deref(), &mut performer) {
+        let judged = match run_once(draft, interleaving, scenario.as_deref(), &mut performer) {
             Err(failure @ Failure::Broken(_)) => {
                 output.lose(seed, &failure);
                 return terminal::unless_violation(failure, outcome);
@@ -60,9 +61,9 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
         };
         output.show(&judged);
         outcome = outcome.worse(judged.outcome);
-        let left = seeds.end() - seed;
         if judged.is_interrupted() && left > 0 {
-            output.leave_out(&format!("{} left out", counted(left, "seed")));
+            let what = interleaving.map_or("seed", |_| "run");
+            output.leave_out(&format!("{} left out", counted(left, what)));
             outcome = outcome.worse(RunOutcome::Broken);
             break;
         }
@@ -71,7 +72,8 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
         }
     }
     output.close();
-    if outcome == RunOutcome::Pass && arguments.seeds.is_none() {
+    if outcome == RunOutcome::Pass && arguments.seeds.is_none() && arguments.interleavings.is_none()
+    {
         terminal::progress(ONE_SEED);
     }
     if !is_named {
@@ -80,13 +82,34 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     Ok(outcome)
 }
 
+/// Every seed with every interleaving, and how many runs follow each.
+fn schedule(
+    seeds: RangeInclusive<u64>,
+    interleavings: Option<Range<u64>>,
+) -> impl Iterator<Item = (u64, Option<u64>, u64)> {
+    let (last, is_typed) = (*seeds.end(), interleavings.is_some());
+    let Range { start, end } = interleavings.unwrap_or(0..1);
+    seeds.flat_map(move |seed| {
+        let later = (last - seed).saturating_mul(end - start);
+        (start..end).map(move |it| {
+            (
+                seed,
+                is_typed.then_some(it),
+                later.saturating_add(end - 1 - it),
+            )
+        })
+    })
+}
+
 fn run_once(
     draft: Draft,
+    interleaving: Option<u64>,
     scenario: Option<&Path>,
     performer: &mut Performer<'_>,
 ) -> Result<JudgedRun, Failure> {
     let info = info(&draft)?;
     let plan = resolved(draft, &info, scenario)?;
+    let plan = interleaving.map(|it| plan.interleaved(it)).unwrap_or(plan);
     match scenario.and_then(|path| RunFolder::open(path.parent()?).ok()) {
         Some(earlier) => performer.repeat(&plan, &earlier),
         None => performer.perform(&plan),

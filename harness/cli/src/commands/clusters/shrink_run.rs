@@ -5,9 +5,11 @@
 //! plan that does not show what was found is tried with a few more seeds.
 
 use std::fmt::Write as _;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_checker::Verdict;
+use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::workload::steps;
 use testimony_engine::{Plan, Script};
@@ -34,28 +36,26 @@ const SMALL: usize = 64;
 const SEEDS_MAX: u64 = 64;
 /// Progress is told after so many tries.
 const TOLD_EVERY: u64 = 250;
+const WITHIN: Duration = Duration::from_secs(120);
 
-/// Whether `shrink` has a plan to make smaller there: the folder of a simulated run.
+/// Whether `shrink` has a plan to make smaller there: the folder of a run in virtual time.
 pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
-    let lab = || {
-        Some(
-            RunFolder::open(&arguments.input)
-                .ok()?
-                .leftovers()
-                .ok()?
-                .plan
-                .lab,
-        )
-    };
     arguments.output.is_none()
         && arguments.key.is_none()
         && arguments.input.is_dir()
-        && lab().as_deref() == Some(SIMULATED_LAB)
+        && matches!(lab(arguments).as_deref(), Some(SIMULATED_LAB | VIRTUAL))
+}
+
+fn lab(arguments: &ShrinkArguments) -> Option<String> {
+    Some(RunFolder::open(&arguments.input).ok()?.plan().ok()?.lab)
 }
 
 /// Makes the plan smaller, carries the result out, and says what is left and what happens in it.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let earlier = RunFolder::open(&arguments.input)?;
+    if lab(arguments).as_deref() == Some(VIRTUAL) {
+        return super::shrink_boxed::run(arguments, &earlier);
+    }
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let report = judged.report();
     let (plan, events) = (report.plan, report.events.events.as_slice());
@@ -64,8 +64,21 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let guesses = guesses(report.judgement.map(|judgement| &judgement.verdict), events);
     let before = Size::of(&start);
     let shrunk = Shrinker::new(start, &mut |plan, what| trials.shows(plan, what)).shrink(&guesses);
+    let summary = trials
+        .allowance
+        .summary(&trials.finding, &before, &Size::of(&shrunk));
+    conclude(arguments, &earlier, &shrunk, summary)
+}
+
+/// Carries the smallest plan out as a run of its own, and tells its story after `text`.
+pub(super) fn conclude(
+    arguments: &ShrinkArguments,
+    earlier: &RunFolder,
+    shrunk: &Plan,
+    mut text: String,
+) -> Result<RunOutcome, Failure> {
     let again =
-        Performer::new(Runs::usual(&arguments.out), &arguments.limits).repeat(&shrunk, &earlier)?;
+        Performer::new(Runs::usual(&arguments.out), &arguments.limits).repeat(shrunk, earlier)?;
     if again.outcome != RunOutcome::Violation {
         let why = anyhow!(
             "the shrunk plan did not reproduce the finding; this is a bug in \
@@ -73,7 +86,6 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         );
         return Err(Failure::Broken(why));
     }
-    let mut text = trials.summary(&before, &Size::of(&shrunk));
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
     for sentence in story::sentences(&again.report()) {
         let _ = writeln!(text, "{sentence}");
@@ -92,10 +104,7 @@ struct Trials<'a> {
     /// How many operations the last plan has that showed it, and how large it is.
     calls: usize,
     size: String,
-    left: u64,
-    made: u64,
-    seconds_max: f64,
-    watch: Stopwatch,
+    allowance: Allowance,
 }
 
 impl<'a> Trials<'a> {
@@ -105,10 +114,7 @@ impl<'a> Trials<'a> {
             finding: String::new(),
             calls: 0,
             size: Size::of(plan).to_string(),
-            left: arguments.tries,
-            made: 0,
-            seconds_max: arguments.within.as_secs_f64(),
-            watch: Stopwatch::start(),
+            allowance: Allowance::new(arguments, WITHIN),
         };
         let nothing =
             || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
@@ -152,15 +158,12 @@ impl<'a> Trials<'a> {
     }
 
     fn try_once(&mut self, plan: &Plan, what: &'static str) -> bool {
-        if self.left == 0 || self.watch.seconds() > self.seconds_max {
-            self.left = 0;
+        if !self.allowance.take() {
             return false;
         }
-        self.left -= 1;
-        self.made += 1;
         let shows = self.finding(plan).as_ref() == Some(&self.finding);
-        if self.made.is_multiple_of(TOLD_EVERY) {
-            let (made, size) = (self.made, &self.size);
+        if self.allowance.made.is_multiple_of(TOLD_EVERY) {
+            let (made, size) = (self.allowance.made, &self.size);
             terminal::progress(&format!("{made} tries: {size}; trying less: {what}"));
         }
         shows
@@ -179,32 +182,67 @@ impl<'a> Trials<'a> {
         let invariant = what.split(':').next().filter(|_| kind == "invariant");
         Some(invariant.map_or(kind.to_owned(), |name| format!("{kind} {name}")))
     }
+}
 
-    fn summary(&self, before: &Size, after: &Size) -> String {
+/// How many tries are left, by their number and by time.
+pub(super) struct Allowance {
+    left: u64,
+    made: u64,
+    seconds_max: f64,
+    watch: Stopwatch,
+}
+
+impl Allowance {
+    pub(super) fn new(arguments: &ShrinkArguments, usual: Duration) -> Self {
+        Allowance {
+            left: arguments.tries,
+            made: 0,
+            seconds_max: arguments.within.unwrap_or(usual).as_secs_f64(),
+            watch: Stopwatch::start(),
+        }
+    }
+
+    /// Whether one more try may be made, which is then counted.
+    pub(super) fn take(&mut self) -> bool {
+        if self.is_spent() {
+            self.give_up();
+            return false;
+        }
+        self.left -= 1;
+        self.made += 1;
+        true
+    }
+
+    pub(super) fn is_spent(&self) -> bool {
+        self.left == 0 || self.watch.seconds() > self.seconds_max
+    }
+
+    pub(super) fn give_up(&mut self) {
+        self.left = 0;
+    }
+
+    pub(super) fn summary(&self, finding: &str, before: &Size, after: &Size) -> String {
         let (made, seconds) = (self.made, self.watch.seconds());
-        let bound = match self.left {
-            0 => "; stopped at the limit, so a smaller plan may exist (--tries, --within)",
-            _ => "",
+        let bound = match self.is_spent() {
+            true => "; stopped at the limit, so a smaller plan may exist (--tries, --within)",
+            false => "",
         };
-        format!(
-            "{}: from {before}\n  to {after}\n  {made} tries in {seconds:.1} s{bound}\n",
-            self.finding
-        )
+        format!("{finding}: from {before}\n  to {after}\n  {made} tries in {seconds:.1} s{bound}\n")
     }
 }
 
 /// How large a plan is.
-struct Size {
+pub(super) struct Size {
     operations: Option<usize>,
     injections: usize,
     nodes: u32,
     processes: u32,
     keys: usize,
-    length: std::time::Duration,
+    length: Duration,
 }
 
 impl Size {
-    fn of(plan: &Plan) -> Self {
+    pub(super) fn of(plan: &Plan) -> Self {
         let script = plan.script.as_ref();
         let keys = |script: &Script| {
             let keys = script
@@ -247,7 +285,7 @@ impl std::fmt::Display for Size {
 }
 
 /// The operations that may be all it takes: those of the counterexample, or of its key.
-fn guesses(verdict: Option<&Verdict>, events: &[Event]) -> Vec<Vec<usize>> {
+pub(super) fn guesses(verdict: Option<&Verdict>, events: &[Event]) -> Vec<Vec<usize>> {
     let Some(Verdict::Illegal(found)) = verdict else {
         return Vec::new();
     };

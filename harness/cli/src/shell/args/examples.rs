@@ -14,6 +14,7 @@ pub(super) const RUN: &str = "Examples:
   testimony run --target raft --time 10s
   testimony run scenario.toml --seeds 20 --junit junit.xml
   testimony run --target etcd --nemesis kill-leader,halves
+  testimony run --lab virtual --interleavings 0..50
   testimony run --lab maelstrom -- ./node.py
 
 More: testimony manual runs";
@@ -39,8 +40,9 @@ More: testimony manual history-format, testimony manual transactions";
 
 pub(super) const REPLAY: &str = "Examples:
   testimony replay runs/latest --until-violation 5
+  testimony replay runs/latest --interleavings 0..200
 
-More: testimony manual runs";
+More: testimony manual runs, testimony manual virtual";
 
 pub(super) const SHRINK: &str = "Examples:
   testimony shrink history.jsonl --output small.jsonl

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use testimony_engine::ClientPlace;
 use testimony_engine::plan::isolation::{ISOLATION, LEVEL};
 use testimony_engine::plan::promise::PROMISE;
@@ -13,15 +13,16 @@ use super::Limits;
 use super::values::{parse_bytes, parse_seeds, parse_shard};
 
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("several").args(["seeds", "interleavings"]).multiple(true)))]
 pub(crate) struct RunArguments {
     /// A scenario, or the plan.toml of an earlier run; options override the file.
-    /// [default: scenario.toml, if it exists and no target, bug or lab is given]
+    /// [default: scenario.toml, if it exists and no target, bug or other lab than virtual is given]
     pub(crate) scenario: Option<PathBuf>,
     /// The system to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
     #[arg(long)]
     pub(crate) target: Option<String>,
-    /// Where to run it: process, netns, sim, external, maelstrom. [default: the first of the
-    /// target's; netns for power losses]
+    /// Where to run it: process, virtual, netns, sim, external, maelstrom. [default: the first of
+    /// the target's; netns for power losses]
     #[arg(long)]
     pub(crate) lab: Option<String>,
     /// How many nodes. [default: 5]
@@ -37,8 +38,12 @@ pub(crate) struct RunArguments {
     /// stops at the first finding.
     #[arg(long, value_name = "A..B", conflicts_with = "seed", value_parser = parse_seeds)]
     pub(crate) seeds: Option<std::ops::Range<u64>>,
-    /// With --seeds: go on after a finding.
-    #[arg(long, requires = "seeds")]
+    /// Run each plan in the virtual lab with the interleavings A up to but not including B, or from
+    /// 0 if only B is given: the same faults and calls, in other orders of threads.
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
+    pub(crate) interleavings: Option<std::ops::Range<u64>>,
+    /// With --seeds or --interleavings: go on after a finding.
+    #[arg(long, requires = "several")]
     pub(crate) keep_going: bool,
     /// Fault kinds: `all`, `none`, or a list such as `kill-leader,halves`. `all` leaves out
     /// `power-loss`. [default: all]
@@ -69,7 +74,7 @@ pub(crate) struct RunArguments {
     #[arg(long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
     /// Show what the run would start, ask and break, and do none of it.
-    #[arg(long, conflicts_with_all = ["json", "junit", "seeds", "open"])]
+    #[arg(long, conflicts_with_all = ["json", "junit", "seeds", "interleavings", "open"])]
     pub(crate) dry_run: bool,
     /// Go on after the first violation; without this a run ends within a second of it.
     #[arg(long)]
@@ -225,6 +230,9 @@ pub(crate) struct ReplayArguments {
     /// Repeat until a violation is found, at most this many times.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) until_violation: u32,
+    /// Look for a violation in the virtual lab, with the interleavings A up to but not including B.
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, conflicts_with = "until_violation")]
+    pub(crate) interleavings: Option<std::ops::Range<u64>>,
     /// Report a violation unless the cluster recovers within this time after the last heal.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub(crate) require_recovery: Option<Duration>,

@@ -12,7 +12,7 @@ pub(super) fn parse_column(text: &str) -> Result<(String, String), String> {
 }
 
 pub(super) fn parse_seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let shape = || format!("{text:?} is neither a number of seeds nor of the form A..B with A < B");
+    let shape = || format!("{text:?} is neither a number of runs nor of the form A..B with A < B");
     let (first, last) = text.split_once("..").unwrap_or(("0", text));
     let range = first.parse().map_err(|_| shape())?..last.parse().map_err(|_| shape())?;
     if range.is_empty() {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
+use testimony_box::inside;
 use testimony_consensus::SmallMap;
 use testimony_engine::NodeName;
 use tokio::time::{Instant, sleep};
@@ -50,7 +51,7 @@ impl Faults {
         all(nodes, |node| async move {
             let _turn = self.turn(node).await;
             for process in self.site.nodes.processes(node) {
-                if let Err(error) = clocks::restore(process).await
+                if let Err(error) = change(process, None).await
                     && self.site.nodes.processes(node).contains(&process)
                 {
                     return Err(format!("{node}: {error}"));
@@ -86,11 +87,25 @@ impl Faults {
         if !has_become_its_program(process).map_err(|error| error.to_string())? {
             return Err("the node's program has not started".to_owned());
         }
-        let changed = clocks::skew(process, skew).await;
-        changed.map(|_| ()).map_err(|error| error.to_string())
+        change(process, Some(skew)).await
     }
 
     fn skews(&self) -> MutexGuard<'_, SmallMap<NodeName, Skew>> {
         self.skews.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Skews the clocks of a process and its descendants, or sets them right. In the box the supervisor
+/// keeps them.
+async fn change(process: u32, skew: Option<Skew>) -> Result<(), String> {
+    if inside::is_inside() {
+        let (jump_ms, drift_ppm) = skew.map_or((0, 0), |it| (it.jump_ms, it.drift_ppm));
+        let changed = inside::skew_clock(process, jump_ms, drift_ppm);
+        return changed.map(drop).map_err(|error| error.to_string());
+    }
+    let changed = match skew {
+        Some(skew) => clocks::skew(process, skew).await,
+        None => clocks::restore(process).await,
+    };
+    changed.map(drop).map_err(|error| error.to_string())
 }

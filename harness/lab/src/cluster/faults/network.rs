@@ -1,5 +1,5 @@
-//! Faults of links that are proxies: cut, slowed, throttled, reset. Each is seen from outside,
-//! through probes.
+//! Faults of links that are proxies: cut, slowed, throttled, lossy, reset. Each is seen from
+//! outside, through probes.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -10,7 +10,7 @@ use testimony_engine::{Action, Link};
 use tokio::time::Instant;
 
 use super::Faults;
-use crate::link::{Links, Probe, Traffic, shape};
+use crate::link::{Links, Probe, RESEND, Traffic, losses, shape};
 use crate::os::together::{join_all, try_join_all};
 use crate::venue::verification::Seen;
 
@@ -125,6 +125,35 @@ impl Faults {
             ))),
             None => Err("no probe came through within the deadline".to_owned()),
         }
+    }
+
+    /// Seen in effect when, on each link that is not cut, a byte has waited to be sent again.
+    pub(super) async fn lose(
+        &self,
+        proxies: &Links,
+        action: &Action,
+        links: &BTreeSet<Link>,
+    ) -> Seen {
+        if links.iter().all(|link| losses(action, link) == 0) {
+            return Err("the fault only doubles packets, which TCP hides".to_owned());
+        }
+        let probes = probes(proxies, links).await?;
+        self.reshape(proxies, links)?;
+        if probes.is_empty() {
+            return Err("cannot verify the fault: all its links are cut".to_owned());
+        }
+        let held = probes.into_iter().map(|(link, mut probe)| async move {
+            // The caller has a deadline.
+            loop {
+                probe.send(1).await.map_err(|e| e.to_string())?;
+                let patience = self.shape_of(&link).delay + RESEND / 2;
+                if probe.hear(1, patience).await.is_none() {
+                    return Ok::<_, String>(());
+                }
+            }
+        });
+        let held = try_join_all(held).await?.len();
+        Ok(Some(format!("a loss held up a probe on {held} links")))
     }
 
     /// Seen when a byte crosses each link.

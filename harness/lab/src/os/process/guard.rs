@@ -34,12 +34,20 @@ done
 /// The shell. Dropping it lets it do its work, and waits for its end.
 #[derive(Debug)]
 pub(crate) struct Guard {
-    shell: Child,
+    /// None in the box, whose processes all end with the harness. A run there would otherwise
+    /// depend on the machine's shell.
+    shell: Option<Child>,
     pipe: Mutex<Option<ChildStdin>>,
 }
 
 impl Guard {
     pub(super) fn new() -> io::Result<Self> {
+        if testimony_box::inside::is_inside() {
+            return Ok(Guard {
+                shell: None,
+                pipe: Mutex::new(None),
+            });
+        }
         #[expect(
             clippy::disallowed_methods,
             reason = "this is the lab starting a process"
@@ -51,7 +59,10 @@ impl Guard {
         // Ctrl-C in the terminal is not for it.
         let mut shell = command.process_group(0).spawn()?;
         let pipe = Mutex::new(shell.stdin.take());
-        Ok(Guard { shell, pipe })
+        Ok(Guard {
+            shell: Some(shell),
+            pipe,
+        })
     }
 
     /// Reaps a node's process that has ended, and kills all that is left of its group: a script may
@@ -96,6 +107,6 @@ impl Guard {
 impl Drop for Guard {
     fn drop(&mut self) {
         self.shut();
-        let _ = self.shell.wait();
+        let _ = self.shell.as_mut().map(Child::wait);
     }
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use testimony_engine::story::{call_in_words, ending_in_words};
 use testimony_engine::{Happening, Nanos, NodeName, ProcessId, Signal, Site};
 use testimony_history::{Call, Ending, Reply as Told};
 
@@ -21,7 +22,7 @@ impl World<'_> {
         self.recording.tell(self.now, || Happening::Called {
             process: process.to_string(),
             node: node.to_string(),
-            call: words(&call),
+            call: call_in_words(&call),
         });
         let client = self.clients.get_or_insert_with(process, || {
             let mut clock = self.client_clocks.at(process.0, Nanos::ZERO);
@@ -113,8 +114,8 @@ impl World<'_> {
         self.recording.recorder.complete(process.0, &call, told);
         self.recording.tell(self.now, || Happening::Ended {
             process: process.to_string(),
-            call: words(&call),
-            ending: ending(&told.ending),
+            call: call_in_words(&call),
+            ending: ending_in_words(&told.ending),
         });
         self.signals.push_back(Signal::Replied {
             process,
@@ -145,32 +146,5 @@ impl World<'_> {
             sent,
             arrived,
         });
-    }
-}
-
-/// A call in a few words.
-fn words(call: &Call) -> String {
-    let parts = [
-        Some(call.f.to_string()),
-        call.key.as_ref().map(ToString::to_string),
-    ];
-    let value = call.value.as_ref().map(ToString::to_string);
-    let parts = parts.into_iter().chain([value]).flatten();
-    parts.collect::<Vec<_>>().join(" ")
-}
-
-fn ending(ending: &Ending) -> String {
-    match ending {
-        Ending::Ok(answer) => {
-            let swapped = answer.swapped.map(|swapped| match swapped {
-                true => "swapped".to_owned(),
-                false => "no match".to_owned(),
-            });
-            let value = answer.value.as_ref().or(answer.result.as_ref());
-            let said = swapped.or(value.map(ToString::to_string));
-            said.map_or_else(|| "ok".to_owned(), |said| format!("ok {said}"))
-        }
-        Ending::Fail(why) => format!("fail: {why}"),
-        Ending::Info(why) => format!("info: {why}"),
     }
 }

@@ -18,7 +18,7 @@ const UNSAVED: &str = "unsaved-commits";
 pub fn info() -> TargetInfo {
     TargetInfo {
         modes: vec![UNSAVED.to_owned()],
-        labs: ["process", "netns"].map(str::to_owned).into(),
+        labs: ["process", "netns", "virtual"].map(str::to_owned).into(),
         // openraft 0.9 cannot hand leadership over.
         faults: FaultKind::of_crashes()
             .filter(|kind| *kind != TransferLeader)

@@ -1,0 +1,215 @@
+//! One run in the virtual lab: the process lab runs in the box, and is judged outside of it.
+
+mod dependencies;
+mod interrupts;
+mod surroundings;
+
+use std::cell::Cell;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, anyhow};
+use testimony_box::{Account, Ending, Order, paths};
+use testimony_engine::Plan;
+use testimony_engine::plan::boxed::Stamp;
+use testimony_report::RunOutcome;
+
+use crate::files::disk;
+use crate::files::run_folder::{Closing, RunFolder};
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+use interrupts::Watcher;
+use surroundings::Surroundings;
+
+/// The hidden commands that are the supervisor, and the harness in the box.
+const SUPERVISOR: &str = "__box";
+const HARNESS: &str = "__boxed";
+/// In a finding's folder: its second run, if that differs.
+const SECOND: &str = "second";
+/// If it is set, each run leaves a list of its calls.
+const TRACE: &str = "TESTIMONY_TRACE";
+
+/// A plan that is ready for the box.
+pub(crate) struct BoxedRun {
+    /// With its folder and environment, and without a stamp.
+    pub(crate) plan: Plan,
+    surroundings: Surroundings,
+    /// What an earlier run of the very same plan was.
+    recorded: Option<Stamp>,
+    interrupted: Cell<bool>,
+}
+
+impl BoxedRun {
+    /// Finds the plan's files here, or else in the folder of its `earlier` run.
+    pub(crate) fn prepare(plan: &Plan, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
+        let (surroundings, settled) = Surroundings::of(plan, earlier)?;
+        // Typed options may have changed a plan that was read with its stamp.
+        let stored = earlier.and_then(|folder| folder.plan().ok());
+        Ok(BoxedRun {
+            recorded: plan.boxed().ran.filter(|_| stored.as_ref() == Some(plan)),
+            plan: settled.with_boxed(|boxed| boxed.ran = None),
+            surroundings,
+            interrupted: Cell::new(false),
+        })
+    }
+
+    /// Runs it in the folder that holds its plan, has it judged, and repeats a finding.
+    pub(crate) fn perform(
+        &self,
+        folder: &RunFolder,
+        judge: impl FnOnce(Closing) -> Result<JudgedRun, Failure>,
+    ) -> Result<JudgedRun, Failure> {
+        let account = self.enter(folder)?;
+        let mut stamp = dependencies::stamp(&account, &self.surroundings);
+        if let Some(recorded) = &self.recorded {
+            terminal::tell(&dependencies::compare(recorded, &stamp));
+        }
+        self.write_plan(folder, &stamp);
+        let said = take_output(folder);
+        let closing = closing(folder, &account, &said)?;
+        said.lines().for_each(terminal::tell);
+        let mut judged = judge(closing)?;
+        if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
+            stamp.repeated = self.repeats(folder, &stamp);
+            terminal::survive(self.surroundings.carry(&stamp, folder));
+        }
+        judged.complete(self.write_plan(folder, &stamp));
+        Ok(judged)
+    }
+
+    /// Only runs it, in a folder that is made and given its plan here.
+    pub(crate) fn try_in(&self, path: &Path) -> Result<(RunFolder, Closing), Failure> {
+        let folder = RunFolder::make_at(path, &self.plan)?;
+        let account = self.enter(&folder)?;
+        let closing = closing(&folder, &account, &take_output(&folder))?;
+        Ok((folder, closing))
+    }
+
+    /// Whether a person has interrupted one of its runs.
+    pub(crate) fn was_interrupted(&self) -> bool {
+        self.interrupted.get()
+    }
+
+    /// Whether a second run is the same; `None` if there was none.
+    fn repeats(&self, folder: &RunFolder, stamp: &Stamp) -> Option<bool> {
+        if !stamp.preempted.is_empty() {
+            return None;
+        }
+        if self
+            .recorded
+            .as_ref()
+            .is_some_and(|it| it.digest == stamp.digest)
+        {
+            return Some(true);
+        }
+        terminal::progress("a finding: running it again, to see whether it is repeatable");
+        let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
+        let account = self
+            .enter(&second)
+            .inspect_err(|it| terminal::tell(&it.to_string()));
+        let history = |folder: &RunFolder| fs::read(folder.file("history.jsonl")).ok();
+        let is_same = account
+            .ok()
+            .filter(|_| !self.was_interrupted())
+            .map(|account| {
+                let is_equal = dependencies::hex(account.digest) == stamp.digest;
+                is_equal && account.preempted.is_empty() && history(folder) == history(&second)
+            });
+        if is_same != Some(false) {
+            terminal::survive(disk::remove(second.path()));
+        }
+        is_same
+    }
+
+    fn write_plan(&self, folder: &RunFolder, stamp: &Stamp) -> Plan {
+        let plan = self
+            .plan
+            .with_boxed(|boxed| boxed.ran = Some(stamp.clone()));
+        terminal::survive(folder.replace("plan.toml", plan.to_toml().as_bytes()));
+        plan
+    }
+
+    fn enter(&self, folder: &RunFolder) -> Result<Account, Failure> {
+        let boxed = self.plan.boxed();
+        let mut order = order(&["--quiet", HARNESS], folder.path())?;
+        (order.seed, order.interleaving) = (self.plan.seed, boxed.interleaving);
+        order.environment = surroundings::fixed_environment();
+        order.environment.extend(boxed.environment);
+        let data = |node| format!("nodes/{node}/data").into();
+        order.in_memory = self.plan.node_names().into_iter().map(data).collect();
+        order.project.clone_from(&self.surroundings.project);
+        order.shown.clone_from(&self.surroundings.shown);
+        order.trace = std::env::var_os(TRACE).is_some();
+        let mut watcher = Watcher::of(&self.plan);
+        let account = testimony_box::run(supervisor()?, &order, &mut watcher);
+        self.interrupted
+            .set(self.was_interrupted() || watcher.interrupts > 0);
+        let broke_off = || format!("the run in {} broke off", folder.path().display());
+        account.with_context(broke_off).map_err(Failure::Broken)
+    }
+}
+
+/// Why this machine cannot run the virtual lab, in one line, if it cannot.
+pub(crate) fn obstacle() -> Option<String> {
+    let tried = || -> Result<Ending, Failure> {
+        let folder = tempfile::tempdir()?;
+        let order = order(&["--version"], folder.path())?;
+        Ok(testimony_box::run(supervisor()?, &order, &mut ())?.ending)
+    };
+    match tried() {
+        Ok(Ending::Exited(0)) => None,
+        Ok(ending) => Some(format!("this program does not run in the box: {ending:?}")),
+        Err(Failure::Broken(error) | Failure::Usage { error, .. }) => Some(format!("{error:#}")),
+    }
+}
+
+/// Calls this program in the box.
+fn order(words: &[&str], folder: &Path) -> Result<Order, Failure> {
+    let command = [paths::PROGRAM]
+        .iter()
+        .chain(words)
+        .map(|word| (*word).to_owned());
+    let mut order = Order::new(command.collect(), folder.to_owned());
+    order.program = Some(std::env::current_exe()?);
+    Ok(order)
+}
+
+fn supervisor() -> Result<Command, Failure> {
+    #[expect(clippy::disallowed_methods, reason = "the supervisor is this program")]
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg(SUPERVISOR);
+    Ok(command)
+}
+
+/// What the harness in the box has said, with the paths of this machine.
+fn take_output(folder: &RunFolder) -> String {
+    let path = folder.file(paths::OUTPUT);
+    let said = String::from_utf8_lossy(&fs::read(&path).unwrap_or_default()).into_owned();
+    let _ = fs::remove_file(path);
+    said.replace(paths::FOLDER, &folder.path().display().to_string())
+}
+
+/// What the harness knew at the end. A run that stalled is broken, and its history is still judged.
+fn closing(folder: &RunFolder, account: &Account, said: &str) -> Result<Closing, Failure> {
+    let has_events = fs::metadata(folder.file("history.jsonl")).is_ok_and(|it| it.len() > 0);
+    let why = match &account.ending {
+        Ending::Exited(0) => return folder.closing().map_err(Failure::Broken),
+        Ending::Stalled(why) if has_events => {
+            let deaths = vec![why.clone()];
+            return Ok(Closing {
+                deaths,
+                ..Closing::default()
+            });
+        }
+        Ending::Stalled(why) => why.clone(),
+        ending if said.is_empty() => format!("the harness in the box ended: {ending:?}"),
+        _ => said.trim_end().trim_start_matches("error: ").to_owned(),
+    };
+    let unknown = Vec::from_iter(account.unknown_calls.iter().cloned()).join(", ");
+    Err(Failure::Broken(match unknown.is_empty() {
+        true => anyhow!("{why}"),
+        false => anyhow!("{why}\nthe box does not know these system calls: {unknown}"),
+    }))
+}

@@ -1,0 +1,138 @@
+//! The story of real servers, from what was recorded of them: calls, faults, and the roles that the
+//! nodes told of. A change of roles is dated by the sample that first shows it.
+
+use std::collections::BTreeMap;
+
+use testimony_history::{Answer, Call, Ending, Event, Kind, Process};
+
+use super::{Happening, Moment, call_in_words, ending_in_words};
+use crate::cluster::node::{NodeName, ProcessId};
+use crate::cluster::status::{Role, StatusSample};
+use crate::fault::action::Action;
+use crate::recording::record::InjectionRecord;
+use crate::units::nanos::Nanos;
+
+/// The whole story in the order of time, with the `messages` that the links have noted.
+pub fn of_recording(
+    events: &[Event],
+    injections: &[InjectionRecord],
+    status: &[StatusSample],
+    messages: Vec<Moment>,
+) -> Vec<Moment> {
+    let mut story = calls(events);
+    story.extend(injections.iter().flat_map(faults));
+    story.extend(roles(status));
+    story.extend(messages);
+    story.sort_by_key(|moment| moment.time);
+    story
+}
+
+fn calls(events: &[Event]) -> Vec<Moment> {
+    let mut open = BTreeMap::new();
+    let moment = |event: &Event| {
+        let (Process::Client(number), time) = (&event.process, Nanos(event.time?)) else {
+            return None;
+        };
+        let process = ProcessId(*number).to_string();
+        let what = match ending(event) {
+            Some(ending) => Happening::Ended {
+                process,
+                call: open.remove(number)?,
+                ending: ending_in_words(&ending),
+            },
+            None => {
+                let (f, key, value) = (event.f.clone(), event.key.clone(), event.value.clone());
+                let call = call_in_words(&Call { f, key, value });
+                open.insert(*number, call.clone());
+                let node = event.node.as_deref().unwrap_or_default().to_owned();
+                Happening::Called {
+                    process,
+                    node,
+                    call,
+                }
+            }
+        };
+        Some(Moment { time, what })
+    };
+    events.iter().filter_map(moment).collect()
+}
+
+fn ending(event: &Event) -> Option<Ending> {
+    let why = || {
+        event
+            .error
+            .as_ref()
+            .map(ToString::to_string)
+            .unwrap_or_default()
+    };
+    let why = || why().trim_matches('"').into();
+    Some(match event.kind {
+        Kind::Invoke => return None,
+        Kind::Fail => Ending::Fail(why()),
+        Kind::Info => Ending::Info(why()),
+        Kind::Ok => Ending::Ok(Answer {
+            value: event.value.clone(),
+            swapped: event.swapped,
+            actual: None,
+            result: event.result.clone(),
+        }),
+    })
+}
+
+fn faults(record: &InjectionRecord) -> Vec<Moment> {
+    let (injection, action) = (record.injection, record.action.to_string());
+    let mut begins = vec![Happening::Injected {
+        injection,
+        action: action.clone(),
+    }];
+    let mut ends = Vec::from_iter(
+        (!record.action.is_instant()).then_some(Happening::Healed { injection, action }),
+    );
+    if let Action::Kill { nodes } | Action::Pause { nodes } = &record.action {
+        for name in nodes {
+            let [one, node] = [(); 2].map(|()| name.to_string());
+            let (begin, end) = match record.action {
+                Action::Kill { .. } => (
+                    Happening::Crashed { node: one, lost: 0 },
+                    Happening::Started { node },
+                ),
+                _ => (Happening::Paused { node: one }, Happening::Resumed { node }),
+            };
+            begins.push(begin);
+            ends.push(end);
+        }
+    }
+    let dated = |(time, all): (Option<Nanos>, Vec<Happening>)| {
+        all.into_iter()
+            .filter_map(move |what| Some(Moment { time: time?, what }))
+    };
+    let both = [(record.started_at, begins), (record.ended_at, ends)];
+    both.into_iter().flat_map(dated).collect()
+}
+
+fn roles(samples: &[StatusSample]) -> Vec<Moment> {
+    let mut known: BTreeMap<&NodeName, (Option<Role>, Option<u64>)> = BTreeMap::new();
+    let mut story = Vec::new();
+    for sample in samples {
+        for (name, status) in sample.nodes.iter().filter(|(_, status)| status.alive) {
+            let before = known
+                .insert(name, (status.role, status.term))
+                .unwrap_or_default();
+            if before == (status.role, status.term) {
+                continue;
+            }
+            let (node, term) = (name.to_string(), status.term.unwrap_or_default());
+            let what = match (before.0, status.role) {
+                (_, Some(Role::Leader)) => Happening::Leads { node, term },
+                (Some(Role::Leader), _) => Happening::StepsDown { node },
+                (_, Some(Role::Candidate)) => Happening::Campaigns { node, term },
+                _ => continue,
+            };
+            story.push(Moment {
+                time: sample.time,
+                what,
+            });
+        }
+    }
+    story
+}
