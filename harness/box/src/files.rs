@@ -51,7 +51,7 @@ pub(crate) struct Files {
     shown: Vec<PathBuf>,
     pub(crate) inodes: Inodes,
     listings: Listings,
-    /// The files of the project that the run has written, and so does not depend on.
+    /// The files of the project that the run has opened for writing.
     written: BTreeSet<PathBuf>,
 }
 
@@ -101,15 +101,17 @@ impl Files {
         };
         let number = int(register(opened));
         let file = machine.descriptor(call, number)?;
+        if matches!(origin, Origin::Project | Origin::System)
+            && file.kind() == FileType::RegularFile
+        {
+            self.note(machine, &path);
+        }
         if opens_to_write(call) {
             self.inodes.create(&file.stat, machine.clock.now());
             self.written
                 .extend((origin == Origin::Project).then_some(path));
         } else if origin != Origin::Run && !self.written.contains(&path) {
             machine.process(call.process)?.unchanging.insert(number);
-            if origin != Origin::Kernel && file.kind() == FileType::RegularFile {
-                self.note(machine, &path);
-            }
         }
         Ok(Reply::Value(opened))
     }

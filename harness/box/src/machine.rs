@@ -9,6 +9,7 @@ pub(crate) mod thread;
 
 use std::collections::BTreeMap;
 use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use rustix::io::{Errno, Result};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
@@ -101,7 +102,23 @@ impl Machine {
     }
 
     /// The supervisor's own descriptor for what the caller has open as `number`.
-    pub(crate) fn copy(&mut self, call: &Call, number: i32) -> Result<OwnedFd> {
+    pub(crate) fn descriptor(&mut self, call: &Call, number: i32) -> Result<Rc<Descriptor>> {
+        if let Some(copy) = self.process(call.process)?.copies.get(&number) {
+            return Ok(Rc::clone(copy));
+        }
+        let copy = match self.copy(call, number) {
+            Err(Errno::MFILE) => {
+                self.processes.values_mut().for_each(|it| it.copies.clear());
+                self.copy(call, number)
+            }
+            copied => copied,
+        };
+        let copy = Rc::new(Descriptor::of(copy?)?);
+        let copies = &mut self.process(call.process)?.copies;
+        Ok(Rc::clone(copies.entry(number).or_insert(copy)))
+    }
+
+    fn copy(&mut self, call: &Call, number: i32) -> Result<OwnedFd> {
         let flags = PidfdGetfdFlags::empty();
         if self.threads.contains_key(&call.process) {
             return pidfd_getfd(&self.process(call.process)?.handle, number, flags);
@@ -110,11 +127,6 @@ impl Machine {
         let thread = Pid::from_raw(call.thread.0).ok_or(Errno::SRCH)?;
         let of_thread = PidfdFlags::from_bits_retain(libc::O_EXCL.cast_unsigned());
         pidfd_getfd(pidfd_open(thread, of_thread)?, number, flags)
-    }
-
-    /// The same, with what kind of file it is.
-    pub(crate) fn descriptor(&mut self, call: &Call, number: i32) -> Result<Descriptor> {
-        Descriptor::of(self.copy(call, number)?)
     }
 
     /// Has the kernel carry out another call in place of the thread's, and returns its result. The

@@ -12,6 +12,7 @@ mod ports;
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
@@ -188,7 +189,7 @@ impl Network {
         &mut self,
         machine: &mut Machine,
         call: &mut Call,
-        on: Descriptor,
+        on: Rc<Descriptor>,
     ) -> Answer {
         if may_block(call, &on)? && on.events(PollFlags::IN)?.is_empty() {
             return wait_for(machine, call, on, PollFlags::IN);

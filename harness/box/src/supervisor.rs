@@ -61,6 +61,7 @@ fn first_line() -> io::Result<Vec<u8>> {
 
 impl Supervisor {
     fn run(&mut self) -> io::Result<Ending> {
+        let mut next_look = None;
         loop {
             if let Some(stall) = self.watchdog.stall() {
                 return Ok(Ending::Stalled(stall));
@@ -72,20 +73,28 @@ impl Supervisor {
                 first.kill(libc::SIGINT)?;
                 self.machine.signalled(first);
             }
-            let thread = self.machine.next().filter(|(due, _)| *due != NEVER);
-            let soonest = thread.map_or(NEVER, |(due, _)| due);
-            match (timers::next(&self.machine), thread) {
-                (Some((due, process, bell)), _) if due < soonest => {
-                    self.advance(due);
-                    timers::ring(&mut self.machine, process, bell)?;
-                }
-                (_, Some((due, thread))) => {
-                    self.advance(due);
-                    self.turn(thread)?;
-                }
-                (_, None) => return Ok(Ending::Stalled(self.deadlock())),
+            let (thread, timer) = (self.machine.next(), timers::next(&self.machine));
+            let due = thread
+                .map_or(NEVER, |it| it.0)
+                .min(timer.map_or(NEVER, |it| it.0));
+            if let Some(look) = next_look.take_if(|look| *look <= due) {
+                self.advance(look);
+                waiting::wake_the_ready(&mut self.machine)?;
+                continue;
             }
-            waiting::wake_the_ready(&mut self.machine)?;
+            if due == NEVER {
+                return Ok(Ending::Stalled(self.deadlock()));
+            }
+            self.advance(due);
+            match (thread, timer) {
+                (Some((soonest, thread)), _) if soonest == due => self.turn(thread)?,
+                // As in Linux, a timer whose thread has ended rings for no one.
+                (_, Some((_, process, bell))) => {
+                    let _ = timers::ring(&mut self.machine, process, bell);
+                }
+                _ => {}
+            }
+            next_look.get_or_insert_with(|| waiting::next_look(self.machine.moment));
         }
     }
 

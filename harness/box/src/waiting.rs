@@ -4,6 +4,7 @@
 pub(crate) mod futex;
 pub(crate) mod locks;
 pub(crate) mod polls;
+pub(crate) mod signalfd;
 pub(crate) mod sleeps;
 pub(crate) mod streams;
 pub(crate) mod timers;
@@ -11,17 +12,32 @@ pub(crate) mod timers;
 use rustix::event::PollFd;
 use rustix::io::Result;
 
+use crate::clocks::MICROSECOND;
 use crate::machine::Machine;
 use crate::machine::call::Cause;
 use crate::machine::descriptor::look_at;
 
+/// Descriptors are looked at on this grid of time, so waking takes about as long as on loopback.
+/// A look after every call costs a tenth more, and wakes a proxy for each single message.
+const LOOK_INTERVAL: u64 = 100 * MICROSECOND;
+
+/// When to look at the descriptors after a thread has run at `moment`.
+pub(crate) fn next_look(moment: u64) -> u64 {
+    (moment + 1).next_multiple_of(LOOK_INTERVAL)
+}
+
 /// Wakes the threads for which a descriptor has become ready.
 pub(crate) fn wake_the_ready(machine: &mut Machine) -> Result<()> {
-    let (mut waiters, mut watched) = (Vec::new(), Vec::new());
-    for (number, thread) in machine.threads.iter().filter(|it| !it.1.is_stopped) {
-        if let Some(Cause::Descriptors(all)) = thread.wait.as_ref().map(|wait| &wait.cause) {
-            waiters.extend(all.iter().map(|_| *number));
-            watched.extend(all.iter().map(|(file, events)| PollFd::new(file, *events)));
+    let room = machine.threads.len();
+    let (mut waiters, mut watched) = (Vec::with_capacity(room), Vec::with_capacity(room));
+    for (number, thread) in &machine.threads {
+        if let Some(Cause::Descriptors(all)) = thread.wait.as_ref().map(|wait| &wait.cause)
+            && !thread.is_stopped
+        {
+            for (file, events) in all {
+                waiters.push(*number);
+                watched.push(PollFd::new(file, *events));
+            }
         }
     }
     if watched.is_empty() || look_at(&mut watched)? == 0 {

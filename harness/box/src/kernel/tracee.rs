@@ -85,9 +85,18 @@ impl Tracee {
         self.tell(libc::PTRACE_POKETEXT, address, word)
     }
 
-    fn tell(self, request: libc::c_uint, address: u64, data: u64) -> Result<()> {
+    fn tell(self, request: impl Into<i64>, address: u64, data: u64) -> Result<()> {
         // SAFETY: the requests above take numbers, and touch no memory of this process.
-        checked(unsafe { libc::ptrace(request, self.0, address, data) }).map(drop)
+        checked(unsafe {
+            libc::syscall(
+                libc::SYS_ptrace,
+                request.into(),
+                i64::from(self.0),
+                address,
+                data,
+            )
+        })
+        .map(drop)
     }
 
     /// The thread that it has made, or that it was before an exec. Fails once it is being killed.
@@ -122,6 +131,30 @@ impl Tracee {
     pub(crate) fn interrupt(self, signal: i32) -> Result<()> {
         // SAFETY: both arguments are numbers.
         checked(unsafe { libc::syscall(libc::SYS_tkill, self.0, signal) }).map(drop)
+    }
+
+    /// Sends its process, or one thread of that, the signal of a POSIX timer.
+    pub(crate) fn signal_timer(
+        self,
+        thread: Option<Tracee>,
+        signal: i32,
+        timer: i32,
+        value: u64,
+    ) -> Result<()> {
+        // `siginfo_t`: the signal, the code, the timer, its value.
+        let mut info = [0_u64; 16];
+        let fields = [signal, libc::SI_TIMER, timer].map(|it| u64::from(it.cast_unsigned()));
+        info[..3].copy_from_slice(&fields);
+        info[3] = value;
+        let (process, info) = (self.0, info.as_ptr());
+        // SAFETY: the kernel reads one such structure, of 128 bytes.
+        let sent = unsafe {
+            match thread {
+                Some(it) => libc::syscall(libc::SYS_rt_tgsigqueueinfo, process, it.0, signal, info),
+                None => libc::syscall(libc::SYS_rt_sigqueueinfo, process, signal, info),
+            }
+        };
+        checked(sent).map(drop)
     }
 
     /// Fills `bytes` from its memory.

@@ -1,10 +1,11 @@
 //! A system call that a thread stands before, and what can become of it.
 
-use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use rustix::event::PollFlags;
 use rustix::io::Result;
 
+use super::descriptor::Descriptor;
 use crate::clocks::NEVER;
 use crate::kernel::tracee::{Registers, Tracee};
 use crate::kernel::{int, register};
@@ -130,7 +131,7 @@ pub(crate) enum Cause {
     /// Only its deadline, or a signal.
     Time,
     /// One of these becoming ready.
-    Descriptors(Vec<(OwnedFd, PollFlags)>),
+    Descriptors(Vec<(Rc<Descriptor>, PollFlags)>),
     Futex {
         key: FutexKey,
         bits: u32,

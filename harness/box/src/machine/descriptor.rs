@@ -1,6 +1,6 @@
 //! The supervisor's copy of a program's descriptor. Both share one open file, with its flags.
 
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, OFlags, Stat, fcntl_getfl, fstat};
@@ -8,7 +8,14 @@ use rustix::io::{Result, retry_on_intr};
 
 pub(crate) struct Descriptor {
     pub(crate) file: OwnedFd,
+    /// As it was when the copy was made.
     pub(crate) stat: Stat,
+}
+
+impl AsFd for Descriptor {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.file.as_fd()
+    }
 }
 
 impl Descriptor {
@@ -36,6 +43,19 @@ impl Descriptor {
         self.kind() == FileType::CharacterDevice && matches!(self.stat.st_rdev, 0x108 | 0x109)
     }
 
+    /// Makes an eventfd readable, or counts it up.
+    pub(crate) fn raise(&self) -> Result<()> {
+        rustix::io::write(self, &1_u64.to_ne_bytes()).map(drop)
+    }
+
+    /// Sets an eventfd back to zero.
+    pub(crate) fn lower(&self) -> Result<()> {
+        if !self.events(PollFlags::IN)?.is_empty() {
+            rustix::io::read(self, &mut [0; 8])?;
+        }
+        Ok(())
+    }
+
     /// Which of these events it has now, errors and hang-ups included.
     pub(crate) fn events(&self, events: PollFlags) -> Result<PollFlags> {
         let mut one = [PollFd::new(&self.file, events)];
@@ -50,9 +70,9 @@ pub(crate) fn look_at(all: &mut [PollFd<'_>]) -> Result<usize> {
 }
 
 /// The process that a pidfd stands for.
-pub(crate) fn process_of(pidfd: &OwnedFd) -> Option<i32> {
-    use std::os::fd::AsRawFd;
-    let info = std::fs::read_to_string(format!("/proc/self/fdinfo/{}", pidfd.as_raw_fd())).ok()?;
+pub(crate) fn process_of(pidfd: &Descriptor) -> Option<i32> {
+    let info =
+        std::fs::read_to_string(format!("/proc/self/fdinfo/{}", pidfd.file.as_raw_fd())).ok()?;
     let number = info.lines().find_map(|line| line.strip_prefix("Pid:"))?;
     number.trim().parse().ok().filter(|number| *number > 0)
 }

@@ -6,8 +6,8 @@
 use rustix::io::{Errno, Result};
 
 use super::Machine;
-use super::call::{Call, Cause};
-use super::thread::{Process, Thread};
+use super::call::{Call, Cause, Wait};
+use super::thread::{Bell, Process, Thread};
 use crate::clocks::NEVER;
 use crate::kernel::int;
 use crate::kernel::tracee::{Stop, Tracee, next_stop};
@@ -49,6 +49,7 @@ impl Machine {
             let parent = self.process(call.process)?;
             process.day = parent.day;
             process.unchanging.clone_from(&parent.unchanging);
+            process.signal_files.clone_from(&parent.signal_files);
             self.processes.insert(child, process);
         }
         let parent = self.thread(call.thread)?;
@@ -64,7 +65,7 @@ impl Machine {
         self.wake(call.thread);
         if flags & libc::CLONE_VFORK != 0 {
             let parent = self.thread(call.thread)?;
-            parent.wait = Some(super::call::Wait::on(Cause::Vfork(child)));
+            parent.wait = Some(Wait::on(Cause::Vfork(child)));
             parent.due = NEVER;
         }
         Ok(())
@@ -76,7 +77,9 @@ impl Machine {
         survivor.exit_futex = 0;
         self.threads.retain(|_, it| it.process != process);
         self.threads.insert(process, survivor);
-        self.process(process)?.close(&(0..=i32::MAX));
+        let owner = self.process(process)?;
+        owner.close(&(0..=i32::MAX));
+        owner.timers.retain(|bell, _| *bell == Bell::Alarm);
         self.wake_all(|_, cause| matches!(cause, Cause::Vfork(child) if *child == process));
         Ok(())
     }

@@ -78,6 +78,13 @@ impl Machine {
         }
         if let Some(process) = self.processes.get_mut(&process) {
             process.is_signalled = pending != 0;
+            for (set, file) in process.signal_files.values() {
+                let _ = if pending & set == 0 {
+                    file.lower()
+                } else {
+                    file.raise()
+                };
+            }
         }
     }
 

@@ -2,11 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::OwnedFd;
+use std::rc::Rc;
 
 use rustix::io::{Errno, Result};
 use rustix::process::{Pid, PidfdFlags, pidfd_open};
 
 use super::call::{Call, Wait};
+use super::descriptor::Descriptor;
 use crate::clocks::day::Day;
 use crate::kernel::tracee::Tracee;
 use crate::scheduler::Place;
@@ -56,6 +58,10 @@ pub(crate) struct Process {
     pub(crate) is_signalled: bool,
     /// Its descriptors of files from outside the box, which cannot change.
     pub(crate) unchanging: BTreeSet<i32>,
+    /// The supervisor's copies of its descriptors. Each goes before the process closes its own.
+    pub(crate) copies: BTreeMap<i32, Rc<Descriptor>>,
+    /// Its signal descriptors, each with its set of signals.
+    pub(crate) signal_files: BTreeMap<i32, (u64, Rc<Descriptor>)>,
     pub(crate) timers: BTreeMap<Bell, Timer>,
 }
 
@@ -67,13 +73,23 @@ impl Process {
             day: Day::default(),
             is_signalled: false,
             unchanging: BTreeSet::new(),
+            copies: BTreeMap::new(),
+            signal_files: BTreeMap::new(),
             timers: BTreeMap::new(),
         })
     }
 
     /// Forgets descriptors that are being closed.
     pub(crate) fn close(&mut self, numbers: &std::ops::RangeInclusive<i32>) {
-        self.unchanging.retain(|number| !numbers.contains(number));
+        if numbers.is_empty() {
+            return;
+        }
+        self.unchanging
+            .extract_if(numbers.clone(), |_| true)
+            .count();
+        self.copies.extract_if(numbers.clone(), |_, _| true).count();
+        self.signal_files
+            .retain(|number, _| !numbers.contains(number));
         let is_closed = |bell: &Bell| matches!(bell, Bell::Descriptor(it) if numbers.contains(it));
         self.timers.retain(|bell, _| !is_closed(bell));
     }
@@ -86,6 +102,8 @@ pub(crate) enum Bell {
     Alarm,
     /// This descriptor becomes readable.
     Descriptor(i32),
+    /// As the timer with this number was told at its creation.
+    Posix(i32),
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -94,6 +112,16 @@ pub(crate) struct Timer {
     pub(crate) due: u64,
     /// 0 if it expires once.
     pub(crate) every: u64,
+    /// What a POSIX timer sends.
+    pub(crate) notice: Option<Notice>,
+}
+
+/// A signal with a value, for a process or for one of its threads.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Notice {
+    pub(crate) signal: i32,
+    pub(crate) value: u64,
+    pub(crate) thread: Option<Tracee>,
 }
 
 /// A thread as a person can find it: `thread 31 (worker) of "python3 server.py n1"`.

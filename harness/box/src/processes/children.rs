@@ -57,7 +57,7 @@ fn wanted(machine: &mut Machine, call: &Call) -> Result<Wanted> {
         (libc::P_PGID, 0) => own(),
         (libc::P_PGID, group) => Wanted::Group(group),
         (libc::P_PIDFD, number) => {
-            Wanted::Process(process_of(&machine.copy(call, number)?).unwrap_or(0))
+            Wanted::Process(process_of(&*machine.descriptor(call, number)?).unwrap_or(0))
         }
         _ => Wanted::Any,
     })

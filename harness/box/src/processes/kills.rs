@@ -60,7 +60,7 @@ fn go_on(machine: &mut Machine, process: Tracee) {
 /// The processes that get the signal and still run.
 fn receivers(machine: &mut Machine, call: &Call) -> Result<Vec<Tracee>> {
     let target = match call.number {
-        libc::SYS_pidfd_send_signal => process_of(&machine.copy(call, call.int(0))?),
+        libc::SYS_pidfd_send_signal => process_of(&*machine.descriptor(call, call.int(0))?),
         libc::SYS_kill => Some(call.int(0)),
         _ => Some(call.int(0)).filter(|target| *target > 0),
     };

@@ -1,16 +1,17 @@
 //! The table of system calls: which ones take virtual time, and which part of the box decides them.
 //! A call that stands nowhere in it is unknown.
 
+use std::rc::Rc;
+
 use libc::*;
 use rustix::io::Errno;
 
 use super::Supervisor;
-use crate::kernel::register;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
 use crate::processes::{children, inquiries, kills};
 use crate::terms::SKEW_CALL;
-use crate::waiting::{futex, locks, polls, sleeps, streams, timers};
+use crate::waiting::{futex, locks, polls, signalfd, sleeps, streams, timers};
 use crate::{files, names};
 
 /// These never block and give the same answer in every run, so they do not even stop.
@@ -26,6 +27,7 @@ pub(super) const FREE: &[i64] = &[
     SYS_lseek, SYS_dup, SYS_pipe, SYS_pipe2, SYS_socketpair, SYS_eventfd, SYS_eventfd2,
     SYS_epoll_create, SYS_epoll_create1, SYS_epoll_ctl, SYS_memfd_create, SYS_pidfd_open,
     SYS_ioctl, SYS_fadvise64, SYS_readahead, SYS_shmget, SYS_shmat, SYS_shmdt, SYS_shmctl,
+    SYS_inotify_init, SYS_inotify_init1, SYS_inotify_add_watch, SYS_inotify_rm_watch,
 ];
 
 /// The box is a kernel without these. Their callers know how to do without: by an older call, or
@@ -33,7 +35,7 @@ pub(super) const FREE: &[i64] = &[
 #[rustfmt::skip]
 const ABSENT: &[i64] = &[
     SYS_clone3, SYS_statx, SYS_openat2, SYS_rseq, SYS_membarrier, SYS_copy_file_range,
-    SYS_get_mempolicy, SYS_set_mempolicy, SYS_mbind,
+    SYS_get_mempolicy, SYS_set_mempolicy, SYS_mbind, SYS_pkey_alloc,
 ];
 
 /// These only tune the machine, and succeed without doing so.
@@ -112,6 +114,9 @@ impl Supervisor {
             SYS_getitimer | SYS_setitimer => timers::itimer(machine, call),
             SYS_timerfd_create => timers::timerfd_create(machine, call),
             SYS_timerfd_gettime | SYS_timerfd_settime => timers::timerfd(machine, call),
+            SYS_timer_create => timers::timer_create(machine, call),
+            SYS_timer_settime..=SYS_timer_delete => timers::timer(machine, call),
+            SYS_signalfd | SYS_signalfd4 => signalfd::signalfd(machine, call),
             SYS_wait4 | SYS_waitid => children::wait(machine, call),
             SYS_kill
             | SYS_tkill
@@ -128,7 +133,7 @@ impl Supervisor {
             | SYS_recvmsg | SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_pwritev2
             | SYS_sendto | SYS_sendmsg | SYS_sendfile | SYS_ftruncate | SYS_fallocate
             | SYS_bind | SYS_listen | SYS_connect | SYS_accept | SYS_accept4 | SYS_getsockname
-            | SYS_getpeername | SYS_setsockopt | SYS_getsockopt => {
+            | SYS_getpeername | SYS_setsockopt | SYS_getsockopt | SYS_recvmmsg | SYS_sendmmsg => {
                 let descriptor = machine.descriptor(call, call.int(0))?;
                 self.decide_on(call, descriptor)
             }
@@ -137,9 +142,13 @@ impl Supervisor {
     }
 
     /// The calls whose first argument is a descriptor.
-    fn decide_on(&mut self, call: &mut Call, on: Descriptor) -> Answer {
+    fn decide_on(&mut self, call: &mut Call, on: Rc<Descriptor>) -> Answer {
         let (machine, network) = (&mut self.machine, &mut self.network);
         match call.number {
+            SYS_read if let Some(set) = signalfd::set_of(machine, call) => {
+                signalfd::read(machine, call, &on, set)
+            }
+            SYS_recvmmsg => streams::messages(machine, call, on),
             SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom
             | SYS_recvmsg => {
                 network.check_reset(&on)?;
@@ -155,12 +164,13 @@ impl Supervisor {
             writing => {
                 if !on.may_wait() {
                     self.files.inodes.modify(&on.stat, machine.clock.now());
-                } else if matches!(writing, SYS_sendto | SYS_sendmsg) {
+                } else if matches!(writing, SYS_sendto | SYS_sendmsg | SYS_sendmmsg) {
                     network.prepare_send(&on)?;
                 }
                 match writing {
                     SYS_ftruncate | SYS_fallocate => Ok(Reply::Kernel),
                     SYS_sendfile => streams::sendfile(machine, call, on),
+                    SYS_sendmmsg => streams::messages(machine, call, on),
                     _ => streams::write(machine, call, on),
                 }
             }
@@ -197,9 +207,9 @@ impl Supervisor {
             SYS_getpriority => Ok(Reply::Value(20)),
             // As for a file that does not support it; Go and Rust then read and write.
             SYS_splice => Err(Errno::INVAL),
-            SYS_clone if call.args[0] & register(CLONE_UNTRACED | CLONE_NEWPID) != 0 => Ok(
-                Reply::Unknown("clone out of the supervisor's sight".to_owned()),
-            ),
+            SYS_clone if escapes(call.int(0)) => Ok(Reply::Unknown(
+                "clone out of the supervisor's sight".to_owned(),
+            )),
             number if RENAMING.contains(&number) => {
                 self.files.inodes.renamed = machine.clock.now();
                 Ok(Reply::Kernel)
@@ -211,4 +221,11 @@ impl Supervisor {
             number => Ok(Reply::Unknown(names::of_call(number))),
         }
     }
+}
+
+/// Whether a clone with these flags would not be traced, would have other numbers for processes, or
+/// could close the descriptors of another process.
+fn escapes(flags: i32) -> bool {
+    flags & (CLONE_UNTRACED | CLONE_NEWPID) != 0
+        || flags & (CLONE_FILES | CLONE_THREAD) == CLONE_FILES
 }

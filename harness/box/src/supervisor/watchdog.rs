@@ -77,22 +77,25 @@ impl Watchdog {
         reason = "a stall is measured in real time"
     )]
     fn keep_watch(&self, patience: Duration) {
-        let (mut turn, mut began, mut spent_before) = (0, Instant::now(), None);
+        let (mut turn, mut spent_before) = (0, None);
+        let (mut elapsed, mut advanced) = (0, Instant::now());
         for round in 0_u64.. {
             self.listen();
+            let now = self.elapsed_nanos.load(Relaxed);
             if round % 4 == 0 {
-                Note::Elapsed(Duration::from_nanos(self.elapsed_nanos.load(Relaxed))).send();
-            }
-            // Every turn advances virtual time.
-            let latest = self.turn.load(Relaxed);
-            if latest != turn || self.is_resting.load(Relaxed) {
-                (turn, began, spent_before) = (latest, Instant::now(), None);
-                continue;
+                Note::Elapsed(Duration::from_nanos(now)).send();
             }
             let thread = Tracee(self.thread.load(Relaxed));
-            if began.elapsed() >= patience {
+            if now != elapsed || self.is_resting.load(Relaxed) {
+                (elapsed, advanced) = (now, Instant::now());
+            } else if advanced.elapsed() >= patience {
                 self.stall.get_or_init(|| stalled(thread, patience));
                 let _ = thread.kill(libc::SIGKILL);
+            }
+            let latest = self.turn.load(Relaxed);
+            if latest != turn {
+                (turn, spent_before) = (latest, None);
+                continue;
             }
             let allowed = if self.spins.load(Relaxed) {
                 SLICE_NANOS

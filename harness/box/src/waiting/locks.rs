@@ -25,7 +25,7 @@ pub(crate) fn flock(machine: &mut Machine, call: &Call) -> Answer {
         _ => return Ok(Reply::Kernel),
     };
     // Such a lock belongs to the open file, which the copy shares.
-    match try_flock(machine.copy(call, call.int(0))?, operation) {
+    match try_flock(machine.descriptor(call, call.int(0))?, operation) {
         Err(Errno::AGAIN) => look_again(machine),
         taken => taken.and(Reply::DONE),
     }
@@ -38,11 +38,12 @@ pub(crate) fn fcntl(machine: &mut Machine, call: &Call) -> Answer {
         libc::F_OFD_SETLKW => libc::F_OFD_GETLK,
         _ => return Ok(Reply::Kernel),
     };
-    let file = machine.copy(call, call.int(0))?;
+    let file = machine.descriptor(call, call.int(0))?;
     let wanted: [u64; 4] = call.thread.words(call.args[2])?;
     let mut found = wanted;
     let is_held = |lock: &[u64; 4]| int(lock[0]) & 0xffff != libc::F_UNLCK;
-    if !is_held(&wanted) || test_lock(&file, question, &mut found).is_err() || !is_held(&found) {
+    if !is_held(&wanted) || test_lock(&file.file, question, &mut found).is_err() || !is_held(&found)
+    {
         return Ok(Reply::Kernel);
     }
     // To the supervisor, the caller's own locks are in the way too.

@@ -1,9 +1,9 @@
 //! `epoll_wait`, `poll` and `select`, answered from copies of the descriptors.
 
-use std::os::fd::OwnedFd;
+use std::mem::MaybeUninit;
+use std::rc::Rc;
 
 use libc::{SYS_epoll_pwait2, SYS_epoll_wait, SYS_poll, SYS_select};
-use rustix::buffer::spare_capacity;
 use rustix::event::{PollFd, PollFlags, Timespec, epoll};
 use rustix::io::{Errno, Result};
 
@@ -11,27 +11,26 @@ use crate::clocks::{MICROSECOND, MILLISECOND, NEVER, read_span, span_words};
 use crate::kernel::size;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
-use crate::machine::descriptor::look_at;
+use crate::machine::descriptor::{Descriptor, look_at};
 
 /// More than a process in the box can have open.
 const DESCRIPTORS_MAX: usize = 4096;
 
-type Watched = Vec<(OwnedFd, PollFlags)>;
+/// A call may return fewer events than it has room for.
+const EVENTS_MAX: usize = 256;
+
+type Watched = Vec<(Rc<Descriptor>, PollFlags)>;
 
 pub(crate) fn epoll_wait(machine: &mut Machine, call: &mut Call) -> Answer {
     let room = usize::try_from(call.int(2)).ok().filter(|room| *room > 0);
-    let room = room.ok_or(Errno::INVAL)?.min(DESCRIPTORS_MAX);
+    let room = room.ok_or(Errno::INVAL)?.min(EVENTS_MAX);
     let until = match call.number {
         SYS_epoll_pwait2 => after_span(machine, call, 3, 1)?,
         _ => after_milliseconds(machine, call, 3)?,
     };
-    let file = machine.copy(call, call.int(0))?;
-    let mut events = Vec::with_capacity(room);
-    epoll::wait(
-        &file,
-        spare_capacity(&mut events),
-        Some(&Timespec::default()),
-    )?;
+    let file = machine.descriptor(call, call.int(0))?;
+    let mut buffer = [MaybeUninit::uninit(); EVENTS_MAX];
+    let (events, _) = epoll::wait(&file, &mut buffer[..room], Some(&Timespec::default()))?;
     if events.is_empty() && machine.clock.now() < until {
         let mask = if call.number == SYS_epoll_wait {
             0
@@ -65,7 +64,7 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call) -> Answer {
     for (place, [a, b, c, d, e, f, found @ ..]) in entries.iter_mut().enumerate() {
         let number = i32::from_ne_bytes([*a, *b, *c, *d]);
         *found = [0; 2];
-        match machine.copy(call, number) {
+        match machine.descriptor(call, number) {
             Ok(file) => {
                 watched.push((
                     file,
@@ -113,7 +112,7 @@ pub(crate) fn select(machine: &mut Machine, call: &mut Call) -> Answer {
                 continue;
             }
             let one = vec![(
-                machine.copy(call, crate::kernel::int(number as u64))?,
+                machine.descriptor(call, crate::kernel::int(number as u64))?,
                 asked,
             )];
             match events(&one)?[0] {

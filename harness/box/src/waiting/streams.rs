@@ -1,5 +1,7 @@
 //! Reads and writes. A call goes to the kernel once it cannot block there.
 
+use std::rc::Rc;
+
 use libc::{SYS_pread64, SYS_pwrite64, SYS_read, SYS_recvfrom, SYS_recvmsg, SYS_sendmsg};
 use libc::{SYS_sendto, SYS_write};
 use rustix::event::PollFlags;
@@ -23,7 +25,7 @@ const BUFFERS_MAX: usize = 1024;
 const SURE_BYTES: u64 = 4096;
 
 /// The `read` and `recv` families.
-pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: Descriptor) -> Answer {
+pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: Rc<Descriptor>) -> Answer {
     if from.is_random() {
         let (address, length) = buffers(call)?.first().copied().unwrap_or_default();
         let bytes = machine.random(call.thread, length.min(BYTES_MAX))?;
@@ -62,7 +64,7 @@ fn read_all(machine: &mut Machine, call: &mut Call, from: &Descriptor) -> Answer
 }
 
 /// The `write` and `send` families.
-pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Descriptor) -> Answer {
+pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Rc<Descriptor>) -> Answer {
     let buffers = buffers(call)?;
     let bytes = gather(call, &buffers, call.progress)?;
     if !call.has_waited {
@@ -93,7 +95,20 @@ pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Descriptor) -> A
     }
 }
 
-pub(crate) fn sendfile(machine: &mut Machine, call: &mut Call, to: Descriptor) -> Answer {
+/// `recvmmsg` and `sendmmsg` pass as many messages as they can without waiting, and at least one.
+pub(crate) fn messages(machine: &mut Machine, call: &mut Call, on: Rc<Descriptor>) -> Answer {
+    let event = if call.number == libc::SYS_recvmmsg {
+        PollFlags::IN
+    } else {
+        PollFlags::OUT
+    };
+    if may_block(call, &on)? && on.events(event)?.is_empty() {
+        return wait_for(machine, call, on, event);
+    }
+    without_blocking(&on, || machine.execute(call)).map(Reply::Value)
+}
+
+pub(crate) fn sendfile(machine: &mut Machine, call: &mut Call, to: Rc<Descriptor>) -> Answer {
     if !may_block(call, &to)? {
         return Ok(Reply::Kernel);
     }
@@ -111,7 +126,7 @@ pub(crate) fn sendfile(machine: &mut Machine, call: &mut Call, to: Descriptor) -
 pub(crate) fn wait_for(
     machine: &Machine,
     call: &mut Call,
-    on: Descriptor,
+    on: Rc<Descriptor>,
     event: PollFlags,
 ) -> Answer {
     let now = machine.clock.now();
@@ -125,7 +140,7 @@ pub(crate) fn wait_for(
         let timeout = timeout.and_then(|span| u64::try_from(span.as_nanos()).ok());
         Ok(timeout.map_or(NEVER, |span| now.saturating_add(span)))
     })?;
-    let cause = Cause::Descriptors(vec![(on.file, event)]);
+    let cause = Cause::Descriptors(vec![(on, event)]);
     match (call.progress, until) {
         (0, _) if now >= until => Err(Errno::AGAIN),
         (0, NEVER) => Wait::until(cause, until, OnSignal::Kernel),
@@ -154,7 +169,7 @@ fn is_stream(it: &Descriptor) -> bool {
 
 fn flags(call: &Call) -> i32 {
     match call.number {
-        SYS_recvfrom | SYS_sendto => call.int(3),
+        SYS_recvfrom | SYS_sendto | libc::SYS_recvmmsg | libc::SYS_sendmmsg => call.int(3),
         SYS_recvmsg | SYS_sendmsg => call.int(2),
         _ => 0,
     }

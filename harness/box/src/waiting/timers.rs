@@ -1,4 +1,5 @@
-//! Alarms and timer descriptors in virtual time. A timerfd is an eventfd that the supervisor raises.
+//! Alarms, POSIX timers and timer descriptors in virtual time. A timerfd is an eventfd that the
+//! supervisor raises.
 
 use libc::CLOCK_MONOTONIC;
 use rustix::io::{Errno, Result};
@@ -9,12 +10,14 @@ use crate::kernel::tracee::Tracee;
 use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
-use crate::machine::thread::{Bell, Timer};
+use crate::machine::descriptor::Descriptor;
+use crate::machine::thread::{Bell, Notice, Timer};
 
 const IDLE: Timer = Timer {
     clock: CLOCK_MONOTONIC,
     due: NEVER,
     every: 0,
+    notice: None,
 };
 
 /// The timer that expires first.
@@ -31,20 +34,87 @@ pub(crate) fn next(machine: &Machine) -> Option<(u64, Tracee, Bell)> {
 /// The timer expires.
 pub(crate) fn ring(machine: &mut Machine, process: Tracee, bell: Bell) -> Result<()> {
     let owner = machine.process(process)?;
-    if let Some(timer) = owner.timers.get_mut(&bell) {
-        timer.due = match timer.every {
-            0 => NEVER,
-            every => timer.due.saturating_add(every.max(MICROSECOND)),
-        };
-    }
-    match bell {
-        Bell::Alarm => process
-            .kill(libc::SIGALRM)
-            .map(|()| machine.signalled(process)),
-        Bell::Descriptor(number) => {
+    let timer = owner.timers.get_mut(&bell).ok_or(Errno::INVAL)?;
+    timer.due = match timer.every {
+        0 => NEVER,
+        every => timer.due.saturating_add(every.max(MICROSECOND)),
+    };
+    match (bell, timer.notice) {
+        (Bell::Descriptor(number), _) => {
             let file = pidfd_getfd(&owner.handle, number, PidfdGetfdFlags::empty())?;
-            rustix::io::write(file, &1_u64.to_ne_bytes()).map(drop)
+            return Descriptor::of(file)?.raise();
         }
+        (Bell::Alarm, _) => process.kill(libc::SIGALRM)?,
+        (
+            Bell::Posix(number),
+            Some(Notice {
+                signal,
+                value,
+                thread,
+            }),
+        ) => {
+            process.signal_timer(thread, signal, number, value)?;
+        }
+        (Bell::Posix(_), None) => {}
+    }
+    machine.signalled(process);
+    Ok(())
+}
+
+pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
+    if !matches!(
+        call.int(0),
+        libc::CLOCK_REALTIME | CLOCK_MONOTONIC | libc::CLOCK_BOOTTIME
+    ) {
+        return Ok(Reply::Unknown("timer_create for processor time".to_owned()));
+    }
+    let timers = &mut machine.process(call.process)?.timers;
+    let number = (0..i32::MAX).find(|it| !timers.contains_key(&Bell::Posix(*it)));
+    let number = number.ok_or(Errno::AGAIN)?;
+    // `struct sigevent`: a value, the signal and how to notify, then a thread.
+    let [value, how, thread] = match call.args[1] {
+        0 => [register(number), register(libc::SIGALRM), 0],
+        event => call.thread.words(event)?,
+    };
+    let thread = (int(how >> 32) == libc::SIGEV_THREAD_ID).then_some(Tracee(int(thread)));
+    let notice = Notice {
+        signal: int(how),
+        value,
+        thread,
+    };
+    let notice = (int(how >> 32) != libc::SIGEV_NONE).then_some(notice);
+    call.thread.write(call.args[2], &number.to_ne_bytes())?;
+    timers.insert(
+        Bell::Posix(number),
+        Timer {
+            clock: call.int(0),
+            notice,
+            ..IDLE
+        },
+    );
+    Reply::DONE
+}
+
+/// The calls on a POSIX timer. None ever overruns.
+pub(crate) fn timer(machine: &mut Machine, call: &Call) -> Answer {
+    let (bell, is_absolute) = (
+        Bell::Posix(call.int(0)),
+        call.int(1) & libc::TIMER_ABSTIME != 0,
+    );
+    match call.number {
+        libc::SYS_timer_settime => set(
+            machine,
+            call,
+            bell,
+            [call.args[2], call.args[3]],
+            is_absolute,
+        ),
+        libc::SYS_timer_gettime => set(machine, call, bell, [0, call.args[1]], false),
+        libc::SYS_timer_delete => {
+            let deleted = machine.process(call.process)?.timers.remove(&bell);
+            deleted.ok_or(Errno::INVAL).and(Reply::DONE)
+        }
+        _ => Reply::DONE,
     }
 }
 
@@ -94,10 +164,7 @@ pub(crate) fn timerfd(machine: &mut Machine, call: &Call) -> Answer {
     if call.number == libc::SYS_timerfd_gettime {
         return set(machine, call, bell, [0, call.args[1]], false);
     }
-    let descriptor = machine.descriptor(call, call.int(0))?;
-    if !descriptor.events(rustix::event::PollFlags::IN)?.is_empty() {
-        rustix::io::read(&descriptor.file, &mut [0; 8])?;
-    }
+    machine.descriptor(call, call.int(0))?.lower()?;
     let is_absolute = call.int(1) & libc::TFD_TIMER_ABSTIME != 0;
     set(
         machine,

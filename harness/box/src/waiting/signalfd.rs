@@ -1,0 +1,79 @@
+//! Signal descriptors. The kernel's are ready only for the thread that asks, which would be the
+//! supervisor. So each is an eventfd, which is raised while one of its signals is pending.
+
+use rustix::io::Errno;
+
+use crate::kernel::page::SCRATCH;
+use crate::kernel::{int, register};
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Cause, Reply, Wait};
+use crate::machine::descriptor::Descriptor;
+use crate::machine::signals::Signals;
+
+/// The size of a `struct signalfd_siginfo`.
+const INFO_BYTES: usize = 128;
+
+/// `signalfd` and `signalfd4`.
+pub(crate) fn signalfd(machine: &mut Machine, call: &mut Call) -> Answer {
+    let [set] = call.thread.words(call.args[1])?;
+    let flags = if call.number == libc::SYS_signalfd4 {
+        call.args[3]
+    } else {
+        0
+    };
+    let number = match call.int(0) {
+        // Both kinds of descriptors have the same flags.
+        -1 => int(register(machine.execute_as(
+            call,
+            libc::SYS_eventfd2,
+            &[0, flags],
+        )?)),
+        number if set_of(machine, call).is_some() => number,
+        _ => return Err(Errno::INVAL),
+    };
+    let file = machine.descriptor(call, number)?;
+    machine
+        .process(call.process)?
+        .signal_files
+        .insert(number, (set, file));
+    machine.signalled(call.process);
+    Ok(Reply::Value(number.into()))
+}
+
+/// The signals that the descriptor in the call's first argument takes, if it is such a one.
+pub(crate) fn set_of(machine: &Machine, call: &Call) -> Option<u64> {
+    let process = machine.processes.get(&call.process)?;
+    process.signal_files.get(&call.int(0)).map(|file| file.0)
+}
+
+/// Takes one signal.
+pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, set: u64) -> Answer {
+    if call.args[2] < INFO_BYTES as u64 {
+        return Err(Errno::INVAL);
+    }
+    if Signals::of(call.thread).pending() & set == 0 {
+        return match from.blocks()? {
+            true => Ok(Reply::Wait(Wait::on(Cause::Signals(set)))),
+            false => Err(Errno::AGAIN),
+        };
+    }
+    let set = machine.clock.page.fill(SCRATCH, &set.to_ne_bytes());
+    machine.execute_as(call, libc::SYS_rt_sigtimedwait, &[set, set + 8, 0, 8])?;
+    machine.signalled(call.process);
+    // Both structures begin with signal, error and code. Then come the sender, its user, and a
+    // child's status or a sender's value.
+    let taken = call.thread.read(set + 8, 32)?;
+    let mut info = [0; INFO_BYTES];
+    for (to, from) in [
+        (0, 0..12),
+        (12, 16..24),
+        (40, 24..28),
+        (44, 24..28),
+        (48, 24..32),
+    ] {
+        info[to..to + from.len()].copy_from_slice(&taken[from]);
+    }
+    call.thread
+        .write(call.args[1], &info)
+        .and(Reply::count(INFO_BYTES))
+}
