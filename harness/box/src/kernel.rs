@@ -1,4 +1,4 @@
-//! Calls to the kernel that no crate wraps safely: the only unsafe code of the box.
+//! Linux on x86-64, and the calls to it that no crate wraps safely: the box's only unsafe code.
 //!
 //! Every function hands the kernel pointers to its own values, of exactly the size that it names.
 //! Addresses in another process are numbers here, and only the kernel follows them.
@@ -8,6 +8,7 @@
     reason = "ptrace, fork, shared memory and the setup of a process have no safe wrapper"
 )]
 
+pub(crate) mod names;
 pub(crate) mod page;
 pub(crate) mod setup;
 pub(crate) mod tracee;

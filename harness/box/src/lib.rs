@@ -30,8 +30,6 @@ mod kernel;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod machine;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-mod names;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod network;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod processes;

@@ -9,12 +9,13 @@ use std::sync::Arc;
 
 use crate::clocks::{Clock, NEVER};
 use crate::files::Files;
+use crate::kernel::names;
 use crate::machine::Machine;
 use crate::machine::thread::describe;
 use crate::network::Network;
 use crate::terms::{Ending, Note, Order};
 use crate::waiting::{self, timers};
-use crate::{names, walls};
+use crate::walls;
 use watchdog::Watchdog;
 
 /// So many threads are named where all wait for ever.

@@ -102,8 +102,8 @@ pub struct Account {
     pub unknown_calls: BTreeSet<String>,
     /// The threads that were interrupted by their processor time. Such a run is not repeatable.
     pub preempted: BTreeSet<String>,
-    /// The programs, libraries and other files from outside that were opened, by their paths inside.
-    /// Some of those in the project may exist only in the box.
+    /// The programs, libraries and other files from outside that were opened, by their paths
+    /// inside. Some of those in the project may exist only in the box.
     pub files: BTreeSet<PathBuf>,
 }
 

@@ -10,7 +10,7 @@ use xxhash_rust::xxh64::{Xxh64, xxh64};
 
 use super::call::Call;
 use crate::clocks::START;
-use crate::names;
+use crate::kernel::names;
 use crate::terms::{Account, Ending, paths};
 
 pub(crate) struct Journal {

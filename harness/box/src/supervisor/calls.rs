@@ -7,12 +7,13 @@ use libc::*;
 use rustix::io::Errno;
 
 use super::Supervisor;
+use crate::files;
+use crate::kernel::names;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
 use crate::processes::{children, inquiries, kills};
 use crate::terms::SKEW_CALL;
 use crate::waiting::{futex, locks, polls, signalfd, sleeps, streams, timers};
-use crate::{files, names};
 
 /// These never block and give the same answer in every run, so they do not even stop.
 #[rustfmt::skip]

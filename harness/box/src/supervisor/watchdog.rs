@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use crate::clocks::MILLISECOND;
+use crate::kernel::names;
 use crate::kernel::tracee::Tracee;
 use crate::machine::thread::describe;
-use crate::names;
 use crate::terms::Note;
 
 /// The processor time after which a turn is interrupted. An interruption costs the run its

@@ -134,7 +134,8 @@ fn change_root() -> io::Result<()> {
         }
         match entry.file_type()? {
             kind if kind.is_symlink() => symlink(fs::read_link(entry.path())?, path)?,
-            kind if kind.is_dir() => show(&entry.path(), &path)?,
+            // A stale network mount is left out, and does not cost the whole lab.
+            kind if kind.is_dir() && bind(&entry.path(), &path).is_ok() => make_read_only(&path)?,
             _ => {}
         }
     }
