@@ -5,6 +5,7 @@ use std::io;
 
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
+use tokio::io::Interest;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until};
 
@@ -69,6 +70,20 @@ async fn wait(turn: Option<Turn>, receiver: &TcpStream) {
     }
 }
 
+/// Reads what is there. After a short read the socket is empty, and tokio is told so: asking the
+/// kernel again would be one system call in five of a link.
+fn read_once(sender: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
+    let mut read = None;
+    let tried = sender.try_io(Interest::READABLE, || {
+        let length = *read.insert(rustix::io::read(sender, &mut *buffer)?);
+        match (1..buffer.len()).contains(&length) {
+            true => Err(io::ErrorKind::WouldBlock.into()),
+            false => Ok(length),
+        }
+    });
+    read.map_or(tried, Ok)
+}
+
 /// Bytes on their way, in the order in which they came.
 #[derive(Default)]
 struct Queue {
@@ -102,7 +117,7 @@ impl Queue {
         counters: &Counters,
         luck: &mut ChaCha8Rng,
     ) {
-        match sender.try_read(buffer) {
+        match read_once(sender, buffer) {
             Ok(0) => self.close(luck.random()),
             Ok(read) => {
                 counters.arrived(read);
