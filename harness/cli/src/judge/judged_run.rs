@@ -264,7 +264,7 @@ impl JudgedRun {
         // A system of the user's own is in the netns lab because it needs addresses of its own.
         let fits = plan.lab == "process" || (plan.lab != VIRTUAL && plan.system.is_none());
         let loses_power = plan.injections.iter().any(|it| it.kind.is_of_power());
-        let can = self.outcome == RunOutcome::Violation && fits && !loses_power;
+        let can = matches!(self.judgement.verdict, Verdict::Illegal(_)) && fits && !loses_power;
         (can && testimony_systems::targets().iter().any(has_it)).then(|| {
             self.with_limits(format!(
                 "testimony replay {} --interleavings 0..200",

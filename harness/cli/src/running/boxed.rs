@@ -44,11 +44,12 @@ pub(crate) struct BoxedRun {
 impl BoxedRun {
     /// Finds the plan's files here, or else in the folder of its `earlier` run.
     pub(crate) fn prepare(plan: &Plan, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
-        let (surroundings, settled) = Surroundings::of(plan, earlier)?;
-        // Typed options may have changed a plan that was read with its stamp.
         let stored = earlier.and_then(|folder| folder.plan().ok());
+        let stamp = stored.as_ref().and_then(|plan| plan.boxed().ran);
+        let (surroundings, settled) = Surroundings::of(plan, earlier, stamp.as_ref())?;
         Ok(BoxedRun {
-            recorded: plan.boxed().ran.filter(|_| stored.as_ref() == Some(plan)),
+            // Typed options may have changed the plan.
+            recorded: stamp.filter(|_| stored.as_ref() == Some(plan)),
             plan: settled.with_boxed(|boxed| boxed.ran = None),
             surroundings,
             interrupted: Cell::new(false),
@@ -67,9 +68,9 @@ impl BoxedRun {
             terminal::tell(&dependencies::compare(recorded, &stamp));
         }
         self.write_plan(folder, &stamp);
-        let said = take_output(folder);
-        let closing = closing(folder, &account, &said)?;
-        said.lines().for_each(terminal::tell);
+        let (warnings, error) = take_output(folder);
+        warnings.lines().for_each(terminal::tell);
+        let closing = closing(folder, &account, &error)?;
         let mut judged = judge(closing)?;
         if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
             stamp.repeated = self.repeats(folder, &stamp);
@@ -83,7 +84,7 @@ impl BoxedRun {
     pub(crate) fn try_in(&self, path: &Path) -> Result<(RunFolder, Closing), Failure> {
         let folder = RunFolder::make_at(path, &self.plan)?;
         let account = self.enter(&folder)?;
-        let closing = closing(&folder, &account, &take_output(&folder))?;
+        let closing = closing(&folder, &account, &take_output(&folder).1)?;
         Ok((folder, closing))
     }
 
@@ -183,16 +184,21 @@ fn supervisor() -> Result<Command, Failure> {
     Ok(command)
 }
 
-/// What the harness in the box has said, with the paths of this machine.
-fn take_output(folder: &RunFolder) -> String {
+/// The warnings and the error of the harness in the box, with the paths of this machine.
+fn take_output(folder: &RunFolder) -> (String, String) {
     let path = folder.file(paths::OUTPUT);
-    let said = String::from_utf8_lossy(&fs::read(&path).unwrap_or_default()).into_owned();
+    let said = format!(
+        "\n{}",
+        String::from_utf8_lossy(&fs::read(&path).unwrap_or_default())
+    );
     let _ = fs::remove_file(path);
-    said.replace(paths::FOLDER, &folder.path().display().to_string())
+    let said = said.replace(paths::FOLDER, &folder.path().display().to_string());
+    let (warnings, error) = said.split_once("\nerror: ").unwrap_or((&said, ""));
+    (warnings.trim().to_owned(), error.trim().to_owned())
 }
 
 /// What the harness knew at the end. A run that stalled is broken, and its history is still judged.
-fn closing(folder: &RunFolder, account: &Account, said: &str) -> Result<Closing, Failure> {
+fn closing(folder: &RunFolder, account: &Account, error: &str) -> Result<Closing, Failure> {
     let has_events = fs::metadata(folder.file("history.jsonl")).is_ok_and(|it| it.len() > 0);
     let why = match &account.ending {
         Ending::Exited(0) => return folder.closing().map_err(Failure::Broken),
@@ -204,8 +210,8 @@ fn closing(folder: &RunFolder, account: &Account, said: &str) -> Result<Closing,
             });
         }
         Ending::Stalled(why) => why.clone(),
-        ending if said.is_empty() => format!("the harness in the box ended: {ending:?}"),
-        _ => said.trim_end().trim_start_matches("error: ").to_owned(),
+        ending if error.is_empty() => format!("the harness in the box ended: {ending:?}"),
+        _ => error.to_owned(),
     };
     let unknown = Vec::from_iter(account.unknown_calls.iter().cloned()).join(", ");
     Err(Failure::Broken(match unknown.is_empty() {

@@ -25,7 +25,7 @@ struct File {
     system: Option<Description>,
 }
 
-/// A file's `[system]`, a reader for its `[virtual]` if it has one, and a reader for its other keys.
+/// A file's `[system]`, a reader for its `[virtual]` if it has one, and one for its other keys.
 type Parts<'a> = (
     Option<Description>,
     Option<Deserializer<'a>>,

@@ -59,7 +59,7 @@ impl Repetition {
             let calls = listed(&self.unknown_calls);
             let text =
                 format!("the box does not know these system calls, and failed them: {calls}");
-            remarks.push(("unknown", text));
+            remarks.push(("calls", text));
         }
         if outcome == RunOutcome::Pass {
             remarks.push(("unexplored", UNEXPLORED.to_owned()));

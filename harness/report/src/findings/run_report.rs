@@ -106,8 +106,7 @@ impl RunReport<'_> {
 
     /// The same in sentences.
     pub(crate) fn remarks_in_sentences(&self) -> impl Iterator<Item = String> {
-        let sentence =
-            |(word, text)| phrase::printable(&phrase::sentence(&format!("{word}: {text}.")));
+        let sentence = |(_, text): (_, String)| phrase::printable(&phrase::sentence(&(text + ".")));
         self.remarks().into_iter().map(sentence)
     }
 

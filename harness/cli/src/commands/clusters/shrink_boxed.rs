@@ -31,24 +31,21 @@ const WITHIN: Duration = Duration::from_secs(600);
 pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<RunOutcome, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let report = judged.report();
-    if judged.outcome != RunOutcome::Violation {
-        return Err(Failure::usage(anyhow!(
-            "this run found nothing, so nothing can be shrunk"
-        )));
-    }
+    let nothing = || {
+        Failure::usage(anyhow!(
+            "this run's history is not illegal, so nothing can be shrunk"
+        ))
+    };
+    let end = end_of_finding(&report).ok_or_else(nothing)?;
     let mut trials = Trials {
         arguments,
         boxed: BoxedRun::prepare(report.plan, Some(earlier))?,
-        is_illegal: end_of_finding(&report).is_some(),
         allowance: Allowance::new(arguments, WITHIN),
         interleavings: 1,
     };
     let whole = trials.boxed.plan.clone();
-    let cut = end_of_finding(&report).map(|end| whole.until(end));
-    let shown = cut
-        .into_iter()
-        .chain([whole])
-        .find_map(|plan| Some((trials.once(&plan)?, plan)));
+    let mut plans = [whole.until(end), whole].into_iter();
+    let shown = plans.find_map(|plan| Some((trials.once(&plan)?, plan)));
     let (first, mut best) = shown.ok_or_else(|| {
         Failure::Broken(anyhow!(
             "the finding did not come back; `testimony replay` on the folder says what differs"
@@ -69,22 +66,15 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Ru
         remark +=
             ": that rate is too low to go on, since a smaller plan would not show it either\n";
     }
-    let finding = if trials.is_illegal {
-        "violation"
-    } else {
-        "unavailable"
-    };
     let summary = trials
         .allowance
-        .summary(finding, &Size::of(report.plan), &Size::of(&best));
+        .summary("violation", &Size::of(report.plan), &Size::of(&best));
     conclude(arguments, earlier, &best, summary + &remark)
 }
 
 struct Trials<'a> {
     arguments: &'a ShrinkArguments,
     boxed: BoxedRun,
-    /// Whether the history is the finding, and not that the cluster stayed down.
-    is_illegal: bool,
     allowance: Allowance,
     /// How many a plan is tried with.
     interleavings: u64,
@@ -139,8 +129,7 @@ impl Trials<'_> {
         let leftovers = folder.leftovers_with(Some(closing)).ok()?;
         let judged =
             JudgedRun::of_leftovers(folder, leftovers, &self.arguments.limits, None).ok()?;
-        let is_same = end_of_finding(&judged.report()).is_some() == self.is_illegal;
-        (judged.outcome == RunOutcome::Violation && is_same).then_some(judged)
+        (judged.outcome == RunOutcome::Violation).then_some(judged)
     }
 }
 

@@ -56,8 +56,12 @@ pub(super) fn fixed_environment() -> BTreeMap<String, String> {
 }
 
 impl Surroundings {
-    /// Those of a plan, and the plan with them settled.
-    pub(super) fn of(plan: &Plan, earlier: Option<&RunFolder>) -> Result<(Self, Plan), Failure> {
+    /// Those of a plan, and the plan with them settled. `stamp` is that of its `earlier` run.
+    pub(super) fn of(
+        plan: &Plan,
+        earlier: Option<&RunFolder>,
+        stamp: Option<&Stamp>,
+    ) -> Result<(Self, Plan), Failure> {
         if plan.system.is_none() {
             return Ok((Surroundings::default(), plan.clone()));
         }
@@ -72,7 +76,7 @@ impl Surroundings {
             let written =
                 std::mem::replace(&mut boxed.environment, inherited(&plan.boxed(), &project));
             boxed.environment.extend(written);
-        } else if lacks_programs(&boxed) {
+        } else if stamp.is_some_and(lacks_programs) {
             terminal::tell(
                 "some programs of the recorded run are missing, so this run takes your search paths",
             );
@@ -150,7 +154,8 @@ fn start_of(here: &Path, plan: &str) -> String {
     names[names.len() - depth..].join("/")
 }
 
-/// The project in which `here` is `start`. A folder of another name stands there alone.
+/// The project in which `here` is `start`, or else the repository around it that has `start`. Any
+/// other folder stands there alone.
 fn project_at(here: &Path, start: &Path) -> Result<Project, Failure> {
     if !start
         .components()
@@ -163,6 +168,8 @@ fn project_at(here: &Path, start: &Path) -> Result<Project, Failure> {
         .ancestors()
         .nth(start.iter().count())
         .filter(|_| here.ends_with(start));
+    let has_start = |it: &&Path| it.join(".git").exists() && it.join(start).is_dir();
+    let top = top.or_else(|| here.ancestors().find(has_start));
     Ok(Project {
         source: top.unwrap_or(here).to_owned(),
         place: top.map_or(start, |_| Path::new("")).to_owned(),
@@ -193,12 +200,8 @@ fn has_any_of(project: &Project, carried: &Path, relative: &Path) -> bool {
     })
 }
 
-fn lacks_programs(boxed: &Boxed) -> bool {
-    let files = boxed
-        .ran
-        .iter()
-        .flat_map(|stamp| stamp.files.keys())
-        .map(Path::new);
+fn lacks_programs(stamp: &Stamp) -> bool {
+    let files = stamp.files.keys().map(Path::new);
     let mut outside = files.filter(|path| !path.starts_with("/box"));
     outside.any(|path| path.parent().is_some_and(|it| it.ends_with("bin")) && !path.exists())
 }
@@ -236,13 +239,13 @@ fn implied(name: &str) -> Option<String> {
     (name == "PYTHONUSERBASE" && base.join("lib").is_dir()).then(|| base.display().to_string())
 }
 
-/// The entries of `/tmp` and `/var/tmp` in which these texts name something.
+/// The entries of `/run`, `/tmp` and `/var/tmp` in which these texts name something.
 fn temporary<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
     let words =
         texts.flat_map(|text| text.split(|c: char| c.is_whitespace() || "\"':=,".contains(c)));
     let entry = |word: &str| {
         let path = Path::new(word);
-        let is_temporary = |it: &Path| it == Path::new("/tmp") || it == Path::new("/var/tmp");
+        let is_temporary = |it: &Path| ["/run", "/tmp", "/var/tmp"].map(Path::new).contains(&it);
         let entry = path
             .ancestors()
             .find(|it| it.parent().is_some_and(is_temporary))?;
