@@ -1,6 +1,7 @@
 //! Runs of the whole engine in a lab of a page: virtual time, one store, faults that can fail.
 
 #[cfg(test)]
+mod boxed;
 mod conductor;
 #[cfg(test)]
 mod fixture;

@@ -139,6 +139,18 @@ def signals_and_timers():
     assert os.read(timer, 8) == struct.pack("q", 1)
 
 
+def signal_descriptors_and_posix_timers():
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR2])
+    signals = libc.signalfd(-1, struct.pack("Q120x", 1 << signal.SIGUSR2 - 1), 0)
+    timer, event = ctypes.c_void_p(), struct.pack("Qii48x", 77, signal.SIGUSR2, 0)
+    assert libc.timer_create(time.CLOCK_MONOTONIC, event, ctypes.byref(timer)) == 0
+    for wait in [lambda: select.select([signals], [], []), lambda: None]:
+        assert select.select([signals], [], [], 0)[0] == []
+        assert libc.timer_settime(timer, 0, struct.pack("4q", 0, 0, 0, 10**7), None) == 0
+        wait()
+        assert struct.unpack("I44xQ72x", os.read(signals, 128)) == (signal.SIGUSR2, 77)
+
+
 def children():
     child = subprocess.Popen(["sh", "-c", "sleep 0.1; echo woke; sleep 100"], stdout=-1)
     child.send_signal(signal.SIGSTOP)
@@ -177,6 +189,7 @@ for part in [
     datagrams,
     polls,
     signals_and_timers,
+    signal_descriptors_and_posix_timers,
     children,
     files,
 ]:

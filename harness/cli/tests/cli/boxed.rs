@@ -1,0 +1,304 @@
+//! The virtual lab: one plan is one run, wherever it is typed. Skipped where the box cannot run.
+
+mod supervising;
+
+use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::{fs, io};
+
+use prerequisites::skip_without;
+use serde_json::Value;
+use tempfile::TempDir;
+
+use crate::example::change;
+use crate::harness::Harness;
+use crate::program::{Answer, command, file, testimony, text_of, typed, wait_for};
+
+/// The interpreter itself: a version manager's script in front of it would take seconds.
+const PYTHON: &str = "/usr/bin/python3";
+
+/// One fault of each kind that the box has a part in.
+const FAULTS: &str = include_str!("boxed/faults.toml");
+
+/// An empty folder; `None`, said aloud, where the box or Python is missing.
+fn workplace() -> Option<TempDir> {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let said = testimony(folder.path(), &["doctor"]).stdout;
+    if !said.contains("The virtual lab works here.") {
+        skip_without("namespaces", &said);
+        return None;
+    }
+    if !Path::new(PYTHON).exists() {
+        skip_without("python3", "the programs for the box are in Python");
+        return None;
+    }
+    Some(folder)
+}
+
+/// A folder with a server that loses an update when two of its threads overlap.
+fn racy_project() -> Option<TempDir> {
+    let folder = workplace()?;
+    file(folder.path(), "server.py", include_str!("boxed/server.py"));
+    file(
+        folder.path(),
+        "scenario.toml",
+        include_str!("boxed/scenario.toml"),
+    );
+    Some(folder)
+}
+
+/// Every file of a run by its name.
+fn files_of(run: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    for entry in fs::read_dir(run).expect("the run is there").flatten() {
+        let name = PathBuf::from(entry.file_name());
+        match entry.path().is_dir() {
+            true => files.extend(
+                files_of(&entry.path())
+                    .into_iter()
+                    .map(|it| (name.join(it.0), it.1)),
+            ),
+            false => files.extend([(name, fs::read(entry.path()).expect("a file"))]),
+        }
+    }
+    files
+}
+
+#[track_caller]
+fn assert_same_bytes(one: &Path, other: &Path) {
+    let (one, other) = (files_of(one), files_of(other));
+    let names = one.keys().chain(other.keys());
+    let differing = Vec::from_iter(names.filter(|name| one.get(*name) != other.get(*name)));
+    assert!(
+        one.len() > 10 && differing.is_empty(),
+        "{differing:?} differ"
+    );
+}
+
+fn verdict(folder: &Path) -> Value {
+    serde_json::from_str(&text_of(folder, "runs/latest/verdict.json")).expect("it is JSON")
+}
+
+/// Runs a shell script as root of a user namespace of its own, with the program as `$0`.
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the program is called as on another machine"
+)]
+fn unshared(program: &Path, script: &str) -> Command {
+    let mut command = Command::new("unshare");
+    command
+        .args(["--map-root-user", "--uts", "sh", "-c", script])
+        .arg(program);
+    command
+}
+
+/// Replays a packed run as another user, if root may become one, and with another folder, host
+/// name, environment, file system, mask and number of processors. Returns that folder.
+fn replay_elsewhere(run: &Path) -> io::Result<(TempDir, Answer)> {
+    let place = tempfile::tempdir_in("/dev/shm")?;
+    fs::set_permissions(&place, fs::Permissions::from_mode(0o777))?;
+    // The binary may lie in a home that others cannot enter.
+    let programs = tempfile::tempdir()?;
+    fs::set_permissions(&programs, fs::Permissions::from_mode(0o755))?;
+    let program = programs.path().join("another-name");
+    let built = env!("CARGO_BIN_EXE_testimony");
+    fs::hard_link(built, &program).or_else(|_| fs::copy(built, &program).map(drop))?;
+    for (name, bytes) in files_of(run) {
+        let path = place.path().join("packed").join(name);
+        fs::create_dir_all(path.parent().unwrap_or(&path))?;
+        fs::write(path, bytes)?;
+    }
+    let core = rustix::thread::sched_getcpu();
+    let script = format!(
+        "hostname other && umask 077 && exec taskset -c {core} $0 replay packed --keep-data"
+    );
+    let mut command = unshared(&program, &script);
+    command.current_dir(&place).env_clear();
+    command.envs([
+        ("PATH", "/bin:/usr/bin"),
+        ("TZ", "Asia/Tokyo"),
+        ("LANG", "de_DE"),
+    ]);
+    if rustix::process::geteuid().is_root() {
+        command.uid(4321).gid(4321);
+    }
+    let answer = Answer::of(command.output()?);
+    Ok((place, answer))
+}
+
+#[test]
+fn a_run_under_faults_gives_the_same_bytes_for_another_user_in_other_surroundings() {
+    let Some(folder) = workplace() else { return };
+    let (here, run) = (folder.path(), folder.path().join("runs/latest"));
+    file(here, "scenario.toml", FAULTS);
+    let passed = typed(here, "run --keep-data").exits_with(0);
+    passed.says(&[
+        "6 planned, 6 verified, 6 healed",
+        "run once",
+        "is not interleaved",
+    ]);
+    assert_eq!(verdict(here)["virtual"]["repeatable"], false);
+    let plan = text_of(&run, "plan.toml");
+    for part in [
+        "testimony = ",
+        "processor = ",
+        "\"/box/testimony\" = ",
+        "/libc.so",
+    ] {
+        assert!(plan.contains(part), "{part} is not in {plan}");
+    }
+    let (there, answer) = replay_elsewhere(&run).unwrap();
+    answer
+        .exits_with(0)
+        .complains(&["the same run as recorded, byte for byte\n"]);
+    assert_same_bytes(&run, &there.path().join("runs/latest"));
+}
+
+#[test]
+fn a_race_is_found_among_interleavings_and_its_packed_folder_is_red_elsewhere() {
+    let Some(folder) = racy_project() else { return };
+    let (here, run) = (folder.path(), folder.path().join("runs/latest"));
+    let words = ["run", "--seed", "1", "--interleavings", "0..50"];
+    let found = Answer::of(
+        command(here)
+            .args(words)
+            .env("MISTAKE", "1")
+            .output()
+            .unwrap(),
+    );
+    found
+        .exits_with(1)
+        .says(&["repeatable: two runs gave the same bytes"]);
+    assert_eq!(verdict(here)["virtual"]["repeatable"], true);
+    let page = text_of(&run, "report.html");
+    assert!(page.contains("What happened") && page.contains("Space and time"));
+
+    let (there, answer) = replay_elsewhere(&run).unwrap();
+    answer
+        .exits_with(1)
+        .complains(&["uses packed/project", "byte for byte\n"]);
+    assert_same_bytes(&run, &there.path().join("runs/latest"));
+
+    let red = fs::canonicalize(&run).unwrap().display().to_string();
+    let shrunk = testimony(here, &["shrink", &red, "--tries", "12"]).exits_with(1);
+    shrunk.says(&["other interleavings showed it", "calls add"]);
+    assert!(text_of(&run, "plan.toml").contains("repeated = true"));
+
+    change(here, "server.py", "nullcontext()", "threading.Lock()");
+    let mended = testimony(here, &["replay", &red]).exits_with(0);
+    mended.complains(&[
+        "not the recorded run",
+        "changed: /box/work/server.py",
+        "--interleavings",
+    ]);
+}
+
+#[test]
+fn interleavings_keep_the_plan_and_change_the_run() {
+    let Some(folder) = racy_project() else { return };
+    let answer = typed(folder.path(), "run --seed 1 --interleavings 3..5 --json").exits_with(0);
+    let runs: Vec<Value> = serde_json::from_str(&answer.stdout).unwrap();
+    let field = |name: &str| Vec::from_iter(runs.iter().map(|run| &run["virtual"][name]));
+    assert_eq!(field("interleaving"), [3, 4]);
+    assert_ne!(field("digest")[0], field("digest")[1]);
+    assert!(runs.iter().all(|run| run["seed"] == 1));
+    let refused = typed(folder.path(), "run --lab sim --interleavings 2").exits_with(2);
+    refused.complains(&["only the virtual lab"]);
+}
+
+#[test]
+fn a_violation_in_another_lab_names_the_command_that_finds_it_here() {
+    let Some(folder) = workplace() else { return };
+    let line = "run --target broadcast --nemesis none --nodes 3 --time 1s --seed 1";
+    let said = typed(folder.path(), line).exits_with(1).stdout;
+    let (_, search) = said.split_once("pin down   testimony ").expect(&said);
+    typed(folder.path(), search)
+        .exits_with(1)
+        .says(&["interleaving", "repeatable: two runs"]);
+}
+
+#[test]
+fn a_finding_whose_second_run_differs_is_not_called_repeatable() {
+    let Some(folder) = racy_project() else { return };
+    // One of the few things that tell two boxes apart: a second run's folder has no mark.
+    let leak = "import os\nprint(os.path.exists('/box/run/.removable'), flush=True)\n";
+    change(folder.path(), "server.py", "import os\n", leak);
+    let words = ["run", "--seed", "1", "--interleavings", "0..50"];
+    let found = Answer::of(
+        command(folder.path())
+            .args(words)
+            .env("MISTAKE", "1")
+            .output()
+            .unwrap(),
+    );
+    found
+        .exits_with(1)
+        .says(&["not repeatable: a second run", "--interleavings 0..200"]);
+    assert_eq!(verdict(folder.path())["virtual"]["repeatable"], false);
+    assert!(
+        folder
+            .path()
+            .join("runs/latest/second/history.jsonl")
+            .exists()
+    );
+}
+
+#[test]
+fn shrinking_says_when_a_finding_is_too_rare_among_interleavings() {
+    let Some(folder) = racy_project() else { return };
+    let rare = "int(amount or 0) + ('interleaving = 0' in Path('/box/run/plan.toml').read_text())";
+    change(folder.path(), "server.py", "int(amount or 0)", rare);
+    typed(folder.path(), "run --lab virtual --seed 1 --time 100ms").exits_with(1);
+    let shrunk = typed(folder.path(), "shrink runs/latest").exits_with(1);
+    shrunk.says(&["0 of 20 other interleavings showed it: that rate is too low to go on"]);
+}
+
+#[test]
+fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
+    let Some(folder) = workplace() else { return };
+    let start = |name: &str| {
+        let here = folder.path().join(name);
+        fs::create_dir(&here).unwrap();
+        let harness = Harness::start(&here, &["--lab", "virtual", "--nodes", "3", "--rate", "20"]);
+        let history = || fs::read_to_string(here.join("runs/latest/history.jsonl"));
+        wait_for("an answer", || {
+            history().is_ok_and(|text| text.contains("\"ok\""))
+        });
+        (harness, here)
+    };
+    start("interrupted")
+        .0
+        .interrupt()
+        .exits_with(4)
+        .says(&["interrupted"]);
+    let (mut harness, here) = start("killed");
+    // Inside, every run has the same paths. Its mounts tell which it is.
+    let name = fs::canonicalize(here.join("runs/latest")).unwrap();
+    let name = name.file_name().unwrap().to_str().unwrap();
+    let inside = || {
+        let processes = fs::read_dir("/proc").unwrap().flatten();
+        let mounts =
+            processes.filter_map(|it| fs::read_to_string(it.path().join("mountinfo")).ok());
+        mounts.filter(|mounts| mounts.contains(name)).count()
+    };
+    assert!(inside() >= 3);
+    harness.kill();
+    wait_for("the end of the box", || inside() == 0);
+}
+
+#[test]
+fn the_doctor_says_in_one_line_why_a_machine_cannot() {
+    let Some(folder) = workplace() else { return };
+    // The limit is that of the test's own namespace.
+    let script = "echo 0 >/proc/sys/user/max_user_namespaces; $0 doctor; $0 run --lab virtual";
+    let mut command = unshared(env!("CARGO_BIN_EXE_testimony").as_ref(), script);
+    let answer = Answer::of(command.current_dir(&folder).output().unwrap()).exits_with(4);
+    let answer = answer.says(&[
+        "missing the box: no user namespaces",
+        "virtual lab does not work",
+    ]);
+    answer.complains(&["no user namespaces"]);
+}

@@ -1,0 +1,153 @@
+//! The box by itself, with small programs in it.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use testimony_box::{Account, Ending, Order, Project, paths};
+
+use super::{PYTHON, workplace};
+use crate::program::{Answer, command, file, text_of};
+
+const CALLS: &str = include_str!("calls.py");
+
+/// Runs a Python program in the box: the account, and what it printed.
+fn boxed(program: &str, change: impl FnOnce(&mut Order)) -> Option<(Account, String)> {
+    let (folder, project) = (workplace()?, tempfile::tempdir().expect("a folder"));
+    file(project.path(), "program.py", program);
+    let words = [PYTHON, "program.py"].map(str::to_owned);
+    let mut order = Order::new(words.into(), folder.path().to_owned());
+    order
+        .environment
+        .insert("PATH".to_owned(), "/usr/bin:/bin".to_owned());
+    order.project = Some(Project {
+        source: project.path().to_owned(),
+        place: PathBuf::new(),
+        start: PathBuf::new(),
+    });
+    change(&mut order);
+    let mut supervisor = command(folder.path());
+    supervisor.arg("__box");
+    let account = testimony_box::run(supervisor, &order, &mut ()).expect("the box runs");
+    assert_eq!(project.path().read_dir().expect("it is there").count(), 1);
+    Some((account, text_of(folder.path(), paths::OUTPUT)))
+}
+
+#[test]
+fn calls_behave_as_on_linux_and_alike_in_every_run() {
+    let Some((account, said)) = boxed(CALLS, |_| ()) else {
+        return;
+    };
+    assert_eq!(account.ending, Ending::Exited(0), "{said}");
+    assert!(
+        account.unknown_calls.is_empty() && account.preempted.is_empty(),
+        "{account:?}"
+    );
+    assert!(
+        account
+            .files
+            .contains(&PathBuf::from("/box/work/program.py"))
+    );
+    for _ in 0..3 {
+        assert_eq!(
+            boxed(CALLS, |_| ()).unwrap(),
+            (account.clone(), said.clone())
+        );
+    }
+    for interleaving in 1..4 {
+        let (other, said) = boxed(CALLS, |order| order.interleaving = interleaving).unwrap();
+        assert_eq!(other.ending, Ending::Exited(0), "{said}");
+        assert_ne!(other.digest, account.digest);
+    }
+}
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "Linux itself is the reference")]
+fn linux_behaves_as_the_box_is_expected_to() {
+    let Some(_folder) = workplace() else { return };
+    let output = std::process::Command::new(PYTHON)
+        .args(["-c", CALLS])
+        .output();
+    Answer::of(output.unwrap()).exits_with(0);
+}
+
+#[test]
+fn one_call_less_in_a_process_leaves_the_times_of_another() {
+    let program = |more: &str| {
+        format!(
+            "import os, time\n\
+             if os.fork() == 0:\n    {more}\n    os._exit(0)\n\
+             for _ in range(20):\n    time.sleep(0.01)\n\
+             print(round(time.monotonic(), 5))"
+        )
+    };
+    let Some((without, early)) = boxed(&program("pass"), |_| ()) else {
+        return;
+    };
+    let (with, late) = boxed(&program("os.stat('/tmp')"), |_| ()).unwrap();
+    assert_eq!((without.calls + 1, early), (with.calls, late));
+}
+
+#[test]
+fn a_skew_moves_one_time_of_day_and_no_monotonic_clock() {
+    let program = "import ctypes, os, time\n\
+        def clocks(): return round(time.time()), round(time.monotonic())\n\
+        if (child := os.fork()) == 0:\n    \
+            time.sleep(1)\n    print(*clocks(), flush=True)\n    os._exit(0)\n\
+        ctypes.CDLL(None).syscall(0x7E57, child, ctypes.c_long(60_000), ctypes.c_long(0))\n\
+        os.wait()\n\
+        print(*clocks())";
+    let Some((_, said)) = boxed(program, |_| ()) else {
+        return;
+    };
+    assert_eq!(said, "1767225661 100001\n1767225601 100001\n");
+}
+
+#[test]
+fn an_unknown_call_fails_and_is_reported_by_its_name() {
+    let program = "import ctypes\nprint(ctypes.CDLL(None).syscall(425, 1, 0))";
+    let Some((account, said)) = boxed(program, |_| ()) else {
+        return;
+    };
+    assert_eq!(said, "-1\n");
+    assert_eq!(Vec::from_iter(account.unknown_calls), ["io_uring_setup"]);
+}
+
+#[test]
+fn a_thread_that_computes_without_end_is_interrupted_and_named() {
+    let program = "import os, time\nif os.fork() == 0:\n    while True: pass\ntime.sleep(0.2)";
+    let Some((account, _)) = boxed(program, |_| ()) else {
+        return;
+    };
+    assert_eq!(account.ending, Ending::Exited(0));
+    let named = r#"thread 4 (python3) of "/usr/bin/python3 program.py""#;
+    assert_eq!(Vec::from_iter(account.preempted), [named]);
+}
+
+#[test]
+fn virtual_time_that_stands_still_ends_the_run_and_names_the_thread() {
+    let blocked = "import os\nos.mkfifo('/tmp/fifo')\nopen('/tmp/fifo')";
+    let asleep = "import signal\nsignal.pause()";
+    for (program, words) in [(blocked, "is blocked in openat"), (asleep, "in pause")] {
+        let impatient = |order: &mut Order| order.patience = Duration::from_secs(3);
+        let Some((account, _)) = boxed(program, impatient) else {
+            return;
+        };
+        let Ending::Stalled(why) = account.ending else {
+            panic!("{account:?}");
+        };
+        assert!(
+            why.contains("thread 2 (python3)") && why.ends_with(words),
+            "{why}"
+        );
+    }
+}
+
+#[test]
+fn nothing_that_a_program_writes_reaches_the_machine() {
+    let program =
+        "import os\nprint(os.access('/usr', os.W_OK), os.listdir('/tmp'))\nopen('new', 'w')";
+    let Some((_, said)) = boxed(program, |_| ()) else {
+        return;
+    };
+    assert!(said.starts_with("False []\n"), "{said}");
+}
