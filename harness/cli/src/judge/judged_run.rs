@@ -168,16 +168,12 @@ impl JudgedRun {
 
     /// The report, as a terminal shows it.
     pub(crate) fn text(&self) -> String {
-        let layout = terminal::layout();
-        let text = layout.run_with_levels(
+        terminal::layout().run_with_search(
             &self.report_here(),
             self.page().as_deref(),
             self.levels.as_ref(),
-        );
-        text + &self
-            .search()
-            .map(|command| layout.virtual_search(&command))
-            .unwrap_or_default()
+            self.search().as_deref(),
+        )
     }
 
     /// Completes a run of the virtual lab by its stamped plan, and by its story around the messages

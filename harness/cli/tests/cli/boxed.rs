@@ -215,7 +215,7 @@ fn a_violation_in_another_lab_names_the_command_that_finds_it_here() {
     let line = "run --target broadcast --nemesis none --nodes 3 --time 1s --seed 1";
     let said = typed(folder.path(), line).exits_with(1).stdout;
     let (_, search) = said.split_once("pin down   testimony ").expect(&said);
-    typed(folder.path(), search)
+    typed(folder.path(), search.lines().next().unwrap())
         .exits_with(1)
         .says(&["interleaving", "repeatable: two runs"]);
 }

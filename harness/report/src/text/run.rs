@@ -35,6 +35,17 @@ impl Layout {
         html: Option<&str>,
         assessment: Option<&Assessment>,
     ) -> String {
+        self.run_with_search(report, html, assessment, None)
+    }
+
+    /// The same with the command that looks for the run's violation in the virtual lab.
+    pub fn run_with_search(
+        self,
+        report: &RunReport<'_>,
+        html: Option<&str>,
+        assessment: Option<&Assessment>,
+        search: Option<&str>,
+    ) -> String {
         let mut page = Page::new(self);
         let outcome = page.paint.outcome(report.outcome);
         page.line(&format!(
@@ -68,6 +79,9 @@ impl Layout {
         for (word, text) in report.remarks() {
             page.entry(word, &text);
         }
+        if let Some(search) = search {
+            page.verbatim("pin down", search);
+        }
         page.verbatim("folder", &report.folder);
         if let Some(html) = html {
             page.verbatim("report", html);
@@ -79,14 +93,6 @@ impl Layout {
             );
         }
         page.verbatim("again", &report.command);
-        page.into_text()
-    }
-
-    /// One more line for a violation in another lab: the command that looks for it in the virtual
-    /// one, where it can be repeated.
-    pub fn virtual_search(self, command: &str) -> String {
-        let mut page = Page::new(self);
-        page.verbatim("pin down", command);
         page.into_text()
     }
 }
