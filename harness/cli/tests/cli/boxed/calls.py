@@ -84,7 +84,7 @@ def streams_keep_their_bytes():
         sender = later(lambda client=client: (client.sendall(sent), client.close()))
         assert accepted.recv(100, socket.MSG_WAITALL) + accepted.makefile("rb").read() == sent
         sender.join()
-    assert subprocess.run("cat | cat", shell=True, input=sent, capture_output=True).stdout == sent
+    assert subprocess.check_output("cat | cat", shell=True, input=sent) == sent
 
 
 def connections_fail_as_tcp_does():
