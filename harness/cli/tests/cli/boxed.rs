@@ -50,6 +50,12 @@ fn racy_project() -> Option<TempDir> {
     Some(folder)
 }
 
+fn search_for_the_race(project: &Path) -> Answer {
+    let mut search = command(project);
+    search.args(["run", "--seed", "1", "--interleavings", "0..50"]);
+    Answer::of(search.env("MISTAKE", "1").output().expect("it starts"))
+}
+
 /// Every file of a run by its name.
 fn files_of(run: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
@@ -161,14 +167,7 @@ fn a_run_under_faults_gives_the_same_bytes_for_another_user_in_other_surrounding
 fn a_race_is_found_among_interleavings_and_its_packed_folder_is_red_elsewhere() {
     let Some(folder) = racy_project() else { return };
     let (here, run) = (folder.path(), folder.path().join("runs/latest"));
-    let words = ["run", "--seed", "1", "--interleavings", "0..50"];
-    let found = Answer::of(
-        command(here)
-            .args(words)
-            .env("MISTAKE", "1")
-            .output()
-            .unwrap(),
-    );
+    let found = search_for_the_race(here);
     found
         .exits_with(1)
         .says(&["repeatable: two runs gave the same bytes"]);
@@ -226,14 +225,7 @@ fn a_finding_whose_second_run_differs_is_not_called_repeatable() {
     // One of the few things that tell two boxes apart: a second run's folder has no mark.
     let leak = "import os\nprint(os.path.exists('/box/run/.removable'), flush=True)\n";
     change(folder.path(), "server.py", "import os\n", leak);
-    let words = ["run", "--seed", "1", "--interleavings", "0..50"];
-    let found = Answer::of(
-        command(folder.path())
-            .args(words)
-            .env("MISTAKE", "1")
-            .output()
-            .unwrap(),
-    );
+    let found = search_for_the_race(folder.path());
     found
         .exits_with(1)
         .says(&["not repeatable: a second run", "--interleavings 0..200"]);

@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod boxed;
+#[cfg(test)]
 mod conductor;
 #[cfg(test)]
 mod fixture;
