@@ -105,11 +105,7 @@ impl Faults {
         action: &Action,
         links: &BTreeSet<Link>,
     ) -> Seen {
-        let probes = probes(proxies, links).await?;
-        self.reshape(proxies, links)?;
-        if probes.is_empty() {
-            return Err("cannot verify the fault: all its links are cut".to_owned());
-        }
+        let probes = self.reshape_under_probes(proxies, links).await?;
         let measures = probes
             .into_iter()
             .map(|(link, probe)| self.measure(action, link, probe));
@@ -137,11 +133,7 @@ impl Faults {
         if links.iter().all(|link| losses(action, link) == 0) {
             return Err("the fault only doubles packets, which TCP hides".to_owned());
         }
-        let probes = probes(proxies, links).await?;
-        self.reshape(proxies, links)?;
-        if probes.is_empty() {
-            return Err("cannot verify the fault: all its links are cut".to_owned());
-        }
+        let probes = self.reshape_under_probes(proxies, links).await?;
         let held = probes.into_iter().map(|(link, mut probe)| async move {
             // The caller has a deadline.
             loop {
@@ -172,6 +164,20 @@ impl Faults {
             .map(|link| self.passes(proxies, link, None));
         try_join_all(passes.collect::<Vec<_>>()).await?;
         Ok(None)
+    }
+
+    /// Opens a probe on each link that is not cut, and then lets the fault begin.
+    async fn reshape_under_probes(
+        &self,
+        proxies: &Links,
+        links: &BTreeSet<Link>,
+    ) -> Result<SmallMap<Link, Probe>, String> {
+        let probes = probes(proxies, links).await?;
+        self.reshape(proxies, links)?;
+        if probes.is_empty() {
+            return Err("cannot verify the fault: all its links are cut".to_owned());
+        }
+        Ok(probes)
     }
 
     /// How long a probe took; `None` if the link was cut by another injection meanwhile.
