@@ -23,10 +23,8 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
         }
         Command::Run(arguments) if !arguments.dry_run => planning::lab(arguments),
         Command::Replay(arguments) if arguments.interleavings.is_none() => {
-            RunFolder::open(&arguments.run)
-                .and_then(|folder| folder.leftovers())
-                .ok()
-                .map(|leftovers| leftovers.plan.lab)
+            let folder = RunFolder::open(&arguments.run).ok();
+            folder.and_then(|folder| Some(folder.plan().ok()?.lab))
         }
         Command::Try => return true,
         _ => None,
