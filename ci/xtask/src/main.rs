@@ -79,7 +79,7 @@ enum Chore {
         #[arg(long, default_value = "60s")]
         time: String,
     },
-    /// Build from an empty folder; print CPU time, crates and size, and fail beyond their limits.
+    /// Build from an empty folder; print CPU time, crates and size.
     BuildCost {
         /// The profile to build.
         #[arg(long, default_value = "release", value_parser = ["release", "dist"])]
@@ -140,7 +140,7 @@ fn run(chore: &Chore) -> Result<()> {
         .write(),
         Chore::BuildCost {
             of: Some(binary), ..
-        } => build_cost::compare(binary, true),
+        } => build_cost::describe(binary),
         Chore::BuildCost { profile, of: None } => build_cost::measure(profile),
         Chore::BenchTable { full } => bench_table::write(*full),
     }

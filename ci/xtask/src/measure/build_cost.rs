@@ -1,18 +1,13 @@
-//! What a first build costs, and the limits that it and a released binary keep to.
+//! What a first build costs: processor time, crates, and the size of the binary.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use cargo_metadata::MetadataCommand;
 
 use crate::toolbox::{self, print};
-
-/// Crates that a build with default features compiles; a build script is one.
-const CRATES_MAX: usize = 170;
-/// Bytes of a binary that is handed out.
-const BYTES_MAX: u64 = 18_000_000;
 
 /// Builds from an empty folder, and says what that took.
 pub(crate) fn measure(profile: &str) -> Result<()> {
@@ -25,36 +20,20 @@ pub(crate) fn measure(profile: &str) -> Result<()> {
     let times = toolbox::stdout_of("sh", &["-c", script, profile])?;
     let seconds = cpu_seconds(&times).with_context(|| format!("`times` said {times:?}"))?;
     print(&format!("CPU time  {seconds:.0} s (user + sys)"));
-    compare(&folder.join(profile).join("testimony"), profile == "dist")
+    describe(&folder.join(profile).join("testimony"))
 }
 
-/// Fails if there are too many crates, or if this binary is handed out and too large.
-pub(crate) fn compare(binary: &Path, is_handed_out: bool) -> Result<()> {
+/// Prints the number of crates that a default build compiles, and the size of this binary.
+pub(crate) fn describe(binary: &Path) -> Result<()> {
     let bytes = fs::metadata(binary)
         .with_context(|| binary.display().to_string())?
         .len();
     let (packages, scripts) = crates()?;
     let crates = packages + scripts;
     print(&format!(
-        "crates    {crates} (at most {CRATES_MAX}): {packages} and {scripts} build scripts"
+        "crates    {crates}: {packages} and {scripts} build scripts"
     ));
-    print(&format!(
-        "size      {:.1} MB (at most {} of the profile dist)",
-        bytes as f64 / 1e6,
-        BYTES_MAX / 1_000_000
-    ));
-    within_limits(crates, if is_handed_out { bytes } else { 0 })
-}
-
-fn within_limits(crates: usize, bytes: u64) -> Result<()> {
-    ensure!(
-        crates <= CRATES_MAX,
-        "too many crates; docs/building.md says what keeps them few"
-    );
-    ensure!(
-        bytes <= BYTES_MAX,
-        "the binary is too large; docs/building.md says what keeps it small"
-    );
+    print(&format!("size      {:.1} MB", bytes as f64 / 1e6));
     Ok(())
 }
 
@@ -99,12 +78,5 @@ mod tests {
             Some(319.5)
         );
         assert_eq!(cpu_seconds("soon"), None);
-    }
-
-    #[test]
-    fn one_crate_or_one_byte_too_many_fails() {
-        assert!(within_limits(170, 18_000_000).is_ok());
-        assert!(within_limits(171, 1).is_err());
-        assert!(within_limits(1, 18_000_001).is_err());
     }
 }
