@@ -106,6 +106,11 @@ pub(crate) fn tell(line: &str) {
     let _ = writeln!(io::stderr().lock(), "{line}");
 }
 
+/// One of our own commands to GitHub's runner, on stderr.
+pub(crate) fn workflow_command(line: &str) {
+    tell(line);
+}
+
 /// Ends a command that had come to `outcome` until then. No failure hides a violation.
 pub(crate) fn unless_violation(
     failure: Failure,
