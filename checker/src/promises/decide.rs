@@ -33,7 +33,7 @@ impl Decider<'_> {
         let linearize = |moved| self.linearize(attempt, history, &moved);
         match self.promise {
             Promise::Linearizable => self.linearize(attempt, history, history),
-            Promise::AtLeastOnce => delivery::decide(attempt, all),
+            promise if promise.is_of_delivery() => delivery::decide(attempt, promise, all),
             Promise::Stale(lag) => linearize(timed::backdated(attempt, history, lag)?),
             Promise::Lease(lease) => {
                 match (

@@ -1,7 +1,8 @@
 //! Judges a history of objects by a [`Promise`] that is weaker than linearizability.
 //!
-//! A linearizable key keeps every promise, so only the other keys are looked at again. Sequential
-//! and causal consistency are not compositional: if any key is left, they take the whole history.
+//! A linearizable key keeps every promise about order, so only the other keys are looked at again.
+//! Sequential and causal consistency are not compositional: if any key is left, they take the whole
+//! history. Delivery is always tested: a linearizable queue may keep its elements for ever.
 
 mod attempt;
 mod coverage;
@@ -28,6 +29,7 @@ use crate::spec::verdict::{Algorithm, Exhausted, Judgement, Reason, Verdict, Wit
 pub use crate::transactions::Standing;
 use attempt::{Attempt, Failure, by_key, counts, excerpt};
 use decide::{Decider, Moments};
+pub use delivery::{Undelivered, undelivered};
 use views::rules::spans_keys;
 pub use words::meaning;
 
@@ -233,7 +235,7 @@ impl<'a> Inquiry<'a> {
                     others.extend(bounds.next().filter(|it| it.1 == Standing::Holds));
                 }
                 Promise::Stale(_) | Promise::Lease(_) => {}
-                _ if promise == asked => {}
+                _ if promise == asked || promise == Promise::AtLeastOnceAcked => {}
                 _ => others.push(standing(promise)),
             }
         }
@@ -291,7 +293,7 @@ impl<'a> Inquiry<'a> {
         {
             return Err((problem.into(), &self.whole));
         }
-        if self.is_linearizable() {
+        if self.is_linearizable() && !promise.is_of_delivery() {
             return Ok(());
         }
         let parts = |all: bool| match spans_keys(promise) {
@@ -305,7 +307,7 @@ impl<'a> Inquiry<'a> {
         };
         let follows = || is_asked && self.follows(promise);
         // Every part gets a brief attempt first, lest a hard key hide a plainly broken one.
-        let (mut open, mut found) = (parts(false), Ok(()));
+        let (mut open, mut found) = (parts(promise.is_of_delivery()), Ok(()));
         for is_brief in [true, false].into_iter().take(1 + usize::from(is_asked)) {
             found = Ok(());
             for part in std::mem::take(&mut open) {

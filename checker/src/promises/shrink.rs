@@ -37,7 +37,7 @@ pub(super) fn shrink(
         (0..narrow(all.len())).collect(),
     ] {
         let facts = match decider.promise {
-            Promise::AtLeastOnce | Promise::Lease(_) => Ok(Vec::new()),
+            Promise::AtLeastOnce | Promise::AtLeastOnceAcked | Promise::Lease(_) => Ok(Vec::new()),
             _ => facts(&attempt.within(u64::MAX), all, &|op| {
                 core.binary_search(&op).is_ok()
             }),
@@ -100,7 +100,7 @@ impl Cutter<'_> {
         };
         let mut least = judge(&core, false)?;
         let mut run = core.len();
-        while run > 1 && self.decider.promise != Promise::AtLeastOnce {
+        while run > 1 && !self.decider.promise.is_of_delivery() {
             run = run.div_ceil(2);
             let mut end = core.len();
             while end > 0 && total.may_go_on().is_ok() {

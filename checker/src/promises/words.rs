@@ -39,6 +39,10 @@ pub fn meaning(promise: Promise) -> String {
         Promise::AtLeastOnce => {
             "a queue may repeat and reorder elements, but loses and invents none"
         }
+        Promise::AtLeastOnceAcked => {
+            "a queue may repeat and reorder elements, but loses and invents none, and that a \
+             dequeue without an answer takes nothing"
+        }
         Promise::Lease(_) => {
             "a lock is a mutex whose holder may lose it that long after invoking the acquire, and \
              no sooner"

@@ -30,9 +30,12 @@ pub enum Promise {
     AtLeastOnce,
     /// A lock may expire this long after its acquire was invoked.
     Lease(Duration),
+    /// [`AtLeastOnce`](Promise::AtLeastOnce) for a broker that keeps an element until its consumer
+    /// acknowledges it: a dequeue of unknown outcome takes nothing.
+    AtLeastOnceAcked,
 }
 
-const KINDS: [Promise; 10] = [
+const KINDS: [Promise; 11] = [
     Promise::Linearizable,
     Promise::Sequential,
     Promise::Causal,
@@ -41,6 +44,7 @@ const KINDS: [Promise; 10] = [
     Promise::MonotonicWrites,
     Promise::WritesFollowReads,
     Promise::Stale(Duration::from_secs(5)),
+    Promise::AtLeastOnceAcked,
     Promise::AtLeastOnce,
     Promise::Lease(Duration::from_secs(10)),
 ];
@@ -51,7 +55,7 @@ impl Promise {
         let fits = |promise: &Promise| match (promise, model) {
             (_, Model::Txn) => false,
             (Promise::Linearizable, _) => true,
-            (Promise::AtLeastOnce, _) => matches!(model, Model::Queue | Model::PriorityQueue),
+            _ if promise.is_of_delivery() => matches!(model, Model::Queue | Model::PriorityQueue),
             (Promise::Lease(_), _) => model == Model::Mutex,
             (_, Model::Register | Model::CasRegister | Model::Kv) => true,
             _ => matches!(model, Model::Counter | Model::Set | Model::Log),
@@ -80,6 +84,11 @@ impl Promise {
         (self != Promise::Linearizable).then_some(self)
     }
 
+    /// Whether it demands that a queue delivers every element, in any order.
+    pub fn is_of_delivery(self) -> bool {
+        matches!(self, Promise::AtLeastOnce | Promise::AtLeastOnceAcked)
+    }
+
     fn word(self) -> &'static str {
         match self {
             Promise::Linearizable => "linearizable",
@@ -91,6 +100,7 @@ impl Promise {
             Promise::WritesFollowReads => "writes-follow-reads",
             Promise::Stale(_) => "stale",
             Promise::AtLeastOnce => "at-least-once",
+            Promise::AtLeastOnceAcked => "at-least-once-acked",
             Promise::Lease(_) => "lease",
         }
     }

@@ -102,30 +102,41 @@ impl Drains {
         drains.map(taken).map(index32).collect()
     }
 
-    /// How many elements of each queue nobody certainly took.
+    /// How many elements of each queue no dequeue certainly took. An element that was delivered
+    /// twice does not make up for another one.
     fn left(&self, operations: &[Op], initial: Option<&Value>) -> FxHashMap<Option<Value>, usize> {
-        let mut balance: FxHashMap<Option<Value>, (usize, usize)> = FxHashMap::default();
+        let mut queues: FxHashMap<&Option<Value>, FxHashMap<Value, isize>> = FxHashMap::default();
         let mut drains = self.0.iter().peekable();
         for (operation, number) in operations.iter().zip(0..) {
             let drains = drains.next_if(|&&drain| drain == number).is_some();
-            let (came, went) = balance
-                .entry(operation.input.key.clone())
-                .or_insert_with(|| (elements(initial).len(), 0));
-            match &operation.outcome {
-                Outcome::Failed => {}
-                _ if operation.input.f == Function::Enqueue => *came += 1,
-                Outcome::Completed(answer) if drains => {
-                    *went += elements(answer.value.as_ref()).len();
+            let (values, change) = match &operation.outcome {
+                Outcome::Failed => continue,
+                _ if operation.input.f == Function::Enqueue => {
+                    (operation.input.value.iter().collect(), 1)
                 }
-                Outcome::Completed(answer) => {
-                    let found = answer.value.as_ref().is_some_and(|it| *it != Value::Null);
-                    *went += usize::from(found);
-                }
-                Outcome::Unknown => {}
-            }
+                Outcome::Completed(answer) if drains => (elements(answer.value.as_ref()), -1),
+                Outcome::Completed(answer) => (answer.value.iter().collect(), -1),
+                Outcome::Unknown => (Vec::new(), 0),
+            };
+            let copies = queues.entry(&operation.input.key).or_insert_with(|| {
+                let mut copies = FxHashMap::default();
+                count(&mut copies, elements(initial), 1);
+                copies
+            });
+            count(copies, values, change);
         }
-        let left = |(key, (came, went)): (_, (usize, usize))| (key, came.saturating_sub(went));
-        balance.into_iter().map(left).collect()
+        let left = |copies: FxHashMap<Value, isize>| {
+            let copies = copies.into_values();
+            copies.filter_map(|it| usize::try_from(it).ok()).sum()
+        };
+        let queues = queues.into_iter();
+        queues.map(|(key, it)| (key.clone(), left(it))).collect()
+    }
+}
+
+fn count(copies: &mut FxHashMap<Value, isize>, values: Vec<&Value>, change: isize) {
+    for value in values {
+        *copies.entry(value.canonical()).or_default() += change;
     }
 }
 

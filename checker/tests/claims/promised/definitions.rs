@@ -142,7 +142,7 @@ impl World<'_> {
                     .any(|&it| self.precedes(it, done[done.len() - 1]))
                     && self.locks(done, lease.as_nanos())
             }),
-            Promise::AtLeastOnce => self.all().all(|op| self.delivers(op)),
+            promise if promise.is_of_delivery() => self.all().all(|op| self.delivers(op)),
             _ => {
                 let updates = Vec::from_iter(self.all().filter(|&it| self.is_update(it)));
                 let fits = |done: &[usize], left: &[usize]| {
@@ -290,7 +290,7 @@ impl World<'_> {
         };
         for other in on_key(F::Dequeue) {
             match told(self.ops[other]).value {
-                None => unknown += 1,
+                None => unknown += usize::from(self.promise == Promise::AtLeastOnce),
                 Some(Value::Null) => {}
                 Some(_) if self.precedes(op, other) => return true,
                 Some(value) => drop(

@@ -1,6 +1,6 @@
 //! Judges a history by its promise, and trusts a contradiction only as it stands in a file.
 
-use testimony_checker::promises::{Inquiry, check_recording};
+use testimony_checker::promises::{Inquiry, check_recording, undelivered};
 use testimony_checker::{Budget, Counterexample, Exhausted, Judgement, Reason, Verdict};
 use testimony_report::{evidence, neighbours, promise};
 
@@ -19,6 +19,8 @@ pub(super) fn judge(file: &mut HistoryFile, limits: &Limits) -> Option<(Judgemen
     let mut judgement = inquiry.judge(asked);
     let seconds = watch.seconds();
     promise::show_beside(&mut file.recording.header, &inquiry.others(asked));
+    let missing = undelivered(file.model(), file.initial.as_ref(), &history, asked);
+    promise::show_undelivered(&mut file.recording.header, missing);
     if let Verdict::Illegal(found) = &judgement.verdict {
         let near = neighbours(found, &file.history);
         file.recall(found.operations.operations().iter().chain(&near));

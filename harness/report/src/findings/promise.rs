@@ -3,11 +3,12 @@
 //! Programs construct the reports, so these cannot gain a field. The promise and the standing of
 //! the others travel in the header of the report's recording.
 
-use testimony_checker::promises::{self, Standing};
+use testimony_checker::promises::{self, Standing, Undelivered};
 use testimony_checker::{Judgement, Verdict};
 use testimony_history::{Header, Promise, Value};
 
 const STANDINGS: &str = "promises";
+const UNDELIVERED: &str = "undelivered";
 
 /// Makes the reports on a recording show how other promises stand, beside that of its header.
 pub fn show_beside(header: &mut Header, others: &[(Promise, Standing)]) {
@@ -15,6 +16,48 @@ pub fn show_beside(header: &mut Header, others: &[(Promise, Standing)]) {
         .iter()
         .flat_map(|it| [Value::str(&it.0.to_string()), Value::str(it.1.name())]);
     header.set(STANDINGS, Value::List(words.collect()));
+}
+
+/// Makes the reports on a recording show what its queues never delivered.
+pub fn show_undelivered(header: &mut Header, counts: Option<Undelivered>) {
+    let Some(counts) = counts else {
+        return header.extra.retain(|it| *it.0 != *UNDELIVERED);
+    };
+    let numbers = [
+        counts.acknowledged,
+        counts.missing,
+        counts.unknown_dequeues,
+        counts.excused,
+    ];
+    let numbers = numbers.map(|it| Value::Int(it.cast_signed()));
+    header.set(UNDELIVERED, Value::List(numbers.into()));
+}
+
+/// What [`show_undelivered`] was given, if the history is judged by a promise.
+pub fn undelivered(header: &Header) -> Option<Undelivered> {
+    let Value::List(numbers) = of(header).and(header.get(UNDELIVERED))? else {
+        return None;
+    };
+    let number = |at| match numbers.get(at) {
+        Some(Value::Int(number)) => u64::try_from(*number).ok(),
+        _ => None,
+    };
+    let mut counts = Undelivered::default();
+    (counts.acknowledged, counts.missing) = (number(0)?, number(1)?);
+    (counts.unknown_dequeues, counts.excused) = (number(2)?, number(3)?);
+    Some(counts)
+}
+
+/// The same as the JSON field `undelivered`.
+pub fn undelivered_json(header: &Header) -> Option<serde_json::Value> {
+    undelivered(header).map(|counts| {
+        serde_json::json!({
+            "acknowledged": counts.acknowledged,
+            "missing": counts.missing,
+            "unknown_dequeues": counts.unknown_dequeues,
+            "excused": counts.excused,
+        })
+    })
 }
 
 /// The promise that a header's history is judged by, unless that is linearizability.
@@ -49,7 +92,18 @@ pub(crate) fn others(header: &Header) -> Vec<(&str, &str)> {
     pairs.collect()
 }
 
-/// A standing, and the other promises that have it.
+/// The row about elements that were never delivered.
+fn missing(header: &Header) -> Option<(&'static str, String)> {
+    let counts = undelivered(header)?;
+    let advice = "If a dequeue without an answer takes nothing in your system, promise \
+                  \"at-least-once-acked\"";
+    Some(match counts.excused == counts.missing {
+        true => ("excused", format!("{counts}. {advice}")),
+        false => ("missing", counts.to_string()),
+    })
+}
+
+/// What was never delivered; then each standing, and the other promises that have it.
 pub(crate) fn summary(header: &Header) -> Vec<(&'static str, String)> {
     let row = |standing: Standing| {
         let alike = others(header)
@@ -58,8 +112,7 @@ pub(crate) fn summary(header: &Header) -> Vec<(&'static str, String)> {
         let names: Vec<&str> = alike.map(|it| it.0).collect();
         (!names.is_empty()).then(|| (standing.name(), names.join(", ")))
     };
-    [Standing::Holds, Standing::Broken, Standing::Undecided]
-        .into_iter()
-        .filter_map(row)
-        .collect()
+    let standings = [Standing::Holds, Standing::Broken, Standing::Undecided];
+    let others = standings.into_iter().filter_map(row);
+    missing(header).into_iter().chain(others).collect()
 }
