@@ -13,7 +13,7 @@ use super::rules::Rules;
 use crate::compact::{self, CompactHistory, Fate, NEVER};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::{Place, index32};
-use crate::events::recording::Warning;
+use crate::events::recording::{Order, Warning};
 use crate::events::words::Words;
 use crate::format::jsonl::{event, placed};
 use crate::intake::row::{Batch, BatchEnd, Row, Who};
@@ -37,6 +37,7 @@ use compact::ValueId;
 pub(crate) struct Pairing {
     model: Model,
     rules: Rules,
+    order: Order,
     history: CompactHistory,
     processes: Processes,
     /// What each life of a process called last, by its code.
@@ -85,6 +86,7 @@ impl Pairing {
         Pairing {
             model,
             rules: Rules::of(model),
+            order: Order::Time,
             history: CompactHistory::new(model),
             processes: Processes::of(model),
             words: Vec::new(),
@@ -103,6 +105,16 @@ impl Pairing {
             completed: 0,
             warnings: Vec::new(),
         }
+    }
+
+    /// Says what orders the events. By default their times do.
+    pub(crate) fn with_order(self, order: Order) -> Self {
+        Pairing { order, ..self }
+    }
+
+    /// The time of a row, if times order the events.
+    fn ordering_time(&self, row: &Row) -> Option<u64> {
+        row.time.filter(|_| self.order == Order::Time)
     }
 
     /// Takes the next batch of the file. O(n) in the number of its events.
@@ -176,7 +188,7 @@ impl Pairing {
         named: &mut impl Iterator<Item = Event>,
     ) -> Result<(), ReadError> {
         let line = self.lines.saturating_add(row.line).saturating_add(1);
-        if let Some(time) = row.time {
+        if let Some(time) = self.ordering_time(row) {
             let watched = self.latest.watch(time, line);
             watched.map_err(|backwards| backwards_error(backwards, row, batch.scanned, line))?;
             self.ranks.time(time, &mut self.history);
@@ -233,7 +245,7 @@ impl Pairing {
             Kind::Ok | Kind::Fail | Kind::Info => self.end(row, batch, process, number, origin)?,
         };
         if let Some(step) = step {
-            let timed = row.time.is_some();
+            let timed = self.ordering_time(row).is_some();
             self.ranks.take(step, timed, &mut self.history);
         }
         Ok(())
@@ -366,8 +378,11 @@ impl Pairing {
             return Ok(certain);
         }
         let answer = self.ask((row, line), batch, (open, code), |event, invocation| {
-            let misplaced = vocabulary::misplaced(self.model, invocation, event);
-            misplaced.map_or(Ok(()), Err)?;
+            // Only our own format has a key for each answer. There, times order the events, and
+            // each event has a line to itself.
+            if self.order == Order::Time && line != invocation.line {
+                vocabulary::misplaced(self.model, invocation, event).map_or(Ok(()), Err)?;
+            }
             vocabulary::answer(self.model, invocation.call, event)
         })?;
         let (fate, told) = compact::completed(&answer);

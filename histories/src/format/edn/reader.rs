@@ -85,7 +85,7 @@ fn pairs(drafts: &[Draft]) -> Pairs {
 }
 
 /// The header that our own EDN keeps in a comment, and what order its events have.
-fn own_header(text: &str) -> Result<Option<(Header, Order)>, ReadError> {
+pub(crate) fn own_header(text: &str) -> Result<Option<(Header, Order)>, ReadError> {
     let mut lines = text.lines();
     let Some(json) = lines.next().and_then(|line| line.strip_prefix(HEADER)) else {
         return Ok(None);
