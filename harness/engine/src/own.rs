@@ -13,6 +13,7 @@ mod description;
 mod external;
 mod lifecycle;
 mod requests;
+pub mod secrets;
 mod start;
 mod template;
 
@@ -27,7 +28,8 @@ pub use external::{Aim, Endpoint, External, UserFault};
 pub use lifecycle::{Members, Setup, Variation};
 pub use requests::{OPERATIONS, Requests};
 pub use start::{LeaderLookup, PeerFormat, Ready, Start};
-pub use template::{InCall, InCommand, InPeer, InSetup, InStart, Template, Vocabulary};
+pub(crate) use template::variables_in;
+pub use template::{InCall, InCommand, InPeer, InSetup, InStart, Template, VARIABLE, Vocabulary};
 
 /// A system of the user's own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

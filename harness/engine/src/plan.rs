@@ -20,9 +20,10 @@ use crate::own::{External, OwnSystem, carriage};
 use crate::units::span;
 use crate::workload::WorkloadParams;
 use boxed::Boxed;
+use carried::Carried;
 
+mod carried;
 mod error;
-mod line;
 mod own;
 mod resolve;
 mod script;
@@ -30,6 +31,7 @@ mod target_info;
 mod validate;
 
 pub use crate::fault::PlannedInjection;
+pub use carried::{ServerProgram, is_carried};
 pub use error::PlanError;
 pub use script::{PlannedCall, Script};
 pub use target_info::{BugInfo, RunProfile, TargetInfo};
@@ -143,17 +145,19 @@ impl Plan {
         self.warm_up + self.time + healing + calls + self.final_reads
     }
 
-    /// The text of `plan.toml`. Reading it gives the same plan.
+    /// The text of `plan.toml`. Reading it gives the same plan, but
+    /// [without its secrets](Self::without_secrets).
     // TOML is half of this crate's machine code, and used once in a run. Inline, it is compiled
     // with the caller, and not for speed as the conductor is.
     #[inline]
     pub fn to_toml(&self) -> String {
-        let (mut plan, system) = self.apart_from_system();
+        let (mut plan, system) = self.without_secrets().apart_from_system();
+        let (keys, tables) = Carried::take_text(&mut plan.settings);
         let boxed = plan.settings.remove(boxed::VIRTUAL);
         let boxed = boxed.map(|table| format!("\n{table}")).unwrap_or_default();
         let body = toml::to_string(&plan).expect("a plan is tables, words and 64-bit numbers");
         let head = "# A Testimony plan: `testimony run FILE` does the same again.";
-        format!("{head}\n{body}{system}{boxed}")
+        format!("{head}\n{keys}{body}{tables}{system}{boxed}")
     }
 
     /// Reads `plan.toml`. A scenario with gaps is read by
@@ -163,10 +167,11 @@ impl Plan {
     /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
     #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let (system, table, rest) = carriage::read(text)?;
+        let (system, table, carried, rest) = carriage::read(text)?;
         let mut plan = Plan::deserialize(rest).map_err(|error| carriage::quoting(error, text))?;
         plan.system = system.map(|system| carriage::pack(system, &mut plan.settings));
         Boxed::file(table, text, &mut plan.settings)?;
+        Carried::file(carried, text, &mut plan.settings)?;
         check_version(Some(plan.version))?;
         plan.validate()?;
         Ok(plan)

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::is_carried;
 use testimony_engine::plan::isolation::{ISOLATION, LEVEL};
 use testimony_engine::plan::promise::PROMISE;
 use testimony_engine::{Plan, Target, TargetInfo};
@@ -71,7 +71,7 @@ pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, Targe
     let mut settings = plan.settings.clone();
     settings.remove(LEVEL);
     settings.remove(PROMISE);
-    settings.remove(VIRTUAL);
+    settings.retain(|name, _| !is_carried(name));
     // The other systems have one isolation, which needs no request.
     if plan.target != postgres::NAME {
         settings.remove(ISOLATION);

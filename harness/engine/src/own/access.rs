@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::template::{InCommand, Template, variables_in};
+
 /// A program that reads calls from its standard input and writes answers to its standard output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -24,7 +26,8 @@ pub struct ClientProgram {
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct Connection {
-    /// Headers, in which `${NAME}` stands for an environment variable.
+    /// Headers, in which `${NAME}` stands for a secret.
+    #[serde(deserialize_with = "headers")]
     pub headers: BTreeMap<String, String>,
     /// Whether the nodes that the lab starts serve HTTPS.
     pub https: bool,
@@ -41,6 +44,24 @@ impl ClientProgram {
     pub fn new(command: Vec<String>) -> Self {
         let leader = false;
         ClientProgram { command, leader }
+    }
+
+    /// The command with these values in place of its `{var.NAME}`. It has no other placeholders.
+    pub fn command_with(&self, variables: &BTreeMap<String, String>) -> Vec<String> {
+        let words = self.command.iter().map(|it| Template::of_variables(it));
+        let words: Vec<Template<InCommand>> = words.collect();
+        Template::filled_command(&words, variables, |_| String::new())
+    }
+}
+
+/// These headers may hold any brace, but `{var.NAME}` would be sent as it stands.
+fn headers<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
+    let headers = BTreeMap::<String, String>::deserialize(from)?;
+    match headers.values().flat_map(|it| variables_in(it)).next() {
+        Some(name) => Err(D::Error::custom(format!(
+            "a header takes a variable as ${{{name}}}, which makes it a secret"
+        ))),
+        None => Ok(headers),
     }
 }
 

@@ -53,7 +53,8 @@ pub struct Operation {
     /// The body.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub body: Option<Template<InCall>>,
-    /// Further headers. A body is `application/json` unless they say otherwise.
+    /// Further headers, in which `${NAME}` stands for a secret. A body is `application/json` unless
+    /// they say otherwise.
     #[serde(
         default,
         skip_serializing_if = "BTreeMap::is_empty",
@@ -150,11 +151,11 @@ impl Api {
     }
 }
 
-/// A header is sent as it stands, so what looks like a placeholder is a mistake.
+/// Only `${NAME}` is replaced in a header, so what looks like a placeholder is a mistake.
 fn headers<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
     let headers = BTreeMap::<String, String>::deserialize(from)?;
     for (name, value) in &headers {
-        Template::<InHeader>::parse(value)
+        Template::<InHeader>::parse(&value.replace("${", "${{"))
             .map_err(|why| D::Error::custom(format!("the header {name}: {why}")))?;
     }
     Ok(headers)

@@ -67,6 +67,13 @@ impl Description {
         self.client.is_none() || self.ready.is_some() || self.leader.is_some()
     }
 
+    /// The values of all headers, in which `${NAME}` stands for a secret.
+    pub fn header_values(&self) -> impl Iterator<Item = &str> {
+        let shared = self.connection.iter().map(|it| &it.headers);
+        let headers = shared.chain(self.http.iter().map(|(_, request)| &request.headers));
+        headers.flat_map(BTreeMap::values).map(String::as_str)
+    }
+
     /// Whether `lab` can cut the links between the nodes. Proxies carry only the addresses that a
     /// node is started with; namespaces also carry those that it learns.
     pub fn is_connected_in(&self, lab: &str) -> bool {

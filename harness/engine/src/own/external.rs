@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::secrets::{Secrets, percent_encoded};
 use super::{InCommand, Template};
 use crate::cluster::node::NodeName;
 
@@ -86,9 +88,46 @@ impl Endpoint {
         port.and_then(|port| port.parse().ok()).unwrap_or(usual)
     }
 
+    /// The address with the values of the secrets that its credentials name.
+    pub fn url_with(&self, secrets: &Secrets) -> String {
+        let expanded = secrets.expand(&self.url, percent_encoded);
+        expanded.unwrap_or_else(|_| self.url.clone())
+    }
+
+    /// The password, if the address spells it out. A user without a password is a token.
+    pub(crate) fn literal_password(&self) -> Option<String> {
+        let password = &self.url[self.password()?];
+        (!password.contains("${")).then(|| percent_decoded(password))
+    }
+
+    /// Puts `${name}` in place of the password.
+    pub(crate) fn name_password(&mut self, name: &str) {
+        if let Some(password) = self.password() {
+            self.url.replace_range(password, &format!("${{{name}}}"));
+        }
+    }
+
+    fn password(&self) -> Option<Range<usize>> {
+        let (credentials, _) = self.credentials_and_authority();
+        let start = self.scheme().len() + "://".len();
+        let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
+        match password.len() {
+            0 if user.is_empty() => None,
+            0 => Some(start..start + user.len()),
+            _ => Some(start + user.len() + 1..start + credentials.len()),
+        }
+    }
+
+    /// The host and the port.
     fn authority(&self) -> &str {
+        self.credentials_and_authority().1
+    }
+
+    /// RFC 3986, 3.2: `user:password@` may stand before the host.
+    fn credentials_and_authority(&self) -> (&str, &str) {
         let rest = self.url.split_once("://").map_or("", |(_, rest)| rest);
-        rest.split('/').next().unwrap_or(rest)
+        let authority = rest.split('/').next().unwrap_or(rest);
+        authority.rsplit_once('@').unwrap_or(("", authority))
     }
 
     fn parse(text: &str) -> Result<Self, String> {
@@ -101,12 +140,33 @@ impl Endpoint {
             ("http" | "https", _) | ("tcp", Some(_))
         );
         if !is_known || endpoint.host().is_empty() || wrong_port {
-            return Err(format!(
-                "`{text}` is not a node address: write it as \"http://host:port\", or with https or tcp"
-            ));
+            return Err(match text.contains('@') {
+                true => "this is not a node address: write it as \
+                         \"http://user:${PASSWORD}@host:port\", or with https"
+                    .to_owned(),
+                false => format!(
+                    "`{text}` is not a node address: write it as \"http://host:port\", or with \
+                     https or tcp"
+                ),
+            });
+        }
+        if endpoint.authority().contains("${") {
+            return Err("only the user and the password of an address take `${NAME}`".to_owned());
         }
         Ok(endpoint)
     }
+}
+
+fn percent_decoded(text: &str) -> String {
+    let mut parts = text.split('%');
+    let mut bytes = Vec::from(parts.next().unwrap_or_default());
+    for part in parts {
+        match part.get(..2).and_then(|it| u8::from_str_radix(it, 16).ok()) {
+            Some(byte) => bytes.extend([byte].into_iter().chain(part.bytes().skip(2))),
+            None => bytes.extend(format!("%{part}").bytes()),
+        }
+    }
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 impl fmt::Display for Endpoint {

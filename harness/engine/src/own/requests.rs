@@ -25,6 +25,11 @@ impl Requests {
         self.0.get(name)
     }
 
+    /// All requests, with the names of their operations.
+    pub fn iter(&self) -> impl Iterator<Item = (&'static str, &Operation)> {
+        self.0.iter().map(|(name, request)| (*name, request))
+    }
+
     /// Whether there is none.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -3,12 +3,18 @@
 //! A placeholder is a word of lower-case letters and hyphens in braces; `{{` is one brace. Any
 //! other brace stands for itself, so that JSON can be written as it is. A word that means nothing
 //! where it stands is an error, and so is one that has a meaning and is written otherwise: what is
-//! misspelt would go to the system as it stands.
+//! misspelt would go to the system as it stands. `{var.NAME}` is a variable of the scenario.
 
+mod shell;
+
+use std::collections::BTreeMap;
 use std::fmt;
 use std::marker::PhantomData;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+/// How the placeholder of a variable begins.
+pub const VARIABLE: &str = "var.";
 
 /// The placeholders that have a meaning somewhere.
 pub trait Vocabulary {
@@ -16,6 +22,8 @@ pub trait Vocabulary {
     const PLACE: &'static str;
     /// The words.
     const WORDS: &'static [&'static str];
+    /// Whether `{var.NAME}` may stand there.
+    const HAS_VARIABLES: bool = false;
 }
 
 /// In what starts a node.
@@ -51,11 +59,13 @@ pub(super) enum InAnswer {}
 pub(super) enum InStatus {}
 
 impl Vocabulary for InStart {
+    const HAS_VARIABLES: bool = true;
     const PLACE: &'static str = "a node's start command";
     const WORDS: &'static [&'static str] = InSetup::WORDS.split_at(InSetup::WORDS.len() - 2).0;
 }
 
 impl Vocabulary for InSetup {
+    const HAS_VARIABLES: bool = true;
     const PLACE: &'static str = "a command of `setup` or `members`";
     const WORDS: &'static [&'static str] = &[
         "node",
@@ -95,11 +105,13 @@ impl Vocabulary for InPeer {
 }
 
 impl Vocabulary for InCall {
+    const HAS_VARIABLES: bool = true;
     const PLACE: &'static str = "a request";
     const WORDS: &'static [&'static str] = &["key", "value", "old", "new"];
 }
 
 impl Vocabulary for InCommand {
+    const HAS_VARIABLES: bool = true;
     const PLACE: &'static str = "a command";
     const WORDS: &'static [&'static str] = &["node", "url", "host", "port"];
 }
@@ -135,6 +147,11 @@ enum Part {
         /// Whether it stands within double quotes.
         quoted: bool,
     },
+    Variable {
+        /// With `var.` before the name.
+        word: String,
+        quoted: bool,
+    },
 }
 
 impl<V: Vocabulary> Template<V> {
@@ -152,6 +169,10 @@ impl<V: Vocabulary> Template<V> {
                 _ if from_brace.starts_with("{{") => {
                     parts.text("{");
                     &from_brace[2..]
+                }
+                _ if let Some(word) = variable(from_brace) => {
+                    parts.variable(allowed::<V>(word)?);
+                    &from_brace[word.len() + 2..]
                 }
                 Some(word) => {
                     parts.slot(known::<V>(word)?);
@@ -173,6 +194,30 @@ impl<V: Vocabulary> Template<V> {
         })
     }
 
+    /// Reads a text in which only `{var.NAME}` is a placeholder, and `{{` stays as it is.
+    pub(super) fn of_variables(source: &str) -> Self {
+        let mut parts = Parts::default();
+        let mut rest = source;
+        while let Some(at) = rest.find('{') {
+            let from_brace = &rest[at..];
+            if let Some(word) = variable(from_brace) {
+                parts.text(&rest[..at]);
+                parts.variable(word);
+                rest = &from_brace[word.len() + 2..];
+            } else {
+                let end = at + if from_brace.starts_with("{{") { 2 } else { 1 };
+                parts.text(&rest[..end]);
+                rest = &rest[end..];
+            }
+        }
+        parts.text(rest);
+        Template {
+            source: source.to_owned(),
+            parts: parts.list,
+            vocabulary: PhantomData,
+        }
+    }
+
     /// Whether the placeholder stands in it.
     pub fn has(&self, word: &str) -> bool {
         let is_it = |part: &Part| matches!(part, Part::Slot { word: found, .. } if *found == word);
@@ -189,18 +234,66 @@ impl<V: Vocabulary> Template<V> {
     pub fn words(&self) -> impl Iterator<Item = &'static str> + '_ {
         self.parts.iter().filter_map(|part| match part {
             Part::Slot { word, .. } => Some(*word),
-            Part::Text(_) => None,
+            Part::Text(_) | Part::Variable { .. } => None,
         })
     }
 
     /// The text with each placeholder replaced by what `fill` says of it; `fill` also hears
-    /// whether it stands within double quotes.
+    /// whether it stands within double quotes. The word of a variable is `var.NAME`.
     pub fn filled(&self, mut fill: impl FnMut(&str, bool) -> String) -> String {
         let part = |part: &Part| match part {
             Part::Text(text) => text.clone(),
             Part::Slot { word, quoted } => fill(word, *quoted),
+            Part::Variable { word, quoted } => fill(word, *quoted),
         };
         self.parts.iter().map(part).collect()
+    }
+
+    /// The text with the values of the `variables`, and with what `fill` says of the other
+    /// placeholders.
+    pub fn filled_text(
+        &self,
+        variables: &BTreeMap<String, String>,
+        fill: impl Fn(&str) -> String,
+    ) -> String {
+        self.filled(|word, _| value(word, variables, &fill))
+    }
+
+    /// The same for a shell script: each value is quoted for its place, so that it stays text.
+    pub fn filled_script(
+        &self,
+        variables: &BTreeMap<String, String>,
+        fill: impl Fn(&str) -> String,
+    ) -> String {
+        let mut script = String::new();
+        for part in &self.parts {
+            script += &match part {
+                Part::Text(text) => text.clone(),
+                // The scenario spells these lists itself, perhaps as several words.
+                Part::Slot { word, .. } if matches!(*word, "peers" | "members") => fill(word),
+                Part::Slot { word, .. } => shell::quote(&script, &fill(word)),
+                Part::Variable { word, .. } => {
+                    shell::quote(&script, &value(word, variables, &fill))
+                }
+            };
+        }
+        script
+    }
+
+    /// The same for a program and its arguments, of which the one after `sh -c` is a script.
+    pub fn filled_command(
+        words: &[Self],
+        variables: &BTreeMap<String, String>,
+        fill: impl Fn(&str) -> String,
+    ) -> Vec<String> {
+        let mut command = Vec::new();
+        for word in words {
+            command.push(match shell::is_script(&command) {
+                true => word.filled_script(variables, &fill),
+                false => word.filled_text(variables, &fill),
+            });
+        }
+        command
     }
 
     /// As it was written.
@@ -236,6 +329,51 @@ impl Parts {
     fn slot(&mut self, word: &'static str) {
         let quoted = self.quoted;
         self.list.push(Part::Slot { word, quoted });
+    }
+
+    fn variable(&mut self, word: &str) {
+        let (word, quoted) = (word.to_owned(), self.quoted);
+        self.list.push(Part::Variable { word, quoted });
+    }
+}
+
+/// A plan is refused if it lacks a variable that it uses.
+fn value(
+    word: &str,
+    variables: &BTreeMap<String, String>,
+    fill: impl Fn(&str) -> String,
+) -> String {
+    match word.strip_prefix(VARIABLE) {
+        Some(name) => variables.get(name).cloned().unwrap_or_default(),
+        None => fill(word),
+    }
+}
+
+/// The names of all `{var.NAME}` in a text.
+pub(crate) fn variables_in(text: &str) -> Vec<String> {
+    let parts = Template::<InCommand>::of_variables(text).parts;
+    let name = |part| match part {
+        Part::Variable { word, .. } => Some(word[VARIABLE.len()..].to_owned()),
+        _ => None,
+    };
+    parts.into_iter().filter_map(name).collect()
+}
+
+/// The `var.NAME` in the braces that the text begins with.
+fn variable(text: &str) -> Option<&str> {
+    let name = text.strip_prefix('{')?.strip_prefix(VARIABLE)?;
+    let length = name.find(|it: char| !it.is_alphanumeric() && !"_-.".contains(it))?;
+    (length > 0 && name[length..].starts_with('}')).then(|| &text[1..=VARIABLE.len() + length])
+}
+
+fn allowed<V: Vocabulary>(word: &str) -> Result<&str, String> {
+    let name = &word[VARIABLE.len()..];
+    match V::PLACE {
+        _ if V::HAS_VARIABLES => Ok(word),
+        InHeader::PLACE => Err(format!(
+            "a header takes a variable as ${{{name}}}, which makes it a secret"
+        )),
+        place => Err(format!("{place} takes no variables: remove {{{word}}}")),
     }
 }
 
@@ -283,7 +421,8 @@ fn unopened<V: Vocabulary>(source: &str) -> Result<(), String> {
 fn known<V: Vocabulary>(word: &str) -> Result<&'static str, String> {
     let found = V::WORDS.iter().find(|known| **known == word);
     found.copied().ok_or_else(|| {
-        let words: Vec<String> = V::WORDS.iter().map(|word| format!("{{{word}}}")).collect();
+        let mut words: Vec<String> = V::WORDS.iter().map(|word| format!("{{{word}}}")).collect();
+        words.extend(V::HAS_VARIABLES.then(|| "and {var.NAME} for [variables]".to_owned()));
         let there_are = match words.is_empty() {
             true => "it takes no placeholders".to_owned(),
             false => format!("there are {}", words.join(", ")),

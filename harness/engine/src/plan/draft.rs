@@ -9,6 +9,7 @@ use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::boxed::Boxed;
+use super::carried::Carried;
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
 use crate::fault::{FaultKind, PlannedInjection, UnknownFaultKind};
@@ -172,10 +173,11 @@ impl Draft {
     // Inline for the reason that `Plan::to_toml` gives.
     #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let (system, table, rest) = carriage::read(text)?;
+        let (system, table, carried, rest) = carriage::read(text)?;
         let mut draft = Draft::deserialize(rest).map_err(|error| carriage::quoting(error, text))?;
         draft.system = system.map(|system| carriage::pack(system, &mut draft.settings));
         Boxed::file(table, text, &mut draft.settings)?;
+        Carried::file(carried, text, &mut draft.settings)?;
         crate::plan::check_version(draft.version)?;
         Ok(draft)
     }
@@ -185,6 +187,7 @@ impl Draft {
     #[must_use]
     pub fn overlay(mut self, over: Draft) -> Draft {
         self.forget_outdated_level(&over);
+        self.forget_outdated_program(&over);
         let mut settings = self.settings;
         if over.system.is_some() {
             settings.remove(carriage::SETTING);

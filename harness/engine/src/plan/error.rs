@@ -1,5 +1,8 @@
 //! Why a plan cannot be run.
 
+mod excerpt;
+mod line;
+
 use thiserror::Error;
 
 use crate::fault::FaultKind;
@@ -10,8 +13,8 @@ use crate::units::number::counted;
 #[non_exhaustive]
 pub enum PlanError {
     /// Not a plan at all, an unknown key, a missing one, a value of the wrong kind.
-    #[error(transparent)]
-    Toml(#[from] Box<toml::de::Error>),
+    #[error("{}", excerpt::of(.0))]
+    Toml(Box<toml::de::Error>),
     /// Written for another version.
     #[error("the plan's format has version {version}; this program reads version 1")]
     Version {
@@ -30,7 +33,11 @@ pub enum PlanError {
         target: String,
     },
     /// A word that is none of those known.
-    #[error("{target} has no {what} called `{word}`; there {}", known(known_words))]
+    #[error(
+        "{target} has no {what} called `{}`; there {}",
+        short(word),
+        known(known_words)
+    )]
     Unknown {
         /// The target.
         target: String,
@@ -158,12 +165,44 @@ pub enum PlanError {
     /// The isolation, the level or the promise does not fit the plan.
     #[error("{0}")]
     Isolation(String),
+    /// `--set` or `{var.NAME}` names a variable that the scenario does not declare.
+    #[error(
+        "the scenario has no variable `{}` in [variables] or `secrets`; there {}",
+        short(name),
+        known(known_words)
+    )]
+    UndeclaredVariable {
+        /// The name.
+        name: String,
+        /// The variables that it declares.
+        known_words: Vec<String>,
+    },
+    /// Secrets have no value.
+    #[error(
+        "this run needs the environment {} {}: a plan keeps only the names of its secrets",
+        if names.len() == 1 { "variable" } else { "variables" },
+        names.join(", ")
+    )]
+    MissingSecrets {
+        /// Their names.
+        names: Vec<String>,
+    },
+}
+
+impl From<Box<toml::de::Error>> for PlanError {
+    fn from(error: Box<toml::de::Error>) -> Self {
+        PlanError::Toml(error)
+    }
 }
 
 impl From<toml::de::Error> for PlanError {
     fn from(error: toml::de::Error) -> Self {
         PlanError::Toml(Box::new(error))
     }
+}
+
+fn short(word: &str) -> String {
+    excerpt::without_middle(word, 100)
 }
 
 fn known(words: &[String]) -> String {

@@ -97,6 +97,7 @@ impl Plan {
             return Err(PlanError::Own(problem.to_owned()));
         }
         self.check_description()?;
+        self.check_variables()?;
         self.check_external_nodes()
     }
 

@@ -273,7 +273,8 @@ fn settings(
     let mut settings = target.settings.clone();
     for (name, value) in profile.settings.iter().chain(&draft.settings) {
         let is_system = draft.system.is_some() && name == crate::own::SETTING;
-        let is_carried = is_system || [super::promise::PROMISE, VIRTUAL].contains(&name.as_str());
+        let carried = [super::promise::PROMISE, super::carried::SETTING, VIRTUAL];
+        let is_carried = is_system || carried.contains(&name.as_str());
         if !isolation::is_setting(name) && !is_carried {
             known(target, "setting", name, target.settings.keys().cloned())?;
         }

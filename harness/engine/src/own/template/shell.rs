@@ -1,0 +1,292 @@
+//! Quotes a value for the place in a shell script where it is inserted.
+//!
+//! The places are those of the POSIX Shell Command Language: outside quotes, in single or double
+//! quotes (2.2), in a comment (2.3), in `$(...)` or backquotes (2.6.3), in `$((...))` (2.6.4) and
+//! in a here-document (2.7.4). What `sh -c`, `eval` or `ssh` reads again is quoted again.
+
+use std::ops::ControlFlow::{self, Break, Continue};
+
+const SHELLS: [&str; 6] = ["sh", "ash", "bash", "dash", "ksh", "zsh"];
+/// These pass the argument of their `-c` to a shell.
+const WRAPPERS: [&str; 3] = ["flock", "runuser", "su"];
+/// The options that take an argument, from ssh(1).
+const SSH_OPTIONS: &str = "BDEFIJLOPQRSWbceilmopw";
+
+/// What to append to `script` so that the shell reads `value` there, as text.
+pub(super) fn quote(script: &str, value: &str) -> String {
+    let is_plain = |it: char| it.is_alphanumeric() || "/._-:,@+".contains(it);
+    if !value.is_empty() && value.chars().all(is_plain) {
+        return value.to_owned();
+    }
+    let mut reader = Reader {
+        rest: script,
+        value,
+    };
+    reader.commands(false).break_value().unwrap_or_default()
+}
+
+/// Whether the argument after `words` is a script, as after `sh -c`.
+pub(super) fn is_script(words: &[String]) -> bool {
+    let starts = |(at, word): (usize, &String)| {
+        let options = &words[at + 1..];
+        let has_c = |it: &String| it.starts_with('-') && !it.starts_with("--") && it.contains('c');
+        // `-o` takes the name of an option, such as `pipefail`.
+        let mut pairs = words[at..].windows(2);
+        let only_options = pairs.all(|it| it[1].starts_with('-') || it[0].ends_with('o'));
+        match name(word) {
+            name if SHELLS.contains(&name) => only_options && options.iter().any(has_c),
+            name => WRAPPERS.contains(&name) && options.last().is_some_and(|it| it == "-c"),
+        }
+    };
+    words.iter().enumerate().any(starts)
+}
+
+fn name(program: &str) -> &str {
+    program.rsplit('/').next().unwrap_or(program)
+}
+
+/// Reads a script to its end. Each method breaks with the quoted value if the script ends in it.
+struct Reader<'a> {
+    rest: &'a str,
+    value: &'a str,
+}
+
+/// The simple command that is being read, without its quotes.
+#[derive(Default)]
+struct Command {
+    words: Vec<String>,
+    word: String,
+}
+
+struct HereDocument {
+    delimiter: String,
+    is_quoted: bool,
+    is_script: bool,
+}
+
+impl Reader<'_> {
+    /// Reads commands; those `in_parentheses` up to the closing one.
+    fn commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
+        let (mut command, mut documents) = (Command::default(), Vec::new());
+        // A pattern of `case` ends with a parenthesis that closes nothing.
+        let mut open_cases = 0;
+        while let Some(character) = self.next() {
+            if " \t\n;&|()<>".contains(character) {
+                match (command.words.len(), command.word.as_str()) {
+                    (0, "case") => open_cases += 1,
+                    (0, "esac") => open_cases -= 1,
+                    _ => {}
+                }
+                command.end_word();
+            }
+            match character {
+                '\\' => match self.next() {
+                    Some(escaped) => command.word.extend(Some(escaped).filter(|it| *it != '\n')),
+                    // A line break uses the backslash up, which would disarm the quote.
+                    None => return Break(format!("\n{}", command.quote(self.value))),
+                },
+                '\'' => {
+                    let (text, is_closed) = self.until("'");
+                    command.word += &text;
+                    if !is_closed {
+                        return Break(format!("'{}'", command.quote(self.value)));
+                    }
+                }
+                '"' => self.double_quotes(&mut command)?,
+                '`' => self.backquotes("\\`$")?,
+                '$' if self.eat("((") => self.arithmetic()?,
+                '(' => self.commands(true)?,
+                ')' if in_parentheses && open_cases <= 0 => return Continue(()),
+                '#' if command.word.is_empty() => match self.rest.find('\n') {
+                    Some(end) => self.rest = &self.rest[end..],
+                    None => return Break(self.value.replace('\n', " ")),
+                },
+                '<' if !self.eat("<<") && self.eat("<") => documents.push(self.delimiter(&command)),
+                '\n' => {
+                    command = Command::default();
+                    for document in documents.drain(..) {
+                        self.here_document(&document)?;
+                    }
+                }
+                ';' | '&' | '|' | ')' => command = Command::default(),
+                ' ' | '\t' | '<' | '>' => {}
+                _ => command.word.push(character),
+            }
+        }
+        Break(command.quote(self.value))
+    }
+
+    fn double_quotes(&mut self, command: &mut Command) -> ControlFlow<String> {
+        while let Some(character) = self.next() {
+            match character {
+                '"' => return Continue(()),
+                '\\' => match self.next() {
+                    Some(escaped @ ('"' | '\\' | '$' | '`')) => command.word.push(escaped),
+                    Some(other) => command.word.extend(['\\', other]),
+                    None => return Break(format!("\n\"{}\"", command.quote(self.value))),
+                },
+                '`' => self.backquotes("\\`$\"")?,
+                '$' => self.expansion()?,
+                _ => command.word.push(character),
+            }
+        }
+        Break(escaped(&command.for_next_reader(self.value), "\\`$\""))
+    }
+
+    /// After a `$` within double quotes or a here-document.
+    fn expansion(&mut self) -> ControlFlow<String> {
+        if self.eat("((") {
+            self.arithmetic()
+        } else if self.eat("(") {
+            self.commands(true)
+        } else {
+            Continue(())
+        }
+    }
+
+    fn arithmetic(&mut self) -> ControlFlow<String> {
+        match self.until("))") {
+            (_, true) => Continue(()),
+            (_, false) => Break(escaped(self.value, "\\`$()")),
+        }
+    }
+
+    /// The shell removes the backslashes before `special` characters, and then reads a script.
+    fn backquotes(&mut self, special: &str) -> ControlFlow<String> {
+        let mut script = String::new();
+        while let Some(character) = self.next() {
+            match character {
+                '`' => return Continue(()),
+                '\\' if self.rest.starts_with(|it| special.contains(it)) => {
+                    script.extend(self.next());
+                }
+                _ => script.push(character),
+            }
+        }
+        Break(escaped(&quote(&script, self.value), special))
+    }
+
+    /// After `<<`.
+    fn delimiter(&mut self, command: &Command) -> HereDocument {
+        self.eat("-");
+        let rest = self.rest.trim_start_matches([' ', '\t']);
+        let end = rest.find(|it| " \t\n;&|()<>".contains(it));
+        let (word, rest) = rest.split_at(end.unwrap_or(rest.len()));
+        self.rest = rest;
+        let delimiter = word.replace(['\'', '"', '\\'], "");
+        let last = command.words.iter().rfind(|it| !it.starts_with('-'));
+        HereDocument {
+            is_quoted: delimiter != word,
+            is_script: last.is_some_and(|it| SHELLS.contains(&name(it))),
+            delimiter,
+        }
+    }
+
+    fn here_document(&mut self, document: &HereDocument) -> ControlFlow<String> {
+        let body = self.rest;
+        while let (line, true) = self.until("\n") {
+            if line.trim_start_matches('\t') == document.delimiter {
+                return Continue(());
+            }
+        }
+        let value = match document.is_script {
+            true => quote(body, self.value),
+            false => self.value.to_owned(),
+        };
+        if document.is_quoted {
+            return Break(value);
+        }
+        self.rest = body;
+        while let Some(character) = self.next() {
+            match character {
+                '\\' => drop(self.next()),
+                '`' => self.backquotes("\\`$")?,
+                '$' => self.expansion()?,
+                _ => {}
+            }
+        }
+        Break(escaped(&value, "\\`$"))
+    }
+
+    fn next(&mut self) -> Option<char> {
+        let character = self.rest.chars().next()?;
+        self.rest = &self.rest[character.len_utf8()..];
+        Some(character)
+    }
+
+    fn eat(&mut self, text: &str) -> bool {
+        let rest = self.rest.strip_prefix(text);
+        self.rest = rest.unwrap_or(self.rest);
+        rest.is_some()
+    }
+
+    /// The text up to `end`, and whether `end` came.
+    fn until(&mut self, end: &str) -> (String, bool) {
+        let parts = self.rest.split_once(end);
+        let (text, rest) = parts.unwrap_or((self.rest, ""));
+        self.rest = rest;
+        (text.to_owned(), parts.is_some())
+    }
+}
+
+impl Command {
+    fn end_word(&mut self) {
+        if !self.word.is_empty() {
+            self.words.push(std::mem::take(&mut self.word));
+        }
+    }
+
+    /// The value as the continuation of the current word, outside quotes.
+    fn quote(&self, value: &str) -> String {
+        format!("'{}'", self.for_next_reader(value).replace('\'', r"'\''"))
+    }
+
+    /// The value as the command must receive it: quoted, if the command runs a shell on it.
+    fn for_next_reader(&self, value: &str) -> String {
+        if is_script(&self.words) {
+            return quote(&self.word, value);
+        }
+        match self.joined_script() {
+            Some(words) => quote(&format!("{} {}", words.join(" "), self.word), value),
+            None => value.to_owned(),
+        }
+    }
+
+    /// The words so far that `eval` or `ssh` joins into a script.
+    fn joined_script(&self) -> Option<&[String]> {
+        let is_joiner = |word: &String| matches!(name(word), "eval" | "ssh");
+        let at = self.words.iter().position(is_joiner)?;
+        let mut rest = &self.words[at + 1..];
+        if self.words[at] == "eval" {
+            return Some(rest);
+        }
+        while let Some(option) = rest.first()?.strip_prefix('-') {
+            let argument = option.find(|it| SSH_OPTIONS.contains(it));
+            let takes_next = argument.is_some_and(|at| at + 1 == option.len());
+            rest = rest.get(1 + usize::from(takes_next)..)?;
+        }
+        Some(&rest[1..])
+    }
+}
+
+fn escaped(text: &str, special: &str) -> String {
+    let escape = |it: char| special.contains(it).then_some('\\').into_iter().chain([it]);
+    text.chars().flat_map(escape).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::quote;
+
+    /// The tests of `testimony-systems` run the other places through a real shell.
+    #[test]
+    fn only_the_remote_command_of_ssh_is_quoted_twice() {
+        let (once, twice) = ("'a b'", r"''\''a b'\'''");
+        assert_eq!(quote("ssh -q -i ", "a b"), once);
+        assert_eq!(quote("ssh -p 22 ", "a b"), once);
+        assert_eq!(quote("ssh -p22 -o X=y host rm ", "a b"), twice);
+        assert_eq!(quote("ssh host true; rm ", "a b"), once);
+        assert_eq!(quote("su db -c ", "a b"), twice);
+        assert_eq!(quote("sh tool.sh -c ", "a b"), once);
+    }
+}
