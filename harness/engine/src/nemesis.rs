@@ -10,3 +10,4 @@ mod schedule;
 pub(crate) use once::never_twice;
 pub use params::NemesisParams;
 pub use schedule::schedule;
+pub(crate) use schedule::{INJECTIONS_MAX, schedule_up_to};

@@ -9,6 +9,9 @@ use super::{NemesisParams, power};
 use crate::chance::Chance;
 use crate::fault::{FaultKind, PlannedInjection};
 
+/// The most faults in a drawn plan. The longest run, a week, has about half as many at the usual
+/// durations and gaps.
+pub(crate) const INJECTIONS_MAX: usize = 1_000_000;
 /// How long a lane rests after a fault, so that a late heal does not delay the next fault. Less if
 /// the gaps asked for may be shorter.
 const REST_MAX: Duration = Duration::from_millis(200);
@@ -33,18 +36,30 @@ pub fn schedule(
     nodes: u32,
     time: Duration,
 ) -> Vec<PlannedInjection> {
+    schedule_up_to(usize::MAX, seed, params, nodes, time).unwrap_or_default()
+}
+
+/// The same, or `None` as soon as it has more than `most` faults.
+pub(crate) fn schedule_up_to(
+    most: usize,
+    seed: u64,
+    params: &NemesisParams,
+    nodes: u32,
+    time: Duration,
+) -> Option<Vec<PlannedInjection>> {
     let mut drawing = Drawing::new(seed, params, nodes, time);
     let mut at = whole_millis(drawing.chance.span(params.gap).min(time / 4));
-    loop {
+    while drawing.drawn.len() <= most {
         match drawing.kind(at) {
             Some(kind) => {
                 let over = drawing.episode(kind, at);
                 at = drawing.next(at, over);
             }
             None if at < drawing.lanes.all_free_at() => at = drawing.lanes.all_free_at(),
-            None => return power::with_write_back(seed, drawing.finish()),
+            None => return Some(power::with_write_back(seed, drawing.finish())),
         }
     }
+    None
 }
 
 struct Drawing<'a> {
@@ -184,4 +199,25 @@ fn swarm(weights: &mut Vec<(FaultKind, u32)>, chance: &mut Chance) {
             .saturating_mul(u32_of(chance.between(1, 4)));
     }
     weights.retain(|(_, weight)| *weight > 0);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::units::span::SpanRange;
+
+    #[test]
+    fn drawing_stops_at_the_limit_and_not_before() {
+        let params = NemesisParams {
+            duration: SpanRange::millis(2, 3),
+            gap: SpanRange::millis(0, 0),
+            ..NemesisParams::of([FaultKind::PauseOne])
+        };
+        let draw =
+            |most, seconds| schedule_up_to(most, 4, &params, 3, Duration::from_secs(seconds));
+        let all = schedule(4, &params, 3, Duration::from_secs(2));
+        assert_eq!(draw(all.len() - 1, 2), None);
+        assert_eq!(draw(all.len(), u64::from(u32::MAX)), None);
+        assert_eq!(draw(all.len(), 2), Some(all));
+    }
 }

@@ -95,7 +95,9 @@ impl Plan {
         }
         let draft = &chosen.map_or_else(|| profile.clone(), |chosen| profile.overlay(chosen));
         let params = self.nemesis(draft, target)?;
-        let mut drawn = nemesis::schedule(self.seed, &params, self.nodes, self.time);
+        let most = nemesis::INJECTIONS_MAX;
+        let drawn = nemesis::schedule_up_to(most, self.seed, &params, self.nodes, self.time);
+        let mut drawn = drawn.ok_or_else(|| too_many_faults(self.time))?;
         if self.lab == "maelstrom" && !named.contains(&FaultKind::LossyLinks) {
             nemesis::never_twice(&mut drawn);
         }
@@ -161,6 +163,15 @@ impl Plan {
             self.supports(target, injection.kind)?;
             large_enough(injection.kind, self.nodes)
         })
+    }
+}
+
+fn too_many_faults(time: Duration) -> PlanError {
+    PlanError::Size {
+        field: "time",
+        value: span::format(time),
+        problem: "a run has at most 1000000 faults, and this one would have more: shorten it, or \
+                  increase `duration` or `gap` in [nemesis]",
     }
 }
 
