@@ -58,8 +58,20 @@ pub(crate) fn last_words(stderr: &str) -> String {
     let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
     match lines[..] {
         [] => "its stderr is empty".to_owned(),
-        _ => format!("the end of its stderr: {}", lines.join(" / ")),
+        _ => format!("the end of its stderr: {}", printable(&lines.join(" / "))),
     }
+}
+
+/// The text without anything that a terminal obeys: control characters, and the marks that turn
+/// the direction of writing.
+pub(crate) fn printable(text: &str) -> String {
+    let shown = |letter: char| match letter {
+        '\t' => ' ',
+        '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => '\u{fffd}',
+        _ if letter.is_control() => '\u{fffd}',
+        _ => letter,
+    };
+    text.chars().map(shown).collect()
 }
 
 fn sentence(alike: &[&Death]) -> String {
@@ -105,6 +117,7 @@ fn reason(stderr: &str) -> Option<String> {
             telling.or(lines.last())?.trim().to_owned()
         }
     };
+    let said = printable(&said);
     let short: String = said.chars().take(REASON_MAX).collect();
     Some(if short == said { said } else { short + "..." })
 }
@@ -137,7 +150,8 @@ pub(crate) async fn watch(
         tracing::info!(%node, %exit, "exited, which the fault allows");
     } else if !child.expected_to_end() {
         let stderr = tail(&stderr).unwrap_or_else(|error| format!("(cannot be read: {error})"));
-        tracing::warn!(%node, %exit, "ended by itself");
+        // The run reports it in a sentence of its own.
+        tracing::info!(%node, %exit, "ended by itself");
         // Nobody listens any more at the very end of a run.
         let _ = deaths.send(Death { node, exit, stderr });
     }
@@ -204,6 +218,18 @@ mod tests {
         );
         let one = Death::in_sentences(&deaths[..1]);
         assert_eq!(one, ["n3 ended by itself: KeyError: 71 (exit code 1)."]);
+    }
+
+    #[test]
+    fn what_a_node_wrote_cannot_command_a_terminal() {
+        let death = death(
+            "n1",
+            "starting\r\n\u{1b}]0;title\u{7}disk\rfull\u{9b}1A\u{202e}",
+        );
+        let shown = "\u{fffd}]0;title\u{fffd}disk\u{fffd}full\u{fffd}1A\u{fffd}";
+        assert!(death.to_string().ends_with(&format!("starting / {shown}")));
+        let told = format!("n1 ended by itself: {shown} (exit code 1).");
+        assert_eq!(Death::in_sentences(&[death]), [told]);
     }
 
     #[test]
