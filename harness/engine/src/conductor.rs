@@ -17,6 +17,7 @@ mod final_reads;
 mod injections;
 mod pace;
 mod processes;
+mod real_time;
 mod recovery;
 pub mod signal;
 mod tally;
@@ -33,7 +34,7 @@ use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
 use crate::plan::{CALL_GRACE, Plan};
-use crate::recording::summary::{Recovery, RunSummary};
+use crate::recording::summary::RunSummary;
 use crate::units::nanos::Nanos;
 use crate::workload::Workload;
 use calls::Calls;
@@ -41,6 +42,7 @@ use final_reads::FinalReads;
 use injections::Injections;
 use pace::Pace;
 use processes::{Caller, Processes, Purpose};
+use real_time::RealTime;
 use signal::{Command, Phase, Signal};
 
 /// What is due but cannot be done yet, since all clients are busy perhaps, is tried again so much
@@ -80,6 +82,9 @@ pub struct Conductor {
     /// The time of the last `WakeAt`, until it has come.
     armed: Option<Nanos>,
     interruptions: u32,
+    /// Whether the faults are to end at the next step, whatever the schedule says.
+    ends_faults: bool,
+    real_time: Option<RealTime>,
     summary: RunSummary,
 }
 
@@ -107,6 +112,8 @@ impl Conductor {
             final_reads: None,
             armed: None,
             interruptions: 0,
+            ends_faults: false,
+            real_time: None,
             summary: tally::blank(plan),
         }
     }
@@ -119,6 +126,7 @@ impl Conductor {
         if self.phase == Phase::Done {
             return Vec::new();
         }
+        self.keep_time();
         let mut commands = self.hear(signal);
         self.advance(&mut commands);
         commands.extend(self.arm());
@@ -128,7 +136,7 @@ impl Conductor {
     /// Ends the time of faults at the next step. The run then heals and reads as usual.
     pub fn end_faults(&mut self) {
         if self.phase == Phase::Faults {
-            self.deadline = self.now;
+            self.ends_faults = true;
         }
     }
 
@@ -164,7 +172,7 @@ impl Conductor {
         summary.troubles = self.injections.troubles().to_vec();
         summary.injections_cut_off = self.injections.cut_off();
         let reads = self.final_reads.clone().unwrap_or_default();
-        summary.final_reads = reads.counts(self.keys_to_read());
+        summary.final_reads = reads.counts(self.keys_to_read(), |key| self.must_be_read(key));
         summary
     }
 
@@ -211,6 +219,9 @@ impl Conductor {
     fn look_at(&mut self, status: ClusterStatus) {
         let term = |name| status.nodes.get(name).and_then(|node| node.term);
         let leader = status.leader().map(|name| (name.clone(), term(name)));
+        if leader.is_some() {
+            self.injections.leader_seen();
+        }
         if leader.is_some() && leader != self.leader {
             if self.leader.is_some() {
                 self.summary.leader_changes += 1;
@@ -243,10 +254,18 @@ impl Conductor {
         }
         let completed = matches!(ending, Ending::Ok(_));
         match open.purpose {
-            Purpose::Work => self.workload.observe(process, &open.call, ending),
+            Purpose::Work => {
+                self.workload.observe(process, &open.call, ending);
+                if completed {
+                    self.note_completed(&open.call);
+                }
+            }
             Purpose::FinalRead(index) => {
                 if let Some(reads) = &mut self.final_reads {
                     reads.end(index, ending, self.now);
+                }
+                if completed {
+                    self.prolong_reading();
                 }
             }
         }
@@ -255,6 +274,7 @@ impl Conductor {
                 .healed_at
                 .is_some_and(|healed| open.invoked_at >= healed)
             && self.shows_service(&open.call)
+            && self.is_present(&open.node)
         {
             self.served.insert(open.node);
         }
@@ -288,68 +308,28 @@ impl Conductor {
     fn next_phase(&mut self) -> Vec<Command> {
         match self.phase {
             Phase::WarmUp => return self.warm_up(),
-            Phase::Faults if self.is_late() => return self.heal(),
+            Phase::Faults => return self.end_faults_if_over(),
             Phase::Healing => self.next_half_of_healing(),
             Phase::FinalReads => return self.next_half_of_final_reads(),
-            Phase::Starting | Phase::Faults | Phase::Done => {}
+            Phase::Starting | Phase::Done => {}
         }
         Vec::new()
     }
 
+    fn end_faults_if_over(&mut self) -> Vec<Command> {
+        if self.ends_faults {
+            self.injections.end_early();
+            return self.heal();
+        }
+        let is_over = self.is_late() && !self.injections.need_more_time();
+        match is_over || self.injections.run_out_of_time() {
+            true => self.heal(),
+            false => Vec::new(),
+        }
+    }
+
     fn is_late(&self) -> bool {
         self.now >= self.deadline
-    }
-
-    fn heal(&mut self) -> Vec<Command> {
-        self.phase = Phase::Healing;
-        self.summary.worked = self.now.since(self.started_at);
-        let warm_up = self
-            .least_warm_up
-            .map_or(self.plan.warm_up, |least| least.max(self.summary.worked));
-        self.summary.left_out = (warm_up + self.plan.time).saturating_sub(self.summary.worked);
-        self.summary.operations_planned = tally::planned(&self.plan, self.summary.worked);
-        self.deadline = self.now + self.plan.recovery;
-        self.injections
-            .close(&self.plan, self.summary.interrupted, self.now)
-    }
-
-    /// First everything is healed, then every node serves.
-    fn next_half_of_healing(&mut self) {
-        let Some(healed_at) = self.healed_at else {
-            if self.injections.all_over() || self.is_late() {
-                self.injections
-                    .abandon("it was not undone in the time for recovery");
-                self.workload.look_back(self.now);
-                self.healed_at = Some(self.now);
-                let calls = self.calls.as_ref();
-                let end = calls.map_or(self.now, |c| c.end(self.started_at, &self.plan));
-                self.deadline = self.now.max(end) + self.plan.recovery;
-            }
-            return;
-        };
-        match &self.calls {
-            Some(calls) if !calls.are_over() && !self.is_late() => return,
-            Some(calls) if !calls.probes => return self.last_calls(Recovery::NotAsked),
-            _ => {}
-        }
-        let silent = self.silent();
-        if silent.is_empty() {
-            let after = self.now.since(healed_at);
-            self.last_calls(Recovery::Recovered { after });
-        } else if self.is_late() {
-            let silent = silent.iter().filter(|name| self.had_time(name));
-            let silent: Vec<String> = silent.map(ToString::to_string).collect();
-            self.last_calls(match silent.is_empty() {
-                true => Recovery::NotAsked,
-                false => Recovery::NotRecovered { silent },
-            });
-        }
-    }
-
-    fn last_calls(&mut self, recovery: Recovery) {
-        self.summary.recovery = recovery;
-        self.phase = Phase::FinalReads;
-        self.deadline = self.now + self.plan.call_timeout + CALL_GRACE;
     }
 
     /// First the workload's last calls end, so that the reads see all they did; then the reads.
@@ -357,7 +337,7 @@ impl Conductor {
         let Some(reads) = &self.final_reads else {
             if !self.processes.any_open() || self.is_late() {
                 self.final_reads = Some(self.plan_final_reads());
-                self.deadline = self.now + self.plan.final_reads;
+                self.begin_reading();
             }
             return Vec::new();
         };
@@ -379,6 +359,7 @@ impl Conductor {
             &mut chance,
             self.now,
         )
+        .taking_turns(self.real_time.is_some())
     }
 
     fn finish(&mut self) -> Vec<Command> {
@@ -472,10 +453,11 @@ impl Conductor {
             Phase::Faults | Phase::Healing => [work, injections],
             Phase::FinalReads => [self.wake_to_read().filter(|_| idle), None],
         };
-        due.into_iter()
-            .flatten()
-            .chain([self.wake_at_deadline()])
-            .min()
+        let deadline = match self.phase == Phase::Faults && self.injections.stands() {
+            true => self.now + self.plan.verify_timeout,
+            false => self.wake_at_deadline(),
+        };
+        due.into_iter().flatten().chain([deadline]).min()
     }
 
     fn wake_to_read(&self) -> Option<Nanos> {

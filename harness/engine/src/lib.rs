@@ -44,6 +44,7 @@ pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};
 pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, Script, TargetInfo};
 pub use recording::record::InjectionRecord;
 pub use recording::story::{Happening, Moment};
+pub use recording::stretch::Stretch;
 pub use recording::summary::{
     FinalReadCounts, InjectionCounts, InjectionTrouble, Misread, OperationCounts, Recovery,
     RunSummary, Shortcoming, Trouble,

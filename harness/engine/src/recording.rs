@@ -3,4 +3,5 @@
 pub mod power;
 pub mod record;
 pub mod story;
+pub(crate) mod stretch;
 pub mod summary;

@@ -21,7 +21,7 @@ use crate::run::host::LabHost;
 use crate::run::{BuildVenue, Ended, LabOptions, perform};
 use crate::venue::Venue;
 use crate::venue::error::LabError;
-use crate::venue::verification::Seen;
+use crate::venue::verification::{Seen, VerifyTimeout};
 use faults::{Faults, Power};
 use site::{Site, Wires};
 
@@ -135,6 +135,10 @@ impl Venue for Processes {
         target.client(cluster, process, options)
     }
 
+    fn verify_timeout(&self) -> Option<&VerifyTimeout> {
+        Some(&self.faults.verify_timeout)
+    }
+
     fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {
         if let Action::Kill { nodes } = action
             && self.upgrades.contains(&injection)
@@ -159,7 +163,8 @@ impl Venue for Processes {
         let is_unused = matches!(&self.site.wires, Wires::Proxies(links) if !links.are_used());
         (is_cluster && is_unused).then_some(
             "no node has connected to another over the links of this lab: do the nodes understand \
-             `{peers}` as it is written?",
+             `{peers}` as it is written? The process and virtual labs carry no UDP between nodes; \
+             for UDP, use --lab netns",
         )
     }
 

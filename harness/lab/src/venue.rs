@@ -15,7 +15,7 @@ use crate::namespaces::netns::Post;
 use crate::os::clock::Clock;
 use death::Death;
 use error::LabError;
-use verification::Seen;
+use verification::{Seen, VerifyTimeout};
 
 /// The nodes, whatever they are, and what can be done to them.
 pub(crate) trait Venue: Send + Sync {
@@ -49,13 +49,18 @@ pub(crate) trait Venue: Send + Sync {
     /// A client for one process.
     fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client>;
 
+    /// The limit for faults and heals, where it depends on how fast nodes start.
+    fn verify_timeout(&self) -> Option<&VerifyTimeout> {
+        None
+    }
+
     /// Does the action and sees that it took effect.
     fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen>;
 
     /// Undoes what the injection did, and sees that it is undone.
     fn heal(&self, injection: u64) -> BoxFuture<'_, Seen>;
 
-    /// What the lab has seen that may be why no operation is completed.
+    /// What the lab has seen that may be why the cluster does not serve, or completes nothing.
     fn clue(&self) -> Option<&'static str> {
         None
     }

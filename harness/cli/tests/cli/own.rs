@@ -2,6 +2,7 @@
 
 mod clients;
 mod clusters;
+mod slowness;
 
 use crate::example::{again_from_its_plan, change, example};
 use crate::program::{testimony, text_of, typed};

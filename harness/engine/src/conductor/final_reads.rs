@@ -57,6 +57,7 @@ pub(super) struct FinalReads {
     calls: u64,
     nodes: Vec<NodeName>,
     reads: Vec<FinalRead>,
+    takes_turns: bool,
 }
 
 impl FinalReads {
@@ -87,13 +88,30 @@ impl FinalReads {
             calls: 0,
             nodes: nodes.to_vec(),
             reads,
+            takes_turns: false,
+        }
+    }
+
+    /// Whether the read that has waited longest comes next. Otherwise a few keys whose reads time
+    /// out can occupy every client, and the keys after them are never tried.
+    pub(super) fn taking_turns(self, takes_turns: bool) -> Self {
+        FinalReads {
+            takes_turns,
+            ..self
         }
     }
 
     /// A read that may start at `now`: its number, what it calls, the node it asks.
     pub(super) fn next(&self, now: Nanos) -> Option<(usize, Call, &NodeName)> {
-        let ready = |read: &FinalRead| matches!(read.state, State::Waiting(from) if from <= now);
-        let index = self.reads.iter().position(ready)?;
+        let ready = |(index, read): (usize, &FinalRead)| match read.state {
+            State::Waiting(from) if from <= now => Some((from, index)),
+            _ => None,
+        };
+        let mut ready = self.reads.iter().enumerate().filter_map(ready);
+        let (_, index) = match self.takes_turns {
+            true => ready.min()?,
+            false => ready.next()?,
+        };
         let read = &self.reads[index];
         Some((index, self.call(read), &self.nodes[read.node]))
     }
@@ -155,20 +173,22 @@ impl FinalReads {
         self.reads.iter().filter_map(waiting).min()
     }
 
-    /// What was reached of reading `keys`, whether it was tried or not.
-    pub(super) fn counts(&self, keys: &[Value]) -> FinalReadCounts {
+    /// What was reached of reading `keys`, whether it was tried or not. An unread key is missing
+    /// only if it `matters`.
+    pub(super) fn counts(
+        &self,
+        keys: &[Value],
+        matters: impl Fn(&Value) -> bool,
+    ) -> FinalReadCounts {
         let completed = |read: &&FinalRead| read.state == State::Completed;
         let was_read = |key: &Value| self.reads.iter().filter(completed).any(|r| r.key == *key);
-        let missing: Vec<String> = keys
-            .iter()
-            .filter(|key| !was_read(key))
-            .map(plain)
-            .collect();
+        let unread: Vec<&Value> = keys.iter().filter(|key| !was_read(key)).collect();
+        let missing = unread.iter().copied().filter(|key| matters(key));
         FinalReadCounts {
             keys: count(keys.len()),
-            keys_read: count(keys.len() - missing.len()),
+            keys_read: count(keys.len() - unread.len()),
             completed: self.calls,
-            missing,
+            missing: missing.map(plain).collect(),
         }
     }
 }

@@ -1,6 +1,8 @@
 //! The life of every planned injection: waiting, asked for, in effect, being healed, over.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod lag;
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::signal::Command;
@@ -11,10 +13,12 @@ use crate::fault::{FaultKind, PlannedInjection, Unresolved};
 use crate::plan::Plan;
 use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
 use crate::units::nanos::Nanos;
+use lag::Lag;
 
 /// Why an injection is skipped if the time of faults ends before it could begin.
 const TOO_LATE: &str = "the time of faults was over before it could begin";
 const CUT_OFF: &str = "the run was ended early";
+const NODE_DIED: &str = "a node ended by itself, and further faults would have hidden the cause";
 /// How often the heal of an injection is asked for at most.
 const HEALS_MAX: u32 = 3;
 
@@ -22,7 +26,7 @@ const HEALS_MAX: u32 = 3;
 #[derive(Clone, Debug)]
 struct Injection {
     planned: PlannedInjection,
-    /// When it is to begin.
+    /// When it is to begin, by the clock of the schedule.
     at: Nanos,
     state: State,
     /// What was asked for, once it was.
@@ -55,12 +59,18 @@ pub(super) struct Injections {
     nodes: Vec<NodeName>,
     verify_timeout: Duration,
     start_wait: Duration,
+    /// Those whose time has come and that are not over, and the next one. Every step looks at all
+    /// of these, and a long plan has very many more.
     list: Vec<Injection>,
+    /// The others, in the order of their beginning; `None` before the time of faults.
+    upcoming: Option<VecDeque<Injection>>,
     counts: BTreeMap<FaultKind, InjectionCounts>,
     troubles: Vec<InjectionTrouble>,
     cut_off: u64,
     /// Set once the time of faults is over: nothing begins, everything is healed.
     closing: bool,
+    /// Absent if the schedule keeps its times, as in a simulation.
+    lag: Option<Lag>,
 }
 
 impl Injections {
@@ -74,10 +84,12 @@ impl Injections {
             verify_timeout: plan.verify_timeout,
             start_wait: plan.start_wait,
             list: Vec::new(),
+            upcoming: None,
             counts,
             troubles: Vec::new(),
             cut_off: 0,
             closing: false,
+            lag: None,
         }
     }
 
@@ -91,40 +103,67 @@ impl Injections {
             verified: false,
             heals: 0,
         };
-        self.list = plan.injections.iter().map(waiting).collect();
+        self.upcoming = Some(plan.injections.iter().map(waiting).collect());
+        // A plan that was edited by hand may list them in any order.
+        let is_sorted = plan.injections.is_sorted_by_key(|planned| planned.at);
+        self.admit(is_sorted.then_some(now));
+    }
+
+    /// Lists the injections up to the first that begins after `until`, or else all.
+    fn admit(&mut self, until: Option<Nanos>) {
+        let is_ahead = |last: &Injection| until.is_some_and(|until| last.at > until);
+        while !self.list.last().is_some_and(is_ahead)
+            && let Some(next) = self.upcoming.as_mut().and_then(VecDeque::pop_front)
+        {
+            self.list.push(next);
+        }
     }
 
     /// The time of faults is over, early if the user `interrupted` it. What has not begun never
     /// will, and everything else is healed.
     pub(super) fn close(&mut self, plan: &Plan, interrupted: bool, now: Nanos) -> Vec<Command> {
-        if self.list.is_empty() {
+        if self.upcoming.is_none() {
             self.open(plan, now);
         }
         self.closing = true;
         let reason = if interrupted { CUT_OFF } else { TOO_LATE };
+        let skipped = self.skip_waiting(Trouble::Skipped, reason);
+        self.cut_off += if interrupted { skipped } else { 0 };
+        self.advance(now, None)
+    }
+
+    /// No further fault begins, since the lab will investigate the death of a node.
+    pub(super) fn end_early(&mut self) {
+        self.skip_waiting(Trouble::Skipped, NODE_DIED);
+    }
+
+    /// Gives up all that have not begun, and counts them.
+    fn skip_waiting(&mut self, trouble: Trouble, reason: &str) -> u64 {
+        self.admit(None);
+        let mut skipped = 0;
         for index in 0..self.list.len() {
             if self.list[index].state == State::Waiting {
-                self.cut_off += u64::from(interrupted);
-                self.give_up(index, Trouble::Skipped, reason);
+                self.give_up(index, trouble, reason);
+                skipped += 1;
             }
         }
-        self.advance(now, None)
+        skipped
     }
 
     /// Does whatever is due: ends waits, heals what has lasted long enough, begins what can begin.
     pub(super) fn advance(&mut self, now: Nanos, status: Option<&ClusterStatus>) -> Vec<Command> {
+        self.list.retain(|injection| injection.state != State::Over);
+        self.admit(Some(now));
         let mut commands = Vec::new();
         for index in 0..self.list.len() {
-            // This is asked at every step of a run, and most are not under way.
-            if !matches!(self.list[index].state, State::Waiting | State::Over) {
-                commands.extend(self.heal_due(index, now));
-            }
+            commands.extend(self.heal_due(index, now));
         }
         for index in 0..self.list.len() {
-            if self.list[index].state == State::Waiting && self.list[index].at <= now {
+            if self.list[index].state == State::Waiting && self.is_due(&self.list[index], now) {
                 commands.extend(self.begin(index, now, status));
             }
         }
+        self.note_standstill();
         commands
     }
 
@@ -179,6 +218,7 @@ impl Injections {
 
     /// Gives up what is still being healed.
     pub(super) fn abandon(&mut self, reason: &str) {
+        self.admit(None);
         for index in 0..self.list.len() {
             match self.list[index].state {
                 State::Waiting => self.give_up(index, Trouble::Skipped, reason),
@@ -211,8 +251,7 @@ impl Injections {
     /// When something is due next.
     pub(super) fn wake(&self, now: Nanos) -> Option<Nanos> {
         let due = |injection: &Injection| match injection.state {
-            State::Waiting if injection.at > now => Some(injection.at),
-            State::Waiting => Some(injection.at + self.start_wait),
+            State::Waiting => self.wake_for(injection, now),
             State::Asked(until) | State::Active(until) | State::Healing(until) => Some(until),
             State::Unhealed | State::Lasting | State::Over => None,
         };
@@ -248,13 +287,10 @@ impl Injections {
         now: Nanos,
         status: Option<&ClusterStatus>,
     ) -> Option<Command> {
-        let waited_too_long = now >= self.list[index].at + self.start_wait;
         match self.action(index, status) {
             Ok(action) => Some(self.ask(index, action, now)),
             Err(obstacle) => {
-                if waited_too_long || obstacle.is_final() {
-                    self.give_up(index, Trouble::Skipped, &obstacle.to_string());
-                }
+                self.wait_or_skip(index, &obstacle, now);
                 None
             }
         }
@@ -362,7 +398,7 @@ impl Injections {
         let (id, kind) = (injection.planned.id, injection.planned.kind);
         let counts = self.count(index);
         match trouble {
-            Trouble::Skipped => counts.skipped += 1,
+            Trouble::Skipped | Trouble::OutOfTime => counts.skipped += 1,
             Trouble::Failed => counts.failed += 1,
             Trouble::HealFailed => counts.heal_failed += 1,
         }

@@ -1,12 +1,73 @@
-//! Which nodes serve again after the last heal, and which cannot be asked to.
+//! The healing phase: every fault is undone, and then every node that is left has to serve again.
 
 use testimony_history::Call;
 
-use super::Conductor;
+use super::signal::{Command, Phase};
+use super::{Conductor, WAKE_MIN, tally};
 use crate::cluster::node::NodeName;
+use crate::plan::CALL_GRACE;
+use crate::recording::summary::Recovery;
 use crate::workload::{is_update, steps};
 
 impl Conductor {
+    pub(super) fn heal(&mut self) -> Vec<Command> {
+        self.phase = Phase::Healing;
+        self.summary.worked = self.now.since(self.started_at);
+        let warm_up = self
+            .least_warm_up
+            .map_or(self.plan.warm_up, |least| least.max(self.summary.worked));
+        // The time that the schedule waited is mostly that in which nodes were down.
+        let as_planned = self.summary.worked.saturating_sub(self.injections.behind());
+        self.summary.left_out = (warm_up + self.plan.time).saturating_sub(as_planned);
+        if self.injections.need_more_time() {
+            // The last fault may be planned to end at the very end.
+            self.summary.left_out = self.summary.left_out.max(WAKE_MIN);
+        }
+        self.summary.operations_planned = tally::planned(&self.plan, as_planned);
+        self.deadline = self.now + self.healing_time();
+        self.injections
+            .close(&self.plan, self.summary.interrupted, self.now)
+    }
+
+    /// First everything is healed, then every node serves.
+    pub(super) fn next_half_of_healing(&mut self) {
+        let Some(healed_at) = self.healed_at else {
+            if self.injections.all_over() || self.is_late() {
+                self.injections
+                    .abandon("it was not undone in the time for recovery");
+                self.workload.look_back(self.now);
+                self.healed_at = Some(self.now);
+                let calls = self.calls.as_ref();
+                let end = calls.map_or(self.now, |c| c.end(self.started_at, &self.plan));
+                self.deadline = self.now.max(end) + self.plan.recovery;
+            }
+            return;
+        };
+        match &self.calls {
+            Some(calls) if !calls.are_over() && !self.is_late() => return,
+            Some(calls) if !calls.probes => return self.last_calls(Recovery::NotAsked),
+            _ => {}
+        }
+        let silent = self.silent();
+        if silent.is_empty() {
+            let after = self.now.since(healed_at);
+            self.last_calls(Recovery::Recovered { after });
+        } else if self.is_late() {
+            let silent = silent.iter().filter(|name| self.had_time(name));
+            let silent: Vec<String> = silent.map(ToString::to_string).collect();
+            self.last_calls(match silent.is_empty() {
+                true => Recovery::NotAsked,
+                false => Recovery::NotRecovered { silent },
+            });
+        }
+    }
+
+    fn last_calls(&mut self, recovery: Recovery) {
+        self.summary.recovery = recovery;
+        self.phase = Phase::FinalReads;
+        self.deadline = self.now + self.plan.call_timeout + CALL_GRACE;
+    }
+
     /// Whether a completed call shows that a node serves. A read does not where there are updates:
     /// a cluster that has lost whom it needs to decide may still answer them.
     pub(super) fn shows_service(&self, call: &Call) -> bool {

@@ -38,6 +38,7 @@ impl Conductor {
         self.summary.reached_faults = true;
         self.injections.open(&self.plan, self.deadline);
         self.deadline = self.deadline + self.plan.time;
+        self.keep_time();
         Vec::new()
     }
 

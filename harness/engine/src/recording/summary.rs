@@ -35,7 +35,8 @@ pub struct RunSummary {
         with = "span::text"
     )]
     pub left_out: Duration,
-    /// How many operations the rate allowed for in that time.
+    /// How many operations the rate allowed for in that time, less any time by which the schedule
+    /// stretched.
     pub operations_planned: u64,
     /// The planned mix, as weights by function.
     pub mix: BTreeMap<String, u32>,
@@ -131,6 +132,9 @@ pub enum Trouble {
     Failed,
     /// It was not seen to be undone.
     HealFailed,
+    /// It was never tried, because earlier faults took too long. It counts as skipped, and the run
+    /// is broken.
+    OutOfTime,
 }
 
 /// Whether every node served again after the last heal.
@@ -140,7 +144,7 @@ pub enum Recovery {
     /// The run ended before.
     #[default]
     NotReached,
-    /// Each node, asked first, led to a completed operation.
+    /// Each node, asked first, led to a completed operation, and a real node also answered the lab.
     Recovered {
         /// How long that took after the last heal.
         #[serde(with = "span::text")]
@@ -166,7 +170,8 @@ pub struct FinalReadCounts {
     pub keys_read: u64,
     /// How many reads were completed.
     pub completed: u64,
-    /// The keys that were not read.
+    /// The keys that were not read. A run on real processes omits those on which no call had
+    /// completed, since nothing can have been lost there.
     pub missing: Vec<String>,
 }
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_engine::{
-    Action, ClusterStatus, Command, Conductor, Link, Nanos, NodeName, NodeStatus, Plan, ProcessId,
-    Role, RunSummary, Signal,
+    Action, ClusterStatus, Command, Conductor, Link, Nanos, NodeName, NodeStatus, Phase, Plan,
+    ProcessId, Role, RunSummary, Signal, Stretch,
 };
 use testimony_history::{Answer, Call, Ending, Function, Model, Value};
 
@@ -41,6 +41,20 @@ pub(crate) struct Options {
     pub(crate) interrupts: Vec<Duration>,
     /// Whether the lab keeps every `WakeAt`, instead of the last one only.
     pub(crate) keeps_wakes: bool,
+    /// Where the lab is like one of real processes.
+    pub(crate) real: Option<Real>,
+}
+
+/// The ways of real processes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Real {
+    pub(crate) first_start: Duration,
+    /// How much longer than usual a heal takes.
+    pub(crate) heal: Duration,
+    /// How much longer than usual a read takes once the faults are over.
+    pub(crate) last_read: Duration,
+    /// A key whose calls all time out from this phase on.
+    pub(crate) stuck: Option<(Value, Phase)>,
 }
 
 /// One operation as the lab saw it.
@@ -57,6 +71,10 @@ pub(crate) struct Outcome {
     pub(crate) commands: Vec<(Nanos, Command)>,
     pub(crate) seen: Vec<Seen>,
     pub(crate) summary: RunSummary,
+    pub(crate) stretch: Option<Stretch>,
+    /// When each injection was verified, and when its heal was.
+    pub(crate) began: BTreeMap<u64, Nanos>,
+    pub(crate) ended: BTreeMap<u64, Nanos>,
     pub(crate) steps: u64,
     pub(crate) ended_at: Nanos,
     /// Injections asked for, and those healed or instant.
@@ -113,13 +131,16 @@ pub(crate) fn options(seed: u64) -> Options {
         slow_heals: false,
         interrupts: Vec::new(),
         keeps_wakes: false,
+        real: None,
     }
 }
 
 pub(crate) fn run(plan: &Plan, options: &Options) -> Outcome {
     let mut lab = Lab::new(plan, options);
     lab.tell(Signal::Started);
-    let limit = lab.now + plan.time_max() + Duration::from_secs(1);
+    let stretch = lab.conductor.stretch();
+    let longer = stretch.map_or(Duration::ZERO, |it| (it.limit + it.final_reads) * 10);
+    let limit = lab.now + plan.time_max() + longer + Duration::from_secs(1);
     while !lab.finished {
         let ((at, id), happening) = lab
             .queue
@@ -137,6 +158,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Outcome {
         "a command after the end"
     );
     lab.out.summary = lab.conductor.summary();
+    lab.out.stretch = lab.conductor.stretch();
     lab.out.ended_at = lab.now;
     lab.out.still_broken = lab.active;
     lab.out
@@ -148,7 +170,10 @@ impl<'a> Lab<'a> {
         let mut lab = Lab {
             plan,
             options,
-            conductor: Conductor::new(plan),
+            conductor: match &options.real {
+                Some(real) => Conductor::new(plan).in_real_time(real.first_start),
+                None => Conductor::new(plan),
+            },
             now: Nanos::from_millis(1_700),
             queue: BTreeMap::new(),
             queued: 0,
@@ -169,6 +194,9 @@ impl<'a> Lab<'a> {
                 commands: Vec::new(),
                 seen: Vec::new(),
                 summary: RunSummary::default(),
+                stretch: None,
+                began: BTreeMap::new(),
+                ended: BTreeMap::new(),
                 steps: 0,
                 ended_at: Nanos::ZERO,
                 injected: BTreeSet::new(),
@@ -271,7 +299,11 @@ impl<'a> Lab<'a> {
     fn heal(&mut self, injection: u64) {
         let usual = if self.options.slow_heals { 700 } else { 5 };
         let delay = Duration::from_millis(usual + self.below(200));
-        self.later(delay, Happening::Healed(injection));
+        let slower = self.options.real.as_ref().map(|real| real.heal);
+        self.later(
+            delay + slower.unwrap_or_default(),
+            Happening::Healed(injection),
+        );
     }
 
     fn happen(&mut self, happening: Happening) {
@@ -308,7 +340,10 @@ impl<'a> Lab<'a> {
                 let reason = "nothing changed".to_owned();
                 self.tell(Signal::InjectFailed { injection, reason });
             }
-            None => self.tell(Signal::Injected { injection }),
+            None => {
+                self.out.began.insert(injection, self.now);
+                self.tell(Signal::Injected { injection });
+            }
         }
     }
 
@@ -321,6 +356,7 @@ impl<'a> Lab<'a> {
             }
             None => {
                 self.active.remove(&injection);
+                self.out.ended.entry(injection).or_insert(self.now);
                 self.out.healed.insert(injection);
                 self.depose();
                 self.tell(Signal::Healed { injection });
@@ -435,12 +471,22 @@ impl<'a> Lab<'a> {
         let dead = self.options.dies_after.is_some_and(|limit| done > limit) && !lives_on;
         let (after, ending) = if dead || self.is_killed(node) {
             (millis(1), Ending::Fail("connection refused".into()))
-        } else if self.is_down(node) {
+        } else if self.is_down(node) || self.is_stuck(&call) {
             (self.plan.call_timeout, Ending::Info("timeout".into()))
         } else {
             self.ask(&call, node)
         };
-        self.later(after, Happening::Reply(index, ending));
+        let is_last = self.conductor.phase() == Phase::FinalReads;
+        let slower = self.options.real.as_ref().filter(|_| is_last);
+        let slower = slower.map_or(Duration::ZERO, |real| real.last_read);
+        self.later(after + slower, Happening::Reply(index, ending));
+    }
+
+    fn is_stuck(&self, call: &Call) -> bool {
+        let stuck = self.options.real.as_ref().and_then(|it| it.stuck.as_ref());
+        stuck.is_some_and(|(key, from)| {
+            call.key.as_ref() == Some(key) && self.conductor.phase() >= *from
+        })
     }
 
     fn ask(&mut self, call: &Call, node: &NodeName) -> (Duration, Ending) {

@@ -17,6 +17,8 @@ mod schedule;
 #[cfg(test)]
 mod script;
 #[cfg(test)]
+mod stretch;
+#[cfg(test)]
 mod summary;
 #[cfg(test)]
 mod teeth;

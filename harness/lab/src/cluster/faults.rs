@@ -24,7 +24,7 @@ use crate::namespaces::clocks::Skew;
 
 use crate::namespaces::netns::Counts;
 use crate::namespaces::packets::Counts as Treated;
-use crate::venue::verification::{Seen, within};
+use crate::venue::verification::{Seen, VerifyTimeout, within};
 use network::Evidence;
 pub(crate) use power::Power;
 use starvation::Starver;
@@ -32,7 +32,7 @@ use starvation::Starver;
 /// Everything that is broken at present, and how to mend it.
 pub(crate) struct Faults {
     site: Arc<Site>,
-    verify_timeout: Duration,
+    pub(super) verify_timeout: VerifyTimeout,
     /// Injections that are in effect, or may be in part.
     active: Mutex<SmallMap<u64, Active>>,
     /// Clocks that are wrong, also those of nodes that do not run at the moment.
@@ -70,7 +70,7 @@ impl Faults {
         let turns = names.map(|name| (name.clone(), Arc::default())).collect();
         Faults {
             site,
-            verify_timeout,
+            verify_timeout: VerifyTimeout::new(verify_timeout),
             active: Mutex::new(SmallMap::new()),
             skews: Mutex::default(),
             turns,
@@ -82,7 +82,7 @@ impl Faults {
     /// done until [`heal`](Self::heal) succeeds; an instant action has nothing to heal.
     pub(crate) async fn inject(&self, injection: u64, action: &Action) -> Seen {
         within(
-            self.verify_timeout,
+            self.verify_timeout.get(),
             "to verify the fault",
             self.begin(injection, action),
         )
@@ -99,7 +99,7 @@ impl Faults {
             return Ok(None);
         };
         let seen = within(
-            self.verify_timeout,
+            self.verify_timeout.get(),
             "to verify the heal",
             self.end(injection, &action),
         )

@@ -17,7 +17,7 @@ use crate::os::process::{Launcher, Spawner};
 use crate::os::together::join_all;
 use crate::recording::folder::Folder;
 use crate::venue::error::LabError;
-use crate::venue::verification::Seen;
+use crate::venue::verification::{Seen, VerifyTimeout};
 use crate::venue::{Notes, Venue};
 
 /// How long a node may take to end by itself before it is killed.
@@ -28,7 +28,7 @@ pub(crate) struct Cluster {
     pub(super) network: Arc<Network>,
     pub(super) nodes: SmallMap<NodeName, Node>,
     pub(super) spawner: Spawner,
-    pub(super) verify_timeout: Duration,
+    pub(super) verify_timeout: VerifyTimeout,
     pub(super) active: Mutex<SmallMap<u64, Active>>,
     notes: Notes,
     delivery: JoinHandle<()>,
@@ -61,7 +61,7 @@ impl Cluster {
         Ok(Cluster {
             nodes: names.iter().enumerate().map(node).collect(),
             spawner: Spawner::new(launcher).map_err(LabError::Network)?,
-            verify_timeout: plan.verify_timeout,
+            verify_timeout: VerifyTimeout::new(plan.verify_timeout),
             active: Mutex::new(SmallMap::new()),
             delivery: tokio::spawn(Arc::clone(&network).deliver()),
             network,
@@ -111,6 +111,10 @@ impl Venue for Cluster {
             breaks,
             options.clone(),
         ))
+    }
+
+    fn verify_timeout(&self) -> Option<&VerifyTimeout> {
+        Some(&self.verify_timeout)
     }
 
     fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {

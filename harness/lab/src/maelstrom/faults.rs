@@ -36,7 +36,7 @@ impl Cluster {
             self.active().insert(injection, active);
         }
         within(
-            self.verify_timeout,
+            self.verify_timeout.get(),
             "to verify the fault",
             self.begin(action),
         )
@@ -53,7 +53,7 @@ impl Cluster {
             return Ok(None);
         };
         let mending = self.end(&action);
-        let seen = within(self.verify_timeout, "to verify the heal", mending).await;
+        let seen = within(self.verify_timeout.get(), "to verify the heal", mending).await;
         if seen.is_ok() {
             self.active().remove(&injection);
         }

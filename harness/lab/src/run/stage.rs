@@ -3,12 +3,13 @@
 use std::fs::File;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use testimony_engine::{
     Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeStatus,
-    Plan, Role, Signal,
+    Plan, Role, Signal, Stretch,
 };
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
@@ -21,7 +22,7 @@ use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
 use crate::recording::journal::Journal;
-use crate::venue::death::Death;
+use crate::venue::death::{Death, printable};
 use crate::venue::error::LabError;
 use crate::venue::verification::Seen;
 use crate::venue::{Notes, Venue};
@@ -111,7 +112,7 @@ impl Stage {
         Ok(Stage {
             _guard: guard,
             clock,
-            conductor: Conductor::new(plan).needing_an_answer(),
+            conductor: Conductor::new(plan),
             options,
             works: FuturesUnordered::new(),
             recording,
@@ -171,6 +172,7 @@ impl Stage {
         let written = self.journal.finish().and_then(|out| out.sync_all());
         let written = written.map_err(LabError::write(&self.journal_path));
         let written = written.and(self.recording.finish());
+        let written = written.and(record(&self.folder, self.conductor.stretch()));
         performed.map_err(|error| match error {
             // A client often dies because its node did.
             LabError::Client(why) => LabError::Client(
@@ -259,13 +261,15 @@ impl Stage {
                 Event::Tick => {
                     let status = self.look()?;
                     if self.serves(&status) {
+                        self.adapt_to(self.clock.now().into());
                         return Ok(());
                     }
                     if Instant::now() > deadline {
                         let nodes = self.folder.nodes();
+                        let clue = self.venue.clue().map(|clue| format!("; {clue}"));
                         return Err(LabError::NotServing {
                             waited,
-                            seen: words(&status),
+                            seen: words(&status) + &clue.unwrap_or_default(),
                             nodes,
                         });
                     }
@@ -275,6 +279,14 @@ impl Stage {
                 Event::Interrupt => return Err(LabError::Interrupted),
                 Event::Signal(_) | Event::Work(_) => {}
             }
+        }
+    }
+
+    /// Derives the limits of the run from the time that the cluster took to serve.
+    fn adapt_to(&mut self, first_start: Duration) {
+        self.conductor = self.conductor.clone().in_real_time(first_start);
+        if let Some((limit, stretch)) = self.venue.verify_timeout().zip(self.conductor.stretch()) {
+            limit.settle(stretch.verify_timeout);
         }
     }
 
@@ -379,6 +391,15 @@ impl Stage {
     }
 }
 
+fn record(folder: &Folder, stretch: Option<Stretch>) -> Result<(), LabError> {
+    let Some(stretch) = stretch else {
+        return Ok(());
+    };
+    let path = folder.file(Stretch::FILE);
+    let text = serde_json::to_string_pretty(&stretch).expect("durations are words") + "\n";
+    std::fs::write(&path, text).map_err(LabError::write(&path))
+}
+
 async fn wait_until(time: Option<Instant>) {
     match time {
         Some(time) => sleep_until(time).await,
@@ -414,5 +435,5 @@ fn words(status: &ClusterStatus) -> String {
         true => "; no node reports that it leads: for a system of your own, check [system.leader]",
         false => "",
     };
-    nodes.join(", ") + hint
+    printable(&nodes.join(", ")) + hint
 }

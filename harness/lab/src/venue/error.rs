@@ -43,7 +43,8 @@ pub enum LabError {
     DiedAtStart(Box<Death>),
     /// The cluster never served.
     #[error(
-        "the cluster did not serve within {} s of the start ({seen}); the nodes' output is in {}",
+        "the cluster did not serve within {} s of the start ({seen}); the nodes' output is in {}. \
+         If a system of your own only needs longer, increase `[system.setup] timeout`",
         waited.as_secs(), nodes.display()
     )]
     NotServing {

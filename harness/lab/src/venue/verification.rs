@@ -1,6 +1,7 @@
 //! Verifies that a fault or a heal took effect: on every node, and in time.
 
 use std::collections::BTreeSet;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use testimony_engine::NodeName;
@@ -10,6 +11,29 @@ use crate::os::together::join_all;
 
 /// What was seen of an injection or a heal; on failure, why it is not as it should be.
 pub(crate) type Seen = Result<Option<String>, String>;
+
+/// How long a fault or a heal may take: the plan's `verify_timeout`, until the first start has
+/// shown how slow the nodes are.
+#[derive(Debug)]
+pub(crate) struct VerifyTimeout {
+    planned: Duration,
+    measured: OnceLock<Duration>,
+}
+
+impl VerifyTimeout {
+    pub(crate) fn new(planned: Duration) -> Self {
+        let measured = OnceLock::new();
+        VerifyTimeout { planned, measured }
+    }
+
+    pub(crate) fn get(&self) -> Duration {
+        *self.measured.get().unwrap_or(&self.planned)
+    }
+
+    pub(crate) fn settle(&self, limit: Duration) {
+        self.measured.get_or_init(|| limit);
+    }
+}
 
 /// Does the same to every node, all at once, and goes on to the end also if one of them fails.
 pub(crate) async fn all<'a, F>(
@@ -34,6 +58,11 @@ pub(crate) async fn within(
     what: &str,
     seeing: impl Future<Output = Seen>,
 ) -> Seen {
-    let late = |_| Err(format!("took longer than {} ms {what}", limit.as_millis()));
+    let millis = limit.as_millis();
+    let late = |_| {
+        Err(format!(
+            "took longer than {millis} ms {what} (`verify_timeout`)"
+        ))
+    };
     timeout(limit, seeing).await.unwrap_or_else(late)
 }

@@ -466,7 +466,7 @@ fn band(injection: &InjectionRecord, end: u64) -> Band {
 /// What went wrong with some injections, for the same reason.
 fn trouble_in_words(group: &[&InjectionTrouble]) -> String {
     let what = match group[0].trouble {
-        Trouble::Skipped => "skipped",
+        Trouble::Skipped | Trouble::OutOfTime => "skipped",
         Trouble::Failed => "not seen to take effect",
         Trouble::HealFailed => "not seen to be undone",
     };

@@ -119,12 +119,7 @@ fn an_upgrade_reaches_every_node_and_a_faulty_version_is_found() {
                 folder,
                 &format!("[system.upgrade]\nenv.{variable} = '1'\n{nemesis}"),
             );
-            change(
-                folder,
-                SCENARIO,
-                "nodes = 3",
-                "nodes = 2\nstart_wait = '5s'",
-            );
+            change(folder, SCENARIO, "nodes = 3", "nodes = 2");
             typed(folder, "run --time 5s --seed 1 --to-the-end")
                 .says(&[verdict, "2 planned, 2 verified"]);
             for node in ["n1", "n2"] {

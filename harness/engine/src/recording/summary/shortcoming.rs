@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::{Recovery, RunSummary, commits};
+use super::{Recovery, RunSummary, Trouble, commits};
 use crate::units::number::counted;
 use crate::units::span;
 
@@ -101,6 +101,13 @@ pub enum Shortcoming {
         count: u64,
         /// How many should have, at least.
         needed: u64,
+    },
+    /// Planned faults never began, because earlier ones took too long.
+    FaultsOutOfTime {
+        /// How many.
+        count: u64,
+        /// Why the first of them did not.
+        reason: String,
     },
 }
 
@@ -213,7 +220,15 @@ fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
     if summary.reached_faults && summary.completed_during_faults == 0 {
         found.push(Shortcoming::NothingDuringFaults);
     }
-    let tried = all.planned.saturating_sub(summary.injections_cut_off);
+    let troubles = summary.troubles.iter();
+    let late = Vec::from_iter(troubles.filter(|it| it.trouble == Trouble::OutOfTime));
+    let count = late.len() as u64;
+    if let Some(first) = late.first() {
+        let reason = first.reason.clone();
+        found.push(Shortcoming::FaultsOutOfTime { count, reason });
+    }
+    let not_due = summary.injections_cut_off.saturating_add(count);
+    let tried = all.planned.saturating_sub(not_due);
     if tried > 0 && all.verified == 0 {
         found.push(Shortcoming::NoFaultTookEffect { planned: tried });
     } else if all.verified * 2 < tried {
@@ -273,8 +288,8 @@ impl fmt::Display for Shortcoming {
             ),
             Shortcoming::FewCompleted { completed, needed } => write!(
                 f,
-                "only {} completed, at least {needed} are needed: give the run more --time or \
-                 --clients, or check the nodes' output for errors",
+                "only {} completed before the final reads, at least {needed} are needed: give the \
+                 run more --time or --clients, or check the nodes' output for errors",
                 were(*completed, "operation")
             ),
             Shortcoming::FunctionMissing { function, expected } => write!(
@@ -300,21 +315,14 @@ impl fmt::Display for Shortcoming {
                  needed: check the reasons in injections.jsonl, or choose other faults with \
                  --nemesis"
             ),
+            Shortcoming::FaultsOutOfTime { count, reason } => {
+                f.write_str(&out_of_time(*count, reason))
+            }
             Shortcoming::HealFailed { count } => f.write_str(&not_healed(*count)),
-            Shortcoming::NotRecovered { silent } => write!(
-                f,
-                "after the last heal no update completed through {}, and reads alone do not show \
-                 that a node serves: check the nodes' output, or increase `recovery` in the plan",
-                silent.join(", ")
-            ),
-            Shortcoming::FinalReadsMissing { keys, missing } => write!(
-                f,
-                "{} of {} not read at the end ({}), so lost updates could go unnoticed: increase \
-                 `final_reads` in the plan",
-                missing.len(),
-                were(*keys, "key"),
-                some(missing)
-            ),
+            Shortcoming::NotRecovered { silent } => f.write_str(&not_recovered(silent)),
+            Shortcoming::FinalReadsMissing { keys, missing } => {
+                f.write_str(&unread(*keys, missing))
+            }
         }
     }
 }
@@ -328,8 +336,41 @@ const NOTHING_DURING_FAULTS: &str = "no operation completed while faults were ac
 fn not_healed(faults: u64) -> String {
     format!(
         "{} not verified as healed, so the end of the run was not fault-free: check \
-         injections.jsonl and the nodes' output",
+         injections.jsonl and the nodes' output, or increase `verify_timeout` if a node only needs \
+         longer to restart",
         were(faults, "fault")
+    )
+}
+
+fn out_of_time(faults: u64, reason: &str) -> String {
+    format!(
+        "{} never injected, because {reason}: increase `verify_timeout` if the nodes or the \
+         machine are slow, or check the nodes' output",
+        were(faults, "planned fault")
+    )
+}
+
+fn not_recovered(silent: &[String]) -> String {
+    format!(
+        "after the last heal no update completed through {}, and reads alone do not show that a \
+         node serves: check the nodes' output, or increase `recovery` in the plan",
+        silent.join(", ")
+    )
+}
+
+fn unread(keys: u64, missing: &[String]) -> String {
+    let verb = if missing.len() == 1 { "was" } else { "were" };
+    let advice = match (missing.len() as u64) < keys {
+        true => "other keys could be read, so check the errors of these reads in history.jsonl",
+        false => "check the nodes' output",
+    };
+    format!(
+        "{} of {} {verb} not read at the end ({}), so lost updates could go unnoticed: {advice}. \
+         `final_reads` sets how long a read is retried, and a higher `unknowns_per_key` in \
+         [workload] makes the run use fewer keys",
+        missing.len(),
+        counted(keys, "key"),
+        some(missing)
     )
 }
 

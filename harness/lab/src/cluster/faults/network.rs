@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use super::Faults;
 use crate::link::{Links, Probe, RESEND, Traffic, losses, shape};
@@ -16,11 +16,14 @@ use crate::venue::verification::Seen;
 
 /// What is said of links that nobody uses.
 const UNUSED: &str = "no node has connected to another over the links of this lab, so the fault has no effect: let \
-     nodes reach each other at the addresses in `{peers}`, or use --lab netns";
+     nodes reach each other at the addresses in `{peers}`, or use --lab netns, which also carries UDP";
 /// How long a cut is watched at its start. On a link that passes, a byte takes far less.
 const CUT_WATCH: Duration = Duration::from_millis(30);
 /// How long a byte may take on a link that is mended, apart from what others still do to the link.
 const PASS_DEADLINE: Duration = Duration::from_secs(2);
+/// How long a reset waits for a connection. Some nodes open one for each request.
+const CONNECTION_WAIT: Duration = Duration::from_secs(1);
+const LOOK_INTERVAL: Duration = Duration::from_millis(2);
 /// A throttled link is given so many times what it passes at once.
 const THROTTLE_PIECES: u64 = 3;
 
@@ -34,16 +37,16 @@ pub(super) struct Evidence {
 
 /// Drops the connections. Seen in effect when they are gone; without any there is no effect.
 pub(super) async fn reset(proxies: &Links, links: &BTreeSet<Link>) -> Seen {
-    let resets = links.iter().map(|link| proxies.reset(link));
-    let dropped: usize = try_join_all(resets)
-        .await
-        .map_err(|e| e.to_string())?
-        .iter()
-        .sum();
-    if dropped == 0 {
-        return Err("there was no connection to drop".to_owned());
+    let deadline = Instant::now() + CONNECTION_WAIT;
+    while Instant::now() < deadline {
+        let resets = try_join_all(links.iter().map(|link| proxies.reset(link))).await;
+        let dropped: usize = resets.map_err(|e| e.to_string())?.iter().sum();
+        if dropped > 0 {
+            return Ok(Some(format!("{dropped} connections dropped")));
+        }
+        sleep(LOOK_INTERVAL).await;
     }
-    Ok(Some(format!("{dropped} connections dropped")))
+    Err("there was no connection to drop".to_owned())
 }
 
 impl Faults {
@@ -192,7 +195,7 @@ impl Faults {
         let bytes = usize::try_from(bytes).map_err(|e| e.to_string())?;
         let since = Instant::now();
         probe.send(bytes).await.map_err(|e| e.to_string())?;
-        let heard = probe.hear(bytes, self.verify_timeout / 2).await;
+        let heard = probe.hear(bytes, self.verify_timeout.get() / 2).await;
         let (took, least) = (since.elapsed(), shape.time_min(bytes));
         if took < least {
             let what = if heard.is_some() {

@@ -372,10 +372,10 @@ async fn a_heal_that_cannot_be_seen_in_time_fails_and_may_be_tried_again() {
         .inject(&Action::Kill { nodes: nodes("n2") })
         .await
         .unwrap();
-    scene.faults.verify_timeout = Duration::from_micros(1);
+    scene.faults.verify_timeout = VerifyTimeout::new(Duration::from_micros(1));
     let error = scene.faults.heal(1).await.unwrap_err();
     assert_eq!(error, "took longer than 0 ms to verify the heal");
-    scene.faults.verify_timeout = DEADLINE;
+    scene.faults.verify_timeout = VerifyTimeout::new(DEADLINE);
     scene.faults.heal(1).await.unwrap();
     assert!(scene.answers("n2").await);
 }

@@ -1,0 +1,198 @@
+//! Stretches the schedule when faults are late.
+//!
+//! The schedule has a clock of its own, which cannot pass the planned start or end of a fault
+//! before the lab has verified it. Everything later is postponed by as much, so the gaps between
+//! faults stay as planned. A fault's duration runs in real time: a restart may need a partition to
+//! end, and would otherwise hold up the very clock that ends it.
+
+use std::time::Duration;
+
+use super::{Injection, Injections, Obstacle, State};
+use crate::fault::Unresolved;
+use crate::recording::stretch::Stretch;
+use crate::recording::summary::Trouble;
+use crate::units::nanos::Nanos;
+use crate::units::span;
+
+/// The clock of a schedule that stretches.
+#[derive(Clone, Debug)]
+pub(super) struct Lag {
+    /// How far the schedule is behind real time.
+    behind: Duration,
+    limit: Duration,
+    /// The moment of the schedule that has been reached.
+    position: Nanos,
+    /// Whether the clock stands at a start or an end that is not verified yet.
+    stands: bool,
+    /// Since when the clock has stood with no fault under way.
+    idle_since: Nanos,
+    /// How long an election may take.
+    recovery: Duration,
+    /// Whether a fault has waited for a leader in vain, and none was seen since.
+    is_leaderless: bool,
+}
+
+impl Injection {
+    /// The planned moment of the next step that the lab has to verify.
+    fn next_step(&self) -> Option<Nanos> {
+        match self.state {
+            State::Waiting | State::Asked(_) => Some(self.at),
+            State::Active(_) | State::Healing(_) => Some(self.at + self.planned.duration),
+            State::Unhealed | State::Lasting | State::Over => None,
+        }
+    }
+
+    fn is_under_way(&self) -> bool {
+        self.state != State::Waiting && self.next_step().is_some()
+    }
+}
+
+impl Injections {
+    /// From now on a late fault postpones the rest of the schedule.
+    pub(in crate::conductor) fn stretch(&mut self, limits: &Stretch) {
+        self.verify_timeout = limits.verify_timeout;
+        self.start_wait = limits.start_wait;
+        self.lag = Some(Lag {
+            behind: Duration::ZERO,
+            limit: limits.limit,
+            position: Nanos::ZERO,
+            stands: false,
+            idle_since: Nanos::ZERO,
+            recovery: limits.recovery,
+            is_leaderless: false,
+        });
+    }
+
+    /// Moves the schedule's clock towards `now`, and returns by how much more it fell behind. This
+    /// must precede the news of `now`, since the clock stood until then.
+    pub(in crate::conductor) fn keep_time(&mut self, now: Nanos) -> Duration {
+        let Some(lag) = &mut self.lag else {
+            return Duration::ZERO;
+        };
+        let unhindered = now - lag.behind;
+        let next_step = self.list.iter().filter_map(Injection::next_step).min();
+        let position = next_step.map_or(unhindered, |step| step.min(unhindered));
+        let position = position.max(lag.position);
+        if position > lag.position || self.list.iter().any(Injection::is_under_way) {
+            lag.idle_since = now;
+        }
+        let lost = unhindered.since(position);
+        lag.behind += lost;
+        lag.position = position;
+        lost
+    }
+
+    /// Notes whether the clock stands after all that was done in this step.
+    pub(super) fn note_standstill(&mut self) {
+        if let Some(lag) = &mut self.lag {
+            let mut steps = self.list.iter().filter_map(Injection::next_step);
+            lag.stands = steps.any(|step| step <= lag.position);
+        }
+    }
+
+    /// How far the schedule is behind.
+    pub(in crate::conductor) fn behind(&self) -> Duration {
+        self.lag.as_ref().map_or(Duration::ZERO, |lag| lag.behind)
+    }
+
+    /// Whether the schedule waits for the lab, so that no planned moment comes nearer.
+    pub(in crate::conductor) fn stands(&self) -> bool {
+        self.lag.as_ref().is_some_and(|lag| lag.stands)
+    }
+
+    /// Whether the time of faults must go on, since a fault has not had its full time yet.
+    pub(in crate::conductor) fn need_more_time(&self) -> bool {
+        self.lag.is_some() && self.list.iter().any(|it| it.next_step().is_some())
+    }
+
+    /// Skips every fault that has not begun if the schedule is beyond its limit. Returns whether
+    /// there was one.
+    pub(in crate::conductor) fn run_out_of_time(&mut self) -> bool {
+        let Some(lag) = self.lag.as_ref().filter(|lag| lag.behind > lag.limit) else {
+            return false;
+        };
+        let limit = span::format(lag.limit);
+        let reason = format!("the schedule fell behind by more than its limit of {limit}");
+        self.skip_waiting(Trouble::OutOfTime, &reason) > 0
+    }
+
+    /// A leader was seen, so the next election is worth waiting for.
+    pub(in crate::conductor) fn leader_seen(&mut self) {
+        if let Some(lag) = &mut self.lag {
+            lag.is_leaderless = false;
+        }
+    }
+
+    /// Whether the moment of a waiting injection has come.
+    pub(super) fn is_due(&self, injection: &Injection, now: Nanos) -> bool {
+        let Some(lag) = &self.lag else {
+            return injection.at <= now;
+        };
+        // A fault that is planned for the very moment at which another ends follows it.
+        let ends_first = |other: &Injection| {
+            matches!(other.state, State::Active(_) | State::Healing(_))
+                && other.next_step() <= Some(injection.at)
+        };
+        injection.at <= lag.position && !self.list.iter().any(ends_first)
+    }
+
+    /// When a waiting injection has to be looked at again, unless news comes first.
+    pub(super) fn wake_for(&self, injection: &Injection, now: Nanos) -> Option<Nanos> {
+        match &self.lag {
+            None if injection.at > now => Some(injection.at),
+            None => Some(injection.at + self.start_wait),
+            Some(lag) if !lag.stands => Some(injection.at + lag.behind),
+            Some(lag) if injection.at > lag.position => None,
+            Some(lag) => [self.start_wait, lag.recovery]
+                .map(|wait| lag.idle_since + wait)
+                .into_iter()
+                .filter(|until| *until > now)
+                .min(),
+        }
+    }
+
+    /// Skips an injection that cannot begin, if it has waited long enough.
+    pub(super) fn wait_or_skip(&mut self, index: usize, obstacle: &Obstacle, now: Nanos) {
+        let Some(lag) = &self.lag else {
+            if obstacle.is_final() || now >= self.list[index].at + self.start_wait {
+                self.give_up(index, Trouble::Skipped, &obstacle.to_string());
+            }
+            return;
+        };
+        let lacks_leader = *obstacle == Obstacle::Unresolved(Unresolved::NoLeader);
+        let wait = match lacks_leader && !lag.is_leaderless {
+            true => self.start_wait.max(lag.recovery),
+            false => self.start_wait,
+        };
+        // The end of another fault may remove the obstacle, so the wait begins only then.
+        let may_clear =
+            now < lag.idle_since + wait || self.list.iter().any(Injection::is_under_way);
+        if may_clear && !obstacle.is_final() {
+            return;
+        }
+        let (trouble, reason) = self.why_skipped(obstacle, wait);
+        self.give_up(index, trouble, &reason);
+        if let Some(lag) = &mut self.lag {
+            lag.is_leaderless |= lacks_leader;
+        }
+    }
+
+    fn why_skipped(&self, obstacle: &Obstacle, waited: Duration) -> (Trouble, String) {
+        let unhealed = self.list.iter().find(|it| it.state == State::Unhealed);
+        match (unhealed, obstacle) {
+            (Some(Injection { planned, .. }), _) if !obstacle.is_final() => {
+                let (id, name) = (planned.id, planned.name());
+                let limit = span::format(self.verify_timeout);
+                let reason = format!("injection {id} ({name}) was not healed within {limit}");
+                (Trouble::OutOfTime, reason)
+            }
+            (_, Obstacle::Unresolved(Unresolved::NoLeader)) => {
+                let waited = span::format(waited);
+                let reason =
+                    format!("no leader was known for {waited} (`start_wait` waits longer)");
+                (Trouble::Skipped, reason)
+            }
+            _ => (Trouble::Skipped, obstacle.to_string()),
+        }
+    }
+}

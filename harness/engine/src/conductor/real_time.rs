@@ -1,0 +1,117 @@
+//! What differs on real processes, where the machine may be slow and a client may fail over.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use testimony_history::{Call, Value};
+
+use super::Conductor;
+use super::signal::Phase;
+use crate::cluster::node::NodeName;
+use crate::plan::CALL_GRACE;
+use crate::recording::stretch::{Stretch, least_limit};
+use crate::units::nanos::Nanos;
+
+/// The final reads end after this many times their limit, even if they still make progress: a
+/// queue that delivers its elements again and again is never empty.
+const FINAL_READ_LIMITS: u32 = 10;
+
+/// The state that a simulation has no need for.
+#[derive(Clone, Debug)]
+pub(super) struct RealTime {
+    limits: Stretch,
+    /// The keys on which a call has completed; `None` once a call without a key has.
+    answered: Option<BTreeSet<Value>>,
+    /// When the final reads end at the latest.
+    reads_end: Nanos,
+}
+
+impl Conductor {
+    /// The same run on real processes, whose cluster first served after `first_start`. A slow
+    /// machine makes it longer and never weaker: its limits are those of [`Stretch::new`], and a
+    /// late fault postpones the rest of the schedule.
+    #[must_use]
+    pub fn in_real_time(mut self, first_start: Duration) -> Self {
+        let limits = Stretch::new(&self.plan, first_start);
+        self.plan.verify_timeout = limits.verify_timeout;
+        self.plan.recovery = limits.recovery;
+        self.plan.final_reads = limits.final_reads;
+        self.injections.stretch(&limits);
+        self.real_time = Some(RealTime {
+            limits,
+            answered: Some(BTreeSet::new()),
+            reads_end: Nanos::ZERO,
+        });
+        self = self.needing_an_answer();
+        if self.least_warm_up.is_some() {
+            self.plan.warm_up = self.plan.warm_up.max(least_limit(first_start));
+        }
+        self
+    }
+
+    /// The limits of a run [in real time](Self::in_real_time), and how far it has stretched.
+    pub fn stretch(&self) -> Option<Stretch> {
+        let mut stretch = self.real_time.as_ref()?.limits.clone();
+        stretch.stretched_by = self.injections.behind();
+        Some(stretch)
+    }
+
+    /// Postpones the end of the faults by the time that the schedule has lost since the last step.
+    pub(super) fn keep_time(&mut self) {
+        if self.phase == Phase::Faults {
+            self.deadline = self.deadline + self.injections.keep_time(self.now);
+        }
+    }
+
+    /// How long the last heals may take.
+    pub(super) fn healing_time(&self) -> Duration {
+        match self.real_time {
+            Some(_) => self
+                .plan
+                .recovery
+                .max(self.plan.verify_timeout + CALL_GRACE),
+            None => self.plan.recovery,
+        }
+    }
+
+    /// Whether a node may have had a part in a call that asked it first. A client that a dead node
+    /// refuses completes its call at another, so the node must also answer the lab.
+    pub(super) fn is_present(&self, node: &NodeName) -> bool {
+        let status = self
+            .status
+            .as_ref()
+            .and_then(|status| status.nodes.get(node));
+        self.real_time.is_none() || status.is_some_and(|status| status.alive)
+    }
+
+    pub(super) fn note_completed(&mut self, call: &Call) {
+        let Some(real_time) = &mut self.real_time else {
+            return;
+        };
+        match (&mut real_time.answered, &call.key) {
+            (Some(keys), Some(key)) if !keys.contains(key) => drop(keys.insert(key.clone())),
+            (answered, None) => *answered = None,
+            _ => {}
+        }
+    }
+
+    /// Whether a key may hold something that a client was told of, and that could be lost.
+    pub(super) fn must_be_read(&self, key: &Value) -> bool {
+        let answered = self.real_time.as_ref().and_then(|it| it.answered.as_ref());
+        answered.is_none_or(|keys| keys.contains(key))
+    }
+
+    pub(super) fn begin_reading(&mut self) {
+        self.deadline = self.now + self.plan.final_reads;
+        if let Some(real_time) = &mut self.real_time {
+            real_time.reads_end = self.now + self.plan.final_reads * FINAL_READ_LIMITS;
+        }
+    }
+
+    /// A final read has completed, so the limit for the others begins anew.
+    pub(super) fn prolong_reading(&mut self) {
+        if let Some(real_time) = &self.real_time {
+            self.deadline = real_time.reads_end.min(self.now + self.plan.final_reads);
+        }
+    }
+}
