@@ -172,6 +172,6 @@ impl Step {
 /// A workflow command, if there is one.
 fn command(line: &str) {
     if !line.is_empty() {
-        terminal::tell(line.trim_end());
+        terminal::workflow_command(line.trim_end());
     }
 }

@@ -33,18 +33,18 @@ pub(crate) fn call(call: &Call, value_max: usize) -> String {
         .value
         .as_ref()
         .map(|value| self::value(value, value_max));
-    let f = call.f.name();
+    let f = printable(call.f.name());
     match (&call.f, key, value) {
         (Function::Write, Some(key), Some(value)) => format!("{f} {key}={value}"),
         (Function::Cas, key, Some(value)) => {
             let change = swap(call, value_max).unwrap_or(value);
-            [Some(f.to_owned()), key, Some(change)]
+            [Some(f), key, Some(change)]
                 .into_iter()
                 .flatten()
                 .collect::<Vec<_>>()
                 .join(" ")
         }
-        (_, key, value) => [Some(f.to_owned()), key, value]
+        (_, key, value) => [Some(f), key, value]
             .into_iter()
             .flatten()
             .collect::<Vec<_>>()
