@@ -55,6 +55,20 @@ impl Clock {
         self.page.set(page::NOW, self.now().max(to));
     }
 
+    /// Lets the clocks of processor time go on from these readings, for the thread that runs next.
+    pub(crate) fn show_busy(&self, process: u64, thread: u64) {
+        let now = self.now();
+        self.page
+            .set(page::PROCESS_OFFSET, process.wrapping_sub(now));
+        self.page.set(page::THREAD_OFFSET, thread.wrapping_sub(now));
+    }
+
+    /// The processor times of the running process and thread.
+    pub(crate) fn busy(&self) -> [u64; 2] {
+        [page::PROCESS_OFFSET, page::THREAD_OFFSET]
+            .map(|it| self.page.get(it).wrapping_add(self.now()))
+    }
+
     /// Prepares the page for a thread whose process has this time of day.
     pub(crate) fn show(&self, day: &day::Day) {
         self.page.set(page::READS_LEFT, READINGS);

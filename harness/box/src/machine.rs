@@ -93,6 +93,15 @@ impl Machine {
         }
     }
 
+    /// Adds to the processor time of a thread and of its process.
+    pub(crate) fn charge(&mut self, thread: Tracee, nanos: u64) -> Result<()> {
+        let thread = self.thread(thread)?;
+        thread.busy += nanos;
+        let process = thread.process;
+        self.process(process)?.busy += nanos;
+        Ok(())
+    }
+
     /// Random bytes for a thread, from the seed.
     pub(crate) fn random(&mut self, thread: Tracee, length: usize) -> Result<Vec<u8>> {
         let place = self.thread(thread)?.place;

@@ -40,6 +40,7 @@ pub(crate) struct Scheduler {
     before: Moments,
     after: Moments,
     syncs: Moments,
+    choices: Moments,
     /// Half of the delays are shorter than this. It differs between interleavings.
     unit: u64,
 }
@@ -51,6 +52,7 @@ impl Scheduler {
             before: Moments::new(seed, &name("delays")),
             after: Moments::new(seed, &name("holds")),
             syncs: Moments::new(seed, &name("syncs")),
+            choices: Moments::new(seed, &name("choices")),
             unit: (2 * MICROSECOND) << Chance::new(seed, &name("unit")).below(3),
         }
     }
@@ -71,6 +73,12 @@ impl Scheduler {
         self.syncs
             .at(place.key, Nanos(moment))
             .between(SYNC.0, SYNC.1)
+    }
+
+    /// Random numbers for a thread, to decide what Linux leaves to chance.
+    pub(crate) fn choices(&self, place: Place, moment: u64) -> impl FnMut() -> u64 + use<> {
+        let mut chance = self.choices.at(place.key, Nanos(moment));
+        move || chance.below(u64::MAX)
     }
 
     fn delay(&self, moments: Moments, place: Place, moment: u64) -> u64 {

@@ -100,6 +100,9 @@ pub struct Account {
     pub calls: u64,
     /// The calls that the supervisor does not know, and answered with `ENOSYS`.
     pub unknown_calls: BTreeSet<String>,
+    /// The ways in which the box behaved otherwise than Linux may, each as a sentence.
+    #[serde(default)]
+    pub differences: BTreeSet<String>,
     /// The threads that were interrupted by their processor time. Such a run is not repeatable.
     pub preempted: BTreeSet<String>,
     /// The programs, libraries and other files from outside that were opened, by their paths

@@ -24,7 +24,7 @@ impl Day {
         u64::try_from(offset).unwrap_or_default()
     }
 
-    /// What `clock` shows at `now`. Clocks of processor time show the monotonic time.
+    /// What `clock` shows at `now`.
     pub(crate) fn reading(&self, clock: i32, now: u64) -> u64 {
         now + self.offset_of(clock, now)
     }

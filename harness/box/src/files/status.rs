@@ -10,24 +10,22 @@ use crate::clocks::day::Day;
 use crate::clocks::{START, span_words};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::descriptor::FileId;
 use crate::walls::facts::{DISK_BYTES, USER};
 
 const BLOCK: u64 = 4096;
 
-/// A device and an inode, as the kernel numbers them.
-type Key = (u64, u64);
-
 #[derive(Default)]
 pub(crate) struct Inodes {
     /// In the order in which programs have seen them.
-    numbers: BTreeMap<Key, u64>,
-    modified: BTreeMap<Key, u64>,
+    numbers: BTreeMap<FileId, u64>,
+    modified: BTreeMap<FileId, u64>,
     /// When a file was last made, renamed or removed. Every folder of the run tells this time.
     pub(crate) renamed: u64,
 }
 
 impl Inodes {
-    pub(super) fn number(&mut self, key: Key) -> u64 {
+    pub(super) fn number(&mut self, key: FileId) -> u64 {
         let next = self.numbers.len() as u64 + 2;
         *self.numbers.entry(key).or_insert(next)
     }

@@ -14,6 +14,9 @@ const WORDS: usize = 1024;
 pub(crate) const NOW: usize = 512;
 pub(crate) const READS_LEFT: usize = 513;
 pub(crate) const DAY_OFFSET: usize = 514;
+/// What to add to the monotonic clock for the processor time of the running process and thread.
+pub(crate) const PROCESS_OFFSET: usize = 515;
+pub(crate) const THREAD_OFFSET: usize = 516;
 /// From here on: arguments that the supervisor passes to a call in place of the program's.
 pub(crate) const SCRATCH: usize = 520;
 
@@ -29,8 +32,14 @@ std::arch::global_asm!(
     ".balign 32",
     "testimony_vdso:",
     // clock_gettime(edi: clock, rsi: timespec)
+    "test edi, edi",
+    "js 12f",
     "call 2f",
     "jmp 4f",
+    // A negative clock is the processor time of some process or thread.
+    "12: mov eax, {clock_gettime}",
+    "syscall",
+    "ret",
     // gettimeofday(rdi: timeval)
     ".org testimony_vdso + 32",
     "call 2f",
@@ -49,7 +58,12 @@ std::arch::global_asm!(
     "3: mov eax, {reading}",
     "lock xadd [r8], rax",
     "ret",
-    "4: cmp edi, 31",
+    // Clocks 2 and 3 are the caller's own processor times, whose offsets follow the day's.
+    "4: lea ecx, [rdi - 2]",
+    "cmp ecx, 1",
+    "ja 13f",
+    "add rax, [r8 + 24 + 8 * rcx]",
+    "13: cmp edi, 31",
     "ja 5f",
     "mov ecx, {day_clocks}",
     "bt ecx, edi",
@@ -87,6 +101,7 @@ std::arch::global_asm!(
     ".popsection",
     now = const ADDRESS + 8 * NOW as u64,
     sched_yield = const libc::SYS_sched_yield,
+    clock_gettime = const libc::SYS_clock_gettime,
     reading = const READING_NANOS,
     day_clocks = const DAY_CLOCKS,
     bytes = const CODE_BYTES,
@@ -98,7 +113,7 @@ pub(crate) const DAY_CLOCKS: u32 = 1 << libc::CLOCK_REALTIME
     | 1 << libc::CLOCK_REALTIME_ALARM
     | 1 << libc::CLOCK_TAI;
 
-const CODE_BYTES: usize = 288;
+const CODE_BYTES: usize = 320;
 
 unsafe extern "C" {
     /// The assembler has padded the code above to this length.

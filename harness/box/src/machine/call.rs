@@ -11,6 +11,7 @@ use crate::kernel::tracee::{Registers, Tracee};
 use crate::kernel::{int, register};
 
 /// A call. One that has to wait is tried again from its start, and keeps its progress here.
+#[derive(Clone)]
 pub(crate) struct Call {
     pub(crate) thread: Tracee,
     pub(crate) process: Tracee,
@@ -137,7 +138,7 @@ pub(crate) enum Cause {
         bits: u32,
         since: u64,
     },
-    /// The end of a child.
+    /// A child that ends, stops or continues.
     Children,
     /// One of these signals, which the thread takes itself.
     Signals(u64),

@@ -1,15 +1,26 @@
 //! The supervisor's copy of a program's descriptor. Both share one open file, with its flags.
 
+use std::cell::OnceCell;
+use std::fs::File;
+use std::io::{Read, Seek};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::{FileType, OFlags, Stat, fcntl_getfl, fstat};
 use rustix::io::{Result, retry_on_intr};
 
+/// Room for the list of an epoll with some two hundred descriptors.
+const INFO_BYTES: usize = 1 << 14;
+
+/// A device and an inode, as the kernel numbers them.
+pub(crate) type FileId = (u64, u64);
+
 pub(crate) struct Descriptor {
     pub(crate) file: OwnedFd,
     /// As it was when the copy was made.
     pub(crate) stat: Stat,
+    /// Its file in `/proc`, which costs more to open than to read.
+    info: OnceCell<Option<File>>,
 }
 
 impl AsFd for Descriptor {
@@ -21,7 +32,27 @@ impl AsFd for Descriptor {
 impl Descriptor {
     pub(crate) fn of(file: OwnedFd) -> Result<Self> {
         let stat = fstat(&file)?;
-        Ok(Descriptor { file, stat })
+        Ok(Descriptor {
+            file,
+            stat,
+            info: OnceCell::new(),
+        })
+    }
+
+    pub(crate) fn id(&self) -> FileId {
+        (self.stat.st_dev, self.stat.st_ino)
+    }
+
+    /// What `/proc` tells of the open file now.
+    pub(crate) fn info(&self) -> String {
+        let open = || File::open(format!("/proc/self/fdinfo/{}", self.file.as_raw_fd())).ok();
+        let mut text = String::with_capacity(INFO_BYTES);
+        if let Some(mut info) = self.info.get_or_init(open).as_ref() {
+            let _ = info
+                .rewind()
+                .and_then(|()| info.take(u64::MAX).read_to_string(&mut text));
+        }
+        text
     }
 
     pub(crate) fn kind(&self) -> FileType {
@@ -71,8 +102,7 @@ pub(crate) fn look_at(all: &mut [PollFd<'_>]) -> Result<usize> {
 
 /// The process that a pidfd stands for.
 pub(crate) fn process_of(pidfd: &Descriptor) -> Option<i32> {
-    let info =
-        std::fs::read_to_string(format!("/proc/self/fdinfo/{}", pidfd.file.as_raw_fd())).ok()?;
+    let info = pidfd.info();
     let number = info.lines().find_map(|line| line.strip_prefix("Pid:"))?;
     number.trim().parse().ok().filter(|number| *number > 0)
 }

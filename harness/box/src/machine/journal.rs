@@ -13,11 +13,52 @@ use crate::clocks::START;
 use crate::kernel::names;
 use crate::terms::{Account, Ending, paths};
 
+/// A known way in which the box is not Linux. The account names those that the run has met.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Difference {
+    EarlyBrokenPipe,
+    FullSocket,
+    ShutForReading,
+    TcpInfo,
+    TerminalStop,
+    TimeWait,
+}
+
+impl Difference {
+    fn sentence(self) -> &'static str {
+        match self {
+            Difference::EarlyBrokenPipe => {
+                "sendfile or sendmmsg to a closed peer failed with EPIPE; Linux accepts the first \
+                 such call"
+            }
+            Difference::FullSocket => {
+                "a TCP socket was full or nearly so; it holds at most about 400 kB in the box, and \
+                 megabytes on Linux"
+            }
+            Difference::ShutForReading => {
+                "bytes for a peer that had called shutdown(SHUT_RD) were dropped; Linux delivers \
+                 them"
+            }
+            Difference::TcpInfo => {
+                "TCP_INFO gave the true state of a socket, but fixed times and sizes, and no counts"
+            }
+            Difference::TerminalStop => {
+                "SIGTSTP, SIGTTIN or SIGTTOU did not stop a process; only SIGSTOP does in the box"
+            }
+            Difference::TimeWait => {
+                "a port with earlier connections was bound without SO_REUSEADDR; Linux may fail \
+                 that with EADDRINUSE until a minute after they end"
+            }
+        }
+    }
+}
+
 pub(crate) struct Journal {
     digest: Xxh64,
     calls: u64,
     trace: Option<BufWriter<File>>,
     pub(crate) unknown_calls: BTreeSet<String>,
+    differences: BTreeSet<Difference>,
     pub(crate) preempted: BTreeSet<String>,
     pub(crate) files: BTreeSet<PathBuf>,
 }
@@ -30,6 +71,7 @@ impl Journal {
             calls: 0,
             trace: trace.then(create).transpose()?.map(BufWriter::new),
             unknown_calls: BTreeSet::new(),
+            differences: BTreeSet::new(),
             preempted: BTreeSet::new(),
             files: BTreeSet::new(),
         })
@@ -64,6 +106,10 @@ impl Journal {
         });
     }
 
+    pub(crate) fn differs(&mut self, difference: Difference) {
+        self.differences.insert(difference);
+    }
+
     /// A trace that cannot be written costs the run nothing.
     fn trace(&mut self, line: impl FnOnce() -> String) {
         if let Some(trace) = &mut self.trace {
@@ -72,12 +118,14 @@ impl Journal {
     }
 
     pub(crate) fn close(self, ending: Ending, elapsed: Duration) -> Account {
+        let differences = self.differences.into_iter().map(Difference::sentence);
         Account {
             ending,
             digest: self.digest.digest(),
             elapsed,
             calls: self.calls,
             unknown_calls: self.unknown_calls,
+            differences: differences.map(str::to_owned).collect(),
             preempted: self.preempted,
             // The account travels as JSON.
             files: BTreeSet::from_iter(self.files.into_iter().filter(|it| it.to_str().is_some())),

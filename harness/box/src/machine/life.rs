@@ -7,7 +7,7 @@ use rustix::io::{Errno, Result};
 
 use super::Machine;
 use super::call::{Call, Cause, Wait};
-use super::thread::{Bell, Process, Thread};
+use super::thread::Thread;
 use crate::clocks::NEVER;
 use crate::kernel::int;
 use crate::kernel::tracee::{Stop, Tracee, next_stop};
@@ -45,11 +45,7 @@ impl Machine {
         self.await_stop(child);
         let is_thread = flags & libc::CLONE_THREAD != 0;
         if !is_thread {
-            let mut process = Process::new(child)?;
-            let parent = self.process(call.process)?;
-            process.day = parent.day;
-            process.unchanging.clone_from(&parent.unchanging);
-            process.signal_files.clone_from(&parent.signal_files);
+            let process = self.process(call.process)?.fork(child)?;
             self.processes.insert(child, process);
         }
         let parent = self.thread(call.thread)?;
@@ -77,9 +73,8 @@ impl Machine {
         survivor.exit_futex = 0;
         self.threads.retain(|_, it| it.process != process);
         self.threads.insert(process, survivor);
-        let owner = self.process(process)?;
-        owner.close(&(0..=i32::MAX));
-        owner.timers.retain(|bell, _| *bell == Bell::Alarm);
+        self.process(process)?.exec();
+        self.release_robust_futexes();
         self.wake_all(|_, cause| matches!(cause, Cause::Vfork(child) if *child == process));
         Ok(())
     }
@@ -99,10 +94,28 @@ impl Machine {
             let ended = Vec::from_iter(self.processes.keys().filter(is_empty).copied());
             if dying.is_empty() && ended.is_empty() {
                 self.early.clear();
+                self.release_robust_futexes();
                 return;
             }
             ended.into_iter().for_each(|process| self.mourn(process));
         }
+    }
+
+    /// Wakes the waiters of robust futexes whose owner has died or called exec. The kernel has
+    /// taken the owner's number out of those words, but knows of no waiter; see set_robust_list(2).
+    pub(crate) fn release_robust_futexes(&mut self) {
+        let owner = |word: i32| word.cast_unsigned() & libc::FUTEX_TID_MASK;
+        self.wake_all(|thread, cause| {
+            let (Cause::Futex { .. }, Some(call)) = (cause, &thread.call) else {
+                return false;
+            };
+            let (is_shared, expected) = (call.int(1) & libc::FUTEX_PRIVATE_FLAG == 0, call.int(2));
+            let has_waiters = expected.cast_unsigned() & libc::FUTEX_WAITERS != 0;
+            is_shared
+                && has_waiters
+                && owner(expected) != 0
+                && call.thread.int(call.args[0]).map(owner) == Ok(0)
+        });
     }
 
     fn await_death(&mut self, thread: Tracee) -> i32 {

@@ -38,6 +38,10 @@ impl Signals {
         }
     }
 
+    pub(crate) fn has_default_action(&self, signal: i32) -> bool {
+        (self.caught | self.ignored | self.blocked) & set_of(signal) == 0
+    }
+
     pub(crate) fn pending(&self) -> u64 {
         self.own | self.shared
     }

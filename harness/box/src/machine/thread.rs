@@ -1,11 +1,12 @@
 //! What the supervisor knows of a thread and of a process.
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
 use rustix::io::{Errno, Result};
-use rustix::process::{Pid, PidfdFlags, pidfd_open};
+use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use super::call::{Call, Wait};
 use super::descriptor::Descriptor;
@@ -32,6 +33,8 @@ pub(crate) struct Thread {
     pub(crate) yields: u32,
     /// Whether its last turn was ended by its processor time.
     pub(crate) spins: bool,
+    /// Its processor time before the present turn.
+    pub(crate) busy: u64,
 }
 
 impl Thread {
@@ -47,6 +50,7 @@ impl Thread {
             exit_futex: 0,
             yields: 0,
             spins: false,
+            busy: 0,
         }
     }
 }
@@ -62,7 +66,20 @@ pub(crate) struct Process {
     pub(crate) copies: BTreeMap<i32, Rc<Descriptor>>,
     /// Its signal descriptors, each with its set of signals.
     pub(crate) signal_files: BTreeMap<i32, (u64, Rc<Descriptor>)>,
-    pub(crate) timers: BTreeMap<Bell, Timer>,
+    /// All copies of a timerfd share one timer, also between processes.
+    pub(crate) timers: BTreeMap<Bell, Rc<Cell<Timer>>>,
+    /// The processor time of all its threads before the present turn.
+    pub(crate) busy: u64,
+    /// Its last stop or continuation, until its parent has waited for that.
+    pub(crate) change: Option<Change>,
+    /// Whether it has asked for no `SIGCHLD` when a child stops or continues: `SA_NOCLDSTOP`.
+    pub(crate) ignores_stops: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Change {
+    Stopped,
+    Continued,
 }
 
 impl Process {
@@ -76,7 +93,57 @@ impl Process {
             copies: BTreeMap::new(),
             signal_files: BTreeMap::new(),
             timers: BTreeMap::new(),
+            busy: 0,
+            change: None,
+            ignores_stops: false,
         })
+    }
+
+    /// Its child, with what that inherits.
+    pub(crate) fn fork(&self, child: Tracee) -> Result<Self> {
+        let mut timers = self.timers.clone();
+        timers.retain(|bell, _| matches!(bell, Bell::Descriptor(_)));
+        Ok(Process {
+            day: self.day,
+            unchanging: self.unchanging.clone(),
+            signal_files: self.signal_files.clone(),
+            timers,
+            ignores_stops: self.ignores_stops,
+            ..Process::new(child)?
+        })
+    }
+
+    /// It has become another program, and the kernel has closed some of its descriptors.
+    pub(crate) fn exec(&mut self) {
+        self.unchanging.clear();
+        self.copies.clear();
+        for number in Vec::from_iter(self.emulated()) {
+            if pidfd_getfd(&self.handle, number, PidfdGetfdFlags::empty()).is_err() {
+                self.close(&(number..=number));
+            }
+        }
+        self.timers
+            .retain(|bell, _| !matches!(bell, Bell::Posix(_)));
+        self.ignores_stops = false;
+    }
+
+    /// Its timer and signal descriptors, which are eventfds to the kernel.
+    pub(crate) fn emulated(&self) -> impl Iterator<Item = i32> {
+        let timers = self.timers.keys().filter_map(|bell| match bell {
+            Bell::Descriptor(number) => Some(*number),
+            _ => None,
+        });
+        timers.chain(self.signal_files.keys().copied())
+    }
+
+    /// One of its [emulated](Self::emulated) descriptors has got a copy.
+    pub(crate) fn duplicate(&mut self, original: i32, copy: i32) {
+        if let Some(timer) = self.timers.get(&Bell::Descriptor(original)).cloned() {
+            self.timers.insert(Bell::Descriptor(copy), timer);
+        }
+        if let Some(file) = self.signal_files.get(&original).cloned() {
+            self.signal_files.insert(copy, file);
+        }
     }
 
     /// Forgets descriptors that are being closed.

@@ -1,15 +1,20 @@
-//! The options of TCP sockets. Those that a Unix socket lacks are remembered, and change nothing.
+//! The options of TCP sockets. Those that a Unix socket lacks are remembered here.
 
 use std::collections::BTreeMap;
 
-use libc::{SO_LINGER, SO_RCVBUF, SO_REUSEPORT, SO_SNDBUF, SOL_SOCKET};
+use libc::{IPPROTO_IPV6, IPPROTO_TCP, IPV6_V6ONLY, SOL_SOCKET};
+use libc::{SO_DOMAIN, SO_ERROR, SO_LINGER, SO_PROTOCOL, SO_RCVBUF, SO_SNDBUF};
+use rustix::event::PollFlags;
 use rustix::io::Errno;
 
-use super::{BUFFER_BYTES, Network};
+use super::Network;
+use super::buffer::BUFFER_BYTES;
+use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
+use crate::machine::journal::Difference;
 
-/// Longer than `struct tcp_info`.
+/// Longer than the value of any option.
 const VALUE_BYTES_MAX: usize = 512;
 
 /// By level and name.
@@ -17,12 +22,12 @@ const VALUE_BYTES_MAX: usize = 512;
 pub(super) struct Options(BTreeMap<(i32, i32), Vec<u8>>);
 
 impl Options {
-    pub(super) fn shares_port(&self) -> bool {
-        let value = self.0.get(&(SOL_SOCKET, SO_REUSEPORT));
+    pub(super) fn is_on(&self, level: i32, name: i32) -> bool {
+        let value = self.0.get(&(level, name));
         value.is_some_and(|value| value.iter().any(|byte| *byte != 0))
     }
 
-    /// Whether it lingers for no time at all.
+    /// Whether it lingers for no time at all, so that closing it resets the connection.
     pub(super) fn aborts(&self) -> bool {
         let value = self.0.get(&(SOL_SOCKET, SO_LINGER));
         value.is_some_and(|value| matches!(value[..], [on, _, _, _, 0, 0, 0, 0] if on != 0))
@@ -32,44 +37,61 @@ impl Options {
 /// Whether the Unix socket has the option, and it means the same there.
 fn is_passed_on(call: &Call) -> bool {
     let kept = [
+        SO_DOMAIN,
+        SO_ERROR,
         SO_LINGER,
+        SO_PROTOCOL,
         SO_RCVBUF,
-        SO_REUSEPORT,
+        libc::SO_REUSEADDR,
+        libc::SO_REUSEPORT,
         SO_SNDBUF,
-        libc::SO_DOMAIN,
-        libc::SO_PROTOCOL,
     ];
     call.int(1) == SOL_SOCKET && !kept.contains(&call.int(2))
 }
 
 impl Network {
     pub(crate) fn setsockopt(&mut self, call: &Call, on: &Descriptor) -> Answer {
-        let Some(socket) = self.tcp(on).filter(|_| !is_passed_on(call)) else {
+        let Some(index) = self.tcp(on).filter(|_| !is_passed_on(call)) else {
             return Ok(Reply::Kernel);
         };
+        let (socket, option) = (&mut self.sockets[index], (call.int(1), call.int(2)));
+        if option == (IPPROTO_IPV6, IPV6_V6ONLY) && socket.is_v6 && socket.local.is_some() {
+            return Err(Errno::INVAL);
+        }
         let length = usize::try_from(call.int(4)).map_err(|_| Errno::INVAL)?;
         let value = call
             .thread
             .read(call.args[3], length.min(VALUE_BYTES_MAX))?;
-        socket.options.0.insert((call.int(1), call.int(2)), value);
-        if let (Some((number, end)), aborts) = (socket.end, socket.options.aborts()) {
-            self.connections[number].aborts[end] = aborts;
-        }
+        socket.options.0.insert(option, value);
         Reply::DONE
     }
 
-    pub(crate) fn getsockopt(&mut self, call: &Call, on: &Descriptor) -> Answer {
-        let Some(socket) = self.tcp(on).filter(|_| !is_passed_on(call)) else {
+    pub(crate) fn getsockopt(
+        &mut self,
+        machine: &mut Machine,
+        call: &Call,
+        on: &Descriptor,
+    ) -> Answer {
+        let Some(index) = self.tcp(on).filter(|_| !is_passed_on(call)) else {
             return Ok(Reply::Kernel);
         };
         let room = usize::try_from(call.thread.int(call.args[4])?).map_err(|_| Errno::INVAL)?;
-        let option = (call.int(1), call.int(2));
+        let (socket, option) = (&self.sockets[index], (call.int(1), call.int(2)));
         let int = |value: i32| value.to_ne_bytes().to_vec();
         let mut value = match (socket.options.0.get(&option), option) {
+            (_, (SOL_SOCKET, SO_ERROR)) => {
+                self.look_at(index, on)?;
+                int(self.take_error(index, on).map_or(0, Errno::raw_os_error))
+            }
+            (_, (IPPROTO_TCP, libc::TCP_INFO)) => {
+                machine.journal.differs(Difference::TcpInfo);
+                let events = self.look_at(index, on)?;
+                tcp_info(self.state(index, events))
+            }
             (Some(value), _) => value.clone(),
-            (_, (SOL_SOCKET, libc::SO_DOMAIN)) if socket.is_v6 => int(libc::AF_INET6),
-            (_, (SOL_SOCKET, libc::SO_DOMAIN)) => int(libc::AF_INET),
-            (_, (SOL_SOCKET, libc::SO_PROTOCOL)) => int(libc::IPPROTO_TCP),
+            (_, (SOL_SOCKET, SO_DOMAIN)) if socket.is_v6 => int(libc::AF_INET6),
+            (_, (SOL_SOCKET, SO_DOMAIN)) => int(libc::AF_INET),
+            (_, (SOL_SOCKET, SO_PROTOCOL)) => int(IPPROTO_TCP),
             (_, (SOL_SOCKET, SO_RCVBUF | SO_SNDBUF)) => BUFFER_BYTES.to_le_bytes()[..4].to_vec(),
             _ => vec![0; VALUE_BYTES_MAX],
         };
@@ -79,4 +101,48 @@ impl Network {
             .write(call.args[4], &value.len().to_le_bytes()[..4])
             .and(Reply::DONE)
     }
+
+    /// The state of a socket for which the kernel has these events.
+    fn state(&self, index: usize, events: PollFlags) -> State {
+        let socket = &self.sockets[index];
+        match (socket.shut_write, events.contains(PollFlags::RDHUP)) {
+            _ if socket.is_listening => State::Listen,
+            _ if socket.is_reset || socket.peer.is_none() => State::Close,
+            (false, false) => State::Established,
+            (false, true) => State::CloseWait,
+            (true, false) => State::FinWait2,
+            (true, true) => State::Close,
+        }
+    }
+}
+
+/// With the numbers of include/net/tcp_states.h.
+#[derive(Clone, Copy)]
+enum State {
+    Established = 1,
+    FinWait2 = 5,
+    Close = 7,
+    CloseWait = 8,
+    Listen = 10,
+}
+
+/// The `struct tcp_info` of Linux 5.15 for an idle connection on loopback, with counters of zero.
+fn tcp_info(state: State) -> Vec<u8> {
+    // The offsets of rto, snd_mss, rcv_mss, pmtu, rtt, rttvar, snd_cwnd and advmss.
+    let fields: [(usize, u32); 8] = [
+        (8, 200_000),
+        (16, 32_768),
+        (20, 536),
+        (60, 65_535),
+        (68, 100),
+        (72, 50),
+        (80, 10),
+        (84, 65_483),
+    ];
+    let mut info = vec![0; 232];
+    info[0] = state as u8;
+    for (offset, value) in fields {
+        info[offset..offset + 4].copy_from_slice(&value.to_ne_bytes());
+    }
+    info
 }

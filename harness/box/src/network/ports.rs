@@ -12,7 +12,7 @@ use crate::machine::descriptor::Descriptor;
 /// Servers and clients have ranges of their own, so that no client wraps round into a server's.
 const SERVERS: u16 = 20_000;
 const CLIENTS: u16 = 40_000;
-const RANGE: u16 = 20_000;
+pub(super) const RANGE: u16 = 20_000;
 
 #[derive(Default)]
 pub(super) struct Ports {

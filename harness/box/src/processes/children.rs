@@ -2,12 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use rustix::io::Result;
+use rustix::io::{Errno, Result};
 
+use crate::kernel::int;
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, Reply, Wait};
 use crate::machine::descriptor::process_of;
+use crate::machine::thread::Change;
+use crate::walls::facts::USER;
 
 /// The words of a `struct rusage`.
 pub(crate) const USAGE: [u64; 18] = [0; 18];
@@ -24,7 +27,8 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
         libc::SYS_wait4 => (call.int(2), call.args[3]),
         _ => (call.int(3), call.args[4]),
     };
-    if options & libc::WNOHANG == 0 {
+    let may_wait = options & libc::WNOHANG == 0;
+    if may_wait || options & (libc::WSTOPPED | libc::WCONTINUED) != 0 {
         let wanted = wanted(machine, call)?;
         let mut children = children(machine, call.process);
         children.retain(|child| match wanted {
@@ -32,7 +36,23 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
             Wanted::Process(process) => child.0 == process,
             Wanted::Group(group) => group_of(*child) == Some(group),
         });
-        if !children.is_empty() && children.iter().all(|it| machine.processes.contains_key(it)) {
+        let mut changes = children.iter().filter_map(|child| {
+            let change = machine.processes.get(child)?.change?;
+            (options & option_for(change) != 0).then_some((*child, change))
+        });
+        if let Some((child, change)) = changes.next() {
+            if options & libc::WNOWAIT == 0 {
+                machine.process(child)?.change = None;
+            }
+            call.thread.put(usage, &USAGE)?;
+            return report(call, child, change);
+        }
+        let alive = children
+            .iter()
+            .filter(|it| machine.processes.contains_key(it));
+        let alive = alive.count();
+        let wants_exits = call.number == libc::SYS_wait4 || options & libc::WEXITED != 0;
+        if may_wait && alive > 0 && (alive == children.len() || !wants_exits) {
             return Ok(Reply::Wait(Wait::on(Cause::Children)));
         }
     }
@@ -40,6 +60,63 @@ pub(crate) fn wait(machine: &mut Machine, call: &mut Call) -> Answer {
     // What a child has used was measured in real time.
     call.thread.put(usage, &USAGE)?;
     Ok(Reply::Value(result))
+}
+
+/// `WSTOPPED` and `WUNTRACED` are the same bit.
+fn option_for(change: Change) -> i32 {
+    match change {
+        Change::Stopped => libc::WSTOPPED,
+        Change::Continued => libc::WCONTINUED,
+    }
+}
+
+/// Answers with a stop or a continuation, of which the kernel has not heard.
+fn report(call: &Call, child: Tracee, change: Change) -> Answer {
+    let (status, code, signal) = match change {
+        Change::Stopped => (libc::SIGSTOP << 8 | 0x7f, libc::CLD_STOPPED, libc::SIGSTOP),
+        Change::Continued => (0xffff, libc::CLD_CONTINUED, libc::SIGCONT),
+    };
+    // `siginfo_t`: the signal, an error, the code, padding, the child, its user and its signal.
+    let info = [
+        libc::SIGCHLD,
+        0,
+        code,
+        0,
+        child.0,
+        USER.cast_signed(),
+        signal,
+    ];
+    let (address, fields, result) = match call.number {
+        libc::SYS_wait4 => (call.args[1], &[status][..], child.0),
+        _ => (call.args[2], &info[..], 0),
+    };
+    if address != 0 {
+        let bytes = Vec::from_iter(fields.iter().flat_map(|field| field.to_ne_bytes()));
+        call.thread.write(address, &bytes)?;
+    }
+    Ok(Reply::Value(result.into()))
+}
+
+/// A process has stopped or continued. Its parent can wait for that, and gets `SIGCHLD`.
+pub(super) fn tell_parent(machine: &mut Machine, child: Tracee, change: Change) -> Result<()> {
+    machine.process(child)?.change = Some(change);
+    let parent = child.stat_field(4).and_then(|it| it.parse().ok());
+    let parent = Tracee(parent.ok_or(Errno::SRCH)?);
+    machine.wake_all(|it, cause| it.process == parent && matches!(cause, Cause::Children));
+    if !machine.process(parent)?.ignores_stops {
+        parent.kill(libc::SIGCHLD)?;
+        machine.signalled(parent);
+    }
+    Ok(())
+}
+
+/// `rt_sigaction` for `SIGCHLD`. The kernel tells no other process its flags.
+pub(crate) fn sigaction(machine: &mut Machine, call: &Call) -> Answer {
+    if call.args[1] != 0 {
+        let [_handler, flags] = call.thread.words(call.args[1])?;
+        machine.process(call.process)?.ignores_stops = int(flags) & libc::SA_NOCLDSTOP != 0;
+    }
+    Ok(Reply::Kernel)
 }
 
 fn wanted(machine: &mut Machine, call: &Call) -> Result<Wanted> {

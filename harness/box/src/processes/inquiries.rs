@@ -4,7 +4,7 @@ use rustix::io::{Errno, Result};
 
 use super::children::{USAGE, family};
 use crate::clocks::day::Day;
-use crate::clocks::{MICROSECOND, MILLISECOND, SECOND, START, span_words};
+use crate::clocks::{MICROSECOND, MILLISECOND, SECOND, span_words};
 use crate::kernel::size;
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
@@ -20,22 +20,47 @@ const RANDOM_BYTES_MAX: usize = 1 << 20;
 pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
     let (day, now) = (machine.process(call.process)?.day, machine.clock.read());
     let of_day = day.reading(libc::CLOCK_REALTIME, now);
-    let [first, second, ..] = call.args;
+    let ([first, second, ..], [of_process, of_thread]) = (call.args, machine.clock.busy());
     let put = |address, words: &[u64], result: u64| {
         call.thread.put(address, words)?;
         Ok(Reply::Value(result.cast_signed()))
     };
     match call.number {
-        libc::SYS_clock_gettime => put(second, &span_words(day.reading(call.int(0), now), 1), 0),
+        libc::SYS_clock_gettime => {
+            let reading = match call.int(0) {
+                libc::CLOCK_PROCESS_CPUTIME_ID => of_process,
+                libc::CLOCK_THREAD_CPUTIME_ID => of_thread,
+                clock @ ..0 => processor_time(machine, call, clock).ok_or(Errno::INVAL)?,
+                clock => day.reading(clock, now),
+            };
+            put(second, &span_words(reading, 1), 0)
+        }
         libc::SYS_clock_getres => put(second, &[0, 1], 0),
         libc::SYS_gettimeofday => put(first, &span_words(of_day, MICROSECOND), 0),
-        libc::SYS_times => put(first, &[(now - START) / TICK, 0, 0, 0], now / TICK),
+        libc::SYS_times => put(first, &[of_process / TICK, 0, 0, 0], now / TICK),
         libc::SYS_getrusage => {
+            let busy = match call.int(0) {
+                libc::RUSAGE_SELF => of_process,
+                libc::RUSAGE_THREAD => of_thread,
+                _ => 0,
+            };
             let mut usage = USAGE;
-            usage[..2].copy_from_slice(&span_words(now - START, MICROSECOND));
+            usage[..2].copy_from_slice(&span_words(busy, MICROSECOND));
             put(second, &usage, 0)
         }
         _ => put(first, &[of_day / SECOND], of_day / SECOND),
+    }
+}
+
+/// Reads a clock from `clock_getcpuclockid` or `pthread_getcpuclockid`. It holds the complement of
+/// its owner's number above three bits, of which the highest marks a thread.
+fn processor_time(machine: &Machine, call: &Call, clock: i32) -> Option<u64> {
+    let (owner, [of_process, of_thread]) = (Tracee(!(clock >> 3)), machine.clock.busy());
+    match clock & 4 != 0 {
+        true if owner.0 == 0 || owner == call.thread => Some(of_thread),
+        true => machine.threads.get(&owner).map(|it| it.busy),
+        false if owner.0 == 0 || owner == call.process => Some(of_process),
+        false => machine.processes.get(&owner).map(|it| it.busy),
     }
 }
 

@@ -3,12 +3,14 @@
 use libc::{SIGCONT, SIGKILL, SIGSTOP};
 use rustix::io::Result;
 
-use super::children::group_of;
+use super::children::{group_of, tell_parent};
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::process_of;
+use crate::machine::journal::Difference;
 use crate::machine::signals::{Signals, set_of};
+use crate::machine::thread::Change;
 
 /// `kill` and the other calls that send a signal.
 pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
@@ -30,6 +32,12 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
             SIGKILL => {}
             SIGSTOP => stop(machine, process, true),
             SIGCONT => go_on(machine, process),
+            libc::SIGTSTP | libc::SIGTTIN | libc::SIGTTOU => {
+                if Signals::of(process).has_default_action(signal) {
+                    machine.journal.differs(Difference::TerminalStop);
+                }
+                machine.signalled(process);
+            }
             _ => machine.signalled(process),
         }
     }
@@ -37,16 +45,26 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
 }
 
 fn stop(machine: &mut Machine, process: Tracee, is_stopped: bool) {
+    let mut has_changed = false;
     for thread in machine
         .threads
         .values_mut()
         .filter(|it| it.process == process)
     {
+        has_changed |= thread.is_stopped != is_stopped;
         thread.is_stopped = is_stopped;
         // What fell due during a pause happens after it, in an order of its own.
         if thread.due <= machine.moment {
             thread.due = machine.scheduler.due(thread.place, machine.moment);
         }
+    }
+    if has_changed {
+        let change = match is_stopped {
+            true => Change::Stopped,
+            false => Change::Continued,
+        };
+        // The parent of an orphan is the supervisor.
+        let _ = tell_parent(machine, process, change);
     }
 }
 

@@ -11,7 +11,7 @@ use crate::files;
 use crate::kernel::names;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
-use crate::processes::{children, inquiries, kills};
+use crate::processes::{children, duplicates, inquiries, kills};
 use crate::terms::SKEW_CALL;
 use crate::waiting::{futex, locks, polls, signalfd, sleeps, streams, timers};
 
@@ -19,13 +19,13 @@ use crate::waiting::{futex, locks, polls, signalfd, sleeps, streams, timers};
 #[rustfmt::skip]
 pub(super) const FREE: &[i64] = &[
     SYS_mmap, SYS_munmap, SYS_mprotect, SYS_mremap, SYS_madvise, SYS_brk, SYS_mincore,
-    SYS_rt_sigaction, SYS_rt_sigprocmask, SYS_rt_sigreturn, SYS_rt_sigpending, SYS_sigaltstack,
+    SYS_rt_sigprocmask, SYS_rt_sigreturn, SYS_rt_sigpending, SYS_sigaltstack,
     SYS_getpid, SYS_gettid, SYS_getppid, SYS_getpgid, SYS_getpgrp, SYS_getsid, SYS_setpgid,
     SYS_setsid, SYS_getuid, SYS_geteuid, SYS_getgid, SYS_getegid, SYS_getresuid, SYS_getresgid,
     SYS_setuid, SYS_setgid, SYS_setreuid, SYS_setregid, SYS_setresuid, SYS_setresgid,
     SYS_setgroups, SYS_capget, SYS_capset, SYS_arch_prctl, SYS_prctl, SYS_set_robust_list,
     SYS_getrlimit, SYS_setrlimit, SYS_prlimit64, SYS_umask, SYS_getcwd, SYS_chdir, SYS_fchdir,
-    SYS_lseek, SYS_dup, SYS_pipe, SYS_pipe2, SYS_socketpair, SYS_eventfd, SYS_eventfd2,
+    SYS_lseek, SYS_pipe, SYS_pipe2, SYS_socketpair, SYS_eventfd, SYS_eventfd2,
     SYS_epoll_create, SYS_epoll_create1, SYS_epoll_ctl, SYS_memfd_create, SYS_pidfd_open,
     SYS_ioctl, SYS_fadvise64, SYS_readahead, SYS_shmget, SYS_shmat, SYS_shmdt, SYS_shmctl,
     SYS_inotify_init, SYS_inotify_init1, SYS_inotify_add_watch, SYS_inotify_rm_watch,
@@ -53,7 +53,8 @@ const TIMELESS: &[i64] = &[
     SYS_uname, SYS_sysinfo, SYS_sched_getaffinity, SYS_getcpu, SYS_getpriority, SYS_clock_getres,
     SYS_sched_getparam, SYS_sched_get_priority_max, SYS_sched_get_priority_min,
     SYS_set_tid_address, SYS_statfs, SYS_fstatfs, SYS_getsockname, SYS_getpeername,
-    SYS_setsockopt, SYS_getsockopt, SYS_execve, SYS_execveat, SYS_socket,
+    SYS_setsockopt, SYS_getsockopt, SYS_execve, SYS_execveat, SYS_socket, SYS_dup,
+    SYS_rt_sigaction,
 ];
 
 /// These change the names in a folder.
@@ -67,7 +68,7 @@ const RENAMING: &[i64] = &[
 #[rustfmt::skip]
 const PLAIN: &[i64] = &[
     SYS_clone, SYS_fork, SYS_vfork, SYS_execve, SYS_execveat, SYS_exit, SYS_exit_group,
-    SYS_shutdown, SYS_access, SYS_faccessat, SYS_faccessat2, SYS_readlink, SYS_readlinkat,
+    SYS_access, SYS_faccessat, SYS_faccessat2, SYS_readlink, SYS_readlinkat,
     SYS_chmod, SYS_fchmod, SYS_fchmodat, SYS_chown, SYS_fchown, SYS_lchown, SYS_fchownat,
     SYS_truncate, SYS_utime, SYS_utimes, SYS_utimensat, SYS_sched_get_priority_max,
     SYS_sched_get_priority_min,
@@ -97,10 +98,13 @@ impl Supervisor {
 
     pub(super) fn decide(&mut self, call: &mut Call) -> Answer {
         let machine = &mut self.machine;
+        let translate = &mut |file, found| self.network.translate_hang_up(file, found);
         match call.number {
             SYS_futex => futex::futex(machine, call),
-            SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => polls::epoll_wait(machine, call),
-            SYS_poll | SYS_ppoll => polls::poll(machine, call),
+            SYS_epoll_wait | SYS_epoll_pwait | SYS_epoll_pwait2 => {
+                polls::epoll_wait(machine, call, translate)
+            }
+            SYS_poll | SYS_ppoll => polls::poll(machine, call, translate),
             SYS_select | SYS_pselect6 => polls::select(machine, call),
             SYS_nanosleep | SYS_clock_nanosleep => sleeps::sleep(machine, call),
             SYS_sched_yield => sleeps::sched_yield(machine, call),
@@ -110,7 +114,13 @@ impl Supervisor {
             SYS_pause | SYS_rt_sigsuspend => sleeps::suspend(call),
             SYS_rt_sigtimedwait => sleeps::rt_sigtimedwait(machine, call),
             SYS_flock => locks::flock(machine, call),
-            SYS_fcntl => locks::fcntl(machine, call),
+            SYS_fcntl => match call.int(1) {
+                F_SETLKW | F_OFD_SETLKW => locks::wait_for_lock(machine, call),
+                F_DUPFD | F_DUPFD_CLOEXEC => duplicates::duplicate(machine, call),
+                _ => Ok(Reply::Kernel),
+            },
+            SYS_dup | SYS_dup2 | SYS_dup3 => duplicates::duplicate(machine, call),
+            SYS_rt_sigaction => children::sigaction(machine, call),
             SYS_alarm => timers::alarm(machine, call),
             SYS_getitimer | SYS_setitimer => timers::itimer(machine, call),
             SYS_timerfd_create => timers::timerfd_create(machine, call),
@@ -134,7 +144,8 @@ impl Supervisor {
             | SYS_recvmsg | SYS_write | SYS_writev | SYS_pwrite64 | SYS_pwritev | SYS_pwritev2
             | SYS_sendto | SYS_sendmsg | SYS_sendfile | SYS_ftruncate | SYS_fallocate
             | SYS_bind | SYS_listen | SYS_connect | SYS_accept | SYS_accept4 | SYS_getsockname
-            | SYS_getpeername | SYS_setsockopt | SYS_getsockopt | SYS_recvmmsg | SYS_sendmmsg => {
+            | SYS_getpeername | SYS_setsockopt | SYS_getsockopt | SYS_recvmmsg | SYS_sendmmsg
+            | SYS_shutdown => {
                 let descriptor = machine.descriptor(call, call.int(0))?;
                 self.decide_on(call, descriptor)
             }
@@ -150,29 +161,28 @@ impl Supervisor {
                 signalfd::read(machine, call, &on, set)
             }
             SYS_recvmmsg => streams::messages(machine, call, on),
-            SYS_read | SYS_readv | SYS_pread64 | SYS_preadv | SYS_preadv2 | SYS_recvfrom
-            | SYS_recvmsg => {
-                network.check_reset(&on)?;
-                streams::read(machine, call, on)
-            }
-            SYS_bind => network.bind(call, &on),
+            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => network.receive(machine, call, on),
+            SYS_pread64 | SYS_preadv | SYS_preadv2 => streams::read(machine, call, on),
+            SYS_bind => network.bind(machine, call, &on),
             SYS_listen => network.listen(&on),
             SYS_connect => network.connect(machine, call, &on),
             SYS_accept | SYS_accept4 => network.accept(machine, call, on),
+            SYS_shutdown => network.shutdown(call, &on),
             SYS_getsockname | SYS_getpeername => network.name(call, &on),
             SYS_setsockopt => network.setsockopt(call, &on),
-            SYS_getsockopt => network.getsockopt(call, &on),
+            SYS_getsockopt => network.getsockopt(machine, call, &on),
             writing => {
                 if !on.may_wait() {
                     self.files.inodes.modify(&on.stat, machine.clock.now());
-                } else if matches!(writing, SYS_sendto | SYS_sendmsg | SYS_sendmmsg) {
-                    network.prepare_send(&on)?;
+                } else if matches!(writing, SYS_sendfile | SYS_sendmmsg) {
+                    network.prepare_send(machine, call, &on)?;
                 }
                 match writing {
                     SYS_ftruncate | SYS_fallocate => Ok(Reply::Kernel),
                     SYS_sendfile => streams::sendfile(machine, call, on),
                     SYS_sendmmsg => streams::messages(machine, call, on),
-                    _ => streams::write(machine, call, on),
+                    SYS_pwrite64 | SYS_pwritev | SYS_pwritev2 => streams::write(machine, call, on),
+                    _ => network.send(machine, call, on),
                 }
             }
         }
@@ -186,7 +196,6 @@ impl Supervisor {
         };
         match call.number {
             SYS_close => close(call.int(0), call.int(0)),
-            SYS_dup2 | SYS_dup3 => close(call.int(1), call.int(1)),
             SYS_close_range if call.args[2] & u64::from(CLOSE_RANGE_CLOEXEC) != 0 => {
                 Ok(Reply::Kernel)
             }

@@ -6,7 +6,7 @@ use rustix::io::{Errno, Result};
 
 use super::Supervisor;
 use super::watchdog::SLICE_NANOS;
-use crate::clocks::{NEVER, span_words};
+use crate::clocks::{MICROSECOND, NEVER, span_words};
 use crate::files;
 use crate::kernel::tracee::{Stop, Tracee};
 use crate::machine::call::{Answer, Call, OnSignal, Reply, Wait};
@@ -16,6 +16,9 @@ use crate::waiting::futex;
 
 /// After so many calls that take no time, the next one does: the thread may be waiting in a loop.
 const TIMELESS_MAX: u32 = 100_000;
+
+/// The processor time of a turn, beside its readings of the clock.
+const TURN_NANOS: u64 = MICROSECOND;
 
 /// What a thread does next.
 enum Next {
@@ -27,8 +30,14 @@ enum Next {
 
 impl Supervisor {
     pub(super) fn turn(&mut self, thread: Tracee) -> io::Result<()> {
+        let began = self.machine.clock.now();
         match self.try_turn(thread) {
-            Ok(()) => Ok(()),
+            Ok(()) => {
+                let spent = self.machine.clock.now() - began + TURN_NANOS;
+                // The thread may have ended.
+                let _ = self.machine.charge(thread, spent);
+                Ok(())
+            }
             // It has been killed.
             Err(Errno::SRCH) => {
                 self.machine.bury();
@@ -46,6 +55,8 @@ impl Supervisor {
         let (process, spins, mut call) =
             (it.process, std::mem::take(&mut it.spins), it.call.take());
         it.wait = None;
+        let (busy, of_process) = (it.busy, self.machine.process(process)?.busy);
+        self.machine.clock.show_busy(of_process, busy);
         self.watchdog.watch(thread, spins);
         if let Some(ordered) = call.take() {
             self.machine
@@ -233,6 +244,7 @@ impl Supervisor {
             std::thread::yield_now();
         }
         futex::tell_of_exit(&mut self.machine, thread, address);
+        self.machine.release_robust_futexes();
         Ok(())
     }
 }

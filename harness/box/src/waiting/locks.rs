@@ -1,21 +1,32 @@
 //! Locks on files. The kernel does not tell when one is released, so a waiting call looks again.
 
-use rustix::fs::{FlockOperation, flock as try_flock};
-use rustix::io::Errno;
+use std::collections::BTreeSet;
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
+use libc::{F_SETLKW, F_UNLCK, F_WRLCK};
+use rustix::fs::{FlockOperation, flock as try_flock, fstat, tell};
+use rustix::io::{Errno, Result};
 
 use crate::clocks::MILLISECOND;
 use crate::kernel::int;
 use crate::kernel::setup::test_lock;
+use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
+use crate::machine::descriptor::Descriptor;
+
+/// A `struct flock`: its type and origin, start, length and owner.
+type Lock = [u64; 4];
+
+/// When to try a call again whose wait has no event that would end it.
+pub(super) fn next_try(machine: &Machine) -> u64 {
+    machine.clock.now() + MILLISECOND
+}
 
 /// Has the call tried again soon.
 pub(crate) fn look_again(machine: &Machine) -> Answer {
-    Wait::until(
-        Cause::Time,
-        machine.clock.now() + MILLISECOND,
-        OnSignal::Kernel,
-    )
+    Wait::until(Cause::Time, next_try(machine), OnSignal::Kernel)
 }
 
 pub(crate) fn flock(machine: &mut Machine, call: &Call) -> Answer {
@@ -31,24 +42,120 @@ pub(crate) fn flock(machine: &mut Machine, call: &Call) -> Answer {
     }
 }
 
-/// `fcntl`, of which only the commands that wait for a lock need care.
-pub(crate) fn fcntl(machine: &mut Machine, call: &Call) -> Answer {
+/// `fcntl` with `F_SETLKW` or `F_OFD_SETLKW`.
+pub(crate) fn wait_for_lock(machine: &mut Machine, call: &Call) -> Answer {
+    match holder(machine, call)? {
+        None => Ok(Reply::Kernel),
+        // Linux looks for deadlocks only among the locks that processes own: fcntl_locking(2).
+        Some(holder) if call.int(1) == F_SETLKW && waits_for(machine, holder, call.process) => {
+            Err(Errno::DEADLK)
+        }
+        Some(_) => look_again(machine),
+    }
+}
+
+/// Whether `waiter` waits for a lock of `process`, directly or through other processes. Each wait
+/// is checked anew, because its lock may have been released since the thread last looked.
+fn waits_for(machine: &mut Machine, waiter: Tracee, process: Tracee) -> bool {
+    let (mut open, mut seen) = (vec![waiter], BTreeSet::new());
+    while let Some(waiter) = open.pop() {
+        if waiter == process {
+            return true;
+        }
+        if seen.insert(waiter) {
+            let calls = machine.threads.values().filter_map(|it| it.call.as_deref());
+            let calls = calls.filter(|it| it.process == waiter && it.has_waited);
+            let calls = calls.filter(|it| it.number == libc::SYS_fcntl && it.int(1) == F_SETLKW);
+            for call in Vec::from_iter(calls.cloned()) {
+                open.extend(holder(machine, &call).ok().flatten());
+            }
+        }
+    }
+    false
+}
+
+/// The owner of a lock that is in the call's way. The lock of an open file has the owner -1.
+fn holder(machine: &mut Machine, call: &Call) -> Result<Option<Tracee>> {
     let question = match call.int(1) {
-        libc::F_SETLKW => libc::F_GETLK,
-        libc::F_OFD_SETLKW => libc::F_OFD_GETLK,
-        _ => return Ok(Reply::Kernel),
+        F_SETLKW => libc::F_GETLK,
+        _ => libc::F_OFD_GETLK,
     };
     let file = machine.descriptor(call, call.int(0))?;
-    let wanted: [u64; 4] = call.thread.words(call.args[2])?;
+    let wanted: Lock = call.thread.words(call.args[2])?;
     let mut found = wanted;
-    let is_held = |lock: &[u64; 4]| int(lock[0]) & 0xffff != libc::F_UNLCK;
-    if !is_held(&wanted) || test_lock(&file.file, question, &mut found).is_err() || !is_held(&found)
+    if kind(&wanted) == F_UNLCK
+        || test_lock(&file.file, question, &mut found).is_err()
+        || kind(&found) == F_UNLCK
     {
-        return Ok(Reply::Kernel);
+        return Ok(None);
     }
-    // To the supervisor, the caller's own locks are in the way too.
-    match question == libc::F_GETLK && int(found[3]) == call.process.0 {
-        true => Ok(Reply::Kernel),
-        false => look_again(machine),
+    let owner = Tracee(int(found[3]));
+    if question == libc::F_OFD_GETLK || owner != call.process {
+        return Ok(Some(owner));
+    }
+    // To the supervisor, the caller's own lock is in the way too. It may hide that of another
+    // process, as when two readers both want to write.
+    let (first, last) = range(&file, &wanted)?;
+    let locks = machine.processes.keys().flat_map(|it| held(*it, &file));
+    let in_the_way = locks.filter(|it| {
+        let excludes = it.is_exclusive || kind(&wanted) == F_WRLCK;
+        it.owner != call.process && excludes && it.first <= last && first <= it.last
+    });
+    Ok(in_the_way.map(|it| it.owner).min())
+}
+
+fn kind(lock: &Lock) -> i32 {
+    int(lock[0]) & 0xffff
+}
+
+/// The first and the last byte of a lock.
+fn range(file: &Descriptor, lock: &Lock) -> Result<(i64, i64)> {
+    let origin = match int(lock[0]) >> 16 {
+        libc::SEEK_CUR => tell(file)?.cast_signed(),
+        libc::SEEK_END => fstat(file)?.st_size,
+        _ => 0,
+    };
+    let start = origin.saturating_add(lock[1].cast_signed());
+    Ok(match lock[2].cast_signed() {
+        0 => (start, i64::MAX),
+        length @ 1.. => (start, start.saturating_add(length - 1)),
+        length => (start.saturating_add(length), start.saturating_sub(1)),
+    })
+}
+
+/// A record lock as `/proc` lists it.
+struct Held {
+    owner: Tracee,
+    is_exclusive: bool,
+    first: i64,
+    last: i64,
+}
+
+/// The record locks on a file that were taken through the descriptors of a process.
+fn held(process: Tracee, file: &Descriptor) -> Vec<Held> {
+    let descriptors = fs::read_dir(format!("/proc/{}/fd", process.0));
+    let mut locks = Vec::new();
+    for entry in descriptors.into_iter().flatten().flatten() {
+        if fs::metadata(entry.path()).is_ok_and(|it| (it.dev(), it.ino()) == file.id()) {
+            let info = process.proc(&format!("fdinfo/{}", entry.file_name().display()));
+            locks.extend(info.lines().filter_map(Held::parse));
+        }
+    }
+    locks
+}
+
+impl Held {
+    /// The format is that of proc_locks(5).
+    fn parse(line: &str) -> Option<Held> {
+        let fields = Vec::from_iter(line.strip_prefix("lock:")?.split_whitespace());
+        let [_, "POSIX" | "OFDLCK", _, kind, owner, _, first, last] = fields[..] else {
+            return None;
+        };
+        Some(Held {
+            owner: Tracee(owner.parse().ok()?),
+            is_exclusive: kind == "WRITE",
+            first: first.parse().ok()?,
+            last: last.parse().unwrap_or(i64::MAX),
+        })
     }
 }

@@ -1,5 +1,6 @@
 //! `epoll_wait`, `poll` and `select`, answered from copies of the descriptors.
 
+use std::collections::BTreeSet;
 use std::mem::MaybeUninit;
 use std::rc::Rc;
 
@@ -7,21 +8,32 @@ use libc::{SYS_epoll_pwait2, SYS_epoll_wait, SYS_poll, SYS_select};
 use rustix::event::{PollFd, PollFlags, Timespec, epoll};
 use rustix::io::{Errno, Result};
 
+use super::interests;
+use super::locks::next_try;
 use crate::clocks::{MICROSECOND, MILLISECOND, NEVER, read_span, span_words};
 use crate::kernel::size;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, OnSignal, Reply, Wait};
-use crate::machine::descriptor::{Descriptor, look_at};
+use crate::machine::descriptor::{Descriptor, FileId, look_at};
 
 /// More than a process in the box can have open.
 const DESCRIPTORS_MAX: usize = 4096;
 
 /// A call may return fewer events than it has room for.
 const EVENTS_MAX: usize = 256;
+/// The size of a `struct epoll_event`.
+const EVENT_BYTES: usize = 12;
 
 type Watched = Vec<(Rc<Descriptor>, PollFlags)>;
 
-pub(crate) fn epoll_wait(machine: &mut Machine, call: &mut Call) -> Answer {
+/// Gives the events that a program is to see of a file for which the kernel reports a hang-up.
+pub(crate) type Translate<'a> = &'a mut dyn FnMut(FileId, PollFlags) -> PollFlags;
+
+pub(crate) fn epoll_wait(
+    machine: &mut Machine,
+    call: &mut Call,
+    translate: Translate<'_>,
+) -> Answer {
     let room = usize::try_from(call.int(2)).ok().filter(|room| *room > 0);
     let room = room.ok_or(Errno::INVAL)?.min(EVENTS_MAX);
     let until = match call.number {
@@ -30,26 +42,59 @@ pub(crate) fn epoll_wait(machine: &mut Machine, call: &mut Call) -> Answer {
     };
     let file = machine.descriptor(call, call.int(0))?;
     let mut buffer = [MaybeUninit::uninit(); EVENTS_MAX];
-    let (events, _) = epoll::wait(&file, &mut buffer[..room], Some(&Timespec::default()))?;
-    if events.is_empty() && machine.clock.now() < until {
-        let mask = if call.number == SYS_epoll_wait {
-            0
-        } else {
-            call.args[4]
-        };
-        return wait(vec![(file, PollFlags::IN)], until, mask);
+    let (mut bytes, mut hidden, mut info) = (Vec::new(), BTreeSet::new(), None);
+    loop {
+        let (events, _) = epoll::wait(&file, &mut buffer[..room], Some(&Timespec::default()))?;
+        let hidden_before = hidden.len();
+        for epoll::Event { flags, data } in events.iter().copied() {
+            let mut flags = PollFlags::from_bits_retain(u16::try_from(flags.bits()).unwrap_or(0));
+            // A hang-up with an error is a reset, which needs no translation.
+            if flags & (PollFlags::HUP | PollFlags::ERR) == PollFlags::HUP {
+                let info = info.get_or_insert_with(|| file.info());
+                let files = hung_up(machine, call, interests::with_data(info, data.u64()));
+                let shown = files.into_iter().map(|file| translate(file, flags));
+                flags = shown.reduce(PollFlags::union).unwrap_or(flags);
+            }
+            if flags.is_empty() {
+                hidden.insert(data.u64());
+            } else {
+                bytes.extend(u32::from(flags.bits()).to_ne_bytes());
+                bytes.extend(data.u64().to_ne_bytes());
+            }
+        }
+        // Hidden events may have taken all the room. The kernel gives the others next.
+        if !bytes.is_empty() || events.len() < room || hidden.len() == hidden_before {
+            break;
+        }
     }
-    let mut bytes = Vec::with_capacity(12 * events.len());
-    for epoll::Event { flags, data } in events.iter().copied() {
-        bytes.extend(flags.bits().to_ne_bytes());
-        bytes.extend(data.u64().to_ne_bytes());
+    if bytes.is_empty() && machine.clock.now() < until {
+        let mask = match call.number {
+            SYS_epoll_wait => 0,
+            _ => call.args[4],
+        };
+        return match hidden.is_empty() {
+            true => wait(vec![(file, PollFlags::IN)], until, mask),
+            false => wait(Vec::new(), until.min(next_try(machine)), mask),
+        };
     }
     call.thread.write(call.args[1], &bytes)?;
-    Reply::count(events.len())
+    Reply::count(bytes.len() / EVENT_BYTES)
+}
+
+/// Which of the files that share the word of an event may have caused its hang-up.
+fn hung_up(machine: &mut Machine, call: &Call, mut files: Vec<(i32, FileId)>) -> Vec<FileId> {
+    if files.len() > 1 {
+        files.retain(|(number, _)| {
+            let file = machine.descriptor(call, *number);
+            let events = file.and_then(|file| file.events(PollFlags::empty()));
+            events.is_ok_and(|events| events.contains(PollFlags::HUP))
+        });
+    }
+    files.into_iter().map(|(_, file)| file).collect()
 }
 
 /// `poll` and `ppoll`.
-pub(crate) fn poll(machine: &mut Machine, call: &mut Call) -> Answer {
+pub(crate) fn poll(machine: &mut Machine, call: &mut Call, translate: Translate<'_>) -> Answer {
     let count = Some(size(call.args[1])).filter(|count| *count <= DESCRIPTORS_MAX);
     let mut bytes = call
         .thread
@@ -76,12 +121,21 @@ pub(crate) fn poll(machine: &mut Machine, call: &mut Call) -> Answer {
             Err(_) => *found = PollFlags::NVAL.bits().to_ne_bytes(),
         }
     }
-    for (place, found) in places.into_iter().zip(events(&watched)?) {
-        entries[place][6..].copy_from_slice(&found.bits().to_ne_bytes());
+    let found = events(&watched)?;
+    for ((place, found), (file, _)) in places.into_iter().zip(&found).zip(&watched) {
+        let shown = match found.contains(PollFlags::HUP) {
+            true => translate(file.id(), *found),
+            false => *found,
+        };
+        entries[place][6..].copy_from_slice(&shown.bits().to_ne_bytes());
     }
     let ready = entries.iter().filter(|entry| entry[6..] != [0, 0]).count();
     if ready == 0 && machine.clock.now() < until {
-        return wait(watched, until, mask);
+        // A hidden hang-up would end the wait again and again.
+        return match found.iter().all(PollFlags::is_empty) {
+            true => wait(watched, until, mask),
+            false => wait(Vec::new(), until.min(next_try(machine)), mask),
+        };
     }
     call.thread.write(call.args[0], &bytes)?;
     Reply::count(ready)

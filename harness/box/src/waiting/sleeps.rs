@@ -42,6 +42,10 @@ pub(crate) fn sched_yield(machine: &mut Machine, call: &mut Call) -> Answer {
     thread.yields = thread.yields.saturating_add(u32::from(!call.has_waited));
     let span = MICROSECOND << (thread.yields / 2).min(9);
     let until = call.deadline(|_| Ok(now + span))?;
+    // On Linux it would have spun for that time.
+    if !call.has_waited {
+        machine.charge(call.thread, span)?;
+    }
     pass_time(machine, until, OnSignal::Return(0))
 }
 

@@ -65,11 +65,7 @@ fn read_all(machine: &mut Machine, call: &mut Call, from: &Descriptor) -> Answer
 
 /// The `write` and `send` families.
 pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Rc<Descriptor>) -> Answer {
-    let buffers = buffers(call)?;
-    let bytes = gather(call, &buffers, call.progress)?;
-    if !call.has_waited {
-        machine.journal.written(&bytes);
-    }
+    let (bytes, total) = outgoing(machine, call)?;
     if !may_block(call, &to)? {
         return Ok(Reply::Kernel);
     }
@@ -89,10 +85,20 @@ pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Rc<Descriptor>) 
         Err(Errno::PIPE) => return Ok(Reply::Kernel),
         Err(error) => return Err(error),
     }
-    match call.progress < buffers.iter().map(|buffer| buffer.1).sum() {
+    match call.progress < total {
         true => wait_for(machine, call, to, PollFlags::OUT),
         false => Reply::count(call.progress),
     }
+}
+
+/// The next bytes that a write has to pass on, and the length of the whole write.
+pub(crate) fn outgoing(machine: &mut Machine, call: &Call) -> Result<(Vec<u8>, usize)> {
+    let buffers = buffers(call)?;
+    let bytes = gather(call, &buffers, call.progress)?;
+    if !call.has_waited {
+        machine.journal.written(&bytes);
+    }
+    Ok((bytes, buffers.iter().map(|buffer| buffer.1).sum()))
 }
 
 /// `recvmmsg` and `sendmmsg` pass as many messages as they can without waiting, and at least one.
@@ -167,7 +173,7 @@ fn is_stream(it: &Descriptor) -> bool {
     it.kind() == FileType::Fifo || socket_type(&it.file) == Ok(SocketType::STREAM)
 }
 
-fn flags(call: &Call) -> i32 {
+pub(crate) fn flags(call: &Call) -> i32 {
     match call.number {
         SYS_recvfrom | SYS_sendto | libc::SYS_recvmmsg | libc::SYS_sendmmsg => call.int(3),
         SYS_recvmsg | SYS_sendmsg => call.int(2),

@@ -1,6 +1,9 @@
 //! Alarms, POSIX timers and timer descriptors in virtual time. A timerfd is an eventfd that the
 //! supervisor raises.
 
+use std::cell::Cell;
+use std::rc::Rc;
+
 use libc::CLOCK_MONOTONIC;
 use rustix::io::{Errno, Result};
 use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
@@ -20,13 +23,17 @@ const IDLE: Timer = Timer {
     notice: None,
 };
 
+fn shared(timer: Timer) -> Rc<Cell<Timer>> {
+    Rc::new(Cell::new(timer))
+}
+
 /// The timer that expires first.
 pub(crate) fn next(machine: &Machine) -> Option<(u64, Tracee, Bell)> {
     let all = machine.processes.iter().flat_map(|(number, process)| {
         process
             .timers
             .iter()
-            .map(|(bell, it)| (it.due, *number, *bell))
+            .map(|(bell, it)| (it.get().due, *number, *bell))
     });
     all.min()
 }
@@ -34,11 +41,13 @@ pub(crate) fn next(machine: &Machine) -> Option<(u64, Tracee, Bell)> {
 /// The timer expires.
 pub(crate) fn ring(machine: &mut Machine, process: Tracee, bell: Bell) -> Result<()> {
     let owner = machine.process(process)?;
-    let timer = owner.timers.get_mut(&bell).ok_or(Errno::INVAL)?;
+    let cell = owner.timers.get(&bell).ok_or(Errno::INVAL)?;
+    let mut timer = cell.get();
     timer.due = match timer.every {
         0 => NEVER,
         every => timer.due.saturating_add(every.max(MICROSECOND)),
     };
+    cell.set(timer);
     match (bell, timer.notice) {
         (Bell::Descriptor(number), _) => {
             let file = pidfd_getfd(&owner.handle, number, PidfdGetfdFlags::empty())?;
@@ -86,11 +95,11 @@ pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
     call.thread.write(call.args[2], &number.to_ne_bytes())?;
     timers.insert(
         Bell::Posix(number),
-        Timer {
+        shared(Timer {
             clock: call.int(0),
             notice,
             ..IDLE
-        },
+        }),
     );
     Reply::DONE
 }
@@ -122,9 +131,9 @@ pub(crate) fn alarm(machine: &mut Machine, call: &Call) -> Answer {
     let now = machine.clock.now();
     let due = due(now, u64::from(call.int(0).cast_unsigned()) * SECOND);
     let timers = &mut machine.process(call.process)?.timers;
-    let old = timers.insert(Bell::Alarm, Timer { due, ..IDLE });
+    let old = timers.insert(Bell::Alarm, shared(Timer { due, ..IDLE }));
     Ok(Reply::Value(
-        left(old.unwrap_or(IDLE), now)
+        left(old.map_or(IDLE, |it| it.get()), now)
             .div_ceil(SECOND)
             .cast_signed(),
     ))
@@ -140,7 +149,7 @@ pub(crate) fn itimer(machine: &mut Machine, call: &Call) -> Answer {
         _ => (call.args[1], call.args[2]),
     };
     let timers = &mut machine.process(call.process)?.timers;
-    timers.entry(Bell::Alarm).or_insert(IDLE);
+    timers.entry(Bell::Alarm).or_insert_with(|| shared(IDLE));
     set(machine, call, Bell::Alarm, [new, old], false)
 }
 
@@ -149,7 +158,7 @@ pub(crate) fn timerfd_create(machine: &mut Machine, call: &mut Call) -> Answer {
     let number = machine.execute_as(call, libc::SYS_eventfd2, &[0, call.args[1]])?;
     let (bell, clock) = (Bell::Descriptor(int(register(number))), call.int(0));
     let timers = &mut machine.process(call.process)?.timers;
-    timers.insert(bell, Timer { clock, ..IDLE });
+    timers.insert(bell, shared(Timer { clock, ..IDLE }));
     Ok(Reply::Value(number))
 }
 
@@ -158,7 +167,7 @@ pub(crate) fn timerfd(machine: &mut Machine, call: &Call) -> Answer {
     let bell = Bell::Descriptor(call.int(0));
     if !machine.process(call.process)?.timers.contains_key(&bell) {
         return Ok(Reply::Unknown(
-            "timerfd_settime on a copy of a timerfd".to_owned(),
+            "timerfd_settime on a descriptor that came over a socket".to_owned(),
         ));
     }
     if call.number == libc::SYS_timerfd_gettime {
@@ -187,8 +196,9 @@ fn set(
     let unit = if bell == Bell::Alarm { MICROSECOND } else { 1 };
     let now = machine.clock.now();
     let process = machine.process(call.process)?;
-    let timer = process.timers.get_mut(&bell).ok_or(Errno::INVAL)?;
-    let told = [timer.every, left(*timer, now)].map(|span| span_words(span, unit));
+    let cell = process.timers.get(&bell).ok_or(Errno::INVAL)?;
+    let mut timer = cell.get();
+    let told = [timer.every, left(timer, now)].map(|span| span_words(span, unit));
     if new != 0 {
         let first = read_span(call.thread, new.wrapping_add(16), unit)?;
         timer.every = read_span(call.thread, new, unit)?;
@@ -196,6 +206,7 @@ fn set(
             true => process.day.instant(timer.clock, first, now).max(now),
             false => due(now, first),
         };
+        cell.set(timer);
     }
     call.thread.put(old, told.as_flattened())?;
     Reply::DONE

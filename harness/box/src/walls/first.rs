@@ -119,6 +119,14 @@ fn filter(free: &[i64]) -> Vec<sock_filter> {
             end(libc::SECCOMP_RET_ALLOW),
         ]);
     }
-    filter.push(end(libc::SECCOMP_RET_TRACE));
+    // Of all the calls that set a signal's action, only those for `SIGCHLD` stop.
+    let sigaction = u32::try_from(libc::SYS_rt_sigaction).unwrap_or(u32::MAX);
+    filter.extend([
+        instruction(0x15, sigaction, 0, 3),
+        load(16),
+        instruction(0x15, libc::SIGCHLD.cast_unsigned(), 1, 0),
+        end(libc::SECCOMP_RET_ALLOW),
+        end(libc::SECCOMP_RET_TRACE),
+    ]);
     filter
 }

@@ -1,14 +1,13 @@
 //! The box by itself, with small programs in it.
 
-use std::path::PathBuf;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use testimony_box::{Account, Ending, Order, Project, paths};
 
 use super::{PYTHON, workplace};
 use crate::program::{Answer, command, file, text_of};
-
-const CALLS: &str = include_str!("calls.py");
 
 /// Runs a Python program in the box: the account, and what it printed.
 fn boxed(program: &str, change: impl FnOnce(&mut Order)) -> Option<(Account, String)> {
@@ -32,42 +31,77 @@ fn boxed(program: &str, change: impl FnOnce(&mut Order)) -> Option<(Account, Str
     Some((account, text_of(folder.path(), paths::OUTPUT)))
 }
 
-#[test]
-fn calls_behave_as_on_linux_and_alike_in_every_run() {
-    let Some((account, said)) = boxed(CALLS, |_| ()) else {
-        return;
-    };
-    assert_eq!(account.ending, Ending::Exited(0), "{said}");
-    assert!(
-        account.unknown_calls.is_empty() && account.preempted.is_empty(),
-        "{account:?}"
-    );
-    assert!(
-        account
-            .files
-            .contains(&PathBuf::from("/box/work/program.py"))
-    );
-    for _ in 0..3 {
-        assert_eq!(
-            boxed(CALLS, |_| ()).unwrap(),
-            (account.clone(), said.clone())
-        );
-    }
+/// Checks that a program passes on Linux itself and in the box, that a second run in the box is
+/// the same, and that other interleavings are not. Returns what it printed in each interleaving.
+#[expect(clippy::disallowed_methods, reason = "Linux itself is the reference")]
+fn passes_on_linux_and_in_the_box(program: &str) -> Option<Vec<String>> {
+    let first = boxed(program, |_| ())?;
+    let on_linux = std::process::Command::new(PYTHON)
+        .args(["-c", program])
+        .output();
+    Answer::of(on_linux.expect("Python starts")).exits_with(0);
+    assert_eq!(boxed(program, |_| ())?, first);
+    let mut runs = vec![first];
     for interleaving in 1..4 {
-        let (other, said) = boxed(CALLS, |order| order.interleaving = interleaving).unwrap();
-        assert_eq!(other.ending, Ending::Exited(0), "{said}");
-        assert_ne!(other.digest, account.digest);
+        runs.push(boxed(program, |order| order.interleaving = interleaving)?);
     }
+    for (account, said) in &runs {
+        assert_eq!(account.ending, Ending::Exited(0), "{said}");
+        assert!(
+            account.unknown_calls.is_empty() && account.preempted.is_empty(),
+            "{account:?}"
+        );
+        assert!(account.files.contains(Path::new("/box/work/program.py")));
+    }
+    assert!(runs[1..].iter().all(|run| run.0.digest != runs[0].0.digest));
+    Some(runs.into_iter().map(|(_, said)| said).collect())
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "Linux itself is the reference")]
-fn linux_behaves_as_the_box_is_expected_to() {
-    let Some(_folder) = workplace() else { return };
-    let output = std::process::Command::new(PYTHON)
-        .args(["-c", CALLS])
-        .output();
-    Answer::of(output.unwrap()).exits_with(0);
+fn calls_behave_as_on_linux_and_alike_in_every_run() {
+    passes_on_linux_and_in_the_box(include_str!("calls.py"));
+}
+
+#[test]
+fn processes_share_locks_and_timers_and_hear_of_each_other_as_on_linux() {
+    passes_on_linux_and_in_the_box(include_str!("processes.py"));
+}
+
+#[test]
+fn tcp_behaves_as_on_linux_and_the_interleaving_chooses_among_listeners() {
+    let Some(said) = passes_on_linux_and_in_the_box(include_str!("tcp.py")) else {
+        return;
+    };
+    let choices = BTreeSet::from_iter(said.iter().map(|said| said.lines().next()));
+    assert_eq!(choices.len(), said.len(), "{choices:?}");
+}
+
+#[test]
+fn a_run_names_exactly_the_differences_from_linux_that_it_met() {
+    let prelude = "import os, signal\nfrom socket import *\n\
+        server = create_server(('127.0.0.1', 0))\n\
+        it, peer = create_connection(address := server.getsockname()), server.accept()[0]\n";
+    for (program, words) in [
+        ("it.send(b'x'); peer.close()", None),
+        ("it.send(bytes(1 << 20), MSG_DONTWAIT)", Some("was full")),
+        ("peer.shutdown(SHUT_RD); it.send(b'x')", Some("SHUT_RD")),
+        ("it.getsockopt(IPPROTO_TCP, TCP_INFO, 8)", Some("TCP_INFO")),
+        ("os.kill(os.getpid(), signal.SIGTSTP)", Some("SIGTSTP")),
+        ("server.close(); socket().bind(address)", Some("EADDRINUSE")),
+        (
+            "peer.close(); it.sendfile(open('program.py', 'rb'))",
+            Some("sendfile"),
+        ),
+    ] {
+        let Some((account, said)) = boxed(&format!("{prelude}{program}"), |_| ()) else {
+            return;
+        };
+        match (&Vec::from_iter(account.differences)[..], words) {
+            ([], None) => assert_eq!(account.ending, Ending::Exited(0), "{said}"),
+            ([one], Some(words)) => assert!(one.contains(words), "{program}: {one}"),
+            (all, _) => panic!("{program}: {all:?} {said}"),
+        }
+    }
 }
 
 #[test]

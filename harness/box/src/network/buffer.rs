@@ -1,0 +1,72 @@
+//! How much a connection holds unread.
+//!
+//! A Unix socket charges each send some 700 bytes beside its payload, whereas TCP joins small
+//! sends. A client that pipelines a thousand short requests would block. So the supervisor takes
+//! the sends that pile up out of the receiver's queue, and sends them again as one.
+
+use rustix::event::PollFlags;
+use rustix::io::{Errno, Result, ioctl_fionread};
+use rustix::net::{self, RecvFlags, SendFlags, sockopt};
+
+use crate::kernel::size;
+use crate::machine::descriptor::Descriptor;
+
+/// Half of what a sender may have unread. Linux's usual limit, so that no machine's setting shows.
+pub(super) const BUFFER_BYTES: usize = 212_992;
+/// A Unix socket stops polling as writable at a quarter of its limit. From this many unread bytes
+/// on, it may get there before the end of the next burst.
+const NEARLY_FULL: usize = BUFFER_BYTES / 3;
+const BURST_SENDS: usize = 32;
+/// More than the kernel charges for a send, beside twice its bytes.
+const SEND_OVERHEAD: usize = 1024;
+
+/// The latest sends of a socket.
+#[derive(Default)]
+pub(super) struct Burst {
+    sends: usize,
+    bytes: usize,
+    /// Whether the socket may hold much more than these sends.
+    pub(super) is_crowded: bool,
+}
+
+impl Burst {
+    /// Counts a send. Returns whether it surely fits.
+    pub(super) fn add(&mut self, bytes: usize) -> bool {
+        (self.sends, self.bytes) = (self.sends + 1, self.bytes.saturating_add(bytes));
+        let room = BUFFER_BYTES.saturating_sub(self.sends * SEND_OVERHEAD) / 2;
+        !self.is_crowded && self.bytes <= room
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.sends >= BURST_SENDS
+    }
+
+    /// Begins the next burst. If this one is unread, joins it with all else that waits at `to`.
+    /// Returns whether the sender is about to be told that it has no room.
+    pub(super) fn renew(&mut self, from: &Descriptor, to: Option<&Descriptor>) -> Result<bool> {
+        let unread = to.map_or(Ok(0), ioctl_fionread).map(size)?;
+        // What is taken out must fit in again, with the overhead of a few large sends.
+        if let Some(to) = to.filter(|_| unread >= self.bytes.max(1))
+            && unread <= sockopt::socket_send_buffer_size(from)? / 8 * 7
+        {
+            let mut bytes = vec![0; unread];
+            let (taken, _) = net::recv(to, &mut bytes[..], RecvFlags::DONTWAIT)?;
+            if send(from, &bytes[..taken])? < taken {
+                return Err(Errno::NOBUFS);
+            }
+        }
+        *self = Burst {
+            is_crowded: !from.events(PollFlags::OUT)?.contains(PollFlags::OUT),
+            ..Burst::default()
+        };
+        Ok(self.is_crowded || unread >= NEARLY_FULL)
+    }
+}
+
+/// Sends as much as there is room for.
+pub(super) fn send(from: &Descriptor, bytes: &[u8]) -> Result<usize> {
+    match net::send(from, bytes, SendFlags::DONTWAIT | SendFlags::NOSIGNAL) {
+        Err(Errno::AGAIN) => Ok(0),
+        sent => sent,
+    }
+}

@@ -1,0 +1,89 @@
+//! How a connection ends.
+//!
+//! A Unix socket hangs up as soon as its peer closes, and has an error if the peer left bytes
+//! unread. TCP hangs up only when both directions are shut or the connection is reset (`tcp_poll`
+//! in net/ipv4/tcp.c). A reset comes from a peer that closes with bytes unread or with a linger
+//! time of zero, or that is sent bytes after its close.
+
+use rustix::event::PollFlags;
+use rustix::io::{Errno, Result};
+use rustix::net::{self, Shutdown, sockopt};
+
+use super::Network;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::descriptor::{Descriptor, FileId};
+
+impl Network {
+    /// The events that a program is to see of a file for which the kernel has reported a hang-up.
+    pub(crate) fn translate_hang_up(&mut self, file: FileId, found: PollFlags) -> PollFlags {
+        let index = self.indexes.get(&file).copied();
+        let Some(index) = index.filter(|index| self.sockets[*index].peer.is_some()) else {
+            return found;
+        };
+        self.notice_reset(index, found);
+        let (socket, mut shown) = (&self.sockets[index], found);
+        shown.set(PollFlags::HUP, socket.is_reset || socket.shut_write);
+        shown.set(PollFlags::ERR, socket.error.is_some());
+        shown
+    }
+
+    /// The kernel's events of a socket, after learning from them whether it is reset.
+    pub(super) fn look_at(&mut self, index: usize, on: &Descriptor) -> Result<PollFlags> {
+        let found = on.events(PollFlags::RDHUP)?;
+        self.notice_reset(index, found);
+        Ok(found)
+    }
+
+    fn notice_reset(&mut self, index: usize, found: PollFlags) {
+        let socket = &self.sockets[index];
+        if socket.is_reset || !found.contains(PollFlags::HUP) {
+            return;
+        }
+        let Some(peer) = socket.peer.map(|peer| &self.sockets[peer]) else {
+            return;
+        };
+        // Shutdowns alone can hang a Unix socket up, while its peer is still open.
+        let is_shut =
+            (socket.shut_read || peer.shut_write) && (socket.shut_write || peer.shut_read);
+        if found.contains(PollFlags::ERR) || peer.options.aborts() && !is_shut {
+            // After the peer's FIN the error is another one: `tcp_reset` in net/ipv4/tcp_input.c.
+            let error = match peer.shut_write && !socket.shut_write {
+                true => Errno::PIPE,
+                false => Errno::CONNRESET,
+            };
+            let socket = &mut self.sockets[index];
+            (socket.is_reset, socket.error) = (true, Some(error));
+        }
+    }
+
+    /// The socket has sent bytes to a peer that has closed, which answers with a reset.
+    pub(super) fn provoke_reset(&mut self, index: usize, on: &Descriptor) -> Result<()> {
+        let socket = &mut self.sockets[index];
+        (socket.is_reset, socket.error) = (true, Some(Errno::PIPE));
+        // This changes nothing, but gives an edge-triggered epoll a new event.
+        net::shutdown(on, Shutdown::Both)
+    }
+
+    /// The error of a reset, which only one call returns.
+    pub(super) fn take_error(&mut self, index: usize, on: &Descriptor) -> Option<Errno> {
+        let error = self.sockets[index].error.take()?;
+        let _ = sockopt::socket_error(on);
+        Some(error)
+    }
+
+    pub(crate) fn shutdown(&mut self, call: &Call, on: &Descriptor) -> Answer {
+        let (Some(index), how @ libc::SHUT_RD..=libc::SHUT_RDWR) = (self.tcp(on), call.int(1))
+        else {
+            return Ok(Reply::Kernel);
+        };
+        self.look_at(index, on)?;
+        let socket = &mut self.sockets[index];
+        if socket.is_reset || socket.peer.is_none() && !socket.is_listening {
+            return Err(Errno::NOTCONN);
+        }
+        socket.shut_read |= how != libc::SHUT_WR;
+        socket.shut_write |= how != libc::SHUT_RD;
+        socket.is_listening &= !socket.shut_read;
+        Ok(Reply::Kernel)
+    }
+}

@@ -1,0 +1,147 @@
+//! Which sockets may share a port, and which listener gets a connection; see socket(7) and ipv6(7).
+
+use std::net::SocketAddr;
+
+use libc::{SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET};
+use rustix::io::{Errno, Result};
+use rustix::net::{self, AddressFamily, SocketType};
+
+use super::socket::{Socket, name};
+use super::{Network, address};
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::descriptor::Descriptor;
+use crate::machine::journal::Difference;
+
+/// The longest queue of a listener. TCP would retry where a shorter one is full.
+const BACKLOG: i32 = 4096;
+
+impl Network {
+    pub(crate) fn bind(&mut self, machine: &mut Machine, call: &Call, on: &Descriptor) -> Answer {
+        let Some(index) = self.tcp(on) else {
+            return self.ports.bind_datagram(call, on);
+        };
+        let (local, socket) = (address::read(call)?, &self.sockets[index]);
+        if socket.local.is_some() || socket.is_only_v6() && local.is_ipv4() {
+            return Err(Errno::INVAL);
+        }
+        if !address::is_here(local) {
+            return Err(Errno::ADDRNOTAVAIL);
+        }
+        let is_on = |option| socket.options.is_on(SOL_SOCKET, option);
+        let may_reuse = is_on(SO_REUSEADDR) || is_on(SO_REUSEPORT);
+        self.bind_to(on, index, local)?;
+        if !may_reuse && self.served.contains(&local.port()) {
+            machine.journal.differs(Difference::TimeWait);
+        }
+        Reply::DONE
+    }
+
+    fn bind_to(&mut self, on: &Descriptor, index: usize, mut local: SocketAddr) -> Result<()> {
+        if local.port() == 0 {
+            local.set_port(self.free_port()?);
+        }
+        self.sockets[index].local = Some(local);
+        if self.is_in_use(index, local.port())? {
+            self.sockets[index].local = None;
+            return Err(Errno::ADDRINUSE);
+        }
+        self.bound.entry(local.port()).or_default().push(index);
+        self.sockets[index].take_name(on, index)
+    }
+
+    fn free_port(&mut self) -> Result<u16> {
+        for _ in 0..super::ports::RANGE {
+            let port = self.ports.for_server();
+            self.forget_closed(port)?;
+            if self.bound.get(&port).is_none_or(Vec::is_empty) {
+                return Ok(port);
+            }
+        }
+        Err(Errno::ADDRINUSE)
+    }
+
+    /// Whether another open socket keeps this one from its port.
+    fn is_in_use(&mut self, index: usize, port: u16) -> Result<bool> {
+        self.forget_closed(port)?;
+        let mut others = self.bound.get(&port).into_iter().flatten();
+        let socket = &self.sockets[index];
+        Ok(others.any(|other| *other != index && conflicts(socket, &self.sockets[*other])))
+    }
+
+    /// The name of a socket becomes free when its last descriptor is closed.
+    fn forget_closed(&mut self, port: u16) -> Result<()> {
+        let Some(bound) = self.bound.get_mut(&port) else {
+            return Ok(());
+        };
+        for index in bound.clone() {
+            let probe = net::socket(AddressFamily::UNIX, SocketType::STREAM, None)?;
+            if net::bind(&probe, &name(index)?).is_ok() {
+                bound.retain(|other| *other != index);
+            }
+        }
+        Ok(())
+    }
+
+    pub(crate) fn listen(&mut self, on: &Descriptor) -> Answer {
+        let Some(index) = self.tcp(on) else {
+            return Ok(Reply::Kernel);
+        };
+        let socket = &self.sockets[index];
+        let local = socket.local;
+        match local {
+            _ if socket.is_listening => return Reply::DONE,
+            _ if socket.peer.is_some() => return Err(Errno::INVAL),
+            None => self.bind_to(on, index, address::nowhere(socket.is_v6))?,
+            // `SO_REUSEADDR` lets several sockets bind to one address, but only one of them listen.
+            Some(local) if self.is_in_use(index, local.port())? => return Err(Errno::ADDRINUSE),
+            Some(_) => {}
+        }
+        net::listen(on, BACKLOG)?;
+        self.sockets[index].is_listening = true;
+        Reply::DONE
+    }
+
+    /// Connects to a listener with the most specific address, and returns its index. Linux chooses
+    /// among several by a hash of the addresses with a secret, for which `chance` stands.
+    pub(super) fn dial(
+        &self,
+        from: &Descriptor,
+        server: SocketAddr,
+        mut chance: impl FnMut() -> u64,
+    ) -> Result<usize> {
+        let bound = self
+            .bound
+            .get(&server.port())
+            .into_iter()
+            .flatten()
+            .copied();
+        let mut listeners = Vec::from_iter(bound.filter(|index| {
+            let socket = &self.sockets[*index];
+            socket.is_listening && socket.covers(server.ip())
+        }));
+        listeners.sort_by_cached_key(|index| {
+            let ip = self.sockets[*index].local.unwrap_or(server).ip();
+            (ip.is_unspecified(), ip.is_ipv6(), chance())
+        });
+        for index in listeners {
+            match net::connect(from, &name(index)?) {
+                Err(Errno::CONNREFUSED) => {}
+                connected => return connected.map(|()| index),
+            }
+        }
+        Err(Errno::CONNREFUSED)
+    }
+}
+
+/// Whether `socket` cannot have its address beside `other`, which has the same port.
+fn conflicts(socket: &Socket, other: &Socket) -> bool {
+    let covers = |one: &Socket, two: &Socket| two.local.is_some_and(|it| one.covers(it.ip()));
+    let both = |option| {
+        [socket, other]
+            .iter()
+            .all(|it| it.options.is_on(SOL_SOCKET, option))
+    };
+    let may_share = both(SO_REUSEPORT) || both(SO_REUSEADDR) && !other.is_listening;
+    (covers(socket, other) || covers(other, socket)) && !may_share
+}

@@ -1,0 +1,71 @@
+//! A TCP socket as its program sees it, and the name of the Unix socket that carries it.
+
+use std::net::{IpAddr, SocketAddr};
+use std::rc::Weak;
+
+use rustix::io::{Errno, Result};
+use rustix::net::{self, SocketAddrAny, SocketAddrUnix};
+
+use super::buffer::Burst;
+use super::options::Options;
+use crate::machine::descriptor::Descriptor;
+
+#[derive(Default)]
+pub(super) struct Socket {
+    pub(super) is_v6: bool,
+    pub(super) local: Option<SocketAddr>,
+    /// The index of the other end of its connection.
+    pub(super) peer: Option<usize>,
+    pub(super) options: Options,
+    pub(super) is_listening: bool,
+    /// Whether the Unix socket is bound to its [`name`].
+    pub(super) is_named: bool,
+    /// Whether its program has shut it down for reading.
+    pub(super) shut_read: bool,
+    /// The same for writing.
+    pub(super) shut_write: bool,
+    /// Whether its connection is known to be reset.
+    pub(super) is_reset: bool,
+    /// The error of that reset, until a call has returned it.
+    pub(super) error: Option<Errno>,
+    /// The supervisor's copy. While that exists, the socket is open.
+    pub(super) file: Weak<Descriptor>,
+    pub(super) burst: Burst,
+}
+
+impl Socket {
+    pub(super) fn is_only_v6(&self) -> bool {
+        self.is_v6 && self.options.is_on(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY)
+    }
+
+    /// Whether it is bound to this address, or to a wildcard that includes it.
+    pub(super) fn covers(&self, ip: IpAddr) -> bool {
+        match self.local.map(|local| local.ip()) {
+            Some(IpAddr::V4(own)) if own.is_unspecified() => ip.is_ipv4(),
+            Some(IpAddr::V6(own)) if own.is_unspecified() => ip.is_ipv6() || !self.is_only_v6(),
+            own => own == Some(ip),
+        }
+    }
+
+    /// Binds the Unix socket, unless an earlier call has.
+    pub(super) fn take_name(&mut self, file: &Descriptor, index: usize) -> Result<()> {
+        if !self.is_named {
+            net::bind(file, &name(index)?)?;
+            self.is_named = true;
+        }
+        Ok(())
+    }
+}
+
+/// Clients reach a listener by this name, and it tells the accepting side which client it has.
+pub(super) fn name(index: usize) -> Result<SocketAddrUnix> {
+    SocketAddrUnix::new_abstract_name(format!("tcp {index}").as_bytes())
+}
+
+/// The index in a [`name`].
+pub(super) fn index_in(name: SocketAddrAny) -> Result<usize> {
+    let name = SocketAddrUnix::try_from(name)?;
+    let text = name.abstract_name().and_then(|it| str::from_utf8(it).ok());
+    let index = text.and_then(|it| it.strip_prefix("tcp ")?.parse().ok());
+    index.ok_or(Errno::INVAL)
+}

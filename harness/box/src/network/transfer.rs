@@ -1,0 +1,187 @@
+//! Sending and receiving. Calls on anything but a TCP socket are passed on to `streams`.
+
+use std::rc::Rc;
+
+use libc::{SYS_recvfrom, SYS_recvmsg, SYS_sendmsg, SYS_sendto};
+use rustix::event::PollFlags;
+use rustix::io::{Errno, Result, ioctl_fionread};
+
+use super::Network;
+use super::buffer::{self, BUFFER_BYTES};
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::descriptor::Descriptor;
+use crate::machine::journal::Difference;
+use crate::waiting::streams::{self, flags, may_block, wait_for};
+
+impl Network {
+    /// The `read` and `recv` families.
+    pub(crate) fn receive(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        from: Rc<Descriptor>,
+    ) -> Answer {
+        let Some(index) = self.tcp(&from) else {
+            return streams::read(machine, call, from);
+        };
+        self.sockets[index].file = Rc::downgrade(&from);
+        let peer = self.sockets[index].peer.ok_or(Errno::NOTCONN)?;
+        if self.sockets[peer].file.strong_count() == 0 {
+            self.look_at(index, &from)?;
+        }
+        let socket = &self.sockets[index];
+        if socket.error.is_some() && ioctl_fionread(&from)? == 0 {
+            // A FIN that came before the reset still ends the stream in an orderly way.
+            return match socket.error {
+                Some(Errno::PIPE) => Reply::DONE,
+                _ => self.take_error(index, &from).map_or(Reply::DONE, Err),
+            };
+        }
+        let reply = streams::read(machine, call, from)?;
+        match (reply, sender_length(call)?) {
+            // The kernel would tell the name of the Unix socket. TCP tells no sender.
+            (Reply::Kernel, Some(length)) => {
+                let received = machine.execute(call)?;
+                call.thread.write(length, &[0; 4])?;
+                Ok(Reply::Value(received))
+            }
+            (reply, _) => Ok(reply),
+        }
+    }
+
+    /// The `write` and `send` families. TCP ignores an address and control messages.
+    pub(crate) fn send(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        to: Rc<Descriptor>,
+    ) -> Answer {
+        let Some(index) = self.tcp(&to).filter(|_| flags(call) & libc::MSG_OOB == 0) else {
+            if matches!(call.number, SYS_sendto | SYS_sendmsg) {
+                self.ports.number_datagram(&to)?;
+            }
+            return streams::write(machine, call, to);
+        };
+        let Some(peer) = self.sockets[index].peer else {
+            return match flags(call) & libc::MSG_FASTOPEN {
+                0 => broken_pipe(call),
+                _ => Err(Errno::OPNOTSUPP),
+            };
+        };
+        let (bytes, total) = streams::outgoing(machine, call)?;
+        self.sockets[index].file = Rc::downgrade(&to);
+        if !call.has_waited && self.count_send(machine, &to, [index, peer], total)? {
+            let has_address = call.number == SYS_sendto && call.args[4] != 0;
+            if !has_address && call.number != SYS_sendmsg {
+                return Ok(Reply::Kernel);
+            }
+        }
+        let sent = match buffer::send(&to, &bytes) {
+            Err(_) if call.progress > 0 => return Reply::count(call.progress),
+            Err(Errno::PIPE) => return self.send_in_vain(machine, call, &to, index, total),
+            sent => sent?,
+        };
+        call.progress += sent;
+        // The rest goes out later, perhaps in the middle of another burst.
+        if call.progress < total || call.has_waited {
+            self.sockets[index].burst.is_crowded = true;
+        }
+        if sent < bytes.len() {
+            machine.journal.differs(Difference::FullSocket);
+        }
+        match call.progress {
+            done if done == total => Reply::count(done),
+            _ if may_block(call, &to)? => wait_for(machine, call, to, PollFlags::OUT),
+            0 => Err(Errno::AGAIN),
+            done => Reply::count(done),
+        }
+    }
+
+    /// Counts a send. Returns whether it will surely succeed in full, so that the kernel can carry
+    /// it out, which is faster.
+    fn count_send(
+        &mut self,
+        machine: &mut Machine,
+        to: &Descriptor,
+        [index, peer]: [usize; 2],
+        length: usize,
+    ) -> Result<bool> {
+        let is_shut = self.sockets[index].shut_write || self.sockets[peer].shut_read;
+        let receiver = self.sockets[peer].file.upgrade().filter(|_| !is_shut);
+        let burst = &mut self.sockets[index].burst;
+        if burst.is_over() && burst.renew(to, receiver.as_deref())? {
+            machine.journal.differs(Difference::FullSocket);
+        }
+        Ok(burst.add(length) && receiver.is_some())
+    }
+
+    /// The Unix socket refuses the bytes. TCP does not know yet that its peer has closed.
+    fn send_in_vain(
+        &mut self,
+        machine: &mut Machine,
+        call: &Call,
+        to: &Descriptor,
+        index: usize,
+        length: usize,
+    ) -> Answer {
+        let events = self.check_sendable(call, to, index)?;
+        match events.contains(PollFlags::HUP) {
+            _ if length == 0 => {}
+            true => self.provoke_reset(index, to)?,
+            false => machine.journal.differs(Difference::ShutForReading),
+        }
+        Reply::count(length.min(BUFFER_BYTES))
+    }
+
+    /// Fails as a send does on a socket that is reset or shut. Returns the kernel's events.
+    fn check_sendable(&mut self, call: &Call, to: &Descriptor, index: usize) -> Result<PollFlags> {
+        let events = self.look_at(index, to)?;
+        if self.take_error(index, to) == Some(Errno::CONNRESET) {
+            return Err(Errno::CONNRESET);
+        }
+        let socket = &self.sockets[index];
+        match socket.is_reset || socket.shut_write {
+            true => broken_pipe(call),
+            false => Ok(events),
+        }
+    }
+
+    /// Before `sendfile` and `sendmmsg`, which the kernel carries out.
+    pub(crate) fn prepare_send(
+        &mut self,
+        machine: &mut Machine,
+        call: &Call,
+        to: &Descriptor,
+    ) -> Result<()> {
+        let Some(index) = self.tcp(to) else {
+            // The kernel would draw a port for a UDP socket that has none.
+            return self.ports.number_datagram(to);
+        };
+        self.sockets[index].burst.is_crowded = true;
+        if self
+            .check_sendable(call, to, index)?
+            .contains(PollFlags::HUP)
+        {
+            machine.journal.differs(Difference::EarlyBrokenPipe);
+        }
+        Ok(())
+    }
+}
+
+fn broken_pipe<T>(call: &Call) -> Result<T> {
+    if flags(call) & libc::MSG_NOSIGNAL == 0 {
+        call.thread.interrupt(libc::SIGPIPE)?;
+    }
+    Err(Errno::PIPE)
+}
+
+/// Where the call returns the length of the sender's address, if it asks for that address.
+fn sender_length(call: &Call) -> Result<Option<u64>> {
+    let (address, length) = match call.number {
+        SYS_recvfrom => (call.args[4], call.args[5]),
+        SYS_recvmsg => (call.thread.words::<1>(call.args[1])?[0], call.args[1] + 8),
+        _ => (0, 0),
+    };
+    Ok((address != 0).then_some(length))
+}

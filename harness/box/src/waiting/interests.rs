@@ -1,0 +1,39 @@
+//! Which file an event of an epoll is about. The event holds only a word that the program chose,
+//! and `epoll_ctl` does not stop, so this reads the kernel's list; see proc_pid_fdinfo(5).
+
+use rustix::fs::makedev;
+
+use crate::machine::descriptor::FileId;
+
+/// The descriptors and files that are registered with the word `data`, in no fixed order.
+pub(super) fn with_data(info: &str, data: u64) -> Vec<(i32, FileId)> {
+    let wanted = format!("data: {data:16x} ");
+    let lines = info.match_indices(&wanted).filter_map(|(at, _)| {
+        let start = info[..at].rfind('\n').map_or(0, |end| end + 1);
+        info[start..].lines().next()
+    });
+    lines.filter_map(interest).collect()
+}
+
+fn interest(line: &str) -> Option<(i32, FileId)> {
+    let field = |name| line.split_once(name)?.1.split_whitespace().next();
+    // The kernel's own form of a device number has 20 bits for the minor.
+    let device = u32::from_str_radix(field("sdev:")?, 16).ok()?;
+    let device = makedev(device >> 20, device & 0xf_ffff);
+    let inode = u64::from_str_radix(field("ino:")?, 16).ok()?;
+    Some((field("tfd:")?.parse().ok()?, (device, inode)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_word_leads_to_the_files_that_have_exactly_that_word() {
+        let info = "pos:\t0\nino:\t9\n\
+            tfd:        5 events:       19 data:               15  pos:0 ino:2a sdev:9\n\
+            tfd:       12 events: 80002019 data:                5  pos:0 ino:ff sdev:a\n";
+        assert_eq!(with_data(info, 5), [(12, (10, 255))]);
+        assert_eq!(with_data(info, 1), []);
+    }
+}
