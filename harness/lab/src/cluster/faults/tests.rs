@@ -374,7 +374,10 @@ async fn a_heal_that_cannot_be_seen_in_time_fails_and_may_be_tried_again() {
         .unwrap();
     scene.faults.verify_timeout = VerifyTimeout::new(Duration::from_micros(1));
     let error = scene.faults.heal(1).await.unwrap_err();
-    assert_eq!(error, "took longer than 0 ms to verify the heal");
+    assert_eq!(
+        error,
+        "took longer than 0 ms to verify the heal (`verify_timeout`)"
+    );
     scene.faults.verify_timeout = VerifyTimeout::new(DEADLINE);
     scene.faults.heal(1).await.unwrap();
     assert!(scene.answers("n2").await);
