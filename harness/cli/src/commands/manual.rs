@@ -36,6 +36,7 @@ const PAGES: &[(&str, &str)] = pages![
     "isolation-levels",
     "consistency",
     "workloads",
+    "timing",
     "virtual",
     "netns",
     "power-loss",
