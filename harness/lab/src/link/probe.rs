@@ -19,6 +19,8 @@ use super::proxy::{Proxy, listen};
 
 /// How long a probe may take to be established; a link that is cut already establishes none.
 const OPEN_DEADLINE: Duration = Duration::from_millis(250);
+/// How often that time is granted on a link that is not cut, where only a busy machine delays it.
+const OPEN_ROUNDS: u32 = 20;
 
 /// An established connection across one directed link.
 #[derive(Debug)]
@@ -39,15 +41,21 @@ impl Probe {
         let (inbound, _) = entrance.accept().await?;
         let mut carrier = JoinSet::new();
         let counters = Arc::new(Counters::default());
-        carrier.spawn(proxy.carry_probe(inbound, sink.local_addr()?, counters));
-        match timeout(OPEN_DEADLINE, sink.accept()).await {
-            Ok(accepted) => Ok(Some(Probe {
-                mouth,
-                ear: accepted?.0,
-                _carrier: carrier,
-            })),
-            Err(_) => Ok(None),
+        carrier.spawn(Arc::clone(&proxy).carry_probe(inbound, sink.local_addr()?, counters));
+        for _ in 0..OPEN_ROUNDS {
+            match timeout(OPEN_DEADLINE, sink.accept()).await {
+                Ok(accepted) => {
+                    return Ok(Some(Probe {
+                        mouth,
+                        ear: accepted?.0,
+                        _carrier: carrier,
+                    }));
+                }
+                Err(_) if proxy.is_cut() => break,
+                Err(_) => {}
+            }
         }
+        Ok(None)
     }
 
     /// Sends bytes; they wait in buffers if the link does not take them.

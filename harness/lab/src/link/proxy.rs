@@ -92,6 +92,11 @@ impl Proxy {
         }
     }
 
+    /// Whether either direction is cut, so that a new connection may have to wait.
+    pub(crate) fn is_cut(&self) -> bool {
+        self.forward.gate.shape().cut || self.backward.gate.shape().cut
+    }
+
     /// Drops every open connection of this link with a TCP reset. Returns how many there were.
     pub(crate) async fn reset(&self) -> io::Result<usize> {
         let open = self.open.borrow().clone();
