@@ -23,7 +23,7 @@ def text(value: object) -> str:
     return json.dumps(value, sort_keys=True)
 
 
-def paired(events: list[Json]) -> dict[int, Json]:
+def paired(events: list[Json], clock_error: int) -> dict[int, Json]:
     """Transactions by the index of their call. Events with equal times are concurrent."""
     calls: dict[int, Json] = {}
     last: dict[int, Json] = {}
@@ -34,12 +34,11 @@ def paired(events: list[Json]) -> dict[int, Json]:
             continue
         if event["type"] == "invoke":
             before = last.get(process)
-            before = before["after"] if before and before["type"] == "fail" else before
-            after = before if before and before["type"] == "ok" else None
+            after = before["after"] if before and before["type"] != "ok" else before
             last[process] = event | {"called": now, "returned": NEVER, "after": after, "stage": 0}
             calls[event.get("index", place)] = last[process]
         elif event["type"] != "info":
-            last[process] |= {"type": event["type"], "returned": now}
+            last[process] |= {"type": event["type"], "returned": now + 2 * clock_error}
             if event["f"] in ("txn", "read", "get"):
                 last[process]["value"] = event.get("value")
     return calls
@@ -91,7 +90,10 @@ def verify(calls: dict[int, Json], level: str, order: list[int], initial: object
     past = {"the initial state"} if level.endswith("read-committed") else set()
     locked: set[str] = set()
     latest_call: dict[str, int] = {}
-    for txn in (calls[index] for index in order):
+    latest_own: dict[str, int] = {}
+    places = {index: place for place, index in enumerate(calls)}
+    for index in order:
+        txn = calls[index]
         require(txn["type"] != "fail" and txn["stage"] < 2, txn, "failed, or commits twice")
         if txn["stage"] == 0:
             is_early = has_sessions and txn["after"] and txn["after"]["stage"] < 2
@@ -101,6 +103,10 @@ def verify(calls: dict[int, Json], level: str, order: list[int], initial: object
             locked.update(txn["writes"])
             if level != "strict-per-key":
                 txn["clocks"] = {""} if has_sessions and "session" not in level else set()
+            for own in (text([txn["process"], k]) for k in txn["clocks"]):
+                latest_own[own] = max(latest_own.get(own, 0), places[index])
+                is_overtaken = txn["type"] == "ok" and latest_own[own] > places[index]
+                require(not is_overtaken, txn, "is overtaken by its session")
             latest_call |= {k: max(latest_call.get(k, 0), txn["called"]) for k in txn["clocks"]}
         txn["stage"] += 1 if "snapshot" in level else 2
         if txn["stage"] == 2:
@@ -123,7 +129,8 @@ def main() -> int:
     if not re.fullmatch(PROVABLE, witness["level"]):
         print(f"executing an order cannot prove {witness['level']}", file=sys.stderr)
         return 2
-    verify(paired(events), witness["level"], witness["order"], header.get("initial"))
+    calls = paired(events, header.get("clock-error", 0))
+    verify(calls, witness["level"], witness["order"], header.get("initial"))
     print(f"verified: {witness['level']}")
     return 0
 

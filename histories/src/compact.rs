@@ -7,6 +7,7 @@
 //! are dense and given in the order of first appearance, so that a judge may use them as indices.
 //! Any part can be had as ordinary operations again.
 
+mod first_values;
 pub(crate) mod origins;
 mod row;
 pub(crate) mod runs;
@@ -19,7 +20,7 @@ use crate::events::event::{Answer, Call};
 use crate::events::place::index32;
 use crate::models::function::Function;
 use crate::models::table::Model;
-use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
+use crate::operations::history::{Clients, Operation, Origin, Outcome, Position, RecordedHistory};
 use crate::value::Value;
 use origins::Origins;
 pub use row::Row;
@@ -101,6 +102,7 @@ pub struct CompactHistory {
     pub(crate) values: Values,
     pub(crate) rows: Vec<Row>,
     pub(crate) processes: Vec<u64>,
+    pub(crate) clients: Clients,
     pub(crate) origins: Origins,
     /// Operation, and the one it comes after although positions do not say so; by operation.
     pub(crate) after: Vec<(u32, u32)>,
@@ -120,6 +122,7 @@ impl CompactHistory {
             }
             compact.push(operation, code);
         }
+        compact.clients = history.clients.clone();
         compact.number_events(history);
         compact
     }
@@ -130,6 +133,7 @@ impl CompactHistory {
             values: Values::default(),
             rows: Vec::new(),
             processes: Vec::new(),
+            clients: Clients::default(),
             origins: Origins::default(),
             after: Vec::new(),
         }
@@ -242,13 +246,13 @@ impl CompactHistory {
             operation.after = self.linked_among(number, numbers);
             operation
         });
-        RecordedHistory::from_operations(operations.collect())
+        RecordedHistory::from_operations(operations.collect()).of_clients(self.clients.clone())
     }
 
     /// All operations. O(n).
     pub fn expand(&self) -> RecordedHistory {
         let operations = (0..self.len()).map(|number| self.operation(number));
-        RecordedHistory::from_operations(operations.collect())
+        RecordedHistory::from_operations(operations.collect()).of_clients(self.clients.clone())
     }
 
     fn link(&self, number: usize) -> Option<u32> {
@@ -262,7 +266,9 @@ impl CompactHistory {
     /// numbers rise, by its place there.
     pub fn linked_among(&self, number: u32, numbers: &[u32]) -> Option<u32> {
         let mut link = self.link(number as usize);
-        while let Some(before) = link {
+        let called = self.rows[number as usize].called;
+        // With a clock error, links go back to the first call; positions soon say as much.
+        while let Some(before) = link.filter(|&it| self.rows[it as usize].returned >= called) {
             if let Ok(place) = numbers.binary_search(&before) {
                 return u32::try_from(place).ok();
             }

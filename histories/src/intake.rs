@@ -325,7 +325,8 @@ impl<R: Read + Send> JsonLines<R> {
         let guess = || suggested.or_else(|| first.words().suggested_model());
         let model = told.map(|(model, _)| model).or_else(guess);
         let model = model.unwrap_or(Model::Register);
-        let mut pairing = Pairing::new(model, self.header.initial.clone(), self.line);
+        let mut pairing = Pairing::new(model, self.header.initial.clone(), self.line)
+            .with_clock_error(self.header.clock_error());
         pairing.take(first)?;
         let closed = threads::take_all(self.blocks, pairing, options.threads)?.close();
         let model_from = match told {

@@ -74,7 +74,7 @@ impl<'a> Pairing<'a> {
             callers: Vec::with_capacity(likely),
             processes: Processes::of(model),
             drains: Drains::default(),
-            ranks: Ranks::default(),
+            ranks: Ranks::with_clock_error(recording.header.clock_error()),
             oddities: Oddities::default(),
         }
     }
@@ -193,7 +193,7 @@ impl<'a> Pairing<'a> {
 
     fn finish(mut self) -> (RecordedHistory, Vec<Warning>) {
         self.ranks.finish(&mut self.operations);
-        let numbers = self.processes.numbers();
+        let (numbers, clients) = self.processes.numbers_and_clients();
         for (operation, caller) in self.operations.iter_mut().zip(self.callers) {
             operation.process = numbers[caller as usize];
         }
@@ -202,7 +202,7 @@ impl<'a> Pairing<'a> {
             let indices = self.recording.events.iter().map(|event| event.index);
             self.operations = self.drains.unfold(self.operations, initial, indices);
         }
-        let history = RecordedHistory::from_operations(self.operations);
+        let history = RecordedHistory::from_operations(self.operations).of_clients(clients);
         (history, self.oddities.warnings())
     }
 

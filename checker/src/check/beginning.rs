@@ -4,7 +4,9 @@
 //! value explains them, the history is no violation; if none does, it is illegal whatever was
 //! there.
 
-use rustc_hash::FxHashMap;
+mod plausible;
+
+use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{CompactHistory, Model, RecordedHistory, Value};
 
 use super::decide_recorded;
@@ -13,6 +15,7 @@ use crate::objects::guesses::Guesses;
 use crate::objects::object::Object;
 use crate::sorting::sorted_once;
 use crate::spec::budget::Budget;
+use crate::spec::operations::Recorded;
 use crate::spec::verdict::{Counterexample, Exhausted, Judgement, Reason, Verdict, Witness};
 
 /// What a history comes to whose objects may have started as anything.
@@ -54,6 +57,44 @@ impl AnyBeginning {
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 pub fn check_from_any(model: Model, history: &RecordedHistory, budget: &Budget) -> AnyBeginning {
+    check_from(model, history, budget, &|_, _| true)
+}
+
+/// The same for a file that merely does not say what its objects started as: only a plausible value
+/// explains a key. A counter that only grows did not start below zero, and a key did not start as a
+/// value that the history had begun to write to it before any answer showed that value, unless
+/// another key needs to have started as the same.
+pub fn check_from_plausible(
+    model: Model,
+    history: &RecordedHistory,
+    budget: &Budget,
+) -> AnyBeginning {
+    let mut shared = FxHashSet::default();
+    let alone = check_from(model, history, budget, &plausible::is_plausible);
+    if !matches!(alone.judgement.verdict, Verdict::Illegal(_)) {
+        return alone;
+    }
+    for (_, part) in by_key(model, history) {
+        let (judgement, beginning) = from_any(model, &part, budget, &plausible::is_plausible);
+        shared.extend(beginning.filter(|_| matches!(judgement.verdict, Verdict::Linearizable(_))));
+    }
+    if shared.is_empty() {
+        return alone;
+    }
+    check_from(model, history, budget, &|value, operations| {
+        shared.contains(value) || plausible::is_plausible(value, operations)
+    })
+}
+
+/// Whether a key with these operations is tried with a first value.
+type Admits<'a> = &'a dyn Fn(&Value, &[Recorded]) -> bool;
+
+fn check_from(
+    model: Model,
+    history: &RecordedHistory,
+    budget: &Budget,
+    admits: Admits<'_>,
+) -> AnyBeginning {
     let mut all = AnyBeginning {
         judgement: nothing_judged(),
         beginnings: Vec::new(),
@@ -61,7 +102,7 @@ pub fn check_from_any(model: Model, history: &RecordedHistory, budget: &Budget) 
     let mut witness = Witness::default();
     let mut undecided: Option<Exhausted> = None;
     for (key, part) in by_key(model, history) {
-        let (judgement, beginning) = from_any(model, &part, budget);
+        let (judgement, beginning) = from_any(model, &part, budget, admits);
         all.beginnings
             .extend(beginning.map(|value| (key.clone(), value)));
         match add(&mut all.judgement, judgement) {
@@ -121,12 +162,18 @@ fn by_key(
 }
 
 /// Judges one key, and says what it started as if it cannot have started as nothing.
-fn from_any(model: Model, part: &RecordedHistory, budget: &Budget) -> (Judgement, Option<Value>) {
+fn from_any(
+    model: Model,
+    part: &RecordedHistory,
+    budget: &Budget,
+    admits: Admits<'_>,
+) -> (Judgement, Option<Value>) {
     let plain = decide_recorded(model, None, part, budget);
     if !plain.is_illegal() {
         return (plain.conclude(), None);
     }
-    let guesses = Guesses::of(part, for_object!(model, B => B::first_values));
+    let mut guesses = Guesses::of(part, for_object!(model, B => B::first_values));
+    guesses.values.retain(|it| admits(it, part.operations()));
     let mut undecided = None;
     for value in &guesses.values {
         let decision = decide_recorded(model, Some(value), part, budget);

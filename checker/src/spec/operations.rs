@@ -18,7 +18,8 @@ pub(crate) fn precedes<I, O>(operations: &[Operation<I, O>], first: usize, then:
     let link = |&at: &usize| Some(operations[at].after? as usize);
     let mut earlier = std::iter::successors(link(&then), link);
     let ended = operations[first].returned;
-    earlier.any(|at| at == first) || ended.is_some_and(|ended| ended < operations[then].called)
+    ended.is_some_and(|ended| ended < operations[then].called)
+        || earlier.find(|&at| at <= first) == Some(first)
 }
 
 /// What was known at a time: later calls left out, later returns unknown. Not of operations that

@@ -148,6 +148,12 @@ fn predecessor<I, O>(
     loop {
         let before = operations[at].after? as usize;
         match operations[before].outcome {
+            // With a clock error, links go back to the first call; positions soon say as much.
+            Outcome::Completed(_)
+                if operations[before].returned < Some(operations[number].called) =>
+            {
+                return None;
+            }
             Outcome::Completed(_) if places.part_of(before) == places.part_of(number) => {
                 return Some(before);
             }

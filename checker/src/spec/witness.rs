@@ -187,11 +187,13 @@ impl<'h, I: Clone, O: Clone, W: Meaning<I, O>> Replay<'h, I, O, W> {
     /// Whether an earlier completed operation of the same process and key, linked to this one by
     /// `after` alone, has not been placed. An unknown one may take effect late and links nothing.
     fn waits(&self, operation: &Operation<I, O>, key: &Option<Value>) -> bool {
-        let mut link = operation.after;
+        let (mut link, called) = (operation.after, operation.called);
         while let Some(before) = link {
             let operation = (self.operation)(before as usize);
             match operation.outcome {
                 Outcome::Unknown => return false,
+                // From here on, the test of real time says as much.
+                Outcome::Completed(_) if operation.returned < Some(called) => return false,
                 Outcome::Completed(_) if self.meaning.is_on(&operation, key) => {
                     return !self.placed[before as usize];
                 }

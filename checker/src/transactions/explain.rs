@@ -111,7 +111,10 @@ fn as_recorded(part: &[Transaction]) -> RecordedHistory {
     let mut last = rustc_hash::FxHashMap::default();
     let operations = (0..).zip(part).map(|(number, it): (u32, &Transaction)| {
         let mut operation = it.as_recorded();
-        let before = last.insert(it.process, number);
+        let before = match it.returned {
+            Some(_) => last.insert(it.process, number),
+            None => last.get(&it.process).copied(),
+        };
         operation.after = before.filter(|&before| part[before as usize].returned > Some(it.called));
         operation
     });

@@ -165,13 +165,13 @@ impl Oracle<'_> {
 
     fn precedes(&self, one: usize, other: usize) -> bool {
         let (a, b) = (&self.all[one], &self.all[other]);
-        let in_session = one < other && a.process == b.process;
+        let in_session = one < other && a.process == b.process && a.outcome != Outcome::Unknown;
         let in_time = a.returned.is_some_and(|returned| returned < b.called);
         let is_shared = |it: &Micro| self.micros[other].iter().any(|too| too.key == it.key);
         match self.level.precedence() {
             Precedence::Free => false,
             Precedence::Session => in_session,
-            Precedence::PerKey => in_time && self.micros[one].iter().any(is_shared),
+            Precedence::PerKey => (in_time || in_session) && self.micros[one].iter().any(is_shared),
             Precedence::RealTime => in_time || in_session,
         }
     }

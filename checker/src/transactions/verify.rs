@@ -3,6 +3,7 @@
 //! That proves snapshot isolation and every stronger rule. Of a weaker rule it checks that each
 //! answer had been committed, and the order of sessions and of real time.
 
+use rustc_hash::FxHashMap;
 use testimony_history::compact::Fate;
 use testimony_history::{Level, Precedence, Rule, Transactions, Verb};
 
@@ -18,7 +19,11 @@ struct Database<'a> {
     has_existed: Vec<bool>,
     /// By transaction: 0, 1 once it has started, 2 once it has committed.
     stages: Vec<u8>,
-    last_of_session: Vec<Option<u32>>,
+    /// By client: the latest of its transactions that has started, and the last completed one.
+    latest_start: Vec<u32>,
+    last_completed: Vec<Option<u32>>,
+    /// By client and key: the latest of its transactions that has committed.
+    latest_commits: FxHashMap<(usize, usize), u32>,
     /// The latest call among the transactions that have started, and the same by key.
     latest_call: u32,
     latest_calls: Vec<u32>,
@@ -35,7 +40,9 @@ pub(super) fn verify(history: &Transactions, level: Level, order: &[u32]) -> Res
         locks: vec![None; keys.len()],
         has_existed: vec![false; history.versions().len()],
         stages: vec![0; history.spans().len()],
-        last_of_session: vec![None; history.sessions()],
+        latest_start: vec![0; history.sessions()],
+        last_completed: vec![None; history.sessions()],
+        latest_commits: FxHashMap::default(),
         latest_call: 0,
         latest_calls: vec![0; keys.len()],
     };
@@ -89,8 +96,19 @@ impl Database<'_> {
         let span = self.history.spans()[transaction as usize];
         self.stages[transaction as usize] = 1;
         self.latest_call = self.latest_call.max(span.called);
-        let last = self.last_of_session[span.session as usize].replace(transaction);
-        let is_in_turn = last.is_none_or(|it| it < transaction && self.stages[it as usize] == 2);
+        let client = self.history.client(transaction);
+        let (latest, last) = (
+            &mut self.latest_start[client],
+            &mut self.last_completed[client],
+        );
+        *latest = transaction.max(*latest);
+        // One of unknown outcome may start at any time after the completed ones before it.
+        let mut is_in_turn =
+            last.is_none_or(|it| it > transaction || self.stages[it as usize] == 2);
+        if self.history.fate(transaction).happened() {
+            is_in_turn &= *latest == transaction;
+            *last = Some(transaction);
+        }
         self.history.fate(transaction) != Fate::Failed
             && (is_in_turn || !self.precedence.implies(Precedence::Session))
     }
@@ -125,7 +143,11 @@ impl Database<'_> {
             Precedence::PerKey => self.history.steps(transaction).iter().all(|step| {
                 let latest = &mut self.latest_calls[step.key()];
                 *latest = span.called.max(*latest);
-                *latest <= span.returned
+                let place = (self.history.client(transaction), step.key());
+                let own = self.latest_commits.entry(place).or_default();
+                *own = transaction.max(*own);
+                let is_unknown = self.history.fate(transaction) == Fate::Unknown;
+                *latest <= span.returned && (*own == transaction || is_unknown)
             }),
         }
     }

@@ -69,7 +69,7 @@ fn marked(header: &Header, model: Model, initial: Option<&Value>) -> Header {
     };
     header
         .extra
-        .retain(|(key, _)| model == Model::Txn || **key == *"promise");
+        .retain(|(key, _)| model == Model::Txn || ["promise", "clock-error"].contains(&&**key));
     header.set(MARK, Value::Bool(true));
     header
 }
@@ -151,7 +151,9 @@ fn events(found: &Counterexample, recording: &Recording) -> Vec<Event> {
     {
         event.time = event.time.map(|time| time.saturating_add(zero));
     }
-    if !times_tell_the_order(&lines) {
+    // With a clock error, which the header keeps, the positions follow from the recorded times.
+    let has_times = lines.iter().all(|line| line.event.time.is_some());
+    if !(has_times && recording.header.clock_error() > 0 || times_tell_the_order(&lines)) {
         let of_lines = lines.iter_mut().map(|line| &mut line.event);
         of_lines
             .chain(unknown.values_mut())

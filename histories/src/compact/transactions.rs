@@ -48,7 +48,8 @@ pub struct Span {
     pub called: Position,
     /// When it returned; [`NEVER`] for an unknown outcome.
     pub returned: Position,
-    /// Its process, numbered from 0.
+    /// Its stretch of a process, numbered from 0. An unknown outcome ends one; see
+    /// [`Transactions::client`].
     pub session: u32,
     pub(crate) first_step: u32,
     pub(crate) steps: u32,
@@ -135,6 +136,8 @@ pub struct Transactions {
     pub(crate) selecting: FxHashMap<u32, Vec<Micro>>,
     pub(crate) audits: Option<Vec<Operation<Call, Answer>>>,
     pub(crate) processes: Vec<u64>,
+    /// By session: the first one of its process.
+    pub(crate) clients: Vec<u32>,
     pub(crate) origins: Origins,
 }
 
@@ -208,9 +211,16 @@ impl Transactions {
         self.values.get(self.versions[version as usize].value)
     }
 
-    /// How many processes called.
+    /// How many [sessions](Span::session) there are.
     pub fn sessions(&self) -> usize {
         self.processes.len()
+    }
+
+    /// The process of a transaction, as a number below [`sessions`](Transactions::sessions). A
+    /// transaction comes after the completed ones that its process called before.
+    #[inline]
+    pub fn client(&self, transaction: u32) -> usize {
+        self.clients[self.spans[transaction as usize].session as usize] as usize
     }
 
     /// The `index` of a transaction's invocation.

@@ -49,6 +49,15 @@ impl Header {
         self.get("real-time") != Some(&Value::Bool(false))
     }
 
+    /// The largest error of a client's clock, in nanoseconds. One client's return precedes
+    /// another's call only if their times are more than twice as far apart.
+    pub fn clock_error(&self) -> u64 {
+        match self.get("clock-error") {
+            Some(Value::Int(error)) => u64::try_from(*error).unwrap_or(0),
+            _ => 0,
+        }
+    }
+
     pub(crate) fn deny_real_time(&mut self) {
         self.set("real-time", Value::Bool(false));
     }

@@ -112,6 +112,12 @@ impl Pairing {
         Pairing { order, ..self }
     }
 
+    /// Says by how many nanoseconds each time may be wrong: the header's `clock_error`.
+    pub(crate) fn with_clock_error(self, error: u64) -> Self {
+        let ranks = Ranks::with_clock_error(error);
+        Pairing { ranks, ..self }
+    }
+
     /// The time of a row, if times order the events.
     fn ordering_time(&self, row: &Row) -> Option<u64> {
         row.time.filter(|_| self.order == Order::Time)
@@ -150,7 +156,7 @@ impl Pairing {
         if self.rising.is_none() {
             self.renumber_repeated();
         }
-        self.history.processes = self.processes.numbers();
+        (self.history.processes, self.history.clients) = self.processes.numbers_and_clients();
         if !self.drains.is_empty() && self.fault.is_none() {
             let initial = self.initial.as_ref();
             self.history = self

@@ -121,11 +121,11 @@ impl<I, O> Builder<I, O> {
     /// The history so far; operations still open are unknown.
     pub fn finish(self) -> History<I, O> {
         let mut operations = self.operations;
-        let numbers = self.processes.numbers();
+        let (numbers, clients) = self.processes.numbers_and_clients();
         for (operation, caller) in operations.iter_mut().zip(self.callers) {
             operation.process = numbers[caller as usize];
         }
-        History::from_operations(operations)
+        History::from_operations(operations).of_clients(clients)
     }
 
     fn end(&mut self, op: OpId, outcome: Outcome<O>) {

@@ -1,5 +1,7 @@
 //! Events paired into operations: the thing that is judged.
 
+use std::sync::Arc;
+
 use crate::events::event::{Answer, Call};
 
 /// A point in the order of a history. Positions are dense ranks of events: `a` ended before `b`
@@ -33,7 +35,8 @@ pub struct Origin {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation<I, O> {
     /// The process that called. A process that goes on after an unknown outcome is counted as a new
-    /// one, unless a mutex was recorded: what it acquired is its own all the same.
+    /// one ([`History::client`] names the old one), except in a history of a mutex or of
+    /// transactions.
     pub process: u64,
     /// What it asked.
     pub input: I,
@@ -44,7 +47,7 @@ pub struct Operation<I, O> {
     /// When it returned; `None` for an unknown outcome, which stays open to the end.
     pub returned: Option<Position>,
     /// The operation (an index into the history) that the same process completed last before, where
-    /// the positions alone do not put it before this one: both events carry the same time.
+    /// the positions alone do not put it before this one: the clock cannot tell the two events apart.
     pub after: Option<u32>,
     /// The call's place in the file.
     pub call: Origin,
@@ -54,10 +57,22 @@ pub struct Operation<I, O> {
 
 /// Operations in the order of their calls. Failed operations are kept for people to see; they say
 /// only that they did not happen.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug)]
 pub struct History<I, O> {
     operations: Vec<Operation<I, O>>,
+    pub(crate) clients: Clients,
 }
+
+/// Each process that goes on for a client after an unknown outcome, and that client; sorted.
+pub(crate) type Clients = Arc<[(u64, u64)]>;
+
+impl<I: PartialEq, O: PartialEq> PartialEq for History<I, O> {
+    fn eq(&self, other: &Self) -> bool {
+        self.operations == other.operations
+    }
+}
+
+impl<I: Eq, O: Eq> Eq for History<I, O> {}
 
 /// A history as it was recorded, before a model gives it meaning.
 pub type RecordedHistory = History<Call, Answer>;
@@ -81,7 +96,22 @@ impl<I, O> History<I, O> {
                 .is_none_or(|earlier| (earlier as usize) < index);
             assert!(after, "operation {index} is after a later one");
         }
-        History { operations }
+        let clients = Clients::default();
+        History {
+            operations,
+            clients,
+        }
+    }
+
+    pub(crate) fn of_clients(self, clients: Clients) -> Self {
+        History { clients, ..self }
+    }
+
+    /// The client that a process belongs to: itself, or the one that it goes on for after an unknown
+    /// outcome. A client's completed calls keep their order.
+    pub fn client(&self, process: u64) -> u64 {
+        let place = self.clients.binary_search_by_key(&process, |it| it.0);
+        place.map_or(process, |at| self.clients[at].1)
     }
 
     /// The operations in the order of their calls.
@@ -104,7 +134,11 @@ impl<I, O> History<I, O> {
         let operations = operations
             .map(|op| op.map(&mut input, &mut output))
             .collect();
-        History { operations }
+        let clients = self.clients;
+        History {
+            operations,
+            clients,
+        }
     }
 
     /// The same history in other words, or the first error of the translation. `output` is given
@@ -121,6 +155,7 @@ impl<I, O> History<I, O> {
         let operations = operations.map(|op| op.try_map(&mut input, &mut output));
         Ok(History {
             operations: operations.collect::<Result<_, E>>()?,
+            clients: self.clients,
         })
     }
 }

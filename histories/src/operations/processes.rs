@@ -6,12 +6,14 @@
 //! goes by a code.
 //!
 //! Of a mutex they are the same: whose `acquire` timed out may hold it, and is right to release it.
-//! To take that for a release by somebody else would blame a correct lock.
+//! To take that for a release by somebody else would blame a correct lock. Transactions keep their
+//! process too, because their sessions go on.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::models::row::Contents;
 use crate::models::table::Model;
+use crate::operations::history::Clients;
 
 /// What is known of each process while a history is put together.
 #[derive(Clone, Debug, Default)]
@@ -120,6 +122,16 @@ impl Processes {
         }
     }
 
+    /// The [numbers](Processes::numbers), and the client behind each fresh one.
+    pub(crate) fn numbers_and_clients(self) -> (Vec<u64>, Clients) {
+        let recorded: Vec<u64> = self.lives.iter().map(|life| life.process).collect();
+        let numbers = self.numbers();
+        let pairs = numbers.iter().copied().zip(recorded);
+        let mut clients: Vec<(u64, u64)> = pairs.filter(|it| it.0 != it.1).collect();
+        clients.sort_unstable();
+        (numbers, clients.into())
+    }
+
     /// The number of each life, by its code: that of the file for the first. A later one has a
     /// number above all that the file uses, and its last digits are those of the process in the
     /// file: after process 7 come 17, 27 and so on, or 107 and 207 where there are more than ten.
@@ -176,5 +188,5 @@ impl Processes {
 
 /// Whether a process that goes on after an unknown outcome is still the same to an object.
 pub(crate) fn are_lasting(model: Model) -> bool {
-    model.contents() == Contents::Holder
+    model.contents() == Contents::Holder || model == Model::Txn
 }

@@ -83,7 +83,9 @@ impl Drains {
         });
         let operations = history.expand().into_operations();
         let unfolded = self.unfold(operations, initial, indices);
-        CompactHistory::of(history.model(), &RecordedHistory::from_operations(unfolded))
+        let unfolded =
+            RecordedHistory::from_operations(unfolded).of_clients(history.clients.clone());
+        CompactHistory::of(history.model(), &unfolded)
     }
 
     /// How many dequeues each drain is.

@@ -6,6 +6,11 @@
 //! comes, and until then it waits. Within a run calls rank before returns, so that none of its
 //! events comes before another; what one process does is kept in order by a link
 //! ([`Operation::after`](crate::Operation::after)).
+//!
+//! Where clocks may be wrong, a return ranks as if it came later by the errors of two clocks. The
+//! same links keep each process in order, since all its times come from one clock.
+
+use std::collections::VecDeque;
 
 use crate::operations::history::Position;
 
@@ -28,8 +33,10 @@ pub(crate) struct Ranks {
     next: Position,
     /// The time of the present run.
     now: Option<u64>,
-    /// Operations that return in the present run.
-    returns: Vec<u32>,
+    /// How much later than its time a return ranks.
+    slack: u64,
+    /// Operations whose returns have no rank yet, each with the last time that it does not precede.
+    returns: VecDeque<(u64, u32)>,
     /// Events without a time behind the last one of the present run.
     waiting: Vec<Step>,
 }
@@ -52,13 +59,24 @@ pub(crate) enum Step {
 }
 
 impl Ranks {
+    /// Ranks for events whose times may each be wrong by so many nanoseconds.
+    pub(crate) fn with_clock_error(error: u64) -> Self {
+        Ranks {
+            slack: error.saturating_mul(2),
+            ..Ranks::default()
+        }
+    }
+
     /// An event carries a time; to be called before [`Ranks::take`] with its step, and also with
     /// the times of events that are no step of an operation. O(1), amortised.
     pub(crate) fn time(&mut self, time: u64, ranked: &mut impl Ranked) {
-        if self.now == Some(time) {
+        if self.now == Some(time) || self.slack > 0 {
+            // An event without a time may have been as early as the last one, or as late as this.
+            self.now = Some(time);
             for step in std::mem::take(&mut self.waiting) {
                 self.within(step, ranked);
             }
+            self.rank_returns(|due| due < time, ranked);
         } else {
             self.finish(ranked);
             self.now = Some(time);
@@ -76,7 +94,10 @@ impl Ranks {
 
     /// Ends the present run. Nothing waits any more.
     pub(crate) fn finish(&mut self, ranked: &mut impl Ranked) {
-        self.end_run(ranked);
+        if self.slack > 0 {
+            self.time(self.now.unwrap_or(0), ranked);
+        }
+        self.rank_returns(|_| true, ranked);
         for step in std::mem::take(&mut self.waiting) {
             self.alone(step, ranked);
         }
@@ -85,19 +106,22 @@ impl Ranks {
 
     fn alone(&mut self, step: Step, ranked: &mut impl Ranked) {
         self.within(step, ranked);
-        self.end_run(ranked);
+        self.rank_returns(|_| true, ranked);
     }
 
     fn within(&mut self, step: Step, ranked: &mut impl Ranked) {
         match step {
-            Step::Return { operation } => self.returns.push(operation),
+            Step::Return { operation } => {
+                let due = self.now.unwrap_or(0).saturating_add(self.slack);
+                self.returns.push_back((due, operation));
+            }
             Step::Call {
                 operation,
                 completed,
             } => {
                 let position = self.step();
                 ranked.set_called(operation, position);
-                // Returns are ranked at the end of the run: without a rank, it is of this run.
+                // A return that has no rank yet will get a later one than this call.
                 if let Some(earlier) = completed.filter(|&it| !ranked.has_returned(it)) {
                     ranked.link(operation, earlier);
                 }
@@ -105,12 +129,11 @@ impl Ranks {
         }
     }
 
-    fn end_run(&mut self, ranked: &mut impl Ranked) {
-        for at in 0..self.returns.len() {
+    fn rank_returns(&mut self, is_past: impl Fn(u64) -> bool, ranked: &mut impl Ranked) {
+        while let Some((_, operation)) = self.returns.pop_front_if(|it| is_past(it.0)) {
             let position = self.step();
-            ranked.set_returned(self.returns[at], position);
+            ranked.set_returned(operation, position);
         }
-        self.returns.clear();
     }
 
     fn step(&mut self) -> Position {

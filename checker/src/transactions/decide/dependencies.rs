@@ -4,6 +4,7 @@
 //! commit and any other edge from a commit to a start, so that no cycle has two anti-dependencies
 //! in a row (Cerone and Gotsman, "Analysing Snapshot Isolation", 2016).
 
+use rustc_hash::FxHashMap;
 use testimony_history::compact::NEVER;
 use testimony_history::compact::transactions::NONE;
 use testimony_history::{Level, Precedence, Rule, Transactions, Verb};
@@ -33,6 +34,7 @@ pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
             }
             for members in &by_key {
                 link_in_time(&mut graph, history, members);
+                link_sessions(&mut graph, history, members);
             }
         }
     }
@@ -51,11 +53,15 @@ pub(super) fn certain(versions: &Versions<'_>, level: Level) -> Graph {
     graph
 }
 
+/// Each member comes after the last completed one of its client.
 pub(super) fn link_sessions(graph: &mut Graph, history: &Transactions, members: &[u32]) {
-    let mut last = vec![NONE; history.sessions()];
+    let mut last = FxHashMap::default();
     for &member in members {
-        let last = &mut last[history.spans()[member as usize].session as usize];
-        graph.link(std::mem::replace(last, member), graph.start(member));
+        let before = match history.fate(member).happened() {
+            true => last.insert(history.client(member), member),
+            false => last.get(&history.client(member)).copied(),
+        };
+        graph.link(before.unwrap_or(NONE), graph.start(member));
     }
 }
 

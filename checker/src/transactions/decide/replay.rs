@@ -9,8 +9,8 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::Fate;
 use testimony_history::compact::transactions::{NONE, Step};
+use testimony_history::compact::{Fate, NEVER};
 use testimony_history::{Precedence, Transactions, Verb};
 
 /// How often the average step may be tried. Many unread appends that wait for many readers would
@@ -35,8 +35,8 @@ struct Replay<'a> {
     /// By transaction: the next that waits in the same slot.
     behind: Vec<u32>,
     has_happened: Vec<bool>,
-    /// The transaction that waits for the one before it in its session.
-    followers: FxHashMap<u32, u32>,
+    /// The transactions that wait for a completed one of their client.
+    followers: FxHashMap<u32, Vec<u32>>,
     woken: Vec<u32>,
     /// The versions that the steps tried so far have found.
     undo: Vec<u32>,
@@ -60,10 +60,17 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
         {
             due.pop().filter(|_| replay.has_happened[waiter as usize])?;
         }
-        let before = std::mem::replace(&mut last[span.session as usize], transaction);
+        let before = last[history.client(transaction)];
+        if span.returned != NEVER {
+            last[history.client(transaction)] = transaction;
+        }
         let is_early = replay.has_happened.get(before as usize) == Some(&false);
         if is_early && precedence != Precedence::Free {
-            replay.followers.insert(before, transaction);
+            replay
+                .followers
+                .entry(before)
+                .or_default()
+                .push(transaction);
         } else {
             replay.woken.push(transaction);
         }
@@ -147,7 +154,8 @@ impl<'a> Replay<'a> {
             }
         }
         if !self.followers.is_empty() {
-            self.woken.extend(self.followers.remove(&transaction));
+            self.woken
+                .extend(self.followers.remove(&transaction).unwrap_or_default());
         }
         Some(())
     }

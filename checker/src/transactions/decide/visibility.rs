@@ -165,18 +165,15 @@ impl Sight<'_> {
         Ok(steps)
     }
 
-    /// Each read sees the last write of its own session.
+    /// Each read sees the last completed write of its own client.
     fn see_sessions(&mut self) -> Result<(), Setback> {
         let (versions, mut last) = (self.versions, FxHashMap::default());
         for access in &versions.accesses {
-            let place = (
-                versions.history.spans()[access.transaction as usize].session,
-                access.key,
-            );
+            let place = (versions.history.client(access.transaction), access.key);
             if let Some(&write) = last.get(&place).filter(|_| access.found != NONE) {
                 self.require(write, access.transaction, access.found)?;
             }
-            if access.made != NONE {
+            if access.made != NONE && versions.history.fate(access.transaction).happened() {
                 last.insert(place, access);
             }
         }

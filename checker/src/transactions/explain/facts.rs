@@ -154,18 +154,22 @@ impl<'a> Facts<'a> {
         let (history, precedence) = (self.versions.history, self.level.precedence());
         let [a, b] = [from, to].map(|it| history.spans()[it as usize]);
         let in_time = format!("{} returned before {} was called", t(from), t(to));
+        let in_session = format!("One process ran {} and then {}", t(from), t(to));
+        let is_session =
+            history.client(from) == history.client(to) && history.fate(from).happened();
         let (why, text) = match precedence {
-            Precedence::Session | Precedence::RealTime if a.session == b.session => (
-                Why::Session,
-                format!("One process ran {} and then {}", t(from), t(to)),
-            ),
+            Precedence::Session | Precedence::RealTime if is_session => (Why::Session, in_session),
             Precedence::RealTime if a.returned < b.called => (Why::RealTime, in_time),
-            Precedence::PerKey if a.returned < b.called => {
+            Precedence::PerKey if a.returned < b.called || is_session => {
                 let mut keys = history.steps(from).iter().map(|step| step.key());
                 let shared = keys.find(|&key| self.versions.access(to, key).is_some())?;
+                let (why, text) = match a.returned < b.called {
+                    true => (Why::RealTime, in_time),
+                    false => (Why::Session, in_session),
+                };
                 (
-                    Why::RealTime,
-                    format!("{in_time}, and both use {}", key(history, shared)),
+                    why,
+                    format!("{text}, and both use {}", key(history, shared)),
                 )
             }
             _ => return None,

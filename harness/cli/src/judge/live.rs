@@ -189,6 +189,12 @@ impl Judge {
                  without --follow"
             )));
         }
+        if header.clock_error() > 0 || reading.clock_error.is_some_and(|it| !it.is_zero()) {
+            return Err(Failure::usage(anyhow!(
+                "{name}: a history with a clock error cannot be followed; check the finished \
+                 history without --follow"
+            )));
+        }
         let watcher = match model {
             Model::Txn => follower(header.clone(), reading, initial.as_ref()),
             _ => reading.refuse_level(model).and_then(|()| {

@@ -241,6 +241,10 @@ impl Builder {
 
     /// Gives each version its writer.
     pub(super) fn finish(mut self) -> Result<Transactions, Mistake> {
+        let mut first = FxHashMap::default();
+        let sessions = (0..).zip(&self.history.processes);
+        let clients = sessions.map(|(session, process)| *first.entry(*process).or_insert(session));
+        self.history.clients = clients.collect();
         for transaction in self.history.numbers() {
             for at in 0..self.history.steps(transaction).len() {
                 let step = self.history.steps(transaction)[at];

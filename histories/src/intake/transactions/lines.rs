@@ -67,7 +67,7 @@ impl Scanned {
     }
 
     fn parsed(&mut self, text: &[u8], is_edn: bool) -> Option<Line> {
-        if jsonl::is_blank(text) {
+        if jsonl::is_blank(text) || is_edn && is_comment(text) {
             return Some(Line::Blank);
         }
         let (event, is_indexed) = match is_edn {
@@ -112,6 +112,12 @@ impl Scanned {
             parts,
         }))
     }
+}
+
+/// Whether a line of EDN is a comment and nothing else.
+fn is_comment(text: &[u8]) -> bool {
+    let text = text.trim_ascii();
+    text.starts_with(b";") && !text.contains(&b'\r') && str::from_utf8(text).is_ok()
 }
 
 /// The rest of a line.

@@ -209,6 +209,9 @@ fn in_columns(transactions: &[Transaction]) -> Result<Transactions, Mistake> {
             processes.push(transaction.process);
             index32(processes.len() - 1)
         });
+        if transaction.outcome == Outcome::Unknown {
+            sessions.remove(&transaction.process);
+        }
         let span = builder.call(session);
         (span.called, span.returned) = (transaction.called, transaction.returned.unwrap_or(NEVER));
         let origins = &mut builder.history.origins;

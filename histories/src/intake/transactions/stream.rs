@@ -9,15 +9,14 @@ use super::lines::{ClientLine, Line, Scanned};
 use crate::compact::transactions::{Span, Transactions};
 use crate::compact::{CompactHistory, Fate, NEVER};
 use crate::events::event::{Event, Kind};
-use crate::events::recording::{Header, Warning};
-use crate::format::jsonl;
+use crate::events::recording::{Header, Order, Warning};
+use crate::format::{edn, jsonl};
 use crate::intake::blocks::Blocks;
 use crate::intake::{CompactOptions, CompactRecording, ModelFrom, told_model};
 use crate::models::micro::Micro;
 use crate::models::table::Model;
 use crate::operations::history::{Origin, Position};
 use crate::operations::processes::Processes;
-use crate::pairing::Oddities;
 use crate::pairing::ranks::{Ranked, Ranks, Step};
 use crate::reading::options::Format;
 use crate::reading::strings::Strings;
@@ -41,10 +40,15 @@ pub fn scan_transactions(
         .read
         .format
         .unwrap_or_else(|| Format::detect(&start));
-    let (header, rest) = match format {
-        Format::Edn => (Header::default(), 0),
+    let (header, order, rest) = match format {
+        Format::Edn => {
+            let own = edn::own_header(&String::from_utf8_lossy(&start)).ok()?;
+            let (header, order) = own.unwrap_or((Header::default(), Order::Lines));
+            (header, order, 0)
+        }
         Format::JsonLines => (
             jsonl::header(&start[..line], &mut Strings::default()).ok()?,
+            Order::Time,
             line + 1,
         ),
         _ => return None,
@@ -63,6 +67,9 @@ pub fn scan_transactions(
         )),
         pairing: Mutex::new(Some(Pairing {
             is_edn,
+            is_timed: order == Order::Time,
+            processes: Processes::of(Model::Txn),
+            ranks: Ranks::with_clock_error(header.clock_error()),
             line: u32::from(!is_edn),
             ..Pairing::default()
         })),
@@ -120,12 +127,13 @@ impl<R: Read> Relay<R> {
 #[derive(Default)]
 struct Pairing {
     is_edn: bool,
+    /// Whether times order the events, and not lines alone.
+    is_timed: bool,
     builder: Builder,
     processes: Processes,
     /// By session: its open transaction, and what that asked.
     open: Vec<(Option<u32>, Vec<Micro>)>,
     ranks: Ranks,
-    oddities: Oddities,
     warnings: Vec<Warning>,
     nemesis: Vec<(u32, Event)>,
     blocks: u64,
@@ -173,7 +181,7 @@ impl Pairing {
     fn place(&mut self, index: Option<u64>, time: Option<u64>) -> Option<u64> {
         let (index, line) = (index.unwrap_or(self.events.into()), self.line);
         let history = &mut self.builder.history;
-        if let Some(time) = time.filter(|_| !self.is_edn) {
+        if let Some(time) = time.filter(|_| self.is_timed) {
             self.time = (time >= self.time).then_some(time)?;
             self.ranks.time(time, &mut history.spans);
         }
@@ -184,7 +192,7 @@ impl Pairing {
     }
 
     fn rank(&mut self, step: Step, line: &ClientLine) {
-        let is_timed = line.time.is_some() && !self.is_edn;
+        let is_timed = line.time.is_some() && self.is_timed;
         self.ranks
             .take(step, is_timed, &mut self.builder.history.spans);
     }
@@ -192,9 +200,6 @@ impl Pairing {
     fn call(&mut self, line: &ClientLine, scanned: &Scanned) -> Option<()> {
         let operation = self.builder.history.numbers().end;
         let caller = self.processes.call(line.process, operation);
-        if caller.later {
-            self.oddities.fresh_process(line.process, self.line);
-        }
         if self.open.len() == caller.code as usize {
             self.open.push((None, Vec::new()));
         }
@@ -275,7 +280,6 @@ impl Pairing {
         self.ranks.finish(&mut self.builder.history.spans);
         self.builder.history.processes = self.processes.numbers();
         let transactions = self.builder.finish().ok()?;
-        self.warnings.extend(self.oddities.warnings());
         let recording = CompactRecording {
             header,
             history: CompactHistory::new(Model::Txn),
@@ -302,6 +306,6 @@ impl Ranked for Vec<Span> {
         self[operation as usize].returned != NEVER
     }
 
-    /// Every level that respects real time respects sessions too, so links would add nothing.
+    /// Every level that respects real time keeps each client's order too, so links add nothing.
     fn link(&mut self, _operation: u32, _earlier: u32) {}
 }

@@ -1,0 +1,78 @@
+//! Which first values a system is likely to have had, where a file does not say.
+//!
+//! A lost increment fits a counter that started at -1, and a write that took effect twice fits a
+//! register that started with its value. Such a coincidence must not excuse the usual bugs.
+
+use testimony_history::{Answer, Function, Outcome, Position, Value};
+
+use crate::objects::guesses::added;
+use crate::spec::operations::{Recorded, answer};
+use crate::spec::values::items;
+
+/// Whether the key of these operations may well have started as `value`. O(n) for each element.
+pub(super) fn is_plausible(value: &Value, operations: &[Recorded]) -> bool {
+    let is_whole = |op: &Recorded| {
+        let is_update = matches!(op.input.f, Function::Write | Function::Append)
+            || op.input.f == Function::Cas && op.outcome == Outcome::Unknown
+            || answer(op).is_some_and(|it| it.swapped == Some(true));
+        let written = op.input.value.as_ref().and_then(|it| match op.input.f {
+            Function::Cas => items(it).last(),
+            _ => Some(it),
+        });
+        is_update && written == Some(value)
+    };
+    // The guesses of a collection already leave out what was added or may have been.
+    let mut failed = operations.iter().filter(|op| {
+        op.outcome == Outcome::Failed
+            && matches!(
+                op.input.f,
+                Function::Add | Function::Append | Function::Enqueue
+            )
+    });
+    let is_element = |op: &Recorded| {
+        let element = op
+            .input
+            .value
+            .as_ref()
+            .filter(|it| items(value).contains(it));
+        element.is_some_and(|it| op.called <= first_shown(it, operations))
+    };
+    let begun = operations.iter().find(|op| is_whole(op));
+    begun.is_none_or(|op| first_shown(value, operations) < op.called)
+        && !failed.any(is_element)
+        && !is_below_a_growing_counter(value, operations)
+}
+
+/// When an answer first showed a value; or, if it was only inferred, the first answer of all.
+fn first_shown(value: &Value, operations: &[Recorded]) -> Position {
+    let shows = |op: &Recorded, told: &Answer| {
+        let expected = op
+            .input
+            .value
+            .as_ref()
+            .filter(|_| told.swapped == Some(true));
+        let found = told.value.iter().chain(&told.actual);
+        let mut found = found.chain(expected.and_then(|pair| items(pair).first()));
+        found.any(|it| it == value || items(it).contains(value))
+    };
+    let first = |counts: &dyn Fn(&Recorded, &Answer) -> bool| {
+        let answered = operations
+            .iter()
+            .filter(|op| answer(op).is_some_and(|it| counts(op, it)));
+        answered.filter_map(|op| op.returned).min()
+    };
+    let any = || first(&|_, told| *told != Answer::default());
+    first(&shows).or_else(any).unwrap_or(Position::MAX)
+}
+
+/// Whether a number is negative, though the key is only added to and no answer is negative.
+fn is_below_a_growing_counter(value: &Value, operations: &[Recorded]) -> bool {
+    let is_negative = |value: &Value| matches!(value, Value::Int(..0));
+    let mut amounts = operations.iter().filter_map(added).peekable();
+    let answers = operations.iter().filter_map(answer);
+    let mut told = answers.flat_map(|it| it.value.iter().chain(&it.result).chain(&it.actual));
+    is_negative(value)
+        && amounts.peek().is_some()
+        && amounts.all(|amount| amount >= 0)
+        && !told.any(is_negative)
+}

@@ -1,0 +1,83 @@
+//! Transactions on keys that held something before the history began.
+
+use super::transactions::{NONE, Step, Transactions};
+use crate::events::place::index32;
+use crate::models::micro::Verb;
+use crate::value::Value;
+
+impl Transactions {
+    /// Gives each key a first value of its own, and returns the keys that got one, with that value.
+    ///
+    /// A register starts as the first value read that no transaction wrote, and a list as the
+    /// unwritten elements at its head. A key gets none if a read found it without them. From then
+    /// on a read of the first value is a read of the initial state. O(n).
+    pub fn assume_first_values(&mut self) -> Vec<(Value, Value)> {
+        let seeds = self.seeds();
+        let seeded = (0..seeds.len()).filter(|&key| seeds[key] != NONE);
+        let first_values = seeded.map(|key| {
+            let read = Step::new(Verb::Read, index32(key), seeds[key]);
+            (self.name(key), self.micro(read).value)
+        });
+        let first_values = first_values.collect();
+        let mut initial = vec![NONE; self.versions.len()];
+        for (key, &seed) in self.keys.iter().zip(&seeds) {
+            let mut version = seed;
+            if let Some(start) = initial.get_mut(seed as usize) {
+                *start = key.initial;
+            }
+            while let Some(element) = self.versions.get_mut(version as usize) {
+                version = std::mem::replace(&mut element.previous, NONE);
+            }
+        }
+        let links = self.versions.iter_mut().map(|it| &mut it.previous);
+        for version in links.chain(self.steps.iter_mut().map(|it| &mut it.version)) {
+            if let Some(&start) = initial.get(*version as usize).filter(|it| **it != NONE) {
+                *version = start;
+            }
+        }
+        first_values
+    }
+
+    /// By key: the version that it started as, or [`NONE`].
+    fn seeds(&self) -> Vec<u32> {
+        let mut seeds: Vec<Option<u32>> = vec![None; self.keys.len()];
+        // By version: the last unwritten one at the head of the answer that it ends.
+        let mut heads = vec![NONE; self.versions.len()];
+        for key in &self.keys {
+            heads[key.initial as usize] = key.initial;
+        }
+        for read in self.steps.iter().filter(|it| it.reads()) {
+            let (key, seed) = (self.keys[read.key()], &mut seeds[read.key()]);
+            if read.version as usize >= heads.len() {
+                *seed = Some(NONE);
+            } else if key.is_list {
+                let head = self.head(read.version, &mut heads);
+                let agrees = head != key.initial && seed.is_none_or(|it| it == head);
+                *seed = Some(if agrees { head } else { NONE });
+            } else if read.version == key.initial {
+                *seed = Some(NONE);
+            } else if self.writer(read.version) == NONE {
+                seed.get_or_insert(read.version);
+            }
+        }
+        seeds.into_iter().map(|it| it.unwrap_or(NONE)).collect()
+    }
+
+    fn head(&self, last: u32, heads: &mut [u32]) -> u32 {
+        let (mut version, mut fresh) = (last, Vec::new());
+        while heads[version as usize] == NONE {
+            fresh.push(version);
+            version = self.previous(version);
+        }
+        for element in fresh.into_iter().rev() {
+            let grows = heads[version as usize] == version && self.writer(element) == NONE;
+            heads[element as usize] = if grows {
+                element
+            } else {
+                heads[version as usize]
+            };
+            version = element;
+        }
+        heads[last as usize]
+    }
+}
