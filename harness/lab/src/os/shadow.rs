@@ -9,9 +9,11 @@ mod folder;
 mod image;
 mod journal;
 mod pages;
+mod status;
 #[cfg(test)]
 mod tests;
 
 pub use folder::Loss;
 pub(crate) use folder::{Notice, Shadow};
 pub use image::Image;
+pub(crate) use status::Scope;

@@ -21,6 +21,18 @@ def put(name, data=b'', flags=0):
     file = open(name, O_CREAT | O_RDWR | flags)
     write(file, data)
     return file
+def log(data=b'L', flags=0):
+    file = put('log', data, flags)
+    fsync(file)
+    return file
+def preallocated():
+    file = put('log')
+    posix_fallocate(file, 0, 1 << 17)
+    write(file, b'L')
+    fsync(file)
+    return file
+def tick():
+    libc.usleep(20_000)
 def commit():
     # Waits for the writes that ext4 has begun by itself, and begins none.
     for name in listdir(): libc.sync_file_range(open(name, O_RDONLY), long(0), long(0), 1)

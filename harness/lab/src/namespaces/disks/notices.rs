@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use crate::os::kernel::StoppedCall;
 use crate::os::seccomp::{SYS_RENAMEAT, is_native};
-use crate::os::shadow::Notice;
+use crate::os::shadow::{Notice, Scope};
 
 /// `AT_FDCWD` as an argument.
 const CWD: u64 = libc::AT_FDCWD.cast_unsigned() as u64;
@@ -42,20 +42,24 @@ struct Caller(PathBuf);
 
 impl Caller {
     fn notices(&self, call: &StoppedCall) -> io::Result<Vec<Notice>> {
-        let [a, b, c, d, ..] = call.arguments;
+        let [a, b, c, d, _, f] = call.arguments;
         let name = |from, to| vec![Notice::Name { from, to }];
         Ok(match call.number.into() {
             libc::SYS_fsync | libc::SYS_fdatasync => {
                 let path = self.descriptor(a);
                 let seen = path.metadata()?;
                 let is_on_disk = seen.is_file() || seen.is_dir();
-                Vec::from_iter(is_on_disk.then_some(Notice::Sync(path, seen)))
+                let scope = scope(i64::from(call.number) == libc::SYS_fsync);
+                Vec::from_iter(is_on_disk.then_some(Notice::Sync(path, seen, scope)))
             }
             libc::SYS_sync | libc::SYS_syncfs => vec![Notice::SyncAll],
             libc::SYS_msync if int(c) & libc::MS_SYNC != 0 => {
                 self.mapped(a, a.saturating_add(b))?
             }
-            libc::SYS_pwritev2 => vec![Notice::WriteThrough(self.descriptor(a))],
+            libc::SYS_pwritev2 => {
+                let scope = scope(int(f) & libc::RWF_SYNC != 0);
+                vec![Notice::WriteThrough(self.descriptor(a), scope)]
+            }
             libc::SYS_openat => opened(self.path(a, b)?, int(c)),
             libc::SYS_openat2 => {
                 let mut flags = [0; 8];
@@ -66,7 +70,7 @@ impl Caller {
             libc::SYS_ftruncate => vec![Notice::Truncate(self.descriptor(a), b)],
             libc::SYS_fallocate => match int(b) {
                 0 => vec![Notice::Allocate(self.descriptor(a), c.saturating_add(d))],
-                libc::FALLOC_FL_KEEP_SIZE => Vec::new(),
+                libc::FALLOC_FL_KEEP_SIZE => vec![Notice::Allocate(self.descriptor(a), 0)],
                 _ => vec![Notice::Punch(self.descriptor(a))],
             },
             SYS_RENAMEAT | libc::SYS_renameat2 | libc::SYS_linkat => {
@@ -132,8 +136,9 @@ impl Caller {
             (start? < to && from < end?).then(|| {
                 let path = self.0.join("root").join(OsStr::from_bytes(path));
                 // A file that lost the name under which it was mapped may have another.
-                path.metadata()
-                    .map_or(Notice::SyncAll, |seen| Notice::Sync(path, seen))
+                path.metadata().map_or(Notice::SyncAll, |seen| {
+                    Notice::Sync(path, seen, Scope::Data)
+                })
             })
         };
         Ok(maps
@@ -145,8 +150,16 @@ impl Caller {
 
 fn opened(path: PathBuf, flags: i32) -> Vec<Notice> {
     let emptied = (flags & libc::O_TRUNC != 0).then(|| Notice::Truncate(path.clone(), 0));
-    let through = (flags & libc::O_DSYNC != 0).then_some(Notice::WriteThrough(path));
+    let scope = scope(flags & libc::O_SYNC == libc::O_SYNC);
+    let through = (flags & libc::O_DSYNC != 0).then_some(Notice::WriteThrough(path, scope));
     emptied.into_iter().chain(through).collect()
+}
+
+fn scope(is_whole_inode: bool) -> Scope {
+    match is_whole_inode {
+        true => Scope::Inode,
+        false => Scope::Data,
+    }
 }
 
 #[expect(

@@ -3,11 +3,12 @@
 //! Comparing a whole log takes milliseconds, so a file that keeps changing at one advancing place
 //! is compared only there. Its other pages are then in doubt, and a loss leaves them as they are.
 
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io;
 use std::ops::Range;
 
-use super::pages::{CHUNK, Pages};
+use super::pages::{CHUNK, Change, Pages};
+use super::status::{Scope, Status, Written};
 
 /// A file of so many pages is always compared whole.
 const SMALL: u64 = 64;
@@ -17,6 +18,7 @@ const STREAK: u32 = 2;
 #[derive(Debug, Default)]
 pub(super) struct Content {
     pub(super) durable: Pages,
+    pub(super) status: Status,
     /// The last page that a sync changed.
     tip: u64,
     streak: u32,
@@ -25,32 +27,64 @@ pub(super) struct Content {
 }
 
 impl Content {
-    /// Makes the present content durable, as cheaply as the file's habits allow.
-    pub(super) fn sync(&mut self, file: &File, size: u64) -> io::Result<()> {
+    /// Makes the present content durable. Returns whether that commits the journal. The answer
+    /// is exact only if it `matters`, that is, if the journal has something to commit.
+    pub(super) fn sync(
+        &mut self,
+        file: &File,
+        seen: &Metadata,
+        scope: Scope,
+        matters: bool,
+    ) -> io::Result<bool> {
+        let written = self.compare_cheaply(file, seen.len())?;
+        let commits = self.status.sync(seen, written, scope);
+        // Only the content shows a first write to preallocated space, also far from the tip.
+        if matters && !commits && self.status.is_preallocated {
+            return Ok(self.compare_rest(file)? == Written::Zeros);
+        }
+        Ok(commits)
+    }
+
+    /// Makes the present content durable as part of a commit, and leaves no page in doubt.
+    pub(super) fn save(&mut self, file: &File) -> io::Result<()> {
+        let seen = file.metadata()?;
+        self.status.settle(&seen);
+        self.compare_all(file, seen.len()).map(drop)
+    }
+
+    /// Takes the pages in doubt as they are now: the last sync may have covered them.
+    pub(super) fn resolve_doubt(&mut self, file: &File) -> io::Result<()> {
+        self.compare_rest(file).map(drop)
+    }
+
+    /// Compares as little as the file's habits allow.
+    fn compare_cheaply(&mut self, file: &File, size: u64) -> io::Result<Written> {
         if self.streak < STREAK || self.durable.end() <= SMALL || size < self.durable.size() {
-            return self.save(file);
+            return self.compare_all(file, file.metadata()?.len());
         }
         self.durable.resize(size);
         let (start, end) = (self.tip.saturating_sub(1), self.durable.end());
-        let (mut at, mut tip) = (start, None);
+        let (mut at, mut tip, mut found) = (start, None, Written::Nothing);
         // Half a chunk of unchanged pages ends the search.
         while at < end.min(tip.unwrap_or(start) + CHUNK / 2) {
-            tip = self.durable.read_chunk(file, at..end)?.pop().or(tip);
+            let changed = self.durable.read_chunk(file, at..end)?;
+            tip = changed.last().map(|last| last.number).or(tip);
+            found = found.max(written(&changed));
             at += CHUNK;
         }
         let Some(tip) = tip else {
-            return self.save(file);
+            return self.compare_all(file, file.metadata()?.len());
         };
         (self.tip, self.window) = (tip, Some(start..at));
-        Ok(())
+        Ok(found)
     }
 
-    /// Makes the present content durable, and leaves no page in doubt.
-    pub(super) fn save(&mut self, file: &File) -> io::Result<()> {
-        self.durable.resize(file.metadata()?.len());
+    fn compare_all(&mut self, file: &File, size: u64) -> io::Result<Written> {
+        self.durable.resize(size);
         let changed = self.durable.read(file, 0..u64::MAX)?;
         self.window = None;
-        if let (Some(&first), Some(&last)) = (changed.first(), changed.last()) {
+        if let (Some(first), Some(last)) = (changed.first(), changed.last()) {
+            let (first, last) = (first.number, last.number);
             let continues = first >= self.tip && last - first < 2 * changed.len() as u64;
             self.streak = if continues {
                 STREAK.min(self.streak + 1)
@@ -59,15 +93,23 @@ impl Content {
             };
             self.tip = last;
         }
-        Ok(())
+        Ok(written(&changed))
     }
 
-    /// Takes the pages in doubt as they are now: the last sync may have covered them.
-    pub(super) fn resolve_doubt(&mut self, file: &File) -> io::Result<()> {
-        if let Some(window) = self.window.take() {
-            self.durable.read(file, 0..window.start)?;
-            self.durable.read(file, window.end..u64::MAX)?;
-        }
-        Ok(())
+    /// Compares the pages in doubt.
+    fn compare_rest(&mut self, file: &File) -> io::Result<Written> {
+        let Some(window) = self.window.take() else {
+            return Ok(Written::Nothing);
+        };
+        let before = written(&self.durable.read(file, 0..window.start)?);
+        Ok(before.max(written(&self.durable.read(file, window.end..u64::MAX)?)))
+    }
+}
+
+fn written(changed: &[Change]) -> Written {
+    match changed {
+        [] => Written::Nothing,
+        _ if changed.iter().any(|change| change.was_zeros) => Written::Zeros,
+        _ => Written::Over,
     }
 }

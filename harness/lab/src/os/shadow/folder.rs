@@ -3,7 +3,7 @@
 //! They are those of ext4 with its default options `data=ordered`, `auto_da_alloc` and `commit=5`
 //! (ext4(5)). Strict POSIX would accuse Redis, NATS and etcd, which rely on them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::{self, File, Metadata};
 use std::io;
@@ -17,9 +17,10 @@ use testimony_engine::Chance;
 use testimony_engine::power::Forgotten;
 
 use super::content::Content;
-use super::image::{Entry, Id, Image, NAMED_MAX};
+use super::image::{Entry, Id, Image, NAMED_MAX, id};
 use super::journal::Journal;
 use super::pages::fits;
+use super::status::{Scope, Status};
 
 /// The journal commits by itself this often.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
@@ -30,11 +31,11 @@ const DIRTY_EXPIRY: Duration = Duration::from_secs(30);
 #[derive(Debug)]
 pub(crate) enum Notice {
     /// Syncs a file or a folder. The supervisor has looked it up, which is a good part of the cost.
-    Sync(PathBuf, Metadata),
+    Sync(PathBuf, Metadata, Scope),
     /// Syncs the file system.
     SyncAll,
     /// Opens or creates a file so that each write is a sync.
-    WriteThrough(PathBuf),
+    WriteThrough(PathBuf, Scope),
     /// Sets a file's size.
     Truncate(PathBuf, u64),
     /// Preallocates a file up to a size.
@@ -69,9 +70,9 @@ pub(crate) struct Shadow {
     cut: BTreeMap<Id, Stamp>,
     /// Files that are being extended, with their new sizes.
     extended: BTreeMap<Id, u64>,
-    write_through: BTreeSet<Id>,
+    write_through: BTreeMap<Id, Scope>,
     /// Write-through files that are being created.
-    awaited: BTreeSet<PathBuf>,
+    awaited: BTreeMap<PathBuf, Scope>,
     /// Pages in memory.
     held: usize,
     since_commit: Duration,
@@ -89,10 +90,11 @@ impl Shadow {
         let mut journal = Journal::new(folder)?;
         journal.commit()?;
         for (path, id) in journal.paths() {
-            if let (Some(entry), Some(inode)) =
-                (image.entries.get(&path), journal.inodes.get_mut(&id))
-            {
-                inode.content.durable = entry.pages.clone();
+            if let Some(inode) = journal.inodes.get_mut(&id) {
+                let entry = image.entries.get(&path);
+                inode.content.durable = entry.map(|it| it.pages.clone()).unwrap_or_default();
+                // Nothing tells how a file that was there before the shadow got its zeros.
+                inode.content.status.is_preallocated = entry.is_none_or(|it| it.is_preallocated);
             }
         }
         let mut shadow = Shadow {
@@ -101,8 +103,8 @@ impl Shadow {
             journal,
             cut: BTreeMap::new(),
             extended: BTreeMap::new(),
-            write_through: BTreeSet::new(),
-            awaited: BTreeSet::new(),
+            write_through: BTreeMap::new(),
+            awaited: BTreeMap::new(),
             since_commit: Duration::ZERO,
             since_write_back: Duration::ZERO,
         };
@@ -118,12 +120,15 @@ impl Shadow {
         }
         self.find_awaited()?;
         match notice {
-            Notice::Sync(path, seen) => self.sync(path, seen),
+            Notice::Sync(path, seen, scope) => self.sync(path, seen, *scope),
             Notice::SyncAll => self.sync_all(),
-            Notice::WriteThrough(path) => {
+            Notice::WriteThrough(path, scope) => {
                 match self.journal.file(path)? {
-                    Some(file) => self.write_through.extend([file]),
-                    None => self.awaited.extend(lasting(path).filter(|it| !it.exists())),
+                    Some(file) => self.write_through(file, *scope),
+                    None => {
+                        let future = lasting(path).filter(|it| !it.exists());
+                        self.awaited.extend(future.map(|path| (path, *scope)));
+                    }
                 }
                 Ok(())
             }
@@ -131,9 +136,20 @@ impl Shadow {
                 self.extend(path, *size)?;
                 self.cut(path, Some(*size))
             }
-            Notice::Allocate(path, size) => self.extend(path, *size),
-            Notice::Punch(path) => self.cut(path, None),
+            Notice::Allocate(path, size) => {
+                self.preallocate(path)?;
+                self.extend(path, *size)
+            }
+            Notice::Punch(path) => {
+                self.preallocate(path)?;
+                self.cut(path, None)
+            }
             Notice::Name { from, to } => {
+                // What these files took so far must not seem to have committed the new name.
+                self.sync_write_through(Status::has_changed)?;
+                for seen in [from, to].into_iter().flat_map(fs::metadata) {
+                    self.with_status(id(&seen), |status| status.is_dirty = true);
+                }
                 // ext4 writes a file that replaces another before it commits the rename.
                 if to.symlink_metadata().is_ok() {
                     let file = self.journal.file(from)?;
@@ -168,12 +184,12 @@ impl Shadow {
     pub(crate) fn lose(&mut self, written_back: u32, chance: &mut Chance) -> io::Result<Loss> {
         self.find_awaited()?;
         let writes_through = !self.write_through.is_empty();
-        // Either may have made a file longer, which takes a commit.
-        if writes_through || written_back > 0 {
-            self.journal.ordered.append(&mut self.write_through);
+        self.sync_write_through(|_, _| true)?;
+        // Pages that were written back may have made a file longer, which takes a commit.
+        if written_back > 0 {
             self.commit()?;
         }
-        self.update_all(&Content::resolve_doubt)?;
+        self.update_all(Content::resolve_doubt)?;
         let mut after = self.image()?;
         self.sync_all()?;
         let before = self.image()?;
@@ -205,21 +221,61 @@ impl Shadow {
         }
     }
 
-    fn sync(&mut self, path: &Path, seen: &Metadata) -> io::Result<()> {
-        self.commit()?;
-        let Some(file) = self.journal.seen_file(path, seen)? else {
-            return Ok(());
-        };
-        if !self.update(file, &|content, file| content.sync(file, seen.len()))? {
-            self.journal.ordered.insert(file);
+    fn sync(&mut self, path: &Path, seen: &Metadata, scope: Scope) -> io::Result<()> {
+        match self.journal.seen_file(path, seen)? {
+            Some(file) => self.sync_file(file, seen, scope),
+            // The sync of a folder always commits: `ext4_fsync_journal` in fs/ext4/fsync.c.
+            None => self.commit(),
+        }
+    }
+
+    fn sync_file(&mut self, file: Id, seen: &Metadata, scope: Scope) -> io::Result<()> {
+        // A file without a durable name is new, or lies outside where the shadow knows too little.
+        let is_named = self.journal.inodes.get(&file).is_some_and(|it| it.is_named);
+        let is_resized = self.cut.contains_key(&file) || self.extended.contains_key(&file);
+        let surely_commits = !is_named || is_resized;
+        if surely_commits {
+            self.commit()?;
+        }
+        let matters =
+            !(self.cut.is_empty() && self.extended.is_empty()) || self.journal.has_changes()?;
+        match self.update(file, |it, file| it.sync(file, seen, scope, matters))? {
+            Some(true) if matters && !surely_commits => self.commit()?,
+            Some(_) => {}
+            None => drop(self.journal.ordered.insert(file)),
         }
         Ok(())
+    }
+
+    /// The lab does not see the writes to these files, and follows them as one sync afterwards.
+    fn sync_write_through(&mut self, wanted: fn(&Status, &Metadata) -> bool) -> io::Result<()> {
+        let mut files = self.write_through_files(wanted)?.into_iter();
+        files.try_for_each(|(file, seen, scope)| self.sync_file(file, &seen, scope))
+    }
+
+    fn write_through_files(
+        &self,
+        wanted: fn(&Status, &Metadata) -> bool,
+    ) -> io::Result<Vec<(Id, Metadata, Scope)>> {
+        let mut files = Vec::new();
+        for (file, scope) in &self.write_through {
+            if let Some(inode) = self.journal.inodes.get(file) {
+                let seen = inode.file.metadata()?;
+                files.extend(wanted(&inode.content.status, &seen).then_some((*file, seen, *scope)));
+            }
+        }
+        Ok(files)
+    }
+
+    fn write_through(&mut self, file: Id, scope: Scope) {
+        let known = self.write_through.entry(file).or_insert(scope);
+        *known = scope.max(*known);
     }
 
     fn sync_all(&mut self) -> io::Result<()> {
         self.since_write_back = Duration::ZERO;
         self.commit()?;
-        self.update_all(&Content::save)
+        self.update_all(Content::save)
     }
 
     /// Makes the names and sizes durable, and the content that ext4 orders before them.
@@ -227,12 +283,16 @@ impl Shadow {
         self.since_commit = Duration::ZERO;
         if self.journal.commit()? {
             self.held = held(&self.journal);
+            // Their writes so far need no later commit, which would take later names with it.
+            for (file, seen, _) in self.write_through_files(Status::has_changed)? {
+                self.update(file, |it, file| it.sync(file, &seen, Scope::Inode, false))?;
+            }
         }
         for (file, before) in take(&mut self.cut) {
             if self.stamp(file) == Some(before) {
                 self.cut.insert(file, before);
             }
-            self.update(file, &Content::save)?;
+            self.update(file, Content::save)?;
         }
         for (file, size) in take(&mut self.extended) {
             if self.stamp(file).is_some_and(|(present, ..)| present < size) {
@@ -244,7 +304,7 @@ impl Shadow {
             }
         }
         for file in take(&mut self.journal.ordered) {
-            if !self.update(file, &Content::save)? {
+            if self.update(file, Content::save)?.is_none() {
                 self.journal.ordered.insert(file);
             }
         }
@@ -256,8 +316,22 @@ impl Shadow {
             && self.stamp(file).is_some_and(|(present, ..)| present < size)
         {
             self.extended.insert(file, size);
+            self.preallocate(path)?;
         }
         Ok(())
+    }
+
+    fn preallocate(&mut self, path: &Path) -> io::Result<()> {
+        if let Some(file) = self.journal.file(path)? {
+            self.with_status(file, |status| status.is_preallocated = true);
+        }
+        Ok(())
+    }
+
+    fn with_status(&mut self, file: Id, change: impl FnOnce(&mut Status)) {
+        if let Some(inode) = self.journal.inodes.get_mut(&file) {
+            change(&mut inode.content.status);
+        }
     }
 
     /// A file is about to lose its bytes from `size` on, or some range of them.
@@ -266,7 +340,7 @@ impl Shadow {
             return Ok(());
         };
         if let Some(stamp) = self.stamp(file).filter(|stamp| size < Some(stamp.0)) {
-            self.update(file, &Content::resolve_doubt)?;
+            self.update(file, Content::resolve_doubt)?;
             self.extended.remove(&file);
             self.cut.insert(file, stamp);
         }
@@ -279,28 +353,32 @@ impl Shadow {
     }
 
     fn find_awaited(&mut self) -> io::Result<()> {
-        for path in take(&mut self.awaited) {
+        for (path, scope) in take(&mut self.awaited) {
             match self.journal.file(&path)? {
-                Some(file) => self.write_through.insert(file),
-                None => self.awaited.insert(path),
-            };
+                Some(file) => self.write_through(file, scope),
+                None => self.awaited.extend([(path, scope)]),
+            }
         }
         Ok(())
     }
 
-    /// Updates the durable content of a file. Returns false if the folder has no such file.
-    fn update(&mut self, file: Id, update: Update<'_>) -> io::Result<bool> {
+    /// Updates the durable content of a file. Returns `None` if the folder has no such file.
+    fn update<T>(
+        &mut self,
+        file: Id,
+        update: impl FnOnce(&mut Content, &File) -> io::Result<T>,
+    ) -> io::Result<Option<T>> {
         let inode = self.journal.inodes.get_mut(&file);
         let Some(inode) = inode.filter(|inode| inode.is_file && inode.is_named) else {
-            return Ok(false);
+            return Ok(None);
         };
         let others = self.held.saturating_sub(inode.content.durable.held());
-        update(&mut inode.content, &inode.file)?;
+        let result = update(&mut inode.content, &inode.file)?;
         self.held = others + inode.content.durable.held();
-        fits(self.held).map(|()| true)
+        fits(self.held).map(|()| Some(result))
     }
 
-    fn update_all(&mut self, update: Update<'_>) -> io::Result<()> {
+    fn update_all(&mut self, update: fn(&mut Content, &File) -> io::Result<()>) -> io::Result<()> {
         let all: Vec<Id> = self.journal.inodes.keys().copied().collect();
         all.into_iter()
             .try_for_each(|file| self.update(file, update).map(drop))
@@ -321,6 +399,7 @@ impl Shadow {
             let entry = Entry {
                 metadata,
                 pages: inode.content.durable.clone(),
+                is_preallocated: inode.content.status.is_preallocated,
                 target: target.map(|target| OsString::from_vec(target.into_bytes()).into()),
             };
             image.entries.insert(path, entry);
@@ -343,8 +422,6 @@ impl Shadow {
             .collect()
     }
 }
-
-type Update<'a> = &'a dyn Fn(&mut Content, &File) -> io::Result<()>;
 
 fn held(journal: &Journal) -> usize {
     journal

@@ -33,6 +33,8 @@ pub(super) struct Entry {
     pub(super) metadata: Metadata,
     /// Empty unless it is a file.
     pub(super) pages: Pages,
+    /// Whether its pages of zeros may be preallocated space.
+    pub(super) is_preallocated: bool,
     /// The target, if it is a symbolic link.
     pub(super) target: Option<PathBuf>,
 }

@@ -85,6 +85,13 @@ impl Journal {
         Ok(true)
     }
 
+    /// Whether a commit would make a name or an ordered file durable.
+    pub(super) fn has_changes(&mut self) -> io::Result<bool> {
+        self.read_events()?;
+        let is_named = |file| self.inodes.get(file).is_some_and(|inode| inode.is_named);
+        Ok(!self.dirty.is_empty() || self.ordered.iter().any(is_named))
+    }
+
     /// The regular file at `path`, inside the folder or not.
     pub(super) fn file(&mut self, path: &Path) -> io::Result<Option<Id>> {
         path.metadata()

@@ -21,6 +21,13 @@ const CHUNK_LEN: usize = 8 * PAGE_LEN;
 const PAGES_MAX: usize = 1 << 19;
 static ZEROS: [u8; PAGE_LEN] = [0; PAGE_LEN];
 
+/// A page that differed from the file's.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Change {
+    pub(super) number: u64,
+    pub(super) was_zeros: bool,
+}
+
 /// The bytes of a file. Its last page is padded with zeros.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Pages {
@@ -54,9 +61,9 @@ impl Pages {
         }
     }
 
-    /// Takes these pages from `file`, and returns the numbers of those that differed. It does not
-    /// read holes: etcd preallocates 64 MB for each log.
-    pub(super) fn read(&mut self, file: &File, range: Range<u64>) -> io::Result<Vec<u64>> {
+    /// Takes these pages from `file`, and returns those that differed. It does not read holes:
+    /// etcd preallocates 64 MB for each log.
+    pub(super) fn read(&mut self, file: &File, range: Range<u64>) -> io::Result<Vec<Change>> {
         let (mut at, end) = (range.start, range.end.min(self.end()));
         let find = |place| match seek(file, place) {
             Err(Errno::NXIO) => Ok(end * PAGE),
@@ -66,7 +73,10 @@ impl Pages {
         while at < end {
             let data = find(SeekFrom::Data(at * PAGE))? / PAGE;
             let punched = self.pages.extract_if(at..data, |_, _| true);
-            changed.extend(punched.map(|(number, _)| number));
+            changed.extend(punched.map(|(number, _)| Change {
+                number,
+                was_zeros: false,
+            }));
             let hole = find(SeekFrom::Hole(data * PAGE))?.div_ceil(PAGE);
             at = data;
             while at < hole.max(data + 1).min(end) {
@@ -78,7 +88,7 @@ impl Pages {
     }
 
     /// The same for the first [`CHUNK`] pages of the range, with one system call.
-    pub(super) fn read_chunk(&mut self, file: &File, range: Range<u64>) -> io::Result<Vec<u64>> {
+    pub(super) fn read_chunk(&mut self, file: &File, range: Range<u64>) -> io::Result<Vec<Change>> {
         fits(self.held())?;
         let mut buffer = [0; CHUNK_LEN];
         let (wanted, mut filled) = (self.left(range.start, CHUNK_LEN), 0);
@@ -96,8 +106,9 @@ impl Pages {
             .take(filled.div_ceil(PAGE_LEN))
         {
             if self.page(number) != page {
+                let was_zeros = !self.pages.contains_key(&number);
                 self.set(number, page);
-                changed.push(number);
+                changed.push(Change { number, was_zeros });
             }
         }
         Ok(changed)

@@ -11,13 +11,13 @@ use tempfile::TempDir;
 use testimony_engine::Chance;
 use testimony_engine::power::Forgotten;
 
-use super::{Notice, Shadow};
+use super::{Notice, Scope, Shadow};
 
 const BLOCK: usize = 512;
 
 fn sync(path: PathBuf) -> Notice {
     let seen = path.metadata().unwrap();
-    Notice::Sync(path, seen)
+    Notice::Sync(path, seen, Scope::Data)
 }
 
 /// A shadowed folder with one file.
@@ -192,6 +192,26 @@ fn a_sync_between_a_notice_and_its_call_does_not_hide_the_call() {
     bench.file().set_len(1).unwrap();
     bench.commit();
     assert_eq!(bench.lose(0, 0).0, b"o");
+}
+
+#[test]
+fn a_long_log_commits_a_name_only_with_a_first_write_to_preallocated_space() {
+    for (far_write, names_lost) in [(None, 1), (Some(900_000), 0)] {
+        let mut bench = Bench::with("");
+        let file = bench.file();
+        bench.note(|path| Notice::Allocate(path, 1 << 20));
+        fallocate(&file, FallocateFlags::empty(), 0, 1 << 20).unwrap();
+        for page in 0..5 {
+            file.write_all_at(b"record", page * 4_096).unwrap();
+            bench.note(sync);
+        }
+        File::create(bench.folder.path().join("other")).unwrap();
+        for offset in [4 * 4_096 + 6].into_iter().chain(far_write) {
+            file.write_all_at(b"record", offset).unwrap();
+        }
+        bench.note(sync);
+        assert_eq!(bench.lose(0, 0).1.names, names_lost, "{far_write:?}");
+    }
 }
 
 #[test]

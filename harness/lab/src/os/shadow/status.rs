@@ -1,0 +1,95 @@
+//! Whether the sync of a file commits ext4's journal, and with it the names of all files.
+//!
+//! `ext4_fsync_journal` (fs/ext4/fsync.c) waits only for the last transaction that changed the
+//! file's inode. For `fsync` any change counts (`i_sync_tid`). For `fdatasync` only those count that
+//! the data depend on (`i_datasync_tid`), such as a new size: see `ext4_do_update_inode` in
+//! fs/ext4/inode.c. The first write to a hole or to preallocated space counts as well.
+//!
+//! The journal may also commit at any other time. So a commit too many leaves a state that ext4 may
+//! leave, and a commit too few does not: every doubt ends in a commit.
+
+use std::fs::Metadata;
+use std::os::unix::fs::MetadataExt;
+
+/// What a sync makes durable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Scope {
+    /// The content, and what it takes to read it: `fdatasync`, `msync` and `O_DSYNC`.
+    Data,
+    /// The whole inode: `fsync` and `O_SYNC`.
+    Inode,
+}
+
+/// What a comparison has found in a file's content, the weightiest last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Written {
+    Nothing,
+    /// Pages that had content have changed.
+    Over,
+    /// A page of zeros has changed, which may have had no written block.
+    Zeros,
+}
+
+/// The fields of an inode that show a change. Older kernels advance times only every few
+/// milliseconds, so the times alone would not do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Fields {
+    size_and_blocks: (u64, u64),
+    modified: (i64, i64),
+    changed: (i64, i64),
+    links_mode_and_owner: (u64, u32, u32, u32),
+}
+
+impl Fields {
+    fn of(it: &Metadata) -> Self {
+        Fields {
+            size_and_blocks: (it.len(), it.blocks()),
+            modified: (it.mtime(), it.mtime_nsec()),
+            changed: (it.ctime(), it.ctime_nsec()),
+            links_mode_and_owner: (it.nlink(), it.mode(), it.uid(), it.gid()),
+        }
+    }
+}
+
+/// What is known of a file's inode since its last sync.
+#[derive(Debug, Default)]
+pub(super) struct Status {
+    /// None for a new file.
+    synced: Option<Fields>,
+    /// Whether the inode has a change that the next `fsync` would commit.
+    pub(super) is_dirty: bool,
+    /// Whether a page of zeros may be preallocated space, and not zeros that a program wrote.
+    pub(super) is_preallocated: bool,
+}
+
+impl Status {
+    /// The file has been written back, and the journal committed. It stays dirty, since the rename
+    /// that made it so may not have been carried out yet.
+    pub(super) fn settle(&mut self, seen: &Metadata) {
+        self.synced = Some(Fields::of(seen));
+    }
+
+    pub(super) fn has_changed(&self, seen: &Metadata) -> bool {
+        self.synced != Some(Fields::of(seen))
+    }
+
+    /// Follows a sync, and returns whether it commits.
+    pub(super) fn sync(&mut self, seen: &Metadata, written: Written, scope: Scope) -> bool {
+        let now = Fields::of(seen);
+        let Some(before) = self.synced.replace(now) else {
+            return true;
+        };
+        let may_fill = match written {
+            // A program may have written zeros.
+            Written::Nothing => now.modified != before.modified,
+            Written::Over => false,
+            Written::Zeros => true,
+        };
+        self.is_dirty |= now != before || written != Written::Nothing;
+        let commits = now.size_and_blocks != before.size_and_blocks
+            || may_fill && self.is_preallocated
+            || self.is_dirty && scope == Scope::Inode;
+        self.is_dirty &= !commits;
+        commits
+    }
+}
