@@ -113,7 +113,7 @@ func serve(functions Functions, in io.Reader, out io.Writer) error {
 func outcome(id int64, value any, err error) answer {
 	var encoded []byte
 	if err == nil {
-		encoded, err = json.Marshal(plain(value))
+		encoded, err = encode(value, escape)
 	}
 	switch {
 	case err == nil:
@@ -125,12 +125,4 @@ func outcome(id int64, value any, err error) answer {
 	default:
 		return answer{ID: id, Type: "unknown", Error: err.Error()}
 	}
-}
-
-// plain keeps encoding/json from turning the bytes that a store returned into base64.
-func plain(value any) any {
-	if text, is := value.([]byte); is && text != nil {
-		return string(text)
-	}
-	return value
 }

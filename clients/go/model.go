@@ -33,8 +33,7 @@ func (m Model[S, V]) Serve() error {
 	if field := hiddenField(reflect.TypeOf(m.Initial), map[reflect.Type]bool{}); field != "" {
 		return fmt.Errorf("the state's field %s would be lost in JSON: export it", field)
 	}
-	in.UseNumber()
-	line := event{"initial": m.Initial, "reads": m.Reads, "overwrites": m.Overwrites}
+	line := event{"initial": exact{m.Initial}, "reads": m.Reads, "overwrites": m.Overwrites}
 	for {
 		if err := out.Encode(line); err != nil {
 			return err
@@ -45,9 +44,13 @@ func (m Model[S, V]) Serve() error {
 			F     string
 			Value V
 		}
-		if err := in.Decode(&asked); errors.Is(err, io.EOF) {
+		var question json.RawMessage
+		if err := in.Decode(&question); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
+			return err
+		}
+		if err := decode(question, reflect.ValueOf(&asked).Elem()); err != nil {
 			return err
 		}
 		outcomes := m.Step(asked.State, asked.F, asked.Value)
@@ -56,7 +59,7 @@ func (m Model[S, V]) Serve() error {
 		}
 		pairs := make([][2]any, len(outcomes))
 		for at, outcome := range outcomes {
-			pairs[at] = [2]any{plain(outcome.Answer), outcome.Next}
+			pairs[at] = [2]any{exact{outcome.Answer}, exact{outcome.Next}}
 		}
 		line = event{"id": asked.ID, "outcomes": pairs}
 	}
@@ -64,8 +67,7 @@ func (m Model[S, V]) Serve() error {
 
 // hiddenField names an unexported field. A model that forgets it would accuse a correct system.
 func hiddenField(of reflect.Type, seen map[reflect.Type]bool) string {
-	marshaler := reflect.TypeOf((*json.Marshaler)(nil)).Elem()
-	if of == nil || seen[of] || of.Implements(marshaler) {
+	if of == nil || seen[of] || of.Implements(jsonMarshaler) {
 		return ""
 	}
 	seen[of] = true

@@ -19,8 +19,11 @@ type Recorder struct {
 	lines     bytes.Buffer
 	time      time.Duration
 	processes int
-	completed int
+	counts    Counts
+	updates   updates
 	idle      []*Process
+	// An append may have completed a character that an earlier value had begun.
+	joinsBytes bool
 	// The first event that could not be recorded. Without it, the history would be a lie.
 	err error
 }
@@ -30,6 +33,11 @@ type Process struct {
 	recorder *Recorder
 	busy     sync.Mutex
 	number   int
+}
+
+// Counts says how many operations have each outcome. Open ones count as unknown.
+type Counts struct {
+	Completed, Failed, Unknown int
 }
 
 type event map[string]any
@@ -75,7 +83,16 @@ func (p *Process) Do(f string, key, value any, call func() (any, error)) (any, e
 	p.busy.Lock()
 	defer p.busy.Unlock()
 	r := p.recorder
-	p.record(f, key, event{"type": "invoke", "value": plain(value)})
+	if pair, is := value.([2]uint8); is && f == "cas" {
+		value = []any{pair[0], pair[1]}
+	}
+	if key != nil {
+		// The call may reuse the key's buffer.
+		key = r.snapshot(key)
+	}
+	argument := r.snapshot(value)
+	r.countCall(f, value, argument)
+	p.record(f, key, event{"type": "invoke", "value": argument})
 	end := event{"type": "info", "error": "the call did not return"}
 	defer func() {
 		p.record(f, key, end)
@@ -87,7 +104,7 @@ func (p *Process) Do(f string, key, value any, call func() (any, error)) (any, e
 	result, err := call()
 	switch {
 	case err == nil:
-		end = r.completion(f, value, plain(result))
+		end = r.completion(f, value, result)
 	case errors.Is(err, ErrFailed), errors.Is(err, ErrElsewhere):
 		end = event{"type": "fail", "error": err.Error()}
 	default:
@@ -103,7 +120,57 @@ func (r *Recorder) WriteTo(out io.Writer) (int64, error) {
 	if r.err != nil {
 		return 0, r.err
 	}
+	if r.joinsBytes {
+		return writeEachByteEscaped(r.lines.Bytes(), out)
+	}
 	return bytes.NewReader(r.lines.Bytes()).WriteTo(out)
+}
+
+// Counts returns the numbers of operations so far, for a test to assert that enough completed.
+func (r *Recorder) Counts() Counts {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	return r.counts
+}
+
+// The checker joins appended strings by their spelling, which must then not depend on where the
+// bytes of a character were split.
+func writeEachByteEscaped(lines []byte, out io.Writer) (int64, error) {
+	var respelt bytes.Buffer
+	for _, line := range bytes.Split(bytes.TrimSpace(lines), []byte("\n")) {
+		var fields any
+		err := decode(line, reflect.ValueOf(&fields).Elem())
+		if err == nil {
+			line, err = encode(fields, escapeEachByte)
+		}
+		if err != nil {
+			return 0, err
+		}
+		respelt.Write(append(line, '\n'))
+	}
+	return respelt.WriteTo(out)
+}
+
+// snapshot encodes a value as it is now.
+func (r *Recorder) snapshot(value any) json.RawMessage {
+	encoded, err := encode(value, escape)
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if r.err == nil {
+		r.err = err
+	}
+	return encoded
+}
+
+func (r *Recorder) countCall(f string, value any, encoded json.RawMessage) {
+	var text string
+	isText := f == "append" && r.model == "kv" && json.Unmarshal(encoded, &text) == nil
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	r.joinsBytes = r.joinsBytes || isText && startsInsideACharacter(unescape(text))
+	if isUpdate(r.model, f, value) {
+		r.updates.called++
+	}
 }
 
 func (r *Recorder) completion(f string, argument, result any) event {
@@ -113,19 +180,23 @@ func (r *Recorder) completion(f string, argument, result any) event {
 			result = []any{}
 		}
 	}
+	answer := r.snapshot(result)
+	r.mutex.Lock()
+	r.updates.complete(isUpdate(r.model, f, argument), answer)
+	r.mutex.Unlock()
 	switch {
 	case r.model == "own":
-		return event{"type": "ok", "result": result}
+		return event{"type": "ok", "result": answer}
 	case f == "cas":
-		return event{"type": "ok", "swapped": result}
+		return event{"type": "ok", "swapped": answer}
 	case f == "read" && r.model == "log" && argument != nil:
-		return event{"type": "ok", "result": result}
+		return event{"type": "ok", "result": answer}
 	case f == "read", f == "get", f == "dequeue", f == "drain", f == "txn":
-		return event{"type": "ok", "value": result}
+		return event{"type": "ok", "value": answer}
 	case result == nil:
 		return event{"type": "ok"}
 	default:
-		return event{"type": "ok", "result": result}
+		return event{"type": "ok", "result": answer}
 	}
 }
 
@@ -145,12 +216,19 @@ func (p *Process) record(f string, key any, e event) {
 	if now := time.Since(r.start); now > r.time {
 		r.time = now
 	}
-	e["time"], e["process"], e["f"] = r.time, p.number, f
+	e["time"], e["process"], e["f"] = r.time, p.number, escape(f)
 	if key != nil {
-		e["key"] = plain(key)
+		e["key"] = key
 	}
-	if e["type"] == "ok" {
-		r.completed++
+	switch e["type"] {
+	case "invoke":
+		r.counts.Unknown++
+	case "ok":
+		r.counts.Unknown--
+		r.counts.Completed++
+	case "fail":
+		r.counts.Unknown--
+		r.counts.Failed++
 	}
 	if r.err == nil {
 		r.err = json.NewEncoder(&r.lines).Encode(e)

@@ -3,6 +3,7 @@ package testimony
 import (
 	"context"
 	"errors"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -10,6 +11,16 @@ import (
 
 func returns(value any, err error) func() (any, error) {
 	return func() (any, error) { return value, err }
+}
+
+func TestMain(m *testing.M) {
+	out, err := os.MkdirTemp("", "")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(out)
+	os.Setenv("TESTIMONY_OUT", out)
+	m.Run()
 }
 
 func TestGoroutinesOnACorrectStorePass(t *testing.T) {
@@ -71,6 +82,45 @@ func TestAnEmptyOrIncompleteHistoryHasNoVerdict(t *testing.T) {
 	for _, history := range []*Recorder{NewRecorder("kv"), incomplete} {
 		if err := Check(history); err == nil || errors.Is(err, ErrViolation) {
 			t.Errorf("got %v", err)
+		}
+	}
+}
+
+func TestUpdatesOfWhichNoneTookEffectTestNothing(t *testing.T) {
+	history := NewRecorder("kv")
+	for number := 1; number <= 3; number++ {
+		history.Do("write", "x", number, returns(nil, context.DeadlineExceeded))
+		history.Do("cas", "x", []int{7, 8}, returns(false, nil))
+		history.Do("read", "x", nil, returns(nil, nil))
+	}
+	history.Do("write", "x", 4, returns(nil, ErrFailed))
+	if err := Check(history); err == nil || !strings.Contains(err.Error(), "no update completed") {
+		t.Errorf("got %v", err)
+	}
+	if got := history.Counts(); got != (Counts{Completed: 6, Failed: 1, Unknown: 3}) {
+		t.Errorf("got %v", got)
+	}
+	history.Do("read", "x", nil, returns(2, nil))
+	if err := Check(history, "--follow"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestOnlyAFailureKeepsTheHistoryAndTheReport(t *testing.T) {
+	out := t.TempDir()
+	t.Setenv("TESTIMONY_OUT", out)
+	history := NewRecorder("counter")
+	history.Do("add", nil, 1, returns(nil, nil))
+	err := Check(history)
+	if left, _ := os.ReadDir(out); err != nil || len(left) > 0 {
+		t.Fatal(err, left)
+	}
+	history.Do("read", nil, nil, returns(5, nil))
+	lines := strings.Split(Check(history).Error(), "\n")
+	for _, line := range lines[len(lines)-2:] {
+		_, path, _ := strings.Cut(line, ": ")
+		if text, err := os.ReadFile(path); !strings.Contains(string(text), "counter") {
+			t.Error(line, err)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 """Write a client for Testimony, record histories in your tests, and check them."""
 
-from .checking import CheckError, Undecided, Violation, check
+from .checking import CheckError, Passed, Undecided, Violation, check
 from .client import Elsewhere, Failed, Node, serve
 from .model import serve_model
 from .recorder import Operation, Process, Recorder
@@ -11,6 +11,7 @@ __all__ = [
     "Failed",
     "Node",
     "Operation",
+    "Passed",
     "Process",
     "Recorder",
     "Undecided",

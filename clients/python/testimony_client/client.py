@@ -13,6 +13,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, TextIO
 
+from ._values import plain
+
 _PROTOCOL = 1
 _FUNCTIONS = (
     *("read", "write", "cas", "create", "contains", "remove", "append", "add", "read_at"),
@@ -86,8 +88,8 @@ class _Server:
 
     def answer(self, call: dict[str, Any]) -> None:
         try:
-            value = self._perform(call)
-            line = json.dumps({"id": call["id"], "type": "ok", "value": value}, default=_plain)
+            value = plain(self._perform(call))
+            line = json.dumps({"id": call["id"], "type": "ok", "value": value}, default=_refuse)
         except Failed as error:
             outcome = "elsewhere" if isinstance(error, Elsewhere) else "fail"
             line = json.dumps({"id": call["id"], "type": outcome, "error": str(error)})
@@ -128,10 +130,5 @@ class _Server:
         return f"{type(error).__name__}: {error}"
 
 
-def _plain(value: object) -> object:
-    """Converts what drivers commonly return and JSON lacks."""
-    if isinstance(value, (bytes, bytearray, memoryview)):
-        return bytes(value).decode(errors="replace")
-    if isinstance(value, (set, frozenset)):
-        return list(value)
+def _refuse(value: object) -> object:
     raise TypeError(f"the method returned a {type(value).__name__}, which is not JSON")

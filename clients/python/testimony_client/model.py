@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterable
 from contextlib import redirect_stdout
 from typing import Any
 
+from ._values import plain, restored
+
 
 def serve_model(
     step: Callable[[Any, str, Any], list[tuple[Any, Any]]],
@@ -24,12 +26,12 @@ def serve_model(
     out = sys.stdout
 
     def say(**fields: object) -> None:
-        print(json.dumps(fields, allow_nan=False), file=out, flush=True)
+        print(json.dumps(plain(fields), allow_nan=False), file=out, flush=True)
 
     say(initial=initial, reads=list(reads), overwrites=list(overwrites))
     with redirect_stdout(sys.stderr):
         for line in sys.stdin.buffer:
-            asked = json.loads(line)
+            asked: Any = restored(json.loads(line))
             outcomes = step(asked["state"], asked["f"], asked["value"])
             # A forgotten function must not look like a call that can never take effect.
             if not isinstance(outcomes, list):

@@ -7,8 +7,12 @@ import os
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
+from types import TracebackType
+
+from ._updates import UNREPORTED
+from ._values import plain, starts_inside_a_character, with_each_byte_escaped
 
 _NOTHING = object()
 _OBSERVERS = ("read", "get", "dequeue", "drain", "txn")
@@ -22,21 +26,25 @@ class Recorder:
         self.model = model
         self.completed = 0
         """The number of operations that were reported with `ok`."""
-        self._lines = [_line({"testimony": 1, "model": model, "initial": initial})]
+        self._lines = [_line({"testimony": 1, "model": model, "initial": plain(initial)})]
         self._lock = threading.Lock()
         self._pid = os.getpid()
         self._start = time.monotonic_ns()
         self._time = 0
         self._processes = 0
         self._idle: list[Process] = []
+        self._joins_bytes = False
 
     def process(self) -> Process:
         """Returns a new sequential client, for locks and for session guarantees."""
         return Process(self)
 
-    @contextmanager
-    def call(self, f: str, key: object = None, value: object = _NOTHING) -> Iterator[Operation]:
+    def call(self, f: str, key: object = None, value: object = _NOTHING) -> Call:
         """Like `Process.call`, on any idle process."""
+        return Call(self._call(f, key, value))
+
+    @contextmanager
+    def _call(self, f: str, key: object, value: object) -> Iterator[Operation]:
         if self.model == "mutex":
             raise ValueError("a lock belongs to a process: use recorder.process().call(...)")
         try:
@@ -52,7 +60,12 @@ class Recorder:
     def text(self) -> str:
         """Returns the history so far as JSON lines. Open operations count as unknown."""
         with self._lock:
-            return "".join(self._lines)
+            if not self._joins_bytes:
+                return "".join(self._lines)
+            # The checker joins appended strings by their spelling, which must then not depend on
+            # where the bytes of a character were split.
+            events = (with_each_byte_escaped(json.loads(line)) for line in self._lines)
+            return "".join(json.dumps(event) + "\n" for event in events)
 
     def save(self, path: str | os.PathLike[str]) -> None:
         """Writes the history to a file for `testimony check`."""
@@ -71,6 +84,8 @@ class Recorder:
             self._time = max(self._time + 1, time.monotonic_ns() - self._start)
             self._lines.append(_line({"time": self._time, **event}))
             self.completed += event["type"] == "ok"
+            if self.model == "kv" and event["f"] == "append":
+                self._joins_bytes |= starts_inside_a_character(event.get("value"))
 
 
 class Process:
@@ -81,18 +96,23 @@ class Process:
         self._number = recorder._number()
         self._busy = threading.Lock()
 
-    @contextmanager
-    def call(self, f: str, key: object = None, value: object = _NOTHING) -> Iterator[Operation]:
-        """Records an invocation. Call your system inside the `with` block.
+    def call(self, f: str, key: object = None, value: object = _NOTHING) -> Call:
+        """Records an invocation. Call your system inside the `with` or `async with` block.
 
         The outcome is unknown unless the block calls `ok` or `fail`. Exceptions propagate.
         """
+        return Call(self._call(f, key, value))
+
+    @contextmanager
+    def _call(self, f: str, key: object, value: object) -> Iterator[Operation]:
         if not self._busy.acquire(blocking=False):
             raise RuntimeError("this process has an open operation: use one for each thread")
         try:
-            event = {"process": self._number, "f": f, "key": _NOTHING if key is None else key}
+            # The block may reuse the key's buffer.
+            key = _NOTHING if key is None else plain(key)
+            event = {"process": self._number, "f": f, "key": key}
             operation = Operation(self._recorder, event, value)
-            error = "no outcome was reported"
+            error = UNREPORTED
             try:
                 yield operation
             except BaseException as raised:
@@ -108,6 +128,35 @@ class Process:
             self._busy.release()
 
 
+class Call(AbstractContextManager["Operation"]):
+    """An operation for `with` or `async with`. Recording never waits, so both do the same."""
+
+    def __init__(self, block: AbstractContextManager[Operation]) -> None:
+        self._block = block
+
+    def __enter__(self) -> Operation:
+        return self._block.__enter__()
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self._block.__exit__(kind, error, traceback)
+
+    async def __aenter__(self) -> Operation:
+        return self.__enter__()
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
+        self.__exit__(kind, error, traceback)
+
+
 class Operation:
     """An invoked operation that awaits its outcome."""
 
@@ -116,7 +165,7 @@ class Operation:
         self._event = event
         self._has_argument = recorder.model in ("log", "own") and value not in (_NOTHING, None)
         self._open = True
-        recorder._record({"type": "invoke", **event, "value": value})
+        recorder._record({"type": "invoke", **event, "value": plain(value)})
 
     def ok(self, answer: object = _NOTHING) -> None:
         """Reports that it happened: with the value read, or whether a `cas` matched."""
@@ -135,10 +184,18 @@ class Operation:
     def _end(self, outcome: str, answer: dict[str, object]) -> None:
         if not self._open:
             raise RuntimeError("this operation already has an outcome")
-        self._recorder._record({"type": outcome, **self._event, **answer})
+        told = {name: plain(value) for name, value in answer.items()}
+        self._recorder._record({"type": outcome, **self._event, **told})
         self._open = False
 
 
 def _line(fields: dict[str, object]) -> str:
     present = {name: value for name, value in fields.items() if value is not _NOTHING}
-    return json.dumps(present, allow_nan=False) + "\n"
+    return json.dumps(present, allow_nan=False, default=_refuse) + "\n"
+
+
+def _refuse(value: object) -> object:
+    raise TypeError(
+        f"a {type(value).__name__} cannot be recorded: pass numbers, strings, bytes or None, "
+        "or lists, sets or dicts of them"
+    )

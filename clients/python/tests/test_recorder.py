@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -30,6 +31,28 @@ def test_threads_on_a_correct_store_pass() -> None:
         list(pool.map(work, range(500)))
     assert history.completed == 1000
     check(history)
+
+
+def test_tasks_record_with_async_with_and_a_cancelled_one_is_unknown() -> None:
+    history = Recorder("counter")
+
+    async def add() -> None:
+        async with history.call("add", value=1) as operation:
+            await asyncio.sleep(0)
+            operation.ok()
+
+    async def main() -> None:
+        tasks = [asyncio.create_task(add()) for _ in range(5)]
+        await asyncio.sleep(0)
+        tasks[0].cancel()
+        await asyncio.wait(tasks)
+        assert tasks[0].cancelled()
+        async with history.process().call("read") as operation:
+            operation.ok(5)
+
+    asyncio.run(main())
+    passed = check(history)
+    assert (passed.completed, passed.unknown) == (5, 1)
 
 
 def test_a_stale_read_raises_the_contradiction(tmp_path: Path) -> None:
