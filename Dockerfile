@@ -5,7 +5,7 @@ ARG BINARY=compiled
 FROM docker.io/library/rust:1.95-bookworm AS compiled
 WORKDIR /source
 COPY . .
-RUN cargo build --release --locked && cp target/release/testimony /testimony
+RUN cargo build --release --locked --all-features && cp target/release/testimony /testimony
 
 FROM docker.io/library/debian:bookworm-slim AS released
 COPY . /source

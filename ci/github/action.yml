@@ -116,6 +116,7 @@ runs:
       with:
         path: ${{ steps.prepare.outputs.program }}
         key: ${{ steps.prepare.outputs.key }}
+    # With all features, like a release.
     - name: Build
       if: steps.release.outputs.found != 'true' && steps.cache.outputs.cache-hit != 'true'
       shell: bash
@@ -123,7 +124,7 @@ runs:
         PROGRAM: ${{ steps.prepare.outputs.program }}
       run: |
         cd "$GITHUB_ACTION_PATH/../.."
-        cargo install --locked --force --root "$PROGRAM" --path harness/cli
+        cargo install --locked --all-features --force --root "$PROGRAM" --path harness/cli
     # Before the run, so that a red one does not lose it.
     - name: Save the build
       if: steps.release.outputs.found != 'true' && steps.cache.outputs.cache-hit != 'true'
@@ -145,9 +146,28 @@ runs:
         set -f
         exec "$PROGRAM/bin/testimony" run --seeds "$SEEDS" --out "$RUNS" \
           --junit "$RUNS/junit.xml" ${SCENARIO:+"$SCENARIO"} $ARGUMENTS
+    # upload-artifact drops the modes of loose files, so that no server among them would start again.
+    # It also refuses some names, and follows the link `latest`. Hidden files stay out on purpose:
+    # the project that a virtual run carries may have a `.env`.
+    - name: Pack the evidence
+      if: (failure() || cancelled()) && steps.prepare.outputs.runs != ''
+      shell: bash
+      env:
+        RUNS: ${{ steps.prepare.outputs.runs }}
+      run: |
+        mkdir -p "$RUNS.packed"
+        cd "$RUNS"
+        [[ ! -f junit.xml ]] || cp junit.xml "$RUNS.packed"
+        hidden=$(find . -name '.?*' -prune ! -name .removable ! -name .contents -print)
+        if [[ -n $hidden ]]; then
+          echo "$hidden" >"$RUNS.packed/left-out.txt"
+          echo "Hidden files are not uploaded, since they may hold secrets. A replay may need" \
+            "them; left-out.txt in the artifact lists them."
+        fi
+        tar -czf "$RUNS.packed/runs.tar.gz" --exclude '*/.*' .
     - name: Keep the evidence
       if: (failure() || cancelled()) && steps.prepare.outputs.runs != ''
       uses: actions/upload-artifact@v4
       with:
         name: ${{ steps.prepare.outputs.evidence }}
-        path: ${{ steps.prepare.outputs.runs }}
+        path: ${{ steps.prepare.outputs.runs }}.packed

@@ -62,7 +62,7 @@
         sh -c "$installer" install.sh --version "$TESTIMONY_VERSION" --to .testimony-bin/bin ||
           case $? in 3) return 1 ;; *) exit 4 ;; esac
       }
-      tip="$TESTIMONY_VERSION $(git ls-remote "$source" "$TESTIMONY_VERSION")" ||
+      tip="$TESTIMONY_VERSION all-features $(git ls-remote "$source" "$TESTIMONY_VERSION")" ||
         tip=$(cat .testimony-bin/built-from 2>/dev/null || true)
       if ! .testimony-bin/bin/testimony --version 2>/dev/null ||
         [ "$(cat .testimony-bin/built-from 2>/dev/null)" != "$tip" ]; then
@@ -70,7 +70,9 @@
         if ! download; then
           git clone "$source" .testimony-source
           git -C .testimony-source checkout "$TESTIMONY_VERSION"
-          (cd .testimony-source && cargo install --locked --root ../.testimony-bin --path harness/cli)
+          # With all features, like a release.
+          (cd .testimony-source &&
+            cargo install --locked --all-features --root ../.testimony-bin --path harness/cli)
         fi
         echo "$tip" >.testimony-bin/built-from
       fi
@@ -87,5 +89,9 @@
     when: on_failure
     paths:
       - testimony-runs
+    # Hidden files may hold secrets: the project that a virtual run carries may have a `.env`.
+    exclude:
+      - testimony-runs/**/.*
+      - testimony-runs/**/.*/**/*
     reports:
       junit: testimony-runs/junit.xml

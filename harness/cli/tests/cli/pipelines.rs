@@ -135,6 +135,26 @@ fn the_evidence_of_every_leg_and_every_use_has_a_name_of_its_own() {
 }
 
 #[test]
+fn the_evidence_is_a_tar_with_modes_and_links_and_without_hidden_files() {
+    let mut github = Github::new();
+    let leaves = "mkdir -p red/project/.ssh && ln -s red latest && touch junit.xml red/.removable
+        cd red/project && touch .ssh/id .netrc 'a:b?' start && chmod 755 start";
+    github.place.write("leaves", leaves);
+    github
+        .job(0, 1)
+        .uses(SCENARIO)
+        .exits_with(1)
+        .says("Hidden files are not uploaded");
+    let unpack = r#"cd "$PLACE"/temp/*.packed && test -f junit.xml && sort left-out.txt
+        mkdir new && tar -xzf runs.tar.gz -C new && cd new
+        test -L latest && test -x latest/project/start && find . -type f | sort"#;
+    let unpacked = github.place.shell(&["bash", "-e"], unpack, &[]);
+    let left_out = "./red/project/.netrc\n./red/project/.ssh\n";
+    let files = "./junit.xml\n./red/project/a:b?\n./red/project/start\n";
+    assert_eq!(unpacked.said, [left_out, files].concat());
+}
+
+#[test]
 fn a_release_is_downloaded_for_its_own_sources_only() {
     let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
     github.place.release("");

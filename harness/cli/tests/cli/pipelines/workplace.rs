@@ -7,8 +7,9 @@ use std::process::Command;
 
 use serde_json::Value;
 
-/// Builds nothing, and says so.
+/// Builds nothing, and says so. It refuses a build that lacks a feature of the releases.
 const CARGO: &str = r#"#!/bin/sh
+case "$*" in *--all-features*) ;; *) exit 9 ;; esac
 while [ "$1" != --root ]; do shift; done
 mkdir -p "$2/bin"
 cp "$PLACE/programs/testimony" "$2/bin/"
@@ -23,9 +24,11 @@ case $1 in
 esac
 "#;
 
+/// Carries out the script `leaves`, if there is one, in the folder of the runs.
 const TESTIMONY: &str = r#"#!/bin/sh
 if [ "$1" != --version ]; then
   echo "$*" >>"$PLACE/calls"
+  [ ! -f "$PLACE/leaves" ] || (cd "$5" && . "$PLACE/leaves")
   exit "$VERDICT"
 fi
 "#;
