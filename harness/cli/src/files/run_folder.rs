@@ -72,7 +72,7 @@ impl RunFolder {
     /// Makes `OUT/<utc time>-<target>-<seed>`, writes the plan into it, and points `OUT/latest` at
     /// it.
     pub(crate) fn make(out: &Path, plan: &Plan) -> Result<Self, Failure> {
-        let name = format!("{}-{}-{}", utc_now(), plan.target, plan.seed);
+        let name = utc_now() + &after_the_time(plan);
         let folder = make_fresh(out, &name)
             .with_context(|| format!("no run folder can be made in {}", out.display()))
             .map_err(Failure::usage)?;
@@ -91,9 +91,25 @@ impl RunFolder {
         Ok(folder)
     }
 
-    /// Whether a folder's name begins as those do that are made here.
+    /// Whether a name has the shape of those that are given here: the time, a target, a number.
     pub(crate) fn is_name(name: &str) -> bool {
-        chrono::NaiveDateTime::parse_and_remainder(name, TIME).is_ok()
+        let number = without_the_time(name).and_then(|rest| rest.rsplit_once('-'));
+        number.is_some_and(|(target, number)| {
+            target.starts_with('-') && number.parse::<u64>().is_ok()
+        })
+    }
+
+    /// Whether a folder still has the name that its plan gave it. If the plan cannot be read, the
+    /// shape of the name decides.
+    pub(crate) fn has_its_own_name(path: &Path) -> bool {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        let path = path.to_owned();
+        let Ok(plan) = (RunFolder { path }).plan() else {
+            return RunFolder::is_name(&name);
+        };
+        without_the_time(&name)
+            .and_then(|rest| rest.strip_prefix(&after_the_time(&plan)))
+            .is_some_and(|rest| suffixes().any(|suffix| suffix == rest))
     }
 
     /// The folder of a run that is over.
@@ -221,21 +237,28 @@ impl RunFolder {
         Ok(parsed)
     }
 
-    /// That `latest` cannot be moved harms nobody.
-    #[cfg(unix)]
+    /// The run goes on without `latest`.
     fn point_latest_here(&self, out: &Path) {
-        let (link, fresh) = (out.join("latest"), out.join(".latest"));
-        let Some(name) = self.path.file_name() else {
-            return;
-        };
-        let _ = fs::remove_file(&fresh);
-        let moved = std::os::unix::fs::symlink(name, &fresh).and_then(|()| fs::rename(fresh, link));
-        if let Err(error) = moved {
-            terminal::tell(&format!(
-                "warning: {}/latest was not moved: {error}",
-                out.display()
-            ));
+        let link = out.join("latest");
+        if let Err(error) = self.move_link(&link) {
+            let link = link.display();
+            terminal::tell(&format!("warning: {link} was not moved: {error}"));
         }
+    }
+
+    /// Replaces only a link to a run beside it; anything else of that name is the user's.
+    fn move_link(&self, link: &Path) -> anyhow::Result<()> {
+        let is_ours = fs::read_link(link).is_ok_and(|to| {
+            to.components().count() == 1 && without_the_time(&to.to_string_lossy()).is_some()
+        });
+        ensure!(
+            is_ours || fs::symlink_metadata(link).is_err(),
+            "it is not a link to a run; remove it, or name another folder with --out"
+        );
+        // The new link is made in our own folder, where it can take no other file's place.
+        let fresh = self.file(".latest");
+        std::os::unix::fs::symlink(self.path.file_name().unwrap_or_default(), &fresh)?;
+        Ok(fs::rename(fresh, link)?)
     }
 }
 
@@ -252,10 +275,25 @@ pub(crate) fn here() -> Option<String> {
     Some(std::env::current_dir().ok()?.display().to_string())
 }
 
+/// What follows the time in the name of a run's folder.
+fn after_the_time(plan: &Plan) -> String {
+    format!("-{}-{}", plan.target, plan.seed)
+}
+
+/// The rest of a name that begins with a time.
+fn without_the_time(name: &str) -> Option<&str> {
+    let (_, rest) = chrono::NaiveDateTime::parse_and_remainder(name, TIME).ok()?;
+    Some(rest)
+}
+
+fn suffixes() -> impl Iterator<Item = String> {
+    std::iter::once(String::new()).chain((2..1000).map(|n| format!("-{n}")))
+}
+
 /// Two runs of one second, and of one seed, get folders of their own.
 fn make_fresh(out: &Path, name: &str) -> anyhow::Result<RunFolder> {
     fs::create_dir_all(out)?;
-    for suffix in std::iter::once(String::new()).chain((2..1000).map(|n| format!("-{n}"))) {
+    for suffix in suffixes() {
         let path = out.join(format!("{name}{suffix}"));
         match fs::create_dir(&path) {
             Ok(()) => return Ok(RunFolder { path }),

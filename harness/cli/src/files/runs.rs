@@ -1,7 +1,10 @@
 //! The folder that holds run folders, and what is kept in it: it never fills a disk.
 //!
-//! Only a folder with a [`MARK`] is ever removed. So nothing of a person's own goes, nor a run that
-//! was stored when there was no limit. The mark is locked while its run is in use.
+//! Only a folder with a [`MARK`] is ever removed, and only while it is as its run left it. No link
+//! is followed. So nothing of a person's own goes, nor a run that was stored when there was no
+//! limit. The mark is locked while its run is in use.
+
+mod contents;
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -15,9 +18,8 @@ use crate::files::run_folder::RunFolder;
 use crate::shell::args::Keeping;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
+use contents::MARK;
 
-/// The file that allows a run's folder to be removed. It has the outcome, once there is one.
-const MARK: &str = ".removable";
 /// Bytes of all runs, unless a limit is typed.
 const LIMIT: u64 = 5_000_000_000;
 /// Bytes of the data of one run's nodes.
@@ -99,6 +101,7 @@ impl Runs {
             thin(folder.path(), outcome, DATA_MAX);
         }
         let Some(limit) = self.limit else { return };
+        contents::record(folder);
         // Without its outcome a run counts as no pass, and only stays longer.
         let _ = folder.write(MARK, outcome.name().as_bytes());
         let taken = match self.taken {
@@ -114,7 +117,7 @@ impl Runs {
         });
     }
 
-    /// The runs that may be removed, the oldest first: their names begin with the time.
+    /// The runs with a mark, the oldest first: their names begin with the time.
     fn marked(&self) -> Vec<PathBuf> {
         let is_marked = |path: &PathBuf| {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -129,6 +132,7 @@ impl Runs {
     /// a disk that other things fill, no finding's recording is given up.
     fn prune(&self, newest: &Path, limit: u64, room: u64) -> u64 {
         let mut runs = self.marked();
+        runs.retain(|run| contents::is_untouched(run));
         let mut taken = size(&runs);
         runs.retain(|run| run != newest);
         for sacrifice in [Sacrifice::Passes, Sacrifice::Data, Sacrifice::Others] {
@@ -205,11 +209,13 @@ fn thin(run: &Path, outcome: RunOutcome, most: u64) {
     }
 }
 
+/// The folders of the nodes' data. A link on the way may lead to a person's own files.
 fn data(run: &Path) -> Vec<PathBuf> {
-    let nodes = disk::entries(&run.join("nodes"));
-    nodes
+    let nodes = run.join("nodes");
+    disk::entries(&nodes)
+        .filter(|node| disk::is_folder(&nodes) && disk::is_folder(node))
         .map(|node| node.join("data"))
-        .filter(|data| data.is_dir())
+        .filter(|data| disk::is_folder(data))
         .collect()
 }
 

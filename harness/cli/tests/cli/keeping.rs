@@ -3,9 +3,10 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
-use crate::program::{Answer, command, file, typed, wait_for};
+use crate::program::{Answer, command, file, text_of, typed, wait_for};
 
 const PASS: &str = "run --lab sim --target raft --time 2s --nemesis none";
+const SHORT: &str = "run --lab sim --target raft --time 1s --rate 30 --nemesis none";
 const VIOLATION: &str = "run --lab sim --bug local-reads --time 2s --seed 1";
 
 #[test]
@@ -66,6 +67,46 @@ fn passes_make_room_and_an_older_violation_stays() {
     assert!(violation.join("counterexample.jsonl").exists());
     assert!(runs.join("latest/report.html").exists());
     assert!(fs::read_dir(runs).unwrap().count() < 7);
+}
+
+#[test]
+fn a_run_that_a_person_has_renamed_or_added_to_stays() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    typed(folder, &format!("{SHORT} --seeds 5")).exits_with(0);
+    let runs = fs::read_dir(folder.join("runs")).unwrap();
+    let mut runs = Vec::from_iter(runs.map(|entry| entry.unwrap().path()));
+    runs.sort();
+    let kept = [
+        runs[0].with_added_extension("important"),
+        format!("{}-important-1", runs[1].display()).into(),
+        file(&runs[2], "why.txt", "mine"),
+    ];
+    fs::rename(&runs[0], &kept[0]).unwrap();
+    fs::rename(&runs[1], &kept[1]).unwrap();
+    typed(folder, &format!("report {}", runs[3].display())).exits_with(0);
+    typed(folder, &format!("{SHORT} --seed 9 --out-limit 1B")).exits_with(0);
+    assert!(kept.iter().all(|path| path.exists()));
+    assert!(!runs[3].exists() && !runs[4].exists());
+}
+
+#[test]
+fn a_file_or_link_of_the_user_that_is_called_latest_stays() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    let stays = || {
+        typed(folder, &format!("{SHORT} --seed 1 --out ."))
+            .exits_with(0)
+            .complains(&["latest was not moved", "--out"]);
+        assert_eq!(text_of(folder, "latest"), "mine");
+        assert_eq!(text_of(folder, ".latest"), "mine too");
+    };
+    let latest = file(folder, "latest", "mine");
+    file(folder, ".latest", "mine too");
+    stays();
+    fs::rename(&latest, folder.join("v2")).unwrap();
+    std::os::unix::fs::symlink("v2", latest).unwrap();
+    stays();
 }
 
 #[test]

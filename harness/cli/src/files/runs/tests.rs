@@ -77,3 +77,28 @@ fn data_stay_after_anything_but_a_pass_up_to_a_size() {
     thin(&all[2], RunOutcome::Violation, MB / 2);
     assert_eq!(megabytes(&all), [1, 2, 1]);
 }
+
+#[test]
+fn a_link_to_other_data_is_not_followed() {
+    let (out, elsewhere) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let other = run(elsewhere.path(), 0, None);
+    for (second, part) in [(1, "nodes"), (2, "nodes/n1"), (3, "nodes/n1/data")] {
+        let run = run(out.path(), second, Some("violation"));
+        fs::remove_dir_all(run.join(part)).unwrap();
+        std::os::unix::fs::symlink(other.join(part), run.join(part)).unwrap();
+        thin(&run, RunOutcome::Pass, 0);
+        assert!(run.join(part).is_symlink());
+    }
+    Runs::usual(out.path()).prune(out.path(), 0, 0);
+    assert_eq!(megabytes(&[other]), [2]);
+}
+
+#[test]
+fn a_run_without_a_list_stays_if_it_has_an_unusual_name_in_it() {
+    let out = tempfile::tempdir().unwrap();
+    let all = [1, 2, 3].map(|second| run(out.path(), second, Some("pass")));
+    fs::write(all[0].join("todo.txt"), "").unwrap();
+    fs::create_dir(all[1].join("nodes/before-the-fix")).unwrap();
+    Runs::usual(out.path()).prune(out.path(), 0, 0);
+    assert_eq!(megabytes(&all), [2, 2, 0]);
+}
