@@ -115,7 +115,7 @@ fn subscribe() {
     let filter = chosen.and_then(|text| text.parse().ok());
     let filter = filter.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
     let lines = tracing_subscriber::fmt::layer()
-        .with_writer(std::io::stderr)
+        .with_writer(|| terminal::Diagnostics)
         .with_ansi(terminal::is_coloured(&std::io::stderr()));
     tracing_subscriber::registry()
         .with(lines)

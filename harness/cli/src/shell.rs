@@ -3,6 +3,7 @@
 pub(crate) mod args;
 pub(crate) mod chance;
 pub(crate) mod deadline;
+mod escaping;
 pub(crate) mod failure;
 pub(crate) mod limits;
 pub(crate) mod memory;

@@ -31,6 +31,7 @@ const PAGES: &[(&str, &str)] = pages![
     "recording",
     "your-model",
     "ci",
+    "limits",
     "history-format",
     "transactions",
     "isolation-levels",
@@ -67,7 +68,8 @@ pub(crate) fn page(arguments: &ManualArguments) -> Result<RunOutcome, Failure> {
     };
     let found = PAGES.iter().find(|(name, _)| stem(name) == stem(typed));
     let unknown = || anyhow!("no page is called {typed:?}\n{}", contents().trim_end());
-    terminal::answer(found.ok_or_else(unknown).map_err(Failure::usage)?.1)?;
+    let (_, text) = found.ok_or_else(unknown).map_err(Failure::usage)?;
+    terminal::verbatim(|out| out.write_all(text.as_bytes()))?;
     Ok(RunOutcome::Pass)
 }
 
@@ -98,7 +100,7 @@ pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<RunOutcome
         .subcommands(all.get_subcommands().filter(|it| !it.is_hide_set()));
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut shown, "testimony", &mut script);
-    terminal::answer_with(|out| out.write_all(&script))?;
+    terminal::verbatim(|out| out.write_all(&script))?;
     Ok(RunOutcome::Pass)
 }
 
@@ -106,7 +108,7 @@ pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<RunOutcome
 pub(crate) fn man(arguments: &ManArguments) -> Result<RunOutcome, Failure> {
     let program = Arguments::command().disable_help_subcommand(true);
     match &arguments.out {
-        None => terminal::answer_with(|out| clap_mangen::Man::new(program).render(out))?,
+        None => terminal::verbatim(|out| clap_mangen::Man::new(program).render(out))?,
         Some(folder) => fs::create_dir_all(folder)
             .and_then(|()| clap_mangen::generate_to(program, folder))
             .with_context(|| format!("the man pages cannot be written to {}", folder.display()))

@@ -1,5 +1,6 @@
 //! Judges a history by the user's model program.
 
+mod process;
 mod program;
 
 use anyhow::anyhow;

@@ -5,6 +5,10 @@ use std::fmt;
 use anyhow::anyhow;
 use testimony_engine::PlanError;
 
+/// A line of an error with more bytes than this keeps only so many at each end.
+const LINE_MAX: usize = 4_000;
+const END_BYTES: usize = 300;
+
 /// How a command ended when it did not end with an outcome.
 #[derive(Debug)]
 pub(crate) enum Failure {
@@ -58,14 +62,38 @@ impl From<std::io::Error> for Failure {
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Failure::Usage { error, .. } | Failure::Broken(error)) = self;
+        let text = format!("{error:#}");
+        let lines: Vec<String> = text.split('\n').map(shortened).collect();
+        write!(f, "error: {}", lines.join("\n"))?;
         match self {
             Failure::Usage {
-                error,
-                hint: Some(hint),
-            } => write!(f, "error: {error:#}\nhint: {hint}"),
-            Failure::Usage { error, hint: None } | Failure::Broken(error) => {
-                write!(f, "error: {error:#}")
-            }
+                hint: Some(hint), ..
+            } => write!(f, "\nhint: {hint}"),
+            _ => Ok(()),
         }
+    }
+}
+
+/// A parser's error quotes a whole line of its input, which may fill the screen many times.
+fn shortened(line: &str) -> String {
+    if line.len() <= LINE_MAX {
+        return line.to_owned();
+    }
+    let head = line.floor_char_boundary(END_BYTES);
+    let tail = line.ceil_char_boundary(line.len() - END_BYTES);
+    format!("{} … {}", &line[..head], &line[tail..])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_huge_line_of_an_error_loses_its_middle() {
+        let error = anyhow!("line 3\nname = \"{}!\nunclosed", "é".repeat(50_000));
+        let text = Failure::usage_with_hint(error, Some("close it")).to_string();
+        assert!(text.starts_with("error: line 3\nname = \"é") && text.len() < 1_000);
+        assert!(text.ends_with("é!\nunclosed\nhint: close it"));
     }
 }

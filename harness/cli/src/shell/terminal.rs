@@ -1,4 +1,6 @@
 //! Where the answer goes: stdout for the answer itself, stderr for everything else.
+//!
+//! All text leaves through here and is escaped, since any of it may quote a history or a node.
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::OnceLock;
@@ -6,10 +8,12 @@ use std::sync::OnceLock;
 use anyhow::Context;
 use clap::ColorChoice;
 use indicatif::{ProgressBar, ProgressStyle};
+use rustix::fs::FileType;
 use testimony_report::RunOutcome;
 use testimony_report::text::Layout;
 
 use crate::shell::args::Manners;
+use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 
 static MANNERS: OnceLock<Manners> = OnceLock::new();
@@ -23,14 +27,38 @@ fn manners() -> Manners {
     MANNERS.get().copied().unwrap_or_default()
 }
 
-/// Writes the answer to stdout.
-pub(crate) fn answer(text: &str) -> Result<(), Failure> {
-    answer_with(|out| out.write_all(text.as_bytes()))
+fn destination(has_colours: bool) -> Destination {
+    Destination {
+        has_colours,
+        is_github: std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true"),
+    }
 }
 
-/// Has the answer written to stdout. That whoever reads it has had enough changes nothing: the exit
-/// code is still that of the verdict.
+/// Writes the answer to stdout.
+pub(crate) fn answer(text: &str) -> Result<(), Failure> {
+    let text = escaped(text, destination(is_coloured(&io::stdout())));
+    verbatim(|out| out.write_all(text.as_bytes()))
+}
+
+/// Has a history or a table written to stdout. Escapes would change a table's values, so it is only
+/// escaped on its way to a terminal, or to a pipe that GitHub's runner may read.
 pub(crate) fn answer_with(
+    write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
+) -> Result<(), Failure> {
+    let to = destination(false);
+    let is_file = rustix::fs::fstat(io::stdout())
+        .is_ok_and(|about| FileType::from_raw_mode(about.st_mode).is_file());
+    if is_file || !(to.is_github || io::stdout().is_terminal()) {
+        return verbatim(write);
+    }
+    let mut bytes = Vec::new();
+    write(&mut bytes)?;
+    verbatim(|out| out.write_all(escaped(&String::from_utf8_lossy(&bytes), to).as_bytes()))
+}
+
+/// Has our own text written to stdout as it is. A reader that stops early changes nothing: the exit
+/// code is still that of the verdict.
+pub(crate) fn verbatim(
     write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
 ) -> Result<(), Failure> {
     let mut out = BufWriter::new(io::stdout().lock());
@@ -103,12 +131,31 @@ pub(crate) fn detail(line: &str) {
 
 /// One line on stderr. That nobody reads it is no failure.
 pub(crate) fn tell(line: &str) {
+    let line = escaped(line, destination(false));
     let _ = writeln!(io::stderr().lock(), "{line}");
+}
+
+/// Where diagnostics go: to stderr, escaped. Each write has to be a whole message.
+pub(crate) struct Diagnostics;
+
+impl Write for Diagnostics {
+    fn write(&mut self, message: &[u8]) -> io::Result<usize> {
+        let to = destination(is_coloured(&io::stderr()));
+        let text = escaped(&String::from_utf8_lossy(message), to);
+        io::stderr().write_all(text.as_bytes())?;
+        Ok(message.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// One of our own commands to GitHub's runner, on stderr.
 pub(crate) fn workflow_command(line: &str) {
-    tell(line);
+    // Only the command's own start is spared.
+    let rest = escaped(line.trim_start_matches(':'), destination(false));
+    let _ = writeln!(io::stderr().lock(), "::{rest}");
 }
 
 /// Ends a command that had come to `outcome` until then. No failure hides a violation.

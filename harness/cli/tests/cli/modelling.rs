@@ -2,7 +2,9 @@
 
 use std::fmt::Write;
 
-use crate::program::{file, testimony, text_of};
+use rustix::process::{Pid, test_kill_process};
+
+use crate::program::{Answer, command, file, testimony, text_of, wait_for};
 
 /// Hands out 0, 1, 2, ...
 const TICKETS: &str = r#"echo '{"initial":0}'
@@ -62,6 +64,14 @@ fn a_program_that_breaks_the_protocol_gives_no_verdict() {
     for (program, complaint) in [
         ("exit 1".to_owned(), "it has ended"),
         ("echo hello".to_owned(), "not JSON"),
+        (
+            format!(
+                "echo '{{\"initial\":{}{}}}'",
+                "[".repeat(150),
+                "]".repeat(150)
+            ),
+            "nesting deeper than 128",
+        ),
         ("echo {}".to_owned(), "\"initial\""),
         (
             TICKETS.replace("; do", "; do [ $id = 99 ] && exit;"),
@@ -81,4 +91,54 @@ fn a_program_that_breaks_the_protocol_gives_no_verdict() {
         .exits_with(2)
         .complains(&[complaint]);
     }
+}
+
+#[test]
+fn a_program_that_hangs_ends_with_the_checker() {
+    let folder = tempfile::tempdir().unwrap();
+    let folder = folder.path();
+    file(folder, "right", history(0));
+    let hangs = r#"echo '{"initial":0}'; read -r _; sleep 100 & echo $! >new; mv new pid; wait"#;
+    let mut checker = command(folder)
+        .args(["check", "right", "--model-program", hangs])
+        .spawn()
+        .unwrap();
+    wait_for("the first question", || folder.join("pid").exists());
+    checker.kill().unwrap();
+    checker.wait().unwrap();
+    let pid = text_of(folder, "pid");
+    let pid = Pid::from_raw(pid.trim().parse().unwrap()).unwrap();
+    // A container may have no process that reaps orphans.
+    let is_zombie =
+        || std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|it| it.contains(") Z "));
+    wait_for("the model's end", || {
+        test_kill_process(pid).is_err() || is_zombie()
+    });
+}
+
+#[test]
+fn recorded_text_steers_neither_a_terminal_nor_github() {
+    let folder = tempfile::tempdir().unwrap();
+    let odd = r"\n::notice::a\u001b[1A\u009b##[group]b";
+    let history = history(0)
+        .replace("take", &format!("take{odd}"))
+        .replace("\"b\"", "\"##[debug]\"");
+    file(folder.path(), "odd", history);
+    let chatty = format!("printf '::debug::\\033[1A\\n' >&2; {TICKETS}");
+    let said = |words: &str| {
+        let mut command = command(folder.path());
+        command.args(words.split(' ')).env("GITHUB_ACTIONS", "true");
+        let output = command.args(["odd", "--model-program", &chatty]).output();
+        let answer = Answer::of(output.unwrap()).exits_with(1);
+        for line in answer.stdout.lines().chain(answer.stderr.lines()) {
+            let is_command = line.trim_start().starts_with("::") || line.contains("##[");
+            assert!(!is_command && !line.contains(char::is_control), "{line:?}");
+        }
+        answer.complains(&[r"\u003a:debug::\u001b[1A"]).stdout
+    };
+    for words in ["check", "explain --shrinking", "shrink"] {
+        assert!(said(words).contains("notice"));
+    }
+    let verdict: serde_json::Value = serde_json::from_str(&said("check --json")).unwrap();
+    assert_eq!(verdict["key"], "##[debug]");
 }

@@ -1,15 +1,13 @@
 //! Talks to a model program: one line of JSON for each question and each answer.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
-use std::os::unix::process::CommandExt;
-use std::process::{Child, Command};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
 use testimony_checker::own::{Program, Transition};
-use testimony_history::Value;
+use testimony_history::{ReadProblem, Value};
+
+use super::process::Process;
 
 /// How long the first line may take, since `go run` compiles first; and each later one.
 const START_PATIENCE: Duration = Duration::from_secs(120);
@@ -18,7 +16,7 @@ const LINE_MAX: u64 = 16 << 20;
 
 /// A running program. Its standard streams are a socket, which has timeouts where a pipe has none.
 pub(super) struct ModelProgram {
-    child: Child,
+    _process: Process,
     socket: BufReader<UnixStream>,
     asked: i64,
 }
@@ -49,22 +47,12 @@ impl ModelProgram {
         Ok((program, greeting))
     }
 
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "a model is no node: if the checker is killed, its input ends"
-    )]
     fn spawn(command: &str) -> io::Result<Self> {
         let (ours, theirs) = UnixStream::pair()?;
         ours.set_read_timeout(Some(START_PATIENCE))?;
         ours.set_write_timeout(Some(PATIENCE))?;
-        let child = Command::new("sh")
-            .args(["-c", command])
-            .stdin(OwnedFd::from(theirs.try_clone()?))
-            .stdout(OwnedFd::from(theirs))
-            .process_group(0)
-            .spawn()?;
         Ok(ModelProgram {
-            child,
+            _process: Process::start(command, theirs.into())?,
             socket: BufReader::new(ours),
             asked: 0,
         })
@@ -79,8 +67,13 @@ impl ModelProgram {
         {
             0 => Err(silence(io::ErrorKind::UnexpectedEof)),
             LINE_MAX => Err("its line is longer than 16 MB".to_owned()),
-            _ => Value::parse(line.trim())
-                .map_err(|_| unlike(&line, "JSON; print logs to standard error")),
+            _ => Value::parse(line.trim()).map_err(|error| match error.problem {
+                ReadProblem::TooDeep => format!("its line has {}; flatten it", error.problem),
+                problem => unlike(
+                    &line,
+                    &format!("JSON ({problem}); print logs to standard error"),
+                ),
+            }),
         }
     }
 }
@@ -109,14 +102,6 @@ impl Program for ModelProgram {
                 &format!(r#"{{"id": {id}, "outcomes": [[ANSWER, STATE]]}}"#),
             )
         })
-    }
-}
-
-impl Drop for ModelProgram {
-    fn drop(&mut self) {
-        // It may have ended already.
-        let _ = kill_process_group(Pid::from_child(&self.child), Signal::KILL);
-        let _ = self.child.wait();
     }
 }
 

@@ -1,0 +1,92 @@
+//! The processes of a model program, which end when this program does, however it ends.
+
+use std::io::{self, BufRead, BufReader, PipeReader, Read};
+use std::os::fd::OwnedFd;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process_group};
+
+use crate::shell::terminal;
+
+/// Waits for the end of a pipe that only this program holds, and then kills the group `$0`. After
+/// Ctrl-C or `kill -9` no code of ours runs, and a model in a loop never reads the end of its input.
+const GUARD: &str = r#"read -r _; kill -s KILL -- "-$0""#;
+
+/// How long the rest of its standard error may take: a daemon that it started may hold the pipe.
+const STDERR_PATIENCE: Duration = Duration::from_secs(2);
+/// A longer line of its standard error is passed on in pieces.
+const PIECE_BYTES: u64 = 1 << 16;
+
+/// A shell command in a process group of its own.
+pub(super) struct Process {
+    shell: Child,
+    guard: Option<Child>,
+    /// Is disconnected when all of its standard error has been passed on.
+    relayed: Receiver<()>,
+}
+
+impl Process {
+    /// Starts the command with `streams` as its standard input and output.
+    pub(super) fn start(command: &str, streams: OwnedFd) -> io::Result<Self> {
+        let (stderr, their_stderr) = io::pipe()?;
+        let relayed = relay(stderr)?;
+        let shell = sh(command)
+            .stdin(streams.try_clone()?)
+            .stdout(streams)
+            .stderr(their_stderr)
+            .spawn()?;
+        let mut process = Process {
+            shell,
+            guard: None,
+            relayed,
+        };
+        let guard = sh(GUARD)
+            .arg(process.shell.id().to_string())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()?;
+        process.guard = Some(guard);
+        Ok(process)
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // The guard goes before the shell is reaped, which frees the group's number for others.
+        let _ = kill_process_group(Pid::from_child(&self.shell), Signal::KILL);
+        if let Some(guard) = &mut self.guard {
+            let _ = guard.kill();
+            let _ = guard.wait();
+        }
+        let _ = self.shell.wait();
+        let _ = self.relayed.recv_timeout(STDERR_PATIENCE);
+    }
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a model is no node, and has a guard of its own"
+)]
+fn sh(script: &str) -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", script]).process_group(0);
+    command
+}
+
+/// Passes standard error on as our own, which is escaped: a model's traceback quotes the history.
+fn relay(stderr: PipeReader) -> io::Result<Receiver<()>> {
+    let (running, relayed) = mpsc::channel();
+    std::thread::Builder::new().spawn(move || {
+        let _running = running;
+        let (mut stderr, mut line) = (BufReader::new(stderr), Vec::new());
+        while let Ok(1..) = (&mut stderr).take(PIECE_BYTES).read_until(b'\n', &mut line) {
+            terminal::tell(String::from_utf8_lossy(&line).trim_end_matches('\n'));
+            line.clear();
+        }
+    })?;
+    Ok(relayed)
+}
