@@ -12,6 +12,7 @@ use clap::Parser;
 use testimony_lab::Entrance;
 use testimony_report::RunOutcome;
 use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt;
 use tracing_subscriber::prelude::*;
 
 use crate::commands::clusters::{client, dry_run, merge, node, replay, report, run, simulate};
@@ -21,12 +22,12 @@ use crate::files::browser;
 use crate::running::{namespaces, performer};
 use crate::shell::args::{Arguments, Command, ExecArguments, ReplayArguments, RunArguments};
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::terminal::{self, Diagnostics};
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     terminal::adopt(arguments.manners);
-    subscribe();
+    subscribe(&arguments.command);
     let ended = match &arguments.command {
         Command::Run(RunArguments { keeping, .. })
         | Command::Replay(ReplayArguments { keeping, .. })
@@ -107,18 +108,28 @@ fn exec(arguments: &ExecArguments) -> Result<u8, Failure> {
     Err(Failure::Broken(error.into()))
 }
 
-/// Diagnostics go to stderr; `RUST_LOG` chooses them.
-fn subscribe() {
-    let chosen = std::env::var("RUST_LOG")
+/// Diagnostics go to stderr. They are plain warnings, unless `RUST_LOG` chooses them or they are a
+/// node's log.
+fn subscribe(command: &Command) {
+    let chosen: Option<Targets> = std::env::var("RUST_LOG")
         .ok()
-        .filter(|text| !text.is_empty());
-    let filter = chosen.and_then(|text| text.parse().ok());
-    let filter = filter.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN));
-    let lines = tracing_subscriber::fmt::layer()
-        .with_writer(|| terminal::Diagnostics)
+        .filter(|text| !text.is_empty())
+        .and_then(|text| text.parse().ok());
+    let is_log = chosen.is_some() || matches!(command, Command::Node(_));
+    let log = fmt::layer()
+        .with_writer(|| Diagnostics { prefix: "" })
         .with_ansi(terminal::is_coloured(&std::io::stderr()));
+    let warnings = fmt::layer()
+        .with_writer(|| Diagnostics {
+            prefix: "warning: ",
+        })
+        .with_ansi(false)
+        .without_time()
+        .with_level(false)
+        .with_target(false);
     tracing_subscriber::registry()
-        .with(lines)
-        .with(filter)
+        .with(is_log.then_some(log))
+        .with((!is_log).then_some(warnings))
+        .with(chosen.unwrap_or_else(|| Targets::new().with_default(LevelFilter::WARN)))
         .init();
 }

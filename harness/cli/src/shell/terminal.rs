@@ -136,13 +136,15 @@ pub(crate) fn tell(line: &str) {
 }
 
 /// Where diagnostics go: to stderr, escaped. Each write has to be a whole message.
-pub(crate) struct Diagnostics;
+pub(crate) struct Diagnostics {
+    pub(crate) prefix: &'static str,
+}
 
 impl Write for Diagnostics {
     fn write(&mut self, message: &[u8]) -> io::Result<usize> {
         let to = destination(is_coloured(&io::stderr()));
         let text = escaped(&String::from_utf8_lossy(message), to);
-        io::stderr().write_all(text.as_bytes())?;
+        io::stderr().write_all([self.prefix, &text].concat().as_bytes())?;
         Ok(message.len())
     }
 
