@@ -26,12 +26,13 @@ const WRITTEN_LATER: [&str; 7] = [
 ];
 
 /// What else a run without a list may hold at its top. It was killed, or an older version made it.
-const USUAL: [&str; 14] = [
+const USUAL: [&str; 15] = [
     "plan.toml",
     "history.jsonl",
     "injections.jsonl",
     "status.jsonl",
     "summary.json",
+    "stretch.json",
     "power.jsonl",
     "failed-restarts.jsonl",
     "harness.log",
