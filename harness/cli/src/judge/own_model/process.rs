@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use crate::shell::terminal;
 
 /// Waits for the end of a pipe that only this program holds, and then kills the group `$0`. After
-/// Ctrl-C or `kill -9` no code of ours runs, and a model in a loop never reads the end of its input.
+/// Ctrl-C or `kill -9` no code of ours runs, and a model in a loop never sees its input end.
 const GUARD: &str = r#"read -r _; kill -s KILL -- "-$0""#;
 
 /// How long the rest of its standard error may take: a daemon that it started may hold the pipe.
