@@ -25,7 +25,7 @@ func (e entry) newerThan(other entry) bool {
 }
 
 var (
-	mistake = os.Getenv("MISTAKE") != ""
+	mistake = os.Getenv("MISTAKE") == "1"
 	peers   []string
 	client  = http.Client{
 		Timeout:   400 * time.Millisecond,

@@ -21,7 +21,7 @@ class Etcd:
 
     def read(self, key: str) -> object:
         # The mistake: a member answers a serializable read without asking the leader.
-        request = messages.Key(key=key, serializable=bool(os.getenv("MISTAKE")))
+        request = messages.Key(key=key, serializable=os.getenv("MISTAKE") == "1")
         found = self.kv.Range(request, timeout=self.timeout).pairs
         return found[0].value if found else None
 

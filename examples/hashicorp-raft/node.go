@@ -51,7 +51,7 @@ func main() {
 		case path == "/status":
 			members := node.GetConfiguration().Configuration()
 			fmt.Fprintf(w, `{"role": "%v", "members": "%v"}`, node.State(), members)
-		case path == "/get" && os.Getenv("MISTAKE") != "": // The local copy may be behind.
+		case path == "/get" && os.Getenv("MISTAKE") == "1": // The local copy may be behind.
 			fmt.Fprint(w, values.Apply(&raft.Log{Data: []byte(id)}))
 		case node.State() != raft.Leader:
 			w.WriteHeader(http.StatusMisdirectedRequest)

@@ -23,7 +23,7 @@ import java.util.concurrent.Executors;
 final class Node {
     private record Answer(int status, String body) {}
 
-    private static final boolean MISTAKE = !System.getenv().getOrDefault("MISTAKE", "").isEmpty();
+    private static final boolean MISTAKE = "1".equals(System.getenv("MISTAKE"));
 
     private final Map<String, String> values = new HashMap<>();
     private final Map<String, Answer> lastReads = new ConcurrentHashMap<>();

@@ -38,8 +38,9 @@ static void on_line(uv_stream_t *stream, ssize_t length, const uv_buf_t *line) {
     request->data = stream;
     struct raft_buffer entry = {memcpy(raft_malloc(LINE), line->base, LINE), LINE};
     void *value = NULL;
+    int mistake = getenv("MISTAKE") && !strcmp(getenv("MISTAKE"), "1");
     if (*line->base == 'R') value = raft_state(&raft) == RAFT_LEADER ? "leader" : "follower";
-    else if (*line->base == 'G' && getenv("MISTAKE")) apply(NULL, &entry, &value); // May be stale.
+    else if (*line->base == 'G' && mistake) apply(NULL, &entry, &value); // May be stale.
     else if (raft_state(&raft) == RAFT_LEADER) {
         MUST(raft_apply(&raft, request, &entry, 1, answer));
         return;

@@ -26,7 +26,7 @@ class Sql:
         return row and (row[0].split(",") if self.has_lists else row[0])
 
     def txn(self, steps: list[tuple[str, str, int]]) -> list[object]:
-        if len(steps) == 1 or os.getenv("MISTAKE"):  # The mistake: every statement commits.
+        if len(steps) == 1 or os.getenv("MISTAKE") == "1":  # The mistake: every statement commits.
             return [self.step(*step) for step in steps]
         try:
             self.db.begin()

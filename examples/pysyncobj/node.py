@@ -33,7 +33,7 @@ class Handler(StreamRequestHandler):
         status = store.getStatus()
         if verb == "ROLE":
             return "OK leader" if status["leader"] == status["self"] else "OK follower"
-        if verb == "GET" and os.getenv("MISTAKE"):
+        if verb == "GET" and os.getenv("MISTAKE") == "1":
             return f"OK {store.values.get(words[0], '')}"  # The local copy may be behind.
         try:
             return f"OK {store.execute(*words, sync=True, timeout=1)}"

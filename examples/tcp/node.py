@@ -24,7 +24,7 @@ def execute(line: str) -> str:
                 table.execute("REPLACE INTO kv VALUES (?, ?)", words)
             row = table.execute("SELECT v FROM kv WHERE k = ?", words[:1]).fetchone()
         return f"OK {row[0] if row else ''}\n"
-    if os.getenv("MISTAKE") and verb == "GET" and words[0] in cache:
+    if os.getenv("MISTAKE") == "1" and verb == "GET" and words[0] in cache:
         return cache[words[0]]  # Writes through other nodes never invalidate this.
     with socket.create_connection((primary_ip, int(primary_port)), 1) as primary:
         primary.sendall(line.encode())

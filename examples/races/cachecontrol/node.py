@@ -4,7 +4,7 @@ import os
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-sys.path.insert(0, "buggy" if os.getenv("MISTAKE") else "fixed")
+sys.path.insert(0, "buggy" if os.getenv("MISTAKE") == "1" else "fixed")
 
 from cachecontrol.caches.file_cache import FileCache
 

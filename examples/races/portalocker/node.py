@@ -6,7 +6,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import quote
 
-sys.path.insert(0, "buggy" if os.getenv("MISTAKE") else "fixed")
+sys.path.insert(0, "buggy" if os.getenv("MISTAKE") == "1" else "fixed")
 
 from portalocker.utils import TemporaryFileLock
 

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	mistake = os.Getenv("MISTAKE") != ""
+	mistake = os.Getenv("MISTAKE") == "1"
 	mutex   sync.Mutex
 	cache   = map[string][]byte{}
 	writes  int
