@@ -8,6 +8,7 @@ pub(crate) mod performer;
 pub(crate) mod planning;
 pub(crate) mod progress;
 pub(crate) mod scenario;
+pub(crate) mod secrets;
 pub(crate) mod session;
 pub(crate) mod simulation;
 pub(crate) mod stop_on_violation;

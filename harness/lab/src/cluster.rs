@@ -42,7 +42,7 @@ pub async fn run(
     let build: BuildVenue = Box::new(|plan, launcher, folder, notes| {
         Box::pin(async move {
             let attach =
-                |_| LabHost::attach(&plan.lab, &*target, launcher.clone(), folder, notes.breaks);
+                |_| LabHost::attach(plan, &*target, launcher.clone(), folder, notes.breaks);
             let host = plan.system.as_ref().map(attach).transpose()?;
             let site = Arc::new(Site::build(plan, target, launcher, folder, notes.deaths).await?);
             if let (Wires::Proxies(links), VIRTUAL) = (&site.wires, plan.lab.as_str()) {

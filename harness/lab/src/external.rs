@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use testimony_consensus::SmallMap;
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::own::{External, InCommand, Template, UserFault};
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeName, NodeStatus, Plan,
@@ -16,6 +17,7 @@ use testimony_engine::{
 };
 use tokio::time::{sleep, timeout};
 
+use crate::os::process::secrets_of;
 use crate::run::host::LabHost;
 use crate::run::{BuildVenue, Ended, LabOptions, perform};
 use crate::venue::Venue;
@@ -40,7 +42,7 @@ pub async fn run(
 ) -> Result<Ended, LabError> {
     let build: BuildVenue = Box::new(|plan, launcher, folder, notes| {
         Box::pin(async move {
-            let host = LabHost::attach(LAB, &*target, launcher, folder, notes.breaks)?;
+            let host = LabHost::attach(plan, &*target, launcher, folder, notes.breaks)?;
             Ok(Arc::new(ExternalCluster::new(plan, target, host)?) as _)
         })
     });
@@ -61,6 +63,9 @@ struct ExternalCluster {
     cluster: Cluster,
     target: Arc<dyn Target>,
     external: External,
+    /// With the secrets.
+    variables: BTreeMap<String, String>,
+    secrets: Secrets,
     host: Arc<LabHost>,
     verify_timeout: Duration,
     /// What was injected and is not seen to be undone: the fault and its node.
@@ -79,12 +84,15 @@ impl ExternalCluster {
             data: PathBuf::new(),
             routes: BTreeMap::new(),
         };
+        let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
         Ok(ExternalCluster {
             cluster: Cluster {
                 nodes: plan.node_names().into_iter().map(node).collect(),
             },
             target,
             external: plan.external.clone().ok_or(LabError::NoCluster)?,
+            variables: plan.variables_with(&secrets),
+            secrets,
             host,
             verify_timeout: plan.verify_timeout,
             active: Mutex::new(SmallMap::new()),
@@ -131,9 +139,9 @@ impl ExternalCluster {
     fn filled(&self, command: &Template<InCommand>, node: &NodeName) -> Result<String, String> {
         let endpoint = self.external.nodes.get(node);
         let endpoint = endpoint.ok_or_else(|| format!("there is no node {node}"))?;
-        Ok(command.filled(|word, _| match word {
+        Ok(command.filled_script(&self.variables, |word| match word {
             "node" => node.to_string(),
-            "url" => endpoint.url().to_owned(),
+            "url" => endpoint.url_with(&self.secrets),
             "host" => endpoint.host().to_owned(),
             _ => endpoint.port().to_string(),
         }))
@@ -207,6 +215,7 @@ impl Venue for ExternalCluster {
                 let mended = self.bounded("healed", self.end(&fault, &node)).await;
                 if let Err(why) = mended {
                     let heal = self.filled(&fault.heal, &node).unwrap_or_default();
+                    let heal = self.secrets.redact(&heal);
                     remarks.push(format!("run `{heal}` by hand: {node} is not healed: {why}"));
                 }
             }

@@ -31,6 +31,7 @@ pub use cluster::run;
 pub use link::Links;
 pub use os::process::{EXEC_SUBCOMMAND, Entrance, Exit, Launcher, sees_processes};
 pub use os::shell::quoted;
+pub use recording::secrets::{holds_secret, remove_secrets};
 pub use run::{Ended, LabOptions, Progress};
 pub use venue::death::Death;
 pub use venue::error::LabError;

@@ -4,3 +4,4 @@ pub(crate) mod folder;
 pub(crate) mod history;
 pub(crate) mod journal;
 pub(crate) mod messages;
+pub(crate) mod secrets;

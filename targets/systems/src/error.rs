@@ -43,7 +43,8 @@ pub enum TargetError {
     },
     /// The system is not on this machine.
     #[error(
-        "{target} needs `{program}`, which is not installed: on Debian, apt-get install {package}"
+        "{target} needs `{program}`, which is not installed: on Debian, apt-get install {package}; \
+         for another build, put it on PATH or give --program"
     )]
     NotInstalled {
         /// The target.

@@ -19,6 +19,6 @@ mod third_party;
 pub use error::TargetError;
 pub use isolation::settle_isolation;
 pub use options::TargetOptions;
-pub use registry::{target, target_of, targets, unknown};
+pub use registry::{server_program, target, target_of, targets, unknown};
 pub use third_party::scaffold::installed;
 pub use third_party::{etcd, nats, postgres, redis, zookeeper};

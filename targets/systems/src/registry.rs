@@ -1,11 +1,11 @@
 //! The table of systems: lists the targets, and builds one by name.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use testimony_engine::plan::is_carried;
 use testimony_engine::plan::isolation::{ISOLATION, LEVEL};
 use testimony_engine::plan::promise::PROMISE;
+use testimony_engine::plan::{ServerProgram, is_carried};
 use testimony_engine::{Plan, Target, TargetInfo};
 
 use crate::bundled::{self, BundledTarget, openraft};
@@ -13,34 +13,47 @@ use crate::error::TargetError;
 use crate::options::TargetOptions;
 use crate::own;
 use crate::third_party::scaffold::demands::Demands;
+use crate::third_party::scaffold::installed;
 use crate::third_party::{etcd, nats, postgres, redis, zookeeper};
 
 /// One row for each third-party system, in the order of `testimony targets`.
 const SYSTEMS: &[System] = &[
     System {
         info: openraft::info,
-        build: |options, _| Ok(Arc::new(openraft::target(options)?)),
+        server: None,
+        build: |options, _, _| Ok(Arc::new(openraft::target(options)?)),
     },
     System {
         info: etcd::info,
-        build: |options, _| Ok(Arc::new(etcd::EtcdTarget::new(&options)?)),
+        server: Some((etcd::find, installed::version)),
+        build: |options, _, chosen| Ok(Arc::new(etcd::EtcdTarget::running(&options, chosen)?)),
     },
     System {
         info: nats::info,
-        build: |options, demands| Ok(Arc::new(nats::NatsTarget::new(&options)?.under(demands))),
+        server: Some((nats::find, installed::version)),
+        build: |options, demands, chosen| {
+            let target = nats::NatsTarget::running(&options, chosen)?;
+            Ok(Arc::new(target.under(demands)))
+        },
     },
     System {
         info: redis::info,
-        build: |options, _| Ok(Arc::new(redis::RedisTarget::new(&options)?)),
+        server: Some((redis::find, installed::version)),
+        build: |options, _, chosen| Ok(Arc::new(redis::RedisTarget::running(&options, chosen)?)),
     },
     System {
         info: zookeeper::info,
-        build: |options, _| Ok(Arc::new(zookeeper::ZooKeeperTarget::new(&options)?)),
+        server: Some((zookeeper::find, zookeeper::version)),
+        build: |options, _, chosen| {
+            let target = zookeeper::ZooKeeperTarget::running(&options, chosen)?;
+            Ok(Arc::new(target))
+        },
     },
     System {
         info: postgres::info,
-        build: |options, demands| {
-            let target = postgres::PostgresTarget::new(&options)?;
+        server: Some((postgres::find, installed::version)),
+        build: |options, demands, chosen| {
+            let target = postgres::PostgresTarget::running(&options, chosen)?;
             Ok(Arc::new(target.under(demands)))
         },
     },
@@ -49,9 +62,14 @@ const SYSTEMS: &[System] = &[
 struct System {
     /// Describes the system, whether or not it is installed.
     info: fn() -> TargetInfo,
-    build: fn(TargetOptions, &Demands) -> Built,
+    /// How its program is found, and asked for its version. Absent if this program contains it.
+    server: Option<(Find, Version)>,
+    /// The path is that of the chosen program.
+    build: fn(TargetOptions, &Demands, Option<&Path>) -> Built,
 }
 
+type Find = fn(Option<&Path>) -> Result<PathBuf, TargetError>;
+type Version = fn(&Path) -> Option<String>;
 type Built = Result<Arc<dyn Target>, TargetError>;
 
 /// Lists all targets.
@@ -82,7 +100,39 @@ pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, Targe
         bug: plan.bug.clone(),
         settings,
     };
-    build(&plan.target, options, &Demands::of(plan))
+    let chosen = plan.chosen_program().map(PathBuf::from);
+    build(&plan.target, options, &Demands::of(plan), chosen.as_deref())
+}
+
+/// The program that the named target runs, with its version: the `chosen` one, or else the one on
+/// `PATH`, or else the distribution's. `None` for a target that is not a third party's program.
+///
+/// # Errors
+/// If there is no such program, or if one is chosen for a target that takes none.
+pub fn server_program(
+    name: &str,
+    chosen: Option<&Path>,
+) -> Result<Option<ServerProgram>, TargetError> {
+    let system = SYSTEMS.iter().find(|system| (system.info)().name == name);
+    match system.and_then(|system| system.server) {
+        Some((find, version)) => {
+            let path = find(chosen)?;
+            let version = version(&path);
+            Ok(Some(ServerProgram::new(
+                path.display().to_string(),
+                version,
+            )))
+        }
+        None if chosen.is_none() => Ok(None),
+        None => {
+            let takers = SYSTEMS.iter().filter(|system| system.server.is_some());
+            let names = Vec::from_iter(takers.map(|system| (system.info)().name));
+            Err(TargetError::Refused {
+                target: name.to_owned(),
+                reason: format!("--program and [server] are only for {}", names.join(", ")),
+            })
+        }
+    }
 }
 
 /// Builds the named target for a run of the usual size without clock faults. Prefer [`target_of`]
@@ -91,15 +141,15 @@ pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, Targe
 /// # Errors
 /// If the target, bug or setting is unknown, or the target is not installed.
 pub fn target(name: &str, options: TargetOptions) -> Result<Arc<dyn Target>, TargetError> {
-    build(name, options, &Demands::default())
+    build(name, options, &Demands::default(), None)
 }
 
-fn build(name: &str, options: TargetOptions, demands: &Demands) -> Built {
+fn build(name: &str, options: TargetOptions, demands: &Demands, chosen: Option<&Path>) -> Built {
     if let Some(info) = bundled::all().into_iter().find(|info| info.name == name) {
         return Ok(Arc::new(BundledTarget::new(info, options)?));
     }
     match SYSTEMS.iter().find(|system| (system.info)().name == name) {
-        Some(system) => (system.build)(options, demands),
+        Some(system) => (system.build)(options, demands, chosen),
         None => Err(unknown(name)),
     }
 }

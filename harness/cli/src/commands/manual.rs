@@ -23,6 +23,7 @@ const PAGES: &[(&str, &str)] = pages![
     "install",
     "runs",
     "your-system",
+    "scenario-keys",
     "http",
     "clients",
     "clusters",

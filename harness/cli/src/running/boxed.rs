@@ -12,12 +12,14 @@ use std::process::Command;
 use anyhow::{Context, anyhow};
 use testimony_box::{Account, Ending, Order, paths};
 use testimony_engine::Plan;
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::plan::boxed::Stamp;
 use testimony_report::RunOutcome;
 
 use crate::files::disk;
 use crate::files::run_folder::{Closing, RunFolder};
 use crate::judge::judged_run::JudgedRun;
+use crate::running::secrets;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 use interrupts::Watcher;
@@ -36,6 +38,7 @@ pub(crate) struct BoxedRun {
     /// With its folder and environment, and without a stamp.
     pub(crate) plan: Plan,
     surroundings: Surroundings,
+    secrets: Secrets,
     /// What an earlier run of the very same plan was.
     recorded: Option<Stamp>,
     interrupted: Cell<bool>,
@@ -49,9 +52,12 @@ impl BoxedRun {
         let (surroundings, settled) = Surroundings::of(plan, earlier, stamp.as_ref())?;
         Ok(BoxedRun {
             // Typed options may have changed the plan.
-            recorded: stamp.filter(|_| stored.as_ref() == Some(plan)),
+            recorded: stamp.filter(|_| {
+                stored.is_some_and(|it| it.without_secrets() == plan.without_secrets())
+            }),
             plan: settled.with_boxed(|boxed| boxed.ran = None),
             surroundings,
+            secrets: secrets::of(plan)?,
             interrupted: Cell::new(false),
         })
     }
@@ -63,14 +69,14 @@ impl BoxedRun {
         judge: impl FnOnce(Closing) -> Result<JudgedRun, Failure>,
     ) -> Result<JudgedRun, Failure> {
         let account = self.enter(folder)?;
-        let mut stamp = dependencies::stamp(&account, &self.surroundings);
+        let mut stamp = dependencies::stamp(&account, &self.surroundings, &self.secrets);
         if let Some(recorded) = &self.recorded {
             terminal::tell(&dependencies::compare(recorded, &stamp));
         }
         self.write_plan(folder, &stamp);
         let (warnings, error) = take_output(folder);
         warnings.lines().for_each(terminal::tell);
-        let closing = closing(folder, &account, &error)?;
+        let closing = secrets::redact(closing(folder, &account, &error), &self.secrets)?;
         let mut judged = judge(closing)?;
         if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
             stamp.repeated = self.repeats(folder, &stamp);
@@ -127,6 +133,7 @@ impl BoxedRun {
     fn write_plan(&self, folder: &RunFolder, stamp: &Stamp) -> Plan {
         let plan = self
             .plan
+            .without_secrets()
             .with_boxed(|boxed| boxed.ran = Some(stamp.clone()));
         terminal::survive(folder.replace("plan.toml", plan.to_toml().as_bytes()));
         plan
@@ -138,6 +145,8 @@ impl BoxedRun {
         (order.seed, order.interleaving) = (self.plan.seed, boxed.interleaving);
         order.environment = surroundings::fixed_environment();
         order.environment.extend(boxed.environment);
+        // The order reaches the box through a pipe.
+        order.environment.extend(self.secrets.values().clone());
         let data = |node| format!("nodes/{node}/data").into();
         order.in_memory = self.plan.node_names().into_iter().map(data).collect();
         order.project.clone_from(&self.surroundings.project);
@@ -145,6 +154,7 @@ impl BoxedRun {
         order.trace = std::env::var_os(TRACE).is_some();
         let mut watcher = Watcher::of(&self.plan);
         let account = testimony_box::run(supervisor()?, &order, &mut watcher);
+        secrets::remove_from(folder.path(), &self.secrets);
         self.interrupted
             .set(self.was_interrupted() || watcher.interrupts > 0);
         let broke_off = || format!("the run in {} broke off", folder.path().display());
@@ -213,6 +223,8 @@ fn closing(folder: &RunFolder, account: &Account, error: &str) -> Result<Closing
         ending if error.is_empty() => format!("the harness in the box ended: {ending:?}"),
         _ => error.to_owned(),
     };
+    let differences = account.differences.iter();
+    let why = differences.fold(why, |why, it| format!("{why}\nunlike on Linux, {it}"));
     let unknown = Vec::from_iter(account.unknown_calls.iter().cloned()).join(", ");
     Err(Failure::Broken(match unknown.is_empty() {
         true => anyhow!("{why}"),

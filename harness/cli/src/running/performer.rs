@@ -15,10 +15,13 @@ use crate::files::runs::{Hold, Runs};
 use crate::judge::judged_run::JudgedRun;
 use crate::running::boxed::BoxedRun;
 use crate::running::session::{self, Setting};
-use crate::running::simulation;
+use crate::running::{planning, secrets, simulation};
 use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
 use crate::shell::{chance, terminal};
+
+/// The longest span that a plan may have: one week.
+const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// What all runs of one command have in common.
 pub(crate) struct Performer<'a> {
@@ -64,6 +67,14 @@ impl<'a> Performer<'a> {
         earlier: Option<&RunFolder>,
     ) -> Result<JudgedRun, Failure> {
         // What this program cannot start is refused before there is anything of it.
+        let plan = &mut plan.clone();
+        let secrets = secrets::settle(plan)?;
+        planning::find_server(plan)?;
+        // A run that gave up sooner would accuse a cluster that was still within the requirement.
+        if let Some(required) = self.require_recovery.filter(|_| plan.lab != SIMULATED_LAB) {
+            plan.recovery = plan.recovery.max(required.min(RECOVERY_MAX));
+        }
+        let plan = &*plan;
         let setting = setting(plan)?;
         let boxed = (plan.lab == VIRTUAL).then(|| BoxedRun::prepare(plan, earlier));
         let boxed = boxed.transpose()?;
@@ -77,7 +88,9 @@ impl<'a> Performer<'a> {
             (Some(boxed), _) => boxed.perform(&folder, judge),
             (None, None) => simulation::perform(plan, &folder).and_then(judge),
             (None, Some(setting)) => {
-                session::run(plan, setting, folder.path(), self.to_the_end).and_then(judge)
+                let ended = session::run(plan, setting, folder.path(), self.to_the_end);
+                secrets::remove_from(folder.path(), &secrets);
+                secrets::redact(ended, &secrets).and_then(judge)
             }
         };
         let outcome = judged.as_mut().map_or(RunOutcome::Broken, |judged| {
@@ -106,7 +119,8 @@ pub(crate) fn perform_in_the_box() -> Result<(), Failure> {
     let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
     let plan = folder.plan().map_err(Failure::Broken)?;
     let setting = Setting::of(&plan, target_of(&plan)?);
-    folder.close(&session::run(&plan, setting, folder.path(), true)?)
+    let ended = session::run(&plan, setting, folder.path(), true);
+    folder.close(&secrets::redact(ended, &secrets::of(&plan)?)?)
 }
 
 /// What is started for a plan; nothing if it is simulated.
@@ -129,7 +143,7 @@ pub(crate) fn headline(plan: &Plan) -> String {
     format!(
         "seed {}: {}{bug}, {}, {}{}, {}/s, {} in {}",
         plan.seed,
-        plan.target,
+        plan.system_name(),
         counted(plan.nodes.into(), "node"),
         counted(plan.clients.into(), "client"),
         place.unwrap_or_default(),
@@ -139,9 +153,29 @@ pub(crate) fn headline(plan: &Plan) -> String {
     )
 }
 
+/// Labels and texts for the plan's variables, secrets and third-party program, as far as it has any.
+pub(crate) fn inputs(plan: &Plan) -> Vec<(String, String)> {
+    let variables = plan.variables().into_iter();
+    let variables =
+        variables.map(|(name, value)| format!("{name}={}", testimony_lab::quoted(&value)));
+    let server = plan.server_program().map(|it| planning::server_line(&it));
+    let lines = [
+        ("variables", Vec::from_iter(variables).join(" ")),
+        ("secrets", Vec::from_iter(plan.secret_names()).join(" ")),
+        ("program", server.unwrap_or_default()),
+    ];
+    let lines = lines.into_iter().filter(|(_, text)| !text.is_empty());
+    lines
+        .map(|(label, text)| (label.to_owned(), text))
+        .collect()
+}
+
 /// The seed and the plan, before anything happens.
 fn announce(plan: &Plan, folder: &RunFolder) {
     terminal::progress(&headline(plan));
+    for (label, text) in inputs(plan) {
+        terminal::progress(&format!("{label}: {text}"));
+    }
     if plan.lab == VIRTUAL {
         let boxed = plan.boxed();
         let names = Vec::from_iter(boxed.environment.into_keys()).join(", ");

@@ -4,14 +4,18 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
+use testimony_engine::plan::ServerProgram;
 use testimony_engine::plan::boxed::VIRTUAL;
-use testimony_engine::{Draft, NemesisDraft, Plan, TargetInfo, WorkloadDraft, WorkloadKind};
+use testimony_engine::{
+    Draft, NemesisDraft, Plan, PlanError, TargetInfo, WorkloadDraft, WorkloadKind,
+};
 use testimony_lab::maelstrom;
 use testimony_systems::{own, settle_isolation, targets};
 
 use crate::running::scenario;
-use crate::shell::args::RunArguments;
+use crate::shell::args::{Overrides, RunArguments};
 use crate::shell::failure::{Failure, placed};
+use crate::shell::terminal;
 
 /// The plan. A mistake of the scenario is told with its line, and whoever asks for a planted bug of
 /// another target is told which has it.
@@ -29,6 +33,10 @@ pub(crate) fn resolved(
             |info: &TargetInfo| missing.as_ref().is_some_and(|bug| info.bug(bug).is_some());
         let other = targets().into_iter().find(has_it);
         let hint = other.map(|info| format!("{} has that bug: --target {0}", info.name));
+        let lacks_lab = matches!(error, PlanError::Unknown { what: "lab", .. });
+        let hint = hint.or((lacks_lab && info.name == own::NAME).then(|| {
+            "to test the Raft that comes with Testimony instead, give --target raft".to_owned()
+        }));
         let scenario = scenario.and_then(|path| Some((path, fs::read_to_string(path).ok()?)));
         let error = match scenario {
             Some((path, text)) => placed(error, &path.display().to_string(), &text),
@@ -36,6 +44,56 @@ pub(crate) fn resolved(
         };
         Failure::usage_with_hint(error, hint.as_deref())
     })
+}
+
+/// The plan with `--set` and `--program`.
+pub(crate) fn overridden(mut plan: Plan, overrides: &Overrides) -> Result<Plan, Failure> {
+    let mut typed = Vec::new();
+    for pair in &overrides.variables {
+        // The word is not quoted, since it may be a secret.
+        let pair = pair.split_once('=').context("--set takes NAME=VALUE");
+        let (name, value) = pair.map_err(Failure::usage)?;
+        let set = plan.set_variable(name, value).context("--set");
+        set.map_err(Failure::usage)?;
+        typed.push(name);
+    }
+    for (name, value) in plan.variables() {
+        let differs = std::env::var(&name).is_ok_and(|it| !it.is_empty() && it != value);
+        if differs && !typed.contains(&name.as_str()) {
+            terminal::tell(&format!(
+                "warning: this run takes {name} from its plan and not from the environment; \
+                 --set {name}=VALUE changes it"
+            ));
+        }
+    }
+    if let Some(path) = &overrides.server {
+        let path = std::path::absolute(path).context("--program");
+        plan.choose_program(path.map_err(Failure::usage)?.display().to_string());
+    }
+    Ok(plan)
+}
+
+/// Records the program that a third-party target will run, and says if an earlier run had another.
+pub(crate) fn find_server(plan: &mut Plan) -> Result<(), Failure> {
+    let chosen = plan.chosen_program();
+    let found = testimony_systems::server_program(&plan.target, chosen.as_deref().map(Path::new));
+    let Some(found) = found.map_err(Failure::usage)? else {
+        return Ok(());
+    };
+    if let Some(earlier) = plan.server_program().filter(|it| *it != found) {
+        let (earlier, found) = (server_line(&earlier), server_line(&found));
+        terminal::tell(&format!(
+            "warning: this plan ran {earlier}, and now runs {found}"
+        ));
+    }
+    plan.record_server_program(found);
+    Ok(())
+}
+
+/// A server's path and version.
+pub(crate) fn server_line(program: &ServerProgram) -> String {
+    let version = program.version.as_deref().unwrap_or("unknown");
+    format!("{} (version {version})", program.path)
 }
 
 /// The lab that a call asks for, as far as it is understood: what is not is told when it is

@@ -8,8 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
-use testimony_engine::Draft;
 use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::{Draft, Plan};
 use testimony_lab::{maelstrom, netns};
 
 use crate::files::run_folder::SIMULATED_LAB;
@@ -25,11 +25,11 @@ pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raf
     Testimony; `testimony init` writes a scenario \
                                   for yours";
 
-/// The scenario of a run: the one that was typed, or the usual one if it is here and no target, bug
-/// or lab was typed. The virtual lab is typed to run that very scenario there.
+/// The scenario of a run: the one that was typed, or the usual one if it is here and nothing typed
+/// names another system. A lab does not: the scenario runs there, or the run is refused.
 pub(crate) fn of(arguments: &RunArguments) -> Option<PathBuf> {
-    let lab = arguments.lab.as_ref().filter(|lab| *lab != VIRTUAL);
-    let is_typed = arguments.target.is_some() || arguments.bug.is_some() || lab.is_some();
+    let is_typed =
+        arguments.target.is_some() || arguments.bug.is_some() || !arguments.program.is_empty();
     let usual = || (!is_typed && is_here()).then(|| USUAL.into());
     arguments.scenario.clone().or_else(usual)
 }
@@ -43,14 +43,8 @@ pub(crate) fn or_usual(typed: Option<&Path>) -> Option<PathBuf> {
 
 /// What to say of the usual scenario, if it is here and was not typed.
 pub(crate) fn remark(arguments: &RunArguments) -> Option<&'static str> {
-    let is_named = arguments.target.is_some() || arguments.bug.is_some();
-    match of(arguments) {
-        _ if arguments.scenario.is_some() || !is_here() => None,
-        Some(_) if arguments.lab.is_some() => Some("using scenario.toml"),
-        Some(_) => Some("using scenario.toml, since no target, bug or lab was given"),
-        None if is_named => None,
-        None => Some("ignoring scenario.toml, since a lab was given; name the file to use it"),
-    }
+    let is_usual = arguments.scenario.is_none() && of(arguments).is_some();
+    is_usual.then_some("using scenario.toml, since no target or bug was given")
 }
 
 fn is_here() -> bool {
@@ -91,16 +85,33 @@ pub(crate) fn as_written(
     };
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
+    let is_plan = text.as_ref().is_ok_and(|it| Plan::from_toml(it).is_ok());
     let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
-    let scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
+    let mut scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
     if scenario == Draft::default() {
         return Err(Failure::usage(anyhow!(
             "{name} has no settings; remove it, and `testimony init {name}` \
              writes one to start from"
         )));
     }
+    if !is_plan {
+        take_environment(&mut scenario)?;
+    }
     let lab = scenario.lab.clone();
     Ok((scenario.overlay(typed), lab))
+}
+
+/// The environment overrides the defaults of a scenario. A plan has no defaults: it repeats a run.
+fn take_environment(scenario: &mut Draft) -> Result<(), Failure> {
+    let names = scenario.variables().into_keys();
+    for name in names.chain(scenario.secret_names()) {
+        if let Some(value) = std::env::var(&name).ok().filter(|it| !it.is_empty()) {
+            scenario
+                .set_variable(&name, &value)
+                .map_err(Failure::usage)?;
+        }
+    }
+    Ok(())
 }
 
 /// What to type for something that is no scenario, if another command takes it.

@@ -16,7 +16,7 @@ mod values;
 pub(crate) use elle::ElleOutput;
 pub(crate) use own::{EnterArguments, ExecArguments, FirstArguments, NodeArguments};
 pub(crate) use running::{
-    ClientArguments, Keeping, MergeArguments, ReplayArguments, RunArguments, Shard,
+    ClientArguments, Keeping, MergeArguments, Overrides, ReplayArguments, RunArguments, Shard,
     SimulateArguments,
 };
 use values::{parse_bytes, parse_column};

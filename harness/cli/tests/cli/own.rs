@@ -2,7 +2,10 @@
 
 mod clients;
 mod clusters;
+mod keys;
+mod quoting;
 mod slowness;
+mod variables;
 
 use crate::example::{again_from_its_plan, change, example};
 use crate::program::{testimony, text_of, typed};

@@ -33,9 +33,13 @@ fn a_scenario_that_is_here_is_run_unless_something_else_is_typed() {
         "{}",
         answer.stderr
     );
-    // A lab typed for a system of one's own: another is tested there, and that is said.
     let answer = brief(folder.path(), &["--lab", "sim"]).exits_with(0);
-    answer.complains(&[BUNDLED, "ignoring scenario.toml"]);
+    assert!(answer.stdout.contains("PASS  quorum"), "{}", answer.stdout);
+    // A system of one's own cannot be simulated, and no other is tested in its place.
+    let own = "system.start.command = ['./node']\nsystem.client.command = './client'";
+    file(folder.path(), "scenario.toml", own);
+    let answer = brief(folder.path(), &["--lab", "sim"]).exits_with(2);
+    answer.complains(&["no lab called `sim`", "--target raft"]);
 }
 
 #[test]

@@ -3,6 +3,8 @@
 //! A value is replaced with `${NAME}`. Programs rarely print a value as it is, so each character
 //! may also be escaped as in JSON, a URL, HTML or a shell, and the whole may be in base64.
 
+mod replies;
+
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -112,22 +114,6 @@ impl Secrets {
         }
         out.extend(&piece[at..]);
         piece.len()
-    }
-
-    /// The secrets that may be removed from the values that a system returns. A workload's own
-    /// values, such as `p3.17,p1.18,`, have at most one letter; to change one would accuse a
-    /// correct system.
-    #[must_use]
-    pub fn unlike_workload_values(&self) -> Secrets {
-        let has_two_letters = |pattern: &Pattern| {
-            let characters = pattern.characters.iter().map(|spellings| &spellings[0]);
-            let mut letters = characters.filter(|it| it.starts_with(char::is_alphabetic));
-            let first = letters.next();
-            letters.any(|letter| Some(letter) != first)
-        };
-        let mut secrets = self.clone();
-        secrets.patterns.retain(has_two_letters);
-        secrets
     }
 
     /// The text with the value in place of each `${NAME}`, as `spell` writes it.
@@ -269,6 +255,7 @@ mod tests {
             assert_eq!(secrets.redact(&format!("<{spelt}>")), "<${S}>", "{spelt}");
         }
         assert_eq!(secret("Bearer 0a1b2c3d").redact("0a1b2c3d?"), "${S}?");
+        assert!(!secret("123").occur_in("123"));
         assert_eq!(format!("{secrets:?}"), r#"{"S"}"#);
     }
 
@@ -282,17 +269,6 @@ mod tests {
                 "{redacted}"
             );
         }
-    }
-
-    #[test]
-    fn what_a_workload_may_have_written_stays_in_answers() {
-        let list = "p1.2,p3.4,1234,";
-        for value in ["1234", "p1.2,p3"] {
-            assert!(secret(value).occur_in(list));
-            assert!(!secret(value).unlike_workload_values().occur_in(list));
-        }
-        assert!(secret("pass").unlike_workload_values().occur_in("a pass"));
-        assert!(!secret("123").occur_in(list));
     }
 
     #[test]

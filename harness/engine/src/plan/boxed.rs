@@ -47,6 +47,9 @@ pub struct Stamp {
     /// The system calls that the supervisor does not know.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unknown_calls: BTreeSet<String>,
+    /// The known differences from Linux that the run met.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub differences: BTreeSet<String>,
     /// The threads that were interrupted by their processor time.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub preempted: BTreeSet<String>,

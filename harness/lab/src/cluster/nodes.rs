@@ -11,7 +11,7 @@ use testimony_consensus::SmallMap;
 use testimony_engine::{NodeName, NodeSpec, Program};
 use tokio::sync::mpsc;
 
-use crate::os::process::{Exit, Launcher, Spawner};
+use crate::os::process::{Exit, Spawner};
 use crate::os::together::join_all;
 use crate::venue::death::{Death, watch};
 use node::Node;
@@ -34,20 +34,19 @@ pub(crate) struct Nodes {
 impl Nodes {
     /// Prepares the nodes, of which none runs yet. Unexpected ends are told on `deaths`.
     pub(crate) fn new(
-        launcher: Launcher,
+        spawner: Spawner,
         specs: SmallMap<NodeName, (NodeSpec, Place)>,
         deaths: mpsc::UnboundedSender<Death>,
-    ) -> io::Result<Self> {
-        let spawner = Spawner::new(launcher)?;
+    ) -> Self {
         let nodes = specs
             .into_iter()
             .map(|(name, (spec, place))| (name, Node::new(spec, place)))
             .collect();
-        Ok(Nodes {
+        Nodes {
             spawner,
             nodes,
             deaths,
-        })
+        }
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &NodeName> {
@@ -71,7 +70,7 @@ impl Nodes {
 
     /// Sets the programs of a node's next start.
     pub(crate) fn replace(&self, name: &NodeName, programs: Vec<Program>) -> io::Result<()> {
-        self.node(name)?.replace(programs)
+        self.node(name)?.replace(programs, self.spawner.secrets())
     }
 
     /// SIGKILL; returns when the node is gone and reaped.

@@ -14,7 +14,7 @@ use super::equipment::{self, Equipment};
 use super::nodes::{Nodes, Place};
 use crate::link::Links;
 use crate::namespaces::netns::{self, Network, Post};
-use crate::os::process::{Launcher, ReservedPort};
+use crate::os::process::{Launcher, ReservedPort, Spawner};
 use crate::recording::folder::Folder;
 use crate::run::host::EXTRA_PORT;
 use crate::venue::death::Death;
@@ -77,7 +77,8 @@ impl Site {
         };
         let specs: io::Result<_> = names.iter().map(spec).collect();
         let specs = specs.map_err(LabError::Network)?;
-        let nodes = Nodes::new(launcher, specs, deaths).map_err(LabError::Network)?;
+        let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
+        let nodes = Nodes::new(spawner, specs, deaths);
         Ok(Site {
             cluster,
             nodes,

@@ -20,11 +20,15 @@ fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -
     external.faults.insert("break".to_owned(), fault);
     let (target, (breaks, _)) = (Fake::default(), tokio::sync::mpsc::unbounded_channel());
     let folder = Folder::create(folder.path(), &[]).unwrap();
-    let host = LabHost::attach(LAB, &target, launcher(), &folder, breaks).unwrap();
+    let draft = testimony_engine::Draft::from_toml("seed = 1").unwrap();
+    let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
+    let host = LabHost::attach(&plan, &target, launcher(), &folder, breaks).unwrap();
     ExternalCluster {
         cluster: Cluster::default(),
         target: Arc::new(target),
         external,
+        variables: BTreeMap::new(),
+        secrets: Secrets::default(),
         host,
         verify_timeout: patience,
         active: Mutex::default(),

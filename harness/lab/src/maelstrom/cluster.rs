@@ -60,7 +60,7 @@ impl Cluster {
         };
         Ok(Cluster {
             nodes: names.iter().enumerate().map(node).collect(),
-            spawner: Spawner::new(launcher).map_err(LabError::Network)?,
+            spawner: Spawner::for_plan(launcher, plan).map_err(LabError::Network)?,
             verify_timeout: VerifyTimeout::new(plan.verify_timeout),
             active: Mutex::new(SmallMap::new()),
             delivery: tokio::spawn(Arc::clone(&network).deliver()),

@@ -4,6 +4,7 @@ mod child;
 mod exec;
 pub(crate) mod family;
 mod guard;
+mod output;
 mod port;
 mod spawner;
 #[cfg_attr(target_os = "linux", path = "process/linux.rs")]
@@ -16,7 +17,7 @@ pub(crate) use exec::has_become_its_program;
 pub use exec::{EXEC_SUBCOMMAND, Entrance};
 pub(crate) use port::ReservedPort;
 pub use spawner::Launcher;
-pub(crate) use spawner::{Pipes, Spawner, Start};
+pub(crate) use spawner::{Pipes, Spawner, Start, secrets_of};
 pub use system::sees_processes;
 #[cfg(target_os = "linux")]
 pub(crate) use system::{bind_to_parent, of_threads};

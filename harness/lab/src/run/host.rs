@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use testimony_consensus::SmallMap;
 use testimony_engine::target::host::{Conversation, Host};
-use testimony_engine::{BoxFuture, NodeName, Target};
+use testimony_engine::{BoxFuture, NodeName, Plan, Target};
 use tokio::sync::mpsc;
 
 use crate::namespaces::netns;
@@ -41,17 +41,17 @@ struct Held {
 impl LabHost {
     /// Makes a host, and hands it to the target.
     pub(crate) fn attach(
-        lab: &str,
+        plan: &Plan,
         target: &dyn Target,
         launcher: Launcher,
         folder: &Folder,
         breaks: mpsc::UnboundedSender<LabError>,
     ) -> Result<Arc<Self>, LabError> {
-        let spawner = Spawner::new(launcher).map_err(LabError::Network)?;
+        let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
         let host = Arc::new(LabHost {
             shell: Shell::new(spawner, folder.file("commands"))?,
             folder: folder.clone(),
-            is_bridged: lab == netns::LAB,
+            is_bridged: plan.lab == netns::LAB,
             spaces: OnceLock::new(),
             breaks,
             held: Mutex::default(),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_consensus::SmallMap;
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::{ClientOptions, NodeName, Plan, ProcessId, Signal};
 use testimony_history::{Call, Ending, Recorder, Reply};
 use tokio::sync::mpsc;
@@ -12,6 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::namespaces::netns::Post;
+use crate::os::process::secrets_of;
 use crate::venue::Venue;
 use crate::venue::error::LabError;
 
@@ -28,6 +30,7 @@ pub(crate) struct Processes {
     open: SmallMap<ProcessId, mpsc::UnboundedSender<(NodeName, Call)>>,
     tasks: JoinSet<()>,
     plan: Plan,
+    secrets: Arc<Secrets>,
     /// Where the clients of each node are, if not all in one place. Dropped when all tasks have
     /// ended.
     posts: SmallMap<NodeName, Post>,
@@ -47,6 +50,7 @@ impl Processes {
             model: plan.model(),
             apart: !posts.is_empty(),
         };
+        let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
         Ok(Processes {
             venue,
             options,
@@ -55,6 +59,7 @@ impl Processes {
             open,
             tasks,
             plan: plan.clone(),
+            secrets: Arc::new(secrets),
             posts,
         })
     }
@@ -65,6 +70,7 @@ impl Processes {
             let (calls, inbox) = mpsc::unbounded_channel();
             let task = Task {
                 process,
+                secrets: Arc::clone(&self.secrets),
                 venue: Arc::clone(&self.venue),
                 options: self.options.clone(),
                 recorder: Arc::clone(&self.recorder),
@@ -96,6 +102,7 @@ impl Processes {
 /// What a process's task has.
 struct Task {
     process: ProcessId,
+    secrets: Arc<Secrets>,
     venue: Arc<dyn Venue>,
     options: ClientOptions,
     recorder: Arc<Recorder<File>>,
@@ -111,7 +118,8 @@ impl Task {
         while let Some((node, call)) = calls.recv().await {
             self.recorder.invoke(process.0, &call, Some(node.as_str()));
             let answered = timeout(limit, client.invoke(&node, &call)).await;
-            let reply = answered.unwrap_or_else(|_| silent());
+            let mut reply = answered.unwrap_or_else(|_| silent());
+            self.secrets.redact_reply(&mut reply);
             self.recorder.complete(process.0, &call, &reply);
             // The loop that listens is gone only when the run is over.
             let _ = self.signals.send(Signal::Replied {

@@ -10,7 +10,7 @@
 //! | an answer listed under `redirect` | certainly not applied | where `Location` says, at most 5 times in a row |
 //! | no connection (refused, or not made in time) | certainly not applied: nothing was sent | next node |
 //! | any other answer, also an `ok` without the value that it should have | unknown | ends |
-//! | reset or closed after sending, no answer in time | unknown | ends |
+//! | reset or closed after sending, no answer in time, a body of more than 16 MiB | unknown | ends |
 //!
 //! No request is repeated that may have been applied: the system is not known to tell a repetition
 //! from a second request. An operation that changes nothing and got no answer has *failed*,

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::own::{Description, External, InSetup, InStart, Template};
 use testimony_engine::{Cluster, ClusterNode, NodeFile, NodeName, NodeSpec, Program};
 
@@ -18,7 +19,16 @@ pub(crate) enum Life {
     Upgraded,
 }
 
+/// The values of a run's variables.
+#[derive(Default)]
+pub(crate) struct Variables {
+    /// With the secrets.
+    pub(crate) all: BTreeMap<String, String>,
+    pub(crate) secrets: Secrets,
+}
+
 pub(crate) struct Layout<'a> {
+    pub(crate) variables: &'a Variables,
     pub(crate) system: &'a Description,
     pub(crate) external: Option<&'a External>,
     pub(crate) cluster: &'a Cluster,
@@ -33,7 +43,8 @@ impl Layout<'_> {
         let (host, port, url) = match self.external.and_then(|it| it.nodes.get(&node)) {
             Some(endpoint) => {
                 let host = endpoint.host().trim_matches(['[', ']']);
-                (host.to_owned(), endpoint.port(), endpoint.url().to_owned())
+                let url = endpoint.url_with(&self.variables.secrets);
+                (host.to_owned(), endpoint.port(), url)
             }
             None => (
                 listen.ip().to_string(),
@@ -81,11 +92,13 @@ impl Layout<'_> {
             if let (Some(word), Some(program)) = (command.first_mut(), &variation.program) {
                 word.clone_from(program);
             }
-            args.extend(&variation.args);
+            args.extend_from_slice(&variation.args);
             env.extend(variation.env.clone());
         }
-        let fill = |text: &Template<InStart>| text.filled(|word, _| self.word(word, this));
-        let mut words = command.iter().chain(args).map(fill);
+        let (variables, word) = (&self.variables.all, |word: &str| self.word(word, this));
+        let fill = |text: &Template<InStart>| text.filled_text(variables, word);
+        command.extend(args);
+        let mut words = Template::filled_command(&command, variables, word).into_iter();
         let program = Program {
             program: words.next().unwrap_or_default().into(),
             args: words.collect(),
@@ -123,11 +136,11 @@ impl Layout<'_> {
         this: &ClusterNode,
         via: &ClusterNode,
     ) -> String {
-        text.filled(|word, quoted| match word.strip_prefix("via-") {
-            Some(word) => self.word(word, via),
-            // Only this value comes from outside the scenario: `--out "my runs"`.
-            None if word.ends_with("data") => escaped(&self.word(word, this), quoted),
-            None => self.word(word, this),
+        text.filled_script(&self.variables.all, |word| {
+            match word.strip_prefix("via-") {
+                Some(word) => self.word(word, via),
+                None => self.word(word, this),
+            }
         })
     }
 
@@ -183,16 +196,4 @@ impl Layout<'_> {
         let peers: Vec<String> = self.cluster.nodes.iter().filter_map(peer).collect();
         peers.join(&format.separator)
     }
-}
-
-/// The text as one word of a shell, bare or within double quotes.
-fn escaped(text: &str, quoted: bool) -> String {
-    if text
-        .chars()
-        .all(|it| it.is_alphanumeric() || "/._-".contains(it))
-    {
-        return text.to_owned();
-    }
-    let leave = if quoted { "\"" } else { "" };
-    format!("{leave}'{}'{leave}", text.replace('\'', r"'\''"))
 }

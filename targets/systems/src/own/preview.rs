@@ -2,9 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use testimony_engine::own::Description;
 use testimony_engine::workload::Workload;
-use testimony_engine::{Cluster, Nanos, Plan, ProcessId};
+use testimony_engine::{Cluster, ClusterNode, Nanos, Plan, ProcessId};
 use testimony_history::{Answer, Call, Ending};
 
 use super::address::Address;
@@ -18,11 +17,13 @@ use super::question::Question;
 const CALLS: usize = 2_000;
 const PROCESS: ProcessId = ProcessId(0);
 
+/// Nodes with addresses of their own all have the same ports.
 pub(crate) fn ports(cluster: &Cluster) -> ExtraPorts {
-    let nodes = cluster.nodes.iter().zip(9_001..);
-    nodes
-        .map(|(node, port)| (node.name.clone(), [port, port + 100, port + 200]))
-        .collect()
+    let ports = |(node, port): (&ClusterNode, u16)| match node.ip.is_loopback() {
+        true => (node.name.clone(), [port, port + 100, port + 200]),
+        false => (node.name.clone(), [9_000, 9_001, 9_002]),
+    };
+    cluster.nodes.iter().zip(9_001..).map(ports).collect()
 }
 
 pub(crate) fn of(layout: &Layout<'_>, plan: &Plan, prefix: &str) -> Vec<(String, String)> {
@@ -55,7 +56,7 @@ pub(crate) fn of(layout: &Layout<'_>, plan: &Plan, prefix: &str) -> Vec<(String,
     let samples = samples(plan);
     for (call, id) in samples.values().zip(1..) {
         let question = Question::of(call, PROCESS, prefix);
-        lines.push((question.name, asked(system, &question, &to, id)));
+        lines.push((question.name, asked(layout, &question, &to, id)));
     }
     lines
         .into_iter()
@@ -63,11 +64,12 @@ pub(crate) fn of(layout: &Layout<'_>, plan: &Plan, prefix: &str) -> Vec<(String,
         .collect()
 }
 
-fn asked(system: &Description, question: &Question<'_>, to: &Address, id: u64) -> String {
+fn asked(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) -> String {
+    let system = layout.system;
     if system.client.is_some() {
         return protocol::numbered(protocol::call(question, PROCESS, to), id);
     }
-    match request(&system.http, question) {
+    match request(&system.http, question, &layout.variables.all) {
         Ok(request) => {
             let (method, body) = (request.operation.method, request.body.unwrap_or_default());
             format!("{method} {}{} {body}", to.url, request.path)

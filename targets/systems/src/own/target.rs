@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::exam::{self, Finding};
 use super::http::client::OwnClient;
 use super::http::{connection, status};
-use super::layout::{ExtraPorts, Layout, Life};
+use super::layout::{ExtraPorts, Layout, Life, Variables};
 use super::operator::{self, Membership, Step};
 use super::program::client::ProgramClient;
 use super::program::session::Session;
@@ -28,6 +28,7 @@ pub struct OwnTarget {
     system: Arc<Description>,
     external: Option<External>,
     plan: Option<Plan>,
+    variables: Arc<Variables>,
     prefix: Arc<str>,
     http: reqwest::Client,
     host: OnceLock<Arc<dyn Host>>,
@@ -45,13 +46,22 @@ impl OwnTarget {
         OwnTarget::described(system.into(), external, prefix)
     }
 
-    /// The same with all that the plan's `[system]` says.
+    /// The same with all that the plan's `[system]` says. A secret whose value the plan does not hold
+    /// comes from the environment.
     ///
     /// # Errors
-    /// If the plan has no `[system]`, or its headers or certificates cannot be used.
+    /// If the plan has no `[system]`, a secret has no value, or headers or certificates cannot be
+    /// used.
     pub fn of(plan: &Plan, prefix: &str) -> Result<Self, String> {
         let system = plan.description().ok_or("the plan has no [system]")?;
         let mut target = OwnTarget::described(system, plan.external.clone(), prefix);
+        let secrets = plan.secrets(&|name| std::env::var(name).ok());
+        let secrets = secrets.map_err(|error| error.to_string())?;
+        for (name, request) in target.system.http.iter() {
+            connection::headers(&request.headers, &format!("http.{name}"), &secrets)?;
+        }
+        let all = plan.variables_with(&secrets);
+        target.variables = Arc::new(Variables { all, secrets });
         target.http = target.connect()?;
         target.plan = Some(plan.clone());
         Ok(target)
@@ -83,6 +93,7 @@ impl OwnTarget {
             system: Arc::new(system),
             external,
             plan: None,
+            variables: Arc::default(),
             prefix: Arc::from(prefix),
             http: http::client(connection::CONNECT_TIMEOUT),
             host: OnceLock::new(),
@@ -98,11 +109,13 @@ impl OwnTarget {
         let is_secure = self.external.as_ref().map_or(connection.https, |external| {
             external.nodes.values().any(|it| it.scheme() == "https")
         });
-        connection::client(&connection, is_secure && self.system.uses_http())
+        let is_secure = is_secure && self.system.uses_http();
+        connection::client(&connection, is_secure, &self.variables.secrets)
     }
 
     fn layout<'a>(&'a self, cluster: &'a Cluster) -> Layout<'a> {
         Layout {
+            variables: &self.variables,
             system: &self.system,
             external: self.external.as_ref(),
             cluster,
@@ -134,10 +147,12 @@ impl OwnTarget {
             places.extend(plan.node_names().into_iter().map(Some));
         }
         let mut sessions = Vec::new();
+        let command = client.command_with(&self.variables.all);
         for place in places {
-            let conversation = host.converse(&client.command, place.as_ref()).await?;
-            let prefix = Arc::clone(&self.prefix);
-            sessions.push(Session::open(conversation, Arc::clone(host), plan, prefix).await?);
+            let conversation = host.converse(&command, place.as_ref()).await?;
+            let (prefix, secrets) = (Arc::clone(&self.prefix), self.variables.secrets.clone());
+            let session = Session::open(conversation, Arc::clone(host), plan, prefix, secrets);
+            sessions.push(session.await?);
         }
         let session = &self.sessions.get_or_init(|| sessions)[0];
         if client.leader && !session.offers("status") {
@@ -309,6 +324,7 @@ impl Target for OwnTarget {
         let own = options.apart.then(|| self.connect().ok()).flatten();
         Box::new(OwnClient {
             system: Arc::clone(&self.system),
+            variables: Arc::clone(&self.variables),
             http: own.unwrap_or_else(|| self.http.clone()),
             nodes: nodes.into_iter().map(|it| (it.node, it.url)).collect(),
             prefix: Arc::clone(&self.prefix),

@@ -28,7 +28,11 @@ fn request(api: &Api, prefix: &str, call: &Call) -> Result<Request, String> {
         leader,
         http,
     });
-    request::request(&system.http, &Question::of(call, ProcessId(0), prefix))
+    request::request(
+        &system.http,
+        &Question::of(call, ProcessId(0), prefix),
+        &[].into(),
+    )
 }
 
 fn api() -> Api {
@@ -229,6 +233,7 @@ async fn ending(urls: &[&str], call: &Call) -> (Ending, u32) {
     let names = (1..).map(NodeName::numbered);
     let mut client = OwnClient {
         system: Arc::new(system.into()),
+        variables: Arc::default(),
         process: ProcessId(0),
         workload: WorkloadKind::Kv,
         http: http::client(CONNECT_TIMEOUT),

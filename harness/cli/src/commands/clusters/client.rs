@@ -12,8 +12,8 @@ use testimony_systems::own::{self, Finding};
 use crate::files::run_folder::RunFolder;
 use crate::running::performer::own_target;
 use crate::running::planning::{info, resolved};
-use crate::running::scenario;
 use crate::running::session::{self, Setting};
+use crate::running::{scenario, secrets};
 use crate::shell::args::ClientArguments;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -53,7 +53,8 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
         ..Draft::default()
     });
     let info = info(&draft)?;
-    let plan = resolved(draft, &info, path.as_deref())?;
+    let mut plan = resolved(draft, &info, path.as_deref())?;
+    let secrets = secrets::settle(&mut plan)?;
     let target = Arc::new(own_target(&plan)?.examining_its_client());
     let folder = RunFolder::make(&arguments.out, &plan)?;
     let setting = Setting::of(&plan, Arc::clone(&target) as _);
@@ -62,6 +63,8 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
         // A database's files are large, and say nothing about its client.
         let _ = std::fs::remove_dir_all(folder.file(&format!("nodes/{node}/data")));
     }
+    secrets::remove_from(folder.path(), &secrets);
+    let ended = secrets::redact(ended, &secrets);
     match target.findings() {
         Some(findings) => show(findings),
         None => ended.map(|_| RunOutcome::Broken).map_err(unexamined),

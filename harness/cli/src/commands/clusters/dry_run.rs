@@ -3,13 +3,13 @@
 use std::net::{Ipv4Addr, SocketAddr};
 
 use testimony_engine::{Cluster, ClusterNode, NodeName, Plan, Target, span};
-use testimony_lab::{command_line, quoted};
+use testimony_lab::{command_line, netns, quoted};
 use testimony_report::RunOutcome;
 
-use crate::running::performer::{headline, own_target, setting};
-use crate::running::planning::{info, resolved, typed};
-use crate::running::scenario;
+use crate::running::performer::{headline, inputs, own_target, setting};
+use crate::running::planning::{find_server, info, overridden, resolved, typed};
 use crate::running::session::Setting;
+use crate::running::{scenario, secrets};
 use crate::shell::args::RunArguments;
 use crate::shell::failure::Failure;
 use crate::shell::{chance, terminal};
@@ -22,22 +22,31 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let mut draft = scenario::over(path.as_deref(), typed(arguments)?)?;
     draft.seed.get_or_insert_with(chance::seed);
     let info = info(&draft)?;
-    show(&resolved(draft, &info, path.as_deref())?)
+    let plan = resolved(draft, &info, path.as_deref())?;
+    let mut plan = overridden(plan, &arguments.overrides)?;
+    find_server(&mut plan)?;
+    for name in secrets::settle(&mut plan)?.values().keys() {
+        plan.add_secret(name, &format!("${{{name}}}"));
+    }
+    show(&plan)
 }
 
 fn show(plan: &Plan) -> Result<RunOutcome, Failure> {
     let cluster = sample_cluster(plan);
     let words = |words: &[String]| Vec::from_iter(words.iter().map(|it| quoted(it))).join(" ");
-    let mut lines = Lines::from_iter(plan.program.iter().map(|it| ("nodes".into(), words(it))));
+    let secrets = secrets::of(plan)?;
+    let mut lines = inputs(plan);
+    lines.extend(plan.program.iter().map(|it| ("nodes".into(), words(it))));
     if let Some(system) = plan.description() {
         let target = own_target(plan)?;
         let asked = target.preview(&cluster);
         lines.extend(nodes(&target, &cluster));
-        lines.extend(
-            system
-                .client
-                .map(|it| ("client".into(), words(&it.command))),
-        );
+        lines.extend(system.client.map(|it| {
+            (
+                "client".into(),
+                words(&it.command_with(&plan.variables_with(&secrets))),
+            )
+        }));
         lines.extend(asked);
     } else if let Some(Setting::Processes(target)) = setting(plan)? {
         lines.extend(nodes(&*target, &cluster));
@@ -62,7 +71,8 @@ fn show(plan: &Plan) -> Result<RunOutcome, Failure> {
             text += &format!("  {:12} {}\n", std::mem::take(&mut label), line.trim_end());
         }
     }
-    terminal::answer(&text)?;
+    // This restores `${NAME}` where a URL has encoded it.
+    terminal::answer(&secrets.redact(&text))?;
     Ok(RunOutcome::Pass)
 }
 
@@ -96,18 +106,22 @@ fn nodes(target: &dyn Target, cluster: &Cluster) -> Lines {
 }
 
 fn sample_cluster(plan: &Plan) -> Cluster {
-    let numbered: Vec<(NodeName, u16)> = plan.node_names().into_iter().zip(1..).collect();
-    let at = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let node = |(name, number): &(NodeName, u16)| {
+    let numbered: Vec<(NodeName, u8)> = plan.node_names().into_iter().zip(1..).collect();
+    // In the netns lab every node has an address of its own, and the same ports.
+    let at = |port: u16, number: u8| match plan.lab.as_str() {
+        netns::LAB => SocketAddr::from(([10, 99, 0, number], port)),
+        _ => SocketAddr::from((Ipv4Addr::LOCALHOST, port + u16::from(number))),
+    };
+    let node = |(name, number): &(NodeName, u8)| {
         let others = numbered.iter().filter(|(other, _)| other != name);
         ClusterNode {
             name: name.clone(),
-            ip: Ipv4Addr::LOCALHOST.into(),
-            peer_listen: at(7_000 + number),
-            client_listen: at(8_000 + number),
+            ip: at(8_000, *number).ip(),
+            peer_listen: at(7_000, *number),
+            client_listen: at(8_000, *number),
             data: format!("RUN/nodes/{name}/data").into(),
             routes: others
-                .map(|(other, n)| (other.clone(), at(7_000 + n)))
+                .map(|(other, n)| (other.clone(), at(7_000, *n)))
                 .collect(),
         }
     };

@@ -20,6 +20,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     if arguments.interleavings.is_some() && plan.lab != VIRTUAL {
         plan = for_the_virtual_lab(&earlier)?;
     }
+    let plan = planning::overridden(plan, &arguments.overrides)?;
     let tries = arguments.interleavings.clone();
     let tries = tries.unwrap_or(0..arguments.until_violation.into());
     let mut performer = Performer {

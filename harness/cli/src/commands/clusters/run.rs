@@ -11,7 +11,7 @@ use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::output::Output;
 use crate::running::performer::Performer;
-use crate::running::planning::{info, resolved, typed};
+use crate::running::planning::{info, overridden, resolved, typed};
 use crate::running::scenario;
 use crate::shell::args::RunArguments;
 use crate::shell::failure::Failure;
@@ -52,7 +52,13 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
             seed: Some(seed),
             ..draft.clone()
         };
-        let judged = match run_once(draft, interleaving, scenario.as_deref(), &mut performer) {
+        let judged = match run_once(
+            draft,
+            interleaving,
+            scenario.as_deref(),
+            arguments,
+            &mut performer,
+        ) {
             Err(failure @ Failure::Broken(_)) => {
                 output.lose(seed, &failure);
                 return terminal::unless_violation(failure, outcome);
@@ -105,10 +111,11 @@ fn run_once(
     draft: Draft,
     interleaving: Option<u64>,
     scenario: Option<&Path>,
+    arguments: &RunArguments,
     performer: &mut Performer<'_>,
 ) -> Result<JudgedRun, Failure> {
     let info = info(&draft)?;
-    let plan = resolved(draft, &info, scenario)?;
+    let plan = overridden(resolved(draft, &info, scenario)?, &arguments.overrides)?;
     let plan = interleaving.map(|it| plan.interleaved(it)).unwrap_or(plan);
     match scenario.and_then(|path| RunFolder::open(path.parent()?).ok()) {
         Some(earlier) => performer.repeat(&plan, &earlier),

@@ -192,7 +192,7 @@ impl<'a> Crew<'a> {
             return;
         };
         match &self.bar {
-            Some(bar) => bar.println(found.to_string()),
+            Some(bar) => bar.suspend(|| terminal::tell(&found.to_string())),
             None => terminal::tell(&found.to_string()),
         }
     }

@@ -5,11 +5,12 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
-use testimony_box::Account;
+use testimony_box::{Account, paths};
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::plan::boxed::Stamp;
 use xxhash_rust::xxh64::Xxh64;
 
-use super::surroundings::Surroundings;
+use super::surroundings::{HOLDS_SECRET, Surroundings};
 
 /// The features that C libraries and runtimes choose their code by, as Linux names them.
 const FEATURES: &str = "adx aes avx avx2 avx512_vnni avx512bw avx512cd avx512dq avx512f avx512vl \
@@ -17,12 +18,17 @@ const FEATURES: &str = "adx aes avx avx2 avx512_vnni avx512bw avx512cd avx512dq 
 /// So many files are named in one line.
 const NAMED_MAX: usize = 6;
 
-pub(super) fn stamp(account: &Account, surroundings: &Surroundings) -> Stamp {
+pub(super) fn stamp(account: &Account, surroundings: &Surroundings, secrets: &Secrets) -> Stamp {
     let hashed = |path: &std::path::PathBuf| {
-        Some((
-            path.display().to_string(),
-            hash(&surroundings.locate(path)?)?,
-        ))
+        let (name, file) = (path.display().to_string(), surroundings.locate(path)?);
+        let is_secret = path.starts_with(paths::PROJECT)
+            && (secrets.occur_in(&name) || testimony_lab::holds_secret(&file, secrets).ok()?);
+        // The hash of a small file would let a reader test guesses of the secret.
+        let hash = match is_secret {
+            true => HOLDS_SECRET.to_owned(),
+            false => hash(&file)?,
+        };
+        Some((secrets.redact(&name).into_owned(), hash))
     };
     let read = |path| fs::read_to_string(path).unwrap_or_default();
     let processor = read("/proc/cpuinfo");
@@ -36,6 +42,7 @@ pub(super) fn stamp(account: &Account, surroundings: &Surroundings) -> Stamp {
     let mut stamp = Stamp::default();
     stamp.digest = hex(account.digest);
     stamp.unknown_calls.clone_from(&account.unknown_calls);
+    stamp.differences.clone_from(&account.differences);
     stamp.preempted.clone_from(&account.preempted);
     stamp.testimony = env!("CARGO_PKG_VERSION").to_owned();
     stamp.kernel = read("/proc/sys/kernel/osrelease").trim().to_owned();

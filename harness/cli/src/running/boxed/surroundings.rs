@@ -33,6 +33,8 @@ const SEARCH_PATHS: [&str; 12] = [
 ];
 /// In a finding's folder: the files of the project that the run has read.
 const CARRIED: &str = "project";
+/// Stands in a stamp for the hash of a file that holds a secret. Such a file is not carried.
+pub(super) const HOLDS_SECRET: &str = "secret";
 const CARRIED_BYTES_MAX: u64 = 500_000_000;
 
 #[derive(Default)]
@@ -66,7 +68,7 @@ impl Surroundings {
             return Ok((Surroundings::default(), plan.clone()));
         }
         let (here, mut boxed) = (env::current_dir()?, plan.boxed());
-        let mut bare = plan.clone();
+        let mut bare = plan.without_secrets();
         bare.settings.remove(VIRTUAL);
         let text = bare.to_toml();
         let is_first = boxed.folder.is_none();
@@ -84,6 +86,8 @@ impl Surroundings {
                 .environment
                 .extend(inherited(&Boxed::default(), &project));
         }
+        let secrets = plan.secret_names();
+        boxed.environment.retain(|name, _| !secrets.contains(name));
         let carried = earlier
             .map(|folder| folder.file(CARRIED))
             .filter(|it| it.is_dir());
@@ -114,7 +118,17 @@ impl Surroundings {
 
     /// Copies the files of the project that the run has read into its folder.
     pub(super) fn carry(&self, stamp: &Stamp, folder: &RunFolder) -> Result<(), Failure> {
-        let own = stamp.files.keys().map(Path::new);
+        let (secret, own): (Vec<_>, Vec<_>) =
+            stamp.files.iter().partition(|it| it.1 == HOLDS_SECRET);
+        for (path, _) in secret {
+            let path = path
+                .trim_start_matches(paths::PROJECT)
+                .trim_start_matches('/');
+            terminal::tell(&format!(
+                "{path} holds a secret, so the run's folder does not carry it"
+            ));
+        }
+        let own = own.into_iter().map(|(path, _)| Path::new(path));
         let own =
             own.filter_map(|it| Some((it.strip_prefix(paths::PROJECT).ok()?, self.locate(it)?)));
         let own = Vec::from_iter(own);

@@ -16,7 +16,7 @@ use super::values::{parse_bytes, parse_seeds, parse_shard};
 #[command(group(ArgGroup::new("several").args(["seeds", "interleavings"]).multiple(true)))]
 pub(crate) struct RunArguments {
     /// A scenario, or the plan.toml of an earlier run; options override the file.
-    /// [default: scenario.toml, if it exists and no target, bug or other lab than virtual is given]
+    /// [default: scenario.toml, if it exists and no target or bug is given]
     pub(crate) scenario: Option<PathBuf>,
     /// The system to test, `name` or `name:mode`; see `testimony targets`. [default: raft]
     #[arg(long)]
@@ -46,7 +46,8 @@ pub(crate) struct RunArguments {
     #[arg(long, requires = "several")]
     pub(crate) keep_going: bool,
     /// Fault kinds: `all`, `none`, or a list such as `kill-leader,halves`. `all` leaves out
-    /// `power-loss`. [default: all]
+    /// `power-loss`. A scenario's `nemesis.duration` sets how long each lasts; to cause a failover,
+    /// that must be longer than an election. [default: all]
     #[arg(long, value_delimiter = ',')]
     pub(crate) nemesis: Option<Vec<String>>,
     /// Which operations the clients call: `txn`, `lock`, `queue` and others; an unknown name
@@ -68,6 +69,8 @@ pub(crate) struct RunArguments {
     /// Turn one planted bug on; it selects the nemesis and workload that show it.
     #[arg(long)]
     pub(crate) bug: Option<String>,
+    #[command(flatten)]
+    pub(crate) overrides: Overrides,
     #[command(flatten)]
     pub(crate) keeping: Keeping,
     /// Write a JUnit file as well.
@@ -237,9 +240,23 @@ pub(crate) struct ReplayArguments {
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub(crate) require_recovery: Option<Duration>,
     #[command(flatten)]
+    pub(crate) overrides: Overrides,
+    #[command(flatten)]
     pub(crate) keeping: Keeping,
     #[command(flatten)]
     pub(crate) limits: Limits,
+}
+
+// What a run and a replay may change about the system under test.
+#[derive(Debug, Args)]
+pub(crate) struct Overrides {
+    /// Give one of the scenario's [variables] or secrets a value. Repeat for each.
+    #[arg(long = "set", value_name = "NAME=VALUE")]
+    pub(crate) variables: Vec<String>,
+    /// The server of a third-party target, or its folder. [default: from PATH, or else the
+    /// distribution's]
+    #[arg(long = "program", value_name = "PATH")]
+    pub(crate) server: Option<PathBuf>,
 }
 
 // What becomes of the folders of runs.

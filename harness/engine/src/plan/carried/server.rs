@@ -38,6 +38,13 @@ impl Plan {
         Carried::of(&self.settings).server?.program
     }
 
+    /// Makes a third-party target run the program at `path`.
+    pub fn choose_program(&mut self, path: String) {
+        Carried::change(&mut self.settings, |it| {
+            it.server.get_or_insert_default().program = Some(path);
+        });
+    }
+
     /// The program of a third-party target that the run of this plan started.
     pub fn server_program(&self) -> Option<ServerProgram> {
         Carried::of(&self.settings).server?.ran
@@ -52,13 +59,6 @@ impl Plan {
 }
 
 impl Draft {
-    /// Makes a third-party target run the program at `path`.
-    pub fn choose_program(&mut self, path: String) {
-        Carried::change(&mut self.settings, |it| {
-            it.server.get_or_insert_default().program = Some(path);
-        });
-    }
-
     /// Drops the program of a target that `over` replaces with another.
     pub(in crate::plan) fn forget_outdated_program(&mut self, over: &Draft) {
         let name = |draft: &Draft| Some(draft.target.as_ref()?.split(':').next()?.to_owned());

@@ -55,7 +55,8 @@ impl Draft {
         set(&mut self.settings, secrets, name, value)
     }
 
-    fn secret_names(&self) -> BTreeSet<String> {
+    /// See [`Plan::secret_names`].
+    pub fn secret_names(&self) -> BTreeSet<String> {
         let system = self.description();
         secret_names(&self.settings, system.as_ref(), self.external.as_ref())
     }
@@ -110,6 +111,13 @@ impl Plan {
             true => Ok(Secrets::new(values)),
             false => Err(PlanError::MissingSecrets { names: missing }),
         }
+    }
+
+    /// What programs get in their environment and as `{var.NAME}`: the variables and the secrets.
+    pub fn variables_with(&self, secrets: &Secrets) -> BTreeMap<String, String> {
+        let mut variables = self.variables();
+        variables.extend(secrets.values().clone());
+        variables
     }
 
     /// Makes a secret of a variable, and holds its value in memory.

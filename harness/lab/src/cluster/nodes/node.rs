@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::{NodeFile, NodeName, NodeSpec, Program};
 
 use crate::namespaces::disks::Supervisor;
@@ -161,11 +162,12 @@ impl Node {
                 fs::create_dir_all(folder)?;
             }
             fs::write(path, text)?;
-            self.keep(path, text)?;
+            self.keep(path, &spawner.secrets().redact(text))?;
         }
         let commands = self.spec.preparations.iter().chain(&self.spec.programs);
         let commands: String = commands.map(command_line).collect();
-        fs::write(self.place.folder.join("commands"), commands)?;
+        let commands = spawner.secrets().redact(&commands);
+        fs::write(self.place.folder.join("commands"), &*commands)?;
         for program in &self.spec.preparations {
             let child = Child::new(spawner.start(self.command(program)).await?)?;
             let exit = child.ended().await?;
@@ -215,7 +217,7 @@ impl Node {
     }
 
     /// Sets the programs of its next start, and notes a change in its `commands`.
-    pub(super) fn replace(&self, programs: Vec<Program>) -> io::Result<()> {
+    pub(super) fn replace(&self, programs: Vec<Program>, secrets: &Secrets) -> io::Result<()> {
         let mut current = self.programs();
         if *current == programs {
             return Ok(());
@@ -223,7 +225,7 @@ impl Node {
         *current = programs;
         let path = self.place.folder.join("commands");
         let mut commands = fs::read_to_string(&path)?;
-        commands.extend(current.iter().map(command_line));
+        commands += &secrets.redact(&String::from_iter(current.iter().map(command_line)));
         fs::write(path, commands)
     }
 

@@ -11,6 +11,7 @@ use tokio::time::timeout;
 
 use super::family::{self, EFFECT_DEADLINE};
 use super::guard::Guard;
+use super::output::RedactedOutput;
 use super::spawner::Started;
 use super::system::{End, Handle};
 
@@ -40,6 +41,7 @@ pub(crate) struct Child {
     pid: u32,
     handle: Handle,
     guard: Arc<Guard>,
+    outputs: Vec<Arc<RedactedOutput>>,
     end: End,
     exit: Mutex<Option<Exit>>,
     expected_to_end: AtomicBool,
@@ -49,7 +51,11 @@ impl Child {
     /// Must be called within a runtime.
     pub(crate) fn new(started: Started) -> io::Result<Self> {
         let Started {
-            pid, handle, guard, ..
+            pid,
+            handle,
+            guard,
+            outputs,
+            ..
         } = started;
         let end = End::of(&handle)?;
         let (exit, expected_to_end) = (Mutex::new(None), AtomicBool::new(false));
@@ -57,6 +63,7 @@ impl Child {
             pid,
             handle,
             guard,
+            outputs,
             end,
             exit,
             expected_to_end,
@@ -169,6 +176,10 @@ impl Child {
         let mut exit = self.exit.lock().unwrap_or_else(PoisonError::into_inner);
         if exit.is_none() {
             *exit = self.guard.bury(self.pid, &self.handle, wait)?;
+            // Its last words are read from the file as soon as its end is known.
+            for output in self.outputs.iter().filter(|_| exit.is_some()) {
+                output.drain();
+            }
         }
         Ok(*exit)
     }

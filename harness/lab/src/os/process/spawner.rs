@@ -4,6 +4,7 @@
 //! of the runtime may end at any time and would take nodes with it, so this thread does nothing
 //! else and lives as long as the lab.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -15,10 +16,13 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 
 use rustix::process::Signal;
+use testimony_engine::Plan;
+use testimony_engine::own::secrets::Secrets;
 use tokio::sync::oneshot;
 
 use super::exec::EXEC_SUBCOMMAND;
 use super::guard::Guard;
+use super::output::RedactedOutput;
 use super::system::Handle;
 
 /// A command line that starts the program whose `__exec` subcommand calls
@@ -58,6 +62,8 @@ pub(crate) struct Started {
     pub(super) handle: Handle,
     /// Who kills what it leaves, if the harness cannot.
     pub(super) guard: Arc<Guard>,
+    /// The pipes that its output passes, in a run that has secrets.
+    pub(super) outputs: Vec<Arc<RedactedOutput>>,
     /// What it talks over, if it was to talk.
     pub(crate) pipes: Option<Pipes>,
 }
@@ -73,18 +79,39 @@ pub(crate) struct Pipes {
 #[derive(Debug)]
 pub(crate) struct Spawner {
     requests: mpsc::Sender<Request>,
+    secrets: Arc<Secrets>,
 }
 
 type Request = (Start, oneshot::Sender<io::Result<Started>>);
 
 impl Spawner {
+    #[cfg(test)]
     pub(crate) fn new(launcher: Launcher) -> io::Result<Self> {
+        Spawner::with(launcher, BTreeMap::new(), Secrets::default())
+    }
+
+    /// Its children get the plan's variables and secrets, and their logs are redacted.
+    pub(crate) fn for_plan(launcher: Launcher, plan: &Plan) -> io::Result<Self> {
+        let secrets = secrets_of(plan)?;
+        Spawner::with(launcher, plan.variables_with(&secrets), secrets)
+    }
+
+    fn with(
+        launcher: Launcher,
+        variables: BTreeMap<String, String>,
+        secrets: Secrets,
+    ) -> io::Result<Self> {
+        let secrets = Arc::new(secrets);
+        let shared = Arc::clone(&secrets);
         let (requests, inbox) = mpsc::channel::<Request>();
         let guard = Arc::new(Guard::new()?);
         let work = move || {
-            for (start, answer) in inbox {
+            for (mut start, answer) in inbox {
+                // The program's own variables come later, and so win.
+                let common = variables.iter().map(|(name, it)| (name.into(), it.into()));
+                start.env.splice(..0, common);
                 // Nobody waits any more: the run is over, and nobody else would reap the child.
-                if let Err(Ok(unwanted)) = answer.send(start.run(&launcher, &guard)) {
+                if let Err(Ok(unwanted)) = answer.send(start.run(&launcher, &guard, &shared)) {
                     unwanted.discard();
                 }
             }
@@ -92,7 +119,12 @@ impl Spawner {
         thread::Builder::new()
             .name("spawner".to_owned())
             .spawn(work)?;
-        Ok(Spawner { requests })
+        Ok(Spawner { requests, secrets })
+    }
+
+    /// What must be removed from a text before it is written to the run's folder.
+    pub(crate) fn secrets(&self) -> &Arc<Secrets> {
+        &self.secrets
     }
 
     pub(crate) async fn start(&self, start: Start) -> io::Result<Started> {
@@ -101,6 +133,12 @@ impl Spawner {
         self.requests.send((start, answer)).map_err(|_| gone())?;
         answered.await.map_err(|_| gone())?
     }
+}
+
+/// The plan's secrets, with the values that it holds or else those of the environment.
+pub(crate) fn secrets_of(plan: &Plan) -> io::Result<Secrets> {
+    let secrets = plan.secrets(&|name| std::env::var(name).ok());
+    secrets.map_err(io::Error::other)
 }
 
 impl Started {
@@ -126,7 +164,12 @@ impl Start {
         }
     }
 
-    fn run(self, launcher: &Launcher, guard: &Arc<Guard>) -> io::Result<Started> {
+    fn run(
+        self,
+        launcher: &Launcher,
+        guard: &Arc<Guard>,
+        secrets: &Arc<Secrets>,
+    ) -> io::Result<Started> {
         #[expect(
             clippy::disallowed_methods,
             reason = "this is the lab starting a process"
@@ -145,13 +188,28 @@ impl Start {
         }
         command.arg("--");
         command.arg(&self.program).args(&self.args).envs(self.env);
+        let mut outputs = Vec::new();
+        let mut open = |path: &Path| -> io::Result<OwnedFd> {
+            let file = append(path)?;
+            if secrets.is_empty() {
+                return Ok(file.into());
+            }
+            let (output, pipe) = RedactedOutput::start(file, Arc::clone(secrets))?;
+            outputs.push(output);
+            Ok(pipe.into())
+        };
+        let stderr = open(&self.stderr)?;
         if self.talks {
             command.stdin(Stdio::piped()).stdout(Stdio::piped());
         } else {
             command.stdin(self.saves.map_or_else(Stdio::null, Stdio::from));
-            command.stdout(append(&self.stdout)?);
+            // Two pipes to one file would lose the order of the lines.
+            command.stdout(match self.stdout == self.stderr {
+                true => stderr.try_clone()?,
+                false => open(&self.stdout)?,
+            });
         }
-        command.stderr(append(&self.stderr)?);
+        command.stderr(stderr);
         // A group of its own: Ctrl-C in the terminal is for the harness, which still has work to
         // do.
         command.process_group(0);
@@ -169,6 +227,7 @@ impl Start {
                 pid: child.id(),
                 handle,
                 guard: Arc::clone(guard),
+                outputs,
                 pipes,
             }),
             Err(error) => {

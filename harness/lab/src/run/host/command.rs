@@ -37,12 +37,14 @@ impl Shell {
     /// Runs a command to its end. What it said, or, if it fails, why. A caller who no longer waits
     /// ends it.
     pub(crate) async fn run(&self, text: &str) -> Seen {
+        let args = ["-c".into(), text.into()];
+        let text = self.spawner.secrets().redact(text);
         let broken = |error: io::Error| format!("`{text}` could not be run: {error}");
         fs::create_dir_all(&self.folder).map_err(broken)?;
         let number = self.commands.fetch_add(1, Ordering::Relaxed);
         let path = self.folder.join(format!("{number}.txt"));
         fs::write(&path, format!("$ {text}\n")).map_err(broken)?;
-        let start = Start::plain("/bin/sh", &["-c".into(), text.into()], path.clone());
+        let start = Start::plain("/bin/sh", &args, path.clone());
         let started = self.spawner.start(start).await.map_err(broken)?;
         let running = Running(Child::new(started).map_err(broken)?);
         let exit = running.0.ended().await.map_err(broken)?;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::BoxFuture;
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::target::host::Conversation;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::pipe;
@@ -23,6 +24,7 @@ const EXIT_PATIENCE: Duration = Duration::from_secs(2);
 pub(super) struct ClientProcess {
     child: Arc<Child>,
     folder: PathBuf,
+    secrets: Arc<Secrets>,
     input: mpsc::UnboundedSender<String>,
     output: Mutex<(BufReader<pipe::Receiver>, File)>,
 }
@@ -56,6 +58,7 @@ impl ClientProcess {
         Ok(ClientProcess {
             child,
             folder,
+            secrets: Arc::clone(spawner.secrets()),
             input,
             output: Mutex::new((output, received)),
         })
@@ -87,7 +90,9 @@ impl Conversation for ClientProcess {
             let mut line = Vec::new();
             let read = output.take(LINE_MAX).read_until(b'\n', &mut line).await;
             // The copies only help with debugging, so a full disk need not end the run here.
-            let _ = copy.write_all(&line);
+            let mut redacted = Vec::new();
+            self.secrets.redact_stream(&line, true, &mut redacted);
+            let _ = copy.write_all(&redacted);
             match read {
                 Ok(_) if line.ends_with(b"\n") => Ok(String::from_utf8_lossy(&line).into_owned()),
                 Ok(length) if length as u64 == LINE_MAX => {

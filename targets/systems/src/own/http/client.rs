@@ -1,5 +1,6 @@
 //! A process's client of the user's system. See the table of [`super`].
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use reqwest::header::{CONTENT_TYPE, LOCATION};
@@ -10,18 +11,19 @@ use testimony_history::{Call, Ending, Reply, Value};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::answer;
-use super::connection::tls_trouble;
+use super::connection::{TOO_LONG, headers, hear, tls_trouble};
 use super::request::{Request, request};
 use crate::own::address::PAUSE;
+use crate::own::layout::Variables;
 use crate::own::question::Question;
 
 /// How many answers in a row may name another node.
 const REDIRECTS_MAX: u32 = 5;
 
 /// Sequential; asks again only what was certainly not applied.
-#[derive(Debug)]
 pub(crate) struct OwnClient {
     pub(crate) system: Arc<Description>,
+    pub(crate) variables: Arc<Variables>,
     pub(crate) http: reqwest::Client,
     /// In the order of the plan.
     pub(crate) nodes: Vec<(NodeName, String)>,
@@ -48,7 +50,7 @@ impl OwnClient {
             .position(|(name, _)| name == node)
             .unwrap_or(0);
         let question = Question::of(call, self.process, &self.prefix);
-        let request = match request(&self.system.http, &question) {
+        let request = match request(&self.system.http, &question, &self.variables.all) {
             Ok(request) => request,
             Err(error) => return self.reply(1, at, Ending::Fail(error.into()), None),
         };
@@ -84,7 +86,8 @@ impl OwnClient {
         let (node, url) = &self.nodes[at];
         let exchange = self.exchange(url, request);
         let (heard, location) = match timeout_at(deadline, exchange).await {
-            Ok(Ok(answered)) => answered,
+            Ok(Ok((Some(heard), location))) => (heard, location),
+            Ok(Ok((None, _))) => return (unknown(call, TOO_LONG), None),
             Ok(Err(error)) if error.is_connect() => {
                 return (
                     Met::Ask(None, tls_trouble(&error).unwrap_or("refused".to_owned())),
@@ -98,13 +101,18 @@ impl OwnClient {
             Err(_) => return (unknown(call, "timeout"), None),
         };
         let meaning = request.operation.meaning(&heard);
-        tracing::trace!(%node, path = request.path, heard.status, ?meaning, "answered");
+        tracing::trace!(%node, f = %call.f, heard.status, ?meaning, "answered");
         let status = || format!("status-{}", heard.status);
         let met = match meaning {
             Meaning::Ok | Meaning::NoMatch | Meaning::Absent => {
-                match answer::answer(call, self.workload, &request.operation, meaning, &heard) {
+                let answer = |heard: &Heard| {
+                    answer::answer(call, self.workload, &request.operation, meaning, heard)
+                };
+                match answer(&heard) {
                     Ok(answer) => Met::End(Ending::Ok(answer)),
-                    Err(error) => unknown(call, &error),
+                    Err(error) => {
+                        unknown(call, &answer(&self.redacted(&heard)).err().unwrap_or(error))
+                    }
                 }
             }
             Meaning::Failed => Met::End(Ending::Fail(status().into())),
@@ -119,7 +127,7 @@ impl OwnClient {
         &self,
         url: &str,
         request: &Request,
-    ) -> Result<(Heard, Option<String>), reqwest::Error> {
+    ) -> Result<(Option<Heard>, Option<String>), reqwest::Error> {
         let method = reqwest::Method::from_bytes(request.operation.method.as_bytes());
         let method = method.unwrap_or(reqwest::Method::GET);
         let mut asked = self.http.request(method, format!("{url}{}", request.path));
@@ -130,17 +138,29 @@ impl OwnClient {
                 asked = asked.header(CONTENT_TYPE, request.content_type);
             }
         }
-        for (name, value) in &request.operation.headers {
-            asked = asked.header(name, value);
-        }
+        let written = &request.operation.headers;
+        asked = match headers(written, "http", &self.variables.secrets) {
+            Ok(headers) => asked.headers(headers),
+            // A target that was made without a plan has no secrets, and its headers were not checked.
+            Err(_) => written
+                .iter()
+                .fold(asked, |it, (name, value)| it.header(name, value)),
+        };
         let response = asked.send().await?;
-        let status = response.status().as_u16();
         let location = response.headers().get(LOCATION);
         let location = location
             .and_then(|place| place.to_str().ok())
             .map(str::to_owned);
-        let body = String::from_utf8_lossy(&response.bytes().await?).into_owned();
-        Ok((Heard::new(status, body), location))
+        Ok((hear(response).await?, location))
+    }
+
+    /// The answer to quote from. A quotation is shortened, which could leave a part of a secret
+    /// that is not recognised any more.
+    fn redacted<'a>(&self, heard: &'a Heard) -> Cow<'a, Heard> {
+        match self.variables.secrets.redact(&heard.body) {
+            Cow::Borrowed(_) => Cow::Borrowed(heard),
+            Cow::Owned(body) => Cow::Owned(Heard::new(heard.status, body)),
+        }
     }
 
     /// The node that a `Location` names, if it is one of ours.
@@ -159,7 +179,7 @@ impl OwnClient {
         // `status-503` alone does not say that the nodes have no quorum; the body does.
         let refusal = heard.filter(|_| !matches!(ending, Ending::Ok(_)));
         let raw = refusal
-            .map(|heard| heard.excerpt())
+            .map(|heard| self.redacted(&heard).excerpt())
             .filter(|raw| !raw.is_empty());
         Reply {
             ending,

@@ -1,28 +1,31 @@
 //! Builds the HTTP client with the scenario's headers and certificates.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use reqwest::ClientBuilder;
 use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
-use testimony_engine::own::Connection;
+use testimony_engine::own::secrets::Secrets;
+use testimony_engine::own::{Connection, Heard};
 
 use crate::client::http;
 
 /// How long a node may take to accept a connection.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// The longest body that is read, which is also the longest line of a client program.
+const BODY_MAX: usize = 16 << 20;
+
+/// Says that a body is longer than [`BODY_MAX`].
+pub(crate) const TOO_LONG: &str = "a body of more than 16 MiB";
+
 /// `is_secure` says whether any node's address is an `https` one.
-pub(crate) fn client(connection: &Connection, is_secure: bool) -> Result<reqwest::Client, String> {
-    let mut headers = HeaderMap::new();
-    for (name, value) in &connection.headers {
-        let wrong = |why: &str| format!("the header `{name}` in [system.connection] {why}");
-        let value = expanded(value, &|name| std::env::var(name).ok()).map_err(|why| wrong(&why))?;
-        let mut value = HeaderValue::from_str(value.trim())
-            .map_err(|_| wrong("has a line break or another control character"))?;
-        value.set_sensitive(true);
-        let name = HeaderName::try_from(name).map_err(|_| wrong("has an invalid name"))?;
-        headers.insert(name, value);
-    }
+pub(crate) fn client(
+    connection: &Connection,
+    is_secure: bool,
+    secrets: &Secrets,
+) -> Result<reqwest::Client, String> {
+    let headers = headers(&connection.headers, "connection", secrets)?;
     let has_files = connection.ca.is_some() || connection.identity.is_some();
     let builder = match is_secure {
         true => secure(connection)?,
@@ -37,6 +40,38 @@ pub(crate) fn client(connection: &Connection, is_secure: bool) -> Result<reqwest
     };
     let built = builder.default_headers(headers).build();
     built.map_err(|error| format!("[system.connection] cannot be used: {}", cause(&error)))
+}
+
+/// The headers of `[system.TABLE]`, with the values of their secrets.
+pub(crate) fn headers(
+    written: &BTreeMap<String, String>,
+    table: &str,
+    secrets: &Secrets,
+) -> Result<HeaderMap, String> {
+    let mut headers = HeaderMap::new();
+    for (name, value) in written {
+        let wrong = |why: &str| format!("the header `{name}` in [system.{table}] {why}");
+        let value = secrets.expand(value, str::to_owned);
+        let mut value = HeaderValue::from_str(value.map_err(|why| wrong(&why))?.trim())
+            .map_err(|_| wrong("has a line break or another control character"))?;
+        value.set_sensitive(true);
+        let name = HeaderName::try_from(name).map_err(|_| wrong("has an invalid name"))?;
+        headers.append(name, value);
+    }
+    Ok(headers)
+}
+
+/// Reads a response; `None` if its body is too long. A route that streams would fill the memory.
+pub(crate) async fn hear(mut response: reqwest::Response) -> reqwest::Result<Option<Heard>> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        if body.len() + chunk.len() > BODY_MAX {
+            return Ok(None);
+        }
+        body.extend_from_slice(&chunk);
+    }
+    let body = String::from_utf8_lossy(&body).into_owned();
+    Ok(Some(Heard::new(response.status().as_u16(), body)))
 }
 
 /// Why TLS failed, if it did: "refused" would hide a wrong certificate.
@@ -81,30 +116,4 @@ fn secure(connection: &Connection) -> Result<ClientBuilder, String> {
 #[cfg(not(feature = "https"))]
 fn secure(_: &Connection) -> Result<ClientBuilder, String> {
     Err("this build has no HTTPS: build with `--features https`, or use a released binary".into())
-}
-
-/// Replaces each `${NAME}`. Plans keep the name, so a token never reaches a run's folder.
-fn expanded(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<String, String> {
-    let mut parts = text.split("${");
-    let mut expanded = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let (name, rest) = part.split_once('}').ok_or("has `${` without `}`")?;
-        let value = variable(name).filter(|value| !value.is_empty());
-        expanded += &value.ok_or_else(|| format!("needs the environment variable {name}"))?;
-        expanded += rest;
-    }
-    Ok(expanded)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::expanded;
-
-    #[test]
-    fn a_variable_is_expanded_once_or_named() {
-        let expand = |text| expanded(text, &|name| (name == "A").then(|| "${B}".to_owned()));
-        assert_eq!(expand("$ ${A}-${A}").unwrap(), "$ ${B}-${B}");
-        assert!(expand("${B}").unwrap_err().ends_with("variable B"));
-        assert!(expand("${A").is_err());
-    }
 }

@@ -1,9 +1,11 @@
 //! Calls as the requests that a scenario describes. Pure.
 
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 
-use testimony_engine::json::from_value;
-use testimony_engine::own::{Operation, Requests};
+use serde_json::Value as Json;
+use testimony_engine::json::{from_value, to_value};
+use testimony_engine::own::secrets::percent_encoded;
+use testimony_engine::own::{Operation, Requests, VARIABLE};
 use testimony_history::Value;
 
 use crate::own::question::{Question, plain};
@@ -22,19 +24,28 @@ pub(crate) struct Request {
 ///
 /// # Errors
 /// If the scenario describes none: then nothing is sent, and the operation has failed.
-pub(crate) fn request(requests: &Requests, question: &Question<'_>) -> Result<Request, String> {
+pub(crate) fn request(
+    requests: &Requests,
+    question: &Question<'_>,
+    variables: &BTreeMap<String, String>,
+) -> Result<Request, String> {
     let missing = || format!("the scenario describes no `{}`", question.name);
     let operation = requests.get(question.name).ok_or_else(missing)?;
-    let argument = |word: &str| question.argument(word);
-    let plain = |word: &str| argument(word).map(plain).unwrap_or_default();
+    let argument = |word: &str| match word.strip_prefix(VARIABLE) {
+        Some(name) => variables.get(name).map(|text| variable(text)),
+        None => question.argument(word).cloned(),
+    };
+    let plain = |word: &str| argument(word).as_ref().map(plain).unwrap_or_default();
     let is_json = operation.body.as_ref().is_some_and(|body| body.is_json());
     let in_body = |word: &str, quoted: bool| match is_json {
-        true => as_json(argument(word), quoted),
+        true => as_json(argument(word).as_ref(), quoted),
         false => plain(word),
     };
     Ok(Request {
         operation: operation.asked_with(&plain),
-        path: operation.path.filled(|word, _| encoded(&plain(word))),
+        path: operation
+            .path
+            .filled(|word, _| percent_encoded(&plain(word))),
         body: operation.body.as_ref().map(|body| body.filled(in_body)),
         content_type: if is_json {
             "application/json"
@@ -52,24 +63,14 @@ fn as_json(value: Option<&Value>, quoted: bool) -> String {
     if !quoted {
         return from_value(value).to_string();
     }
-    let text = serde_json::Value::from(plain(value)).to_string();
-    text.trim_start_matches('"')
-        .strip_suffix('"')
-        .unwrap_or(&text)
-        .to_owned()
+    let text = Json::from(plain(value)).to_string();
+    text[1..text.len() - 1].to_owned()
 }
 
-/// As it stands in a path or a query.
-fn encoded(text: &str) -> String {
-    let mut encoded = String::new();
-    for byte in text.bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                encoded.push(char::from(byte));
-            }
-            // Writing to a string cannot fail.
-            _ => drop(write!(encoded, "%{byte:02X}")),
-        }
+/// Outside quotes, a variable that spells a number, `true` or `false` is that; any other is text.
+fn variable(text: &str) -> Value {
+    match serde_json::from_str(text) {
+        Ok(json @ (Json::Number(_) | Json::Bool(_))) if json.to_string() == text => to_value(&json),
+        _ => Value::str(text),
     }
-    encoded
 }

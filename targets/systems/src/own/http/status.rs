@@ -6,7 +6,7 @@ use testimony_engine::own::{Description, Heard, LeaderLookup, Ready};
 use testimony_engine::{NodeStatus, Role};
 use tokio::net::TcpStream;
 
-use super::connection::tls_trouble;
+use super::connection::{TOO_LONG, hear, tls_trouble};
 use crate::own::address::Address;
 
 /// How long a node may take to answer before it counts as silent.
@@ -34,7 +34,9 @@ async fn look(
     let url = &node.url;
     match &system.ready {
         Some(ready) => {
-            let heard = get(http, url, &ready.path).await?;
+            let Some(heard) = get(http, url, &ready.path).await? else {
+                return Ok(Some(too_long(&ready.path)));
+            };
             if heard.status != ready.status {
                 return Ok(Some(not_ready(ready, heard.status)));
             }
@@ -47,7 +49,9 @@ async fn look(
         ..NodeStatus::default()
     };
     if let Some(lookup) = &system.leader {
-        let heard = get(http, url, &lookup.path).await?;
+        let Some(heard) = get(http, url, &lookup.path).await? else {
+            return Ok(Some(too_long(&lookup.path)));
+        };
         status.role = role(lookup, &heard);
         let term = lookup.term.as_deref();
         let term = term.and_then(|term| heard.json.as_ref()?.pointer(term));
@@ -80,12 +84,13 @@ fn role(lookup: &LeaderLookup, heard: &Heard) -> Option<Role> {
     })
 }
 
-async fn get(http: &reqwest::Client, url: &str, path: &str) -> reqwest::Result<Heard> {
-    let response = http.get(format!("{url}{path}")).send().await?;
-    let status = response.status().as_u16();
-    let body = response.bytes().await?;
-    Ok(Heard::new(
-        status,
-        String::from_utf8_lossy(&body).into_owned(),
-    ))
+fn too_long(path: &str) -> NodeStatus {
+    NodeStatus {
+        trouble: Some(format!("answers {path} with {TOO_LONG}")),
+        ..NodeStatus::default()
+    }
+}
+
+async fn get(http: &reqwest::Client, url: &str, path: &str) -> reqwest::Result<Option<Heard>> {
+    hear(http.get(format!("{url}{path}")).send().await?).await
 }

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value as Json, json};
 use testimony_engine::json::from_value;
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::{NodeStatus, Plan, ProcessId, Role, WorkloadKind};
 use testimony_history::{Answer, Call, Function};
 
@@ -84,6 +85,12 @@ impl Line {
         let within =
             |error: serde_json::Error| error.to_string().replace("line 1 column", "column");
         serde_json::from_str(text).map_err(within)
+    }
+
+    /// An error is shortened later, which could leave a part of a secret that is not recognised.
+    pub(crate) fn redacted(mut self, secrets: &Secrets) -> Self {
+        self.error = self.error.map(|it| secrets.redact(&it).into_owned());
+        self
     }
 
     pub(crate) fn outcome(self, asked: &Asked, workload: WorkloadKind) -> Result<Outcome, String> {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use serde_json::Value as Json;
+use testimony_engine::own::secrets::Secrets;
 use testimony_engine::target::host::{Conversation, Host};
 use testimony_engine::{NodeName, NodeStatus, Plan, ProcessId, WorkloadKind, span};
 use testimony_history::Call;
@@ -26,6 +27,7 @@ pub(crate) struct Session {
     host: Arc<dyn Host>,
     workload: WorkloadKind,
     prefix: Arc<str>,
+    secrets: Secrets,
     patience: Duration,
     offers: OnceLock<Vec<String>>,
     breach: OnceLock<String>,
@@ -57,6 +59,7 @@ impl Session {
         host: Arc<dyn Host>,
         plan: &Plan,
         prefix: Arc<str>,
+        secrets: Secrets,
     ) -> Result<Arc<Self>, String> {
         let longest = plan.injections.iter().map(|it| it.duration).max();
         let session = Arc::new(Session {
@@ -64,6 +67,7 @@ impl Session {
             host,
             workload: plan.workload.name,
             prefix,
+            secrets,
             patience: SILENCE + plan.call_timeout + longest.unwrap_or_default(),
             offers: OnceLock::new(),
             breach: OnceLock::new(),
@@ -157,7 +161,10 @@ impl Session {
 
     fn line(&self, number: u64, text: &str) -> String {
         let file = self.conversation.transcript();
-        format!("in line {number} of {file}: {}", excerpt(text))
+        format!(
+            "in line {number} of {file}: {}",
+            excerpt(&self.secrets.redact(text))
+        )
     }
 
     fn oldest_of_the_latest(&self) -> Option<((NodeName, String), (u64, Instant))> {
@@ -198,6 +205,7 @@ impl Session {
                 // .NET may begin its output with a byte order mark.
                 let text = text.trim_start_matches('\u{feff}').trim();
                 self.deliver(number, text).map_err(|why| {
+                    let why = self.secrets.redact(&why);
                     format!("broke the protocol {} ({why})", self.line(number, text))
                 })
             });
@@ -209,7 +217,7 @@ impl Session {
     }
 
     fn deliver(&self, number: u64, text: &str) -> Result<(), String> {
-        let line = Line::parse(text)?;
+        let line = Line::parse(text)?.redacted(&self.secrets);
         let (id, mut calls) = (line.id, self.calls());
         calls.silent_since = None;
         let Some((asked, _)) = calls.open.get(&id) else {

@@ -1,0 +1,78 @@
+//! Keeps the values of a run's secrets out of its folder and its messages.
+
+use std::env;
+use std::path::Path;
+
+use anyhow::{Context, anyhow};
+use testimony_engine::Plan;
+use testimony_engine::own::secrets::{LENGTH_MIN, Secrets};
+
+use crate::files::run_folder::Closing;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// The plan's secrets. One without a value is asked for.
+pub(crate) fn of(plan: &Plan) -> Result<Secrets, Failure> {
+    let hint = "export each, or give it with --set NAME=VALUE";
+    let secrets = plan.secrets(&|name| env::var(name).ok());
+    secrets.map_err(|error| Failure::usage_with_hint(error, Some(hint)))
+}
+
+/// Makes secrets of the passwords in the plan's addresses, and of the variables that would record
+/// a secret as a part of their value. Warns of each secret that cannot be kept.
+pub(crate) fn settle(plan: &mut Plan) -> Result<Secrets, Failure> {
+    plan.name_passwords();
+    let named = of(plan)?;
+    if named.values().is_empty() {
+        return Ok(named);
+    }
+    let inherited = plan.boxed().inherit.into_iter();
+    let inherited = inherited.filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
+    for (name, value) in inherited.chain(plan.variables()) {
+        if !named.values().contains_key(&name) && named.occur_in(&value) {
+            plan.add_secret(&name, &value);
+        }
+    }
+    let (secrets, text) = (of(plan)?, plan.to_toml());
+    for (name, value) in secrets.values() {
+        if value.trim().chars().count() < LENGTH_MIN {
+            terminal::tell(&format!(
+                "warning: the secret {name} has fewer than {LENGTH_MIN} characters, so it cannot \
+                 be told from other text and stays in logs"
+            ));
+        } else if text.contains(value.trim()) {
+            terminal::tell(&format!(
+                "warning: the scenario spells out the value of the secret {name}, so plan.toml \
+                 holds it; write {{var.{name}}} there, or ${{{name}}} in a header"
+            ));
+        }
+    }
+    Ok(secrets)
+}
+
+/// Removes the secrets from the files that programs left in the folder of a run that is over.
+pub(crate) fn remove_from(folder: &Path, secrets: &Secrets) {
+    let removed = testimony_lab::remove_secrets(folder, secrets);
+    let removed = removed.context("a secret may be left in the run's folder");
+    terminal::survive(removed.map_err(Failure::Broken));
+}
+
+/// Removes the secrets from what the lab says at the end of a run.
+pub(crate) fn redact(
+    ended: Result<Closing, Failure>,
+    secrets: &Secrets,
+) -> Result<Closing, Failure> {
+    match ended {
+        Ok(mut closing) => {
+            for death in &mut closing.deaths {
+                *death = secrets.redact(death).into_owned();
+            }
+            Ok(closing)
+        }
+        Err(Failure::Broken(error)) if secrets.occur_in(&format!("{error:#}")) => {
+            let text = format!("{error:#}");
+            Err(Failure::Broken(anyhow!("{}", secrets.redact(&text))))
+        }
+        Err(failure) => Err(failure),
+    }
+}

@@ -1,0 +1,87 @@
+//! The keys of a scenario: the page that lists them, and errors about them.
+
+use std::os::unix::fs::PermissionsExt;
+
+use testimony_engine::Draft;
+
+use crate::program::{file, typed};
+
+const PAGE: &str = include_str!("../../../../../docs/scenario-keys.md");
+
+/// The keys that the error about an unknown one lists; none if `table` is no table of fixed keys.
+fn keys_of(table: &str) -> Vec<String> {
+    let text = format!("{table}no-such-key = 1");
+    let error = Draft::from_toml(&text).err().map(|it| it.to_string());
+    let error = error.unwrap_or_default();
+    let (_, expected) = error
+        .split_once("field `no-such-key`, expected")
+        .unwrap_or_default();
+    let keys = expected.split('`').skip(1).step_by(2);
+    keys.map(str::to_owned).collect()
+}
+
+#[test]
+fn the_page_of_keys_lists_every_key() {
+    let tops = "system virtual server system.roles.NAME external.faults.NAME".split(' ');
+    let mut tables = Vec::from_iter(tops.map(|it| format!("{it}.")).chain([String::new()]));
+    let mut seen = Vec::new();
+    while let Some(table) = tables.pop() {
+        for key in keys_of(&table) {
+            assert!(
+                PAGE.contains(&format!("`{key}`")),
+                "{table}{key} is missing"
+            );
+            // A run writes `ran` itself.
+            tables.extend((key != "ran").then(|| format!("{table}{key}.")));
+            seen.push(format!("{table}{key}"));
+        }
+    }
+    for deep in [
+        "nemesis.duration",
+        "workload.mix.cas",
+        "system.start.peer.each",
+    ] {
+        assert!(seen.iter().any(|it| it == deep), "{deep} was not reached");
+    }
+    for key in [
+        "name",
+        "promise",
+        "secrets",
+        "variables",
+        "server",
+        "virtual",
+    ] {
+        assert!(PAGE.contains(&format!("`{key}`")), "{key} is missing");
+    }
+}
+
+#[test]
+fn an_error_in_a_long_line_shows_only_its_surroundings() {
+    let long = "é".repeat(200_000);
+    for line in [
+        format!("bug = '{long}' oops {long}"),
+        format!("nodes = 'oops{long}'"),
+    ] {
+        let error = Draft::from_toml(&line).unwrap_err().to_string();
+        assert!(
+            error.contains("oops") && error.chars().count() < 1_500,
+            "{error}"
+        );
+    }
+    let error = Draft::from_toml("secrets = ['KEY']\n[variables]\nKEY = sesame").unwrap_err();
+    assert!(!error.to_string().contains("sesame"), "{error}");
+}
+
+#[test]
+fn a_third_party_target_runs_the_chosen_program_and_no_other_target_takes_one() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    let program = file(folder, "my-build", "#!/bin/sh\necho etcd Version: 3.9.1");
+    std::fs::set_permissions(program, PermissionsExt::from_mode(0o755)).expect("it is ours");
+    let answer = typed(folder, "run --dry-run --target etcd --program my-build").exits_with(0);
+    answer.says(&["/my-build (version 3.9.1)", "/my-build --"]);
+    let answer = typed(folder, "run --dry-run --target etcd --program absent").exits_with(2);
+    answer.complains(&["absent is neither"]);
+    let answer = typed(folder, "run --target raft --program my-build").exits_with(2);
+    answer.complains(&["only for etcd"]);
+}
