@@ -1,8 +1,8 @@
 //! Whether the sync of a file commits ext4's journal, and with it the names of all files.
 //!
 //! `ext4_fsync_journal` (fs/ext4/fsync.c) waits only for the last transaction that changed the
-//! file's inode. For `fsync` any change counts (`i_sync_tid`). For `fdatasync` only those count that
-//! the data depend on (`i_datasync_tid`), such as a new size: see `ext4_do_update_inode` in
+//! file's inode. For `fsync` any change counts (`i_sync_tid`). For `fdatasync` only those count
+//! that the data depend on (`i_datasync_tid`), such as a new size: see `ext4_do_update_inode` in
 //! fs/ext4/inode.c. The first write to a hole or to preallocated space counts as well.
 //!
 //! The journal may also commit at any other time. So a commit too many leaves a state that ext4 may
