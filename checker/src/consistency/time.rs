@@ -18,8 +18,14 @@ pub(crate) type Span = (Moment, Option<Moment>);
 
 /// The spans of all operations. An unknown operation has no end.
 pub(crate) fn spans(history: &RecordedHistory) -> (Unit, Vec<Span>) {
+    spans_with_slack(history, 0)
+}
+
+/// The same where returns were ranked so many nanoseconds later than their times.
+pub(crate) fn spans_with_slack(history: &RecordedHistory, slack: Moment) -> (Unit, Vec<Span>) {
     let operations = history.operations();
-    let by_time: Option<Vec<Span>> = operations.iter().map(timed).collect();
+    let later = |op| timed(op).map(|(start, end)| (start, end.map(|it| it + slack)));
+    let by_time: Option<Vec<Span>> = operations.iter().map(later).collect();
     if let Some(spans) = by_time
         && never_backwards(history, &spans)
     {

@@ -316,6 +316,15 @@ impl<'a> Words<'a> {
         }
     }
 
+    /// A time in seconds, also if the order of events is told by lines.
+    pub(crate) fn moment(&self, origin: &Origin) -> String {
+        let Some(time) = origin.time else {
+            return self.time(origin);
+        };
+        let exact = if time % 1_000_000 == 0 { 3 } else { 9 };
+        seconds(time, self.decimals.unwrap_or(exact))
+    }
+
     /// "x=1" with a key, "1" without.
     pub(crate) fn value(&self, op: usize, value: &Value) -> String {
         match &self.operations[op].input.key {
@@ -416,6 +425,9 @@ impl<'a> Words<'a> {
         let kept: Vec<Value> = kept.cloned().collect();
         if kept.len() == whole.len() {
             return None;
+        }
+        if kept.is_empty() {
+            return Some(format!("{} elements", whole.len()));
         }
         let is_end = whole.ends_with(&kept);
         let mut shown: Vec<String> = kept.iter().map(ToString::to_string).collect();

@@ -6,6 +6,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Function, History, Model, Outcome, RecordedHistory, Value};
 
 use crate::check::{Decision, decide_recorded};
+use crate::consistency::time::Moment;
 use crate::objects::for_object;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Decode, is_pure, key_of};
@@ -49,17 +50,28 @@ impl From<String> for Failure {
 pub(super) struct Attempt<'a> {
     pub(super) model: Model,
     pub(super) initial: Option<&'a Value>,
+    /// How much later than its time a return may have been, by the clock of another client.
+    pub(super) slack: Moment,
     budget: Budget,
     visits: Cell<u64>,
     bytes: Cell<u64>,
 }
 
 impl<'a> Attempt<'a> {
+    pub(super) fn with_clock_error(self, error: u64) -> Self {
+        let slack = Moment::try_from(error)
+            .unwrap_or(Moment::MAX)
+            .min(Moment::MAX / 8)
+            * 2;
+        Attempt { slack, ..self }
+    }
+
     pub(super) fn new(model: Model, initial: Option<&'a Value>, budget: Budget) -> Self {
         let (visits, bytes) = Default::default();
         Attempt {
             model,
             initial,
+            slack: 0,
             budget,
             visits,
             bytes,
@@ -70,7 +82,10 @@ impl<'a> Attempt<'a> {
     pub(super) fn within(&self, steps: u64) -> Self {
         let mut budget = self.budget.clone();
         budget.steps = budget.steps.min(steps);
-        Attempt::new(self.model, self.initial, budget)
+        Attempt {
+            slack: self.slack,
+            ..Attempt::new(self.model, self.initial, budget)
+        }
     }
 
     /// A fresh attempt with enough steps for an easy history of this length.
@@ -127,12 +142,12 @@ pub(super) fn excerpt(mut operations: Vec<Recorded>) -> RecordedHistory {
     History::from_operations(ranked(operations))
 }
 
-/// The operation before each one in its session. An unknown outcome ends a session.
+/// The last completed operation that the process of each one called before it.
 pub(super) fn predecessors(operations: &[Recorded]) -> Vec<Option<u32>> {
     let mut last: FxHashMap<u64, u32> = FxHashMap::default();
     let before = |(number, op): (u32, &Recorded)| match answer(op) {
         Some(_) => last.insert(op.process, number),
-        None => last.remove(&op.process),
+        None => last.get(&op.process).copied(),
     };
     (0..).zip(operations).map(before).collect()
 }

@@ -1,13 +1,17 @@
 //! Hands a history to the decider of its promise.
 
+use std::time::Duration;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Position, Promise, RecordedHistory};
 
 use super::attempt::{Attempt, Failure, Suspects};
+use super::joint::{self, Pair};
 use super::{delivery, timed, views};
 use crate::sorting::Sorting;
+use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
-use crate::spec::verdict::{Reason, Verdict};
+use crate::spec::verdict::{Reason, Verdict, Witness};
 
 /// When operations probably took effect, by the index of their invocations: a position in the whole
 /// history, and a rank among those at that position. It only guides the search.
@@ -30,18 +34,26 @@ impl Decider<'_> {
         history: &RecordedHistory,
     ) -> Result<(), Failure> {
         let all = history.operations();
-        let linearize = |moved| self.linearize(attempt, history, &moved);
+        let linearize = |moved| self.linearize(attempt, history, &moved).map(drop);
         match self.promise {
-            Promise::Linearizable => self.linearize(attempt, history, history),
+            Promise::Linearizable => {
+                let witness = self.linearize(attempt, history, history)?;
+                if !joint::links_keys(all) {
+                    return Ok(());
+                }
+                let mut pairs = joint::in_real_time(attempt, all, 0..narrow(all.len()))?;
+                pairs.extend(joint::in_sessions(all));
+                self.in_one_order(attempt, all, &witness, &pairs)
+            }
             promise if promise.is_of_delivery() => delivery::decide(attempt, promise, all),
-            Promise::Stale(lag) => linearize(timed::backdated(attempt, history, lag)?),
+            Promise::Stale(lag) => self.stale(attempt, history, lag),
             Promise::Lease(lease) => {
                 match (
-                    linearize(timed::expiring(history, lease)?),
+                    linearize(timed::expiring(attempt, history, lease)?),
                     timed::untangled(history),
                 ) {
                     (Err(Failure::Broken(_)), Some(plain)) => {
-                        linearize(timed::expiring(&plain, lease)?)?;
+                        linearize(timed::expiring(attempt, &plain, lease)?)?;
                         let why = "a process uses a lock again after an unknown outcome, so its \
                                    releases fit several leases. Let a new process take its place";
                         Err(Reason::Untested(why.to_owned()).into())
@@ -49,15 +61,58 @@ impl Decider<'_> {
                     (decided, _) => decided,
                 }
             }
-            promise => {
-                let mut order: Vec<u32> = (0..narrow(all.len())).collect();
-                order.order_by(|&op| {
-                    let (position, rank) = self.moments[&all[op as usize].call.index];
-                    u64::from(position) << 32 | u64::from(rank)
-                });
-                views::decide(attempt, promise, all, order)
-            }
+            promise => views::decide(attempt, promise, all, self.likely_order(all), None),
         }
+    }
+
+    fn likely_order(self, all: &[Recorded]) -> Vec<u32> {
+        let mut order: Vec<u32> = (0..narrow(all.len())).collect();
+        order.order_by(|&op| {
+            let (position, rank) = self.moments[&all[op as usize].call.index];
+            u64::from(position) << 32 | u64::from(rank)
+        });
+        order
+    }
+
+    /// Whether one order keeps these pairs and explains every answer, as the witness does.
+    fn in_one_order(
+        self,
+        attempt: &Attempt<'_>,
+        all: &[Recorded],
+        witness: &Witness,
+        pairs: &[Pair],
+    ) -> Result<(), Failure> {
+        if joint::merges(all, witness, pairs) {
+            return Ok(());
+        }
+        let order = self.likely_order(all);
+        views::decide(attempt, Promise::Sequential, all, order, Some(pairs))
+    }
+
+    /// A backdated read leaves the chain of its client's links, so its order is tested afterwards.
+    fn stale(
+        self,
+        attempt: &Attempt<'_>,
+        history: &RecordedHistory,
+        lag: Duration,
+    ) -> Result<(), Failure> {
+        let (all, moved) = (
+            history.operations(),
+            timed::backdated(attempt, history, lag)?,
+        );
+        let witness = self.linearize(attempt, history, &moved)?;
+        if attempt.slack == 0 && all.iter().all(|op| op.after.is_none()) {
+            return Ok(());
+        }
+        let mut pairs = timed::in_stale_sessions(attempt, all, lag);
+        if joint::merges(all, &witness, &pairs) {
+            return Ok(());
+        }
+        let (moved, numbers) = (moved.operations(), joint::numbers(all));
+        let number = |op: u32| numbers[&moved[op as usize].call.index];
+        let in_time = joint::in_real_time(attempt, moved, 0..narrow(moved.len()))?;
+        pairs.extend(in_time.into_iter().map(|it| (number(it.0), number(it.1))));
+        self.in_one_order(attempt, all, &witness, &pairs)
     }
 
     fn linearize(
@@ -65,13 +120,13 @@ impl Decider<'_> {
         attempt: &Attempt<'_>,
         history: &RecordedHistory,
         moved: &RecordedHistory,
-    ) -> Result<(), Failure> {
+    ) -> Result<Witness, Failure> {
         let decision = attempt.linearize(moved);
         if decision.is_illegal() && !self.explains {
             return Err(Failure::Broken(Suspects::default()));
         }
         let found = match decision.conclude().verdict {
-            Verdict::Linearizable(_) => return Ok(()),
+            Verdict::Linearizable(witness) => return Ok(witness),
             Verdict::Undecided(why) => return Err(why.reason.into()),
             Verdict::Illegal(found) => found,
         };

@@ -6,6 +6,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Function, Model, Outcome, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, Failure, Suspects, by_key};
+use crate::explain::scene::times;
 use crate::explain::words::values::short;
 use crate::sorting::sorted_once;
 use crate::spec::operations::{Recorded, answer, precedes, returned_value};
@@ -228,14 +229,6 @@ fn loss(
     let process = all[end].process;
     let headline = format!("{what}, yet p{process} found the queue empty in the end");
     Err(broken(shown, headline))
-}
-
-fn times(count: usize) -> String {
-    match count {
-        1 => "once".to_owned(),
-        2 => "twice".to_owned(),
-        _ => format!("{count} times"),
-    }
 }
 
 fn broken(shown: Vec<usize>, headline: String) -> Failure {

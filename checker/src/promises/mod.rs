@@ -1,13 +1,16 @@
 //! Judges a history of objects by a [`Promise`] that is weaker than linearizability.
 //!
 //! A linearizable key keeps every promise about order, so only the other keys are looked at again.
-//! Sequential and causal consistency are not compositional: if any key is left, they take the whole
-//! history. Delivery is always tested: a linearizable queue may keep its elements for ever.
+//! Sequential and causal consistency are not compositional: if any key is left, or the keys' orders
+//! do not merge, they take the whole history.
+//! Delivery is always tested: a linearizable queue may keep its elements for ever.
 
 mod attempt;
 mod coverage;
+mod cycle;
 mod decide;
 mod delivery;
+mod joint;
 mod needs;
 mod shrink;
 mod timed;
@@ -36,6 +39,9 @@ pub use words::meaning;
 /// A promise that is only shown beside the verdict is given up after so many hard keys.
 const HARD_KEYS_MAX: usize = 3;
 
+/// The steps for an order across linearizable keys, a fraction of a second.
+const ACROSS_KEYS_STEPS: u64 = 1_000_000;
+
 /// Judges a recording by the model, the initial value and the promise of its header.
 ///
 /// # Errors
@@ -47,8 +53,11 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
         header.initial.as_ref(),
     );
     let (history, _) = recording.history(model).map_err(|it| it.to_string())?;
+    let inquiry =
+        || Inquiry::with_clock_error(model, initial, &history, budget, header.clock_error());
     Ok(match header.promise()? {
-        Some(promise) => Inquiry::of(model, initial, &history, budget).judge(promise),
+        Some(promise) => inquiry().judge(promise),
+        None if joint::links_keys(history.operations()) => inquiry().judge(Promise::Linearizable),
         None => check_recorded(model, initial, &history, budget),
     })
 }
@@ -79,7 +88,24 @@ impl<'a> Inquiry<'a> {
         history: &'a RecordedHistory,
         budget: &Budget,
     ) -> Self {
+        Inquiry::with_clock_error(model, initial, history, budget, 0)
+    }
+
+    /// The same for a history that was paired with a [clock error], which durations must allow for.
+    ///
+    /// [clock error]: testimony_history::Header::clock_error
+    pub fn with_clock_error(
+        model: Model,
+        initial: Option<&'a Value>,
+        history: &'a RecordedHistory,
+        budget: &Budget,
+        error: u64,
+    ) -> Self {
         let problem = malformed(history);
+        let by_client = |op: &Recorded| Recorded {
+            process: history.client(op.process),
+            ..op.clone()
+        };
         let all = history
             .operations()
             .iter()
@@ -92,9 +118,10 @@ impl<'a> Inquiry<'a> {
                     threads: 1,
                     ..budget.clone()
                 },
-            ),
+            )
+            .with_clock_error(error),
             recorded: history,
-            whole: excerpt(all.cloned().collect()),
+            whole: excerpt(all.map(by_client).collect()),
             keys: Vec::new(),
             witness: Witness::default(),
             moments: Moments::default(),
@@ -187,9 +214,23 @@ impl<'a> Inquiry<'a> {
     /// unless the history is linearizable too.
     pub fn judge(&self, promise: Promise) -> Judgement {
         if promise == Promise::Linearizable {
-            return self.total.linearize(self.recorded).conclude();
+            let across = self
+                .across_keys()
+                .filter(|it| matches!(it.verdict, Verdict::Illegal(_)));
+            return across.unwrap_or_else(|| self.total.linearize(self.recorded).conclude());
         }
-        let found = self.find(promise, true);
+        self.conclude(promise, self.find(promise, true))
+    }
+
+    /// If every key is linearizable: whether one order of all keys also keeps the calls of a client
+    /// in order where the clock does not. The search is brief, and may end undecided.
+    pub fn across_keys(&self) -> Option<Judgement> {
+        let promise = Promise::Linearizable;
+        self.is_linearizable()
+            .then(|| self.conclude(promise, self.find(promise, false)))
+    }
+
+    fn conclude(&self, promise: Promise, found: Found<'_>) -> Judgement {
         self.note(promise, &found);
         let verdict = match found {
             Ok(()) if self.is_linearizable() => Verdict::Linearizable(self.witness.clone()),
@@ -202,7 +243,7 @@ impl<'a> Inquiry<'a> {
                 let shrunk =
                     shrink::shrink(&self.total, self.decider(promise, false), part, suspects);
                 Verdict::Illegal(Box::new(words::counterexample(
-                    self.total.model,
+                    &self.total,
                     promise,
                     shrunk,
                     part,
@@ -285,6 +326,20 @@ impl<'a> Inquiry<'a> {
         }
     }
 
+    /// Whether the orders of the linearizable keys show that the promise is kept.
+    fn is_implied(&self, promise: Promise) -> bool {
+        let all = self.whole.operations();
+        self.is_linearizable()
+            && match promise {
+                Promise::Linearizable => !joint::links_keys(all),
+                Promise::Sequential | Promise::Causal => {
+                    !joint::links_keys(all)
+                        || joint::merges(all, &self.witness, &joint::in_sessions(all))
+                }
+                _ => !promise.is_of_delivery(),
+            }
+    }
+
     fn find(&self, promise: Promise, is_asked: bool) -> Found<'_> {
         if let Some(problem) = promise
             .fitting(self.total.model)
@@ -293,10 +348,11 @@ impl<'a> Inquiry<'a> {
         {
             return Err((problem.into(), &self.whole));
         }
-        if self.is_linearizable() && !promise.is_of_delivery() {
+        if self.is_implied(promise) {
             return Ok(());
         }
-        let parts = |all: bool| match spans_keys(promise) {
+        let is_across = promise == Promise::Linearizable && self.is_linearizable();
+        let parts = |all: bool| match spans_keys(promise) || is_across {
             true => vec![&self.whole],
             false => self
                 .keys
@@ -311,7 +367,9 @@ impl<'a> Inquiry<'a> {
         for is_brief in [true, false].into_iter().take(1 + usize::from(is_asked)) {
             found = Ok(());
             for part in std::mem::take(&mut open) {
-                let attempt = if is_brief {
+                let attempt = if is_across {
+                    self.total.within(ACROSS_KEYS_STEPS)
+                } else if is_brief {
                     self.total.briefly(part)
                 } else {
                     self.total.within(u64::MAX)

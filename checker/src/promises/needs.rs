@@ -23,6 +23,13 @@ pub(super) struct Facts {
 }
 
 impl Facts {
+    /// Whether no choice of updates gives its answer.
+    pub(super) fn is_impossible(&self) -> bool {
+        self.needs.iter().any(
+            |need| matches!(&**need, Need::Ending(it) if it.bases.is_empty() && !it.from_start),
+        )
+    }
+
     /// The updates that its answer may rest on. It stays right without any of the others.
     pub(super) fn sources(&self) -> Vec<u32> {
         let sources = self.needs.iter().flat_map(|need| match &**need {

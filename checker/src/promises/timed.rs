@@ -6,8 +6,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Function, History, Outcome, Position, RecordedHistory, Value};
 
 use super::attempt::{Attempt, excerpt};
+use super::joint::Pair;
 use crate::consistency::examination::Unit;
-use crate::consistency::time::{Moment, Span, spans};
+use crate::consistency::time::{Moment, Span, spans_with_slack};
 use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer, open, result};
 use crate::spec::partition::narrow;
@@ -15,8 +16,8 @@ use crate::spec::partition::narrow;
 /// An operation, and the moment to which its call is moved.
 type Moved = (Recorded, Option<Moment>);
 
-fn times(history: &RecordedHistory) -> Result<Vec<Span>, String> {
-    match spans(history) {
+fn times(attempt: &Attempt<'_>, history: &RecordedHistory) -> Result<Vec<Span>, String> {
+    match spans_with_slack(history, attempt.slack) {
         (Unit::Nanoseconds, spans) => Ok(spans),
         _ => Err(
             "a promise with a duration needs a `time` on every event, and times that never \
@@ -36,7 +37,7 @@ pub(super) fn backdated(
     history: &RecordedHistory,
     lag: Duration,
 ) -> Result<RecordedHistory, String> {
-    let (all, spans) = (history.operations(), times(history)?);
+    let (all, spans) = (history.operations(), times(attempt, history)?);
     let is_update = attempt.updates(all);
     let mut moved: Vec<Moved> = Vec::with_capacity(all.len());
     for (number, op) in all.iter().enumerate() {
@@ -50,6 +51,35 @@ pub(super) fn backdated(
         ));
     }
     Ok(retimed(moved, &spans))
+}
+
+/// What each client's own order demands of one key under bounded staleness: an update comes after
+/// all that its client completed, and a read after its client's updates of more than `lag` ago.
+pub(super) fn in_stale_sessions(
+    attempt: &Attempt<'_>,
+    all: &[Recorded],
+    lag: Duration,
+) -> Vec<Pair> {
+    // By client: its completed updates, and its reads since the last of them.
+    let mut clients: FxHashMap<u64, (Vec<u32>, Vec<u32>)> = FxHashMap::default();
+    let (mut pairs, lag) = (Vec::new(), nanoseconds(lag).unsigned_abs());
+    for ((number, op), is_update) in (0..).zip(all).zip(attempt.updates(all)) {
+        let (updates, reads) = clients.entry(op.process).or_default();
+        if is_update {
+            pairs.extend(reads.iter().chain(updates.last()).map(|&it| (it, number)));
+        } else {
+            let ended = |update: u32| all[update as usize].end?.time?.checked_add(lag);
+            let old =
+                updates.partition_point(|&it| ended(it).is_some_and(|it| Some(it) < op.call.time));
+            pairs.extend(updates[..old].last().map(|&it| (it, number)));
+            reads.push(number);
+        }
+        if is_update && op.returned.is_some() {
+            updates.push(number);
+            reads.clear();
+        }
+    }
+    pairs
 }
 
 pub(super) fn is_refusal(op: &Recorded) -> bool {
@@ -74,10 +104,11 @@ pub(super) fn holds(all: &[Recorded]) -> Vec<u32> {
 /// One lock's history in which each hold has a process of its own, whose release is invoked when
 /// the lease may expire, at the latest.
 pub(super) fn expiring(
+    attempt: &Attempt<'_>,
     history: &RecordedHistory,
     lease: Duration,
 ) -> Result<RecordedHistory, String> {
-    let (all, spans) = (history.operations(), times(history)?);
+    let (all, spans) = (history.operations(), times(attempt, history)?);
     let expiry = |hold: usize| spans[hold].0.saturating_add(nanoseconds(lease));
     let mut is_held = vec![false; all.len()];
     let mut moved: Vec<Moved> = Vec::with_capacity(all.len());

@@ -13,6 +13,7 @@ mod sight;
 use testimony_history::{Answer, Function, Outcome, Promise, Value};
 
 use super::attempt::{Attempt, Failure, blind};
+use super::joint::Pair;
 use super::needs::facts;
 use crate::consistency::need::Need;
 use crate::objects::for_object;
@@ -29,12 +30,13 @@ use sight::{Repair, Sight};
 type Replay = Box<dyn Fn(&[u32], u32) -> bool>;
 
 /// Decides a promise, starting from a likely order of all operations. A session guarantee takes
-/// the operations of one key.
+/// the operations of one key. Sequential consistency keeps `pairs` instead of sessions, if given.
 pub(super) fn decide(
     attempt: &Attempt<'_>,
     promise: Promise,
     all: &[Recorded],
     order: Vec<u32>,
+    pairs: Option<&[Pair]>,
 ) -> Result<(), Failure> {
     let rules = Rules {
         promise,
@@ -46,7 +48,7 @@ pub(super) fn decide(
     };
     let judged: Vec<u32> = order.iter().copied().filter(is_judged).collect();
     let mut search = Search {
-        graph: rules.graph(attempt, order),
+        graph: rules.graph(attempt, order, pairs),
         replay: for_object!(attempt.model, B => replay::<B>(attempt.initial, all)?),
         rules,
         choices: Choices::default(),

@@ -1,16 +1,21 @@
 //! Puts a promise, and the operations that break it, into sentences.
 
-use testimony_history::{Function, Model, Promise, RecordedHistory};
+use testimony_history::{Function, Promise, RecordedHistory, Value};
 
-use super::attempt::by_key;
+use super::attempt::{Attempt, by_key};
+use super::cycle;
+use super::needs::{Facts, facts};
 use super::shrink::Shrunk;
 use super::timed::is_refusal;
 use crate::explain::words::Words;
+use crate::explain::words::values::short;
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::sorting::sorted_once;
 use crate::spec::decode::key_of;
-use crate::spec::explanation::Explanation;
+use crate::spec::explanation::{CycleEdge, Explanation, Why};
+use crate::spec::operations::{Recorded, result};
+use crate::spec::values::items;
 use crate::spec::verdict::{ConfirmedBy, Counterexample};
 
 /// A counterexample of so many operations is told whole.
@@ -54,7 +59,7 @@ pub fn meaning(promise: Promise) -> String {
 
 /// The counterexample, told as `original` recorded it.
 pub(super) fn counterexample(
-    model: Model,
+    attempt: &Attempt<'_>,
     promise: Promise,
     shrunk: Shrunk,
     original: &RecordedHistory,
@@ -64,7 +69,9 @@ pub(super) fn counterexample(
         core,
         suspects,
     } = shrunk;
-    let all = history.operations();
+    let (all, model) = (history.operations(), attempt.model);
+    let facts = facts(&attempt.within(u64::MAX), all, &|_| true).unwrap_or_default();
+    let cycle = cycle::shortest(promise, all, &facts).filter(|_| suspects.headline.is_none());
     let words = Words::of_original(
         for_object!(model, B => B::wording(model)),
         &history,
@@ -77,8 +84,20 @@ pub(super) fn counterexample(
     let is_told = |&op: &usize| all.len() <= FEW || core.binary_search(&all[op].call.index).is_ok();
     let told = (0..all.len()).rev().filter(is_told).take(TOLD_MAX);
     let told = sorted_once(told.chain(missed.into_iter().flat_map(<[usize; 2]>::from)));
+    let on_cycle = |op: &usize| {
+        cycle
+            .iter()
+            .flatten()
+            .any(|it| it.from == all[*op].call.index)
+    };
+    let told = sorted_once(told.into_iter().chain((0..all.len()).filter(on_cycle)));
+    let unwritten = unwritten(attempt, &words, &facts, &told);
+    let is_to_blame = unwritten.is_none();
     let headline = suspects
         .headline
+        .or(unwritten)
+        .or_else(|| of_lease(promise, &words, &told))
+        .or_else(|| cycle.as_deref().and_then(|it| of_cycle(it, all, &words)))
         .unwrap_or_else(|| headline(promise, &words, &told, missed));
     let mut sentences = Vec::new();
     for process in sorted_once(told.iter().map(|&op| all[op].process)) {
@@ -86,7 +105,10 @@ pub(super) fn counterexample(
         let deeds: Vec<String> = own.map(|&op| words.sentence(op)).collect();
         sentences.push(deeds.join(", then ") + ".");
     }
-    sentences.push(meaning(promise));
+    sentences.push(match is_to_blame {
+        true => meaning(promise),
+        false => "No promise allows an answer that no update can have caused.".to_owned(),
+    });
     let marked = told.iter().map(|&op| all[op].call.index).collect();
     let key = all
         .first()
@@ -104,10 +126,127 @@ pub(super) fn counterexample(
             headline,
             sentences,
             marked,
+            cycle,
             ..Explanation::default()
         },
         operations: history,
     }
+}
+
+/// Names a cycle as those of transactions are named.
+fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<String> {
+    let place = |index: u64| all.iter().position(|op| op.call.index == index);
+    let missed: Vec<&CycleEdge> = cycle.iter().filter(|it| it.why == Why::Missed).collect();
+    let miss = |edge: &&CycleEdge| {
+        let (op, update) = (place(edge.from)?, place(edge.to)?);
+        Some(format!(
+            "{} and missed {}",
+            words.deed(op),
+            words.doing(update)
+        ))
+    };
+    let misses = missed
+        .iter()
+        .map(miss)
+        .collect::<Option<Vec<_>>>()?
+        .join("; ");
+    let count = cycle.len();
+    Some(match missed.len() {
+        0 => format!(
+            "circular information flow: each of {count} operations comes before the next, and the last before the first"
+        ),
+        // The plain sentence says as much.
+        1 if count == 2 => return None,
+        1 => format!(
+            "causality violation: {misses}, which leads to it through a cycle of {count} operations"
+        ),
+        _ => format!(
+            "no order across keys: {misses}. With each process's own order, that is a cycle"
+        ),
+    })
+}
+
+/// Tells a compare-and-set of unknown outcome that an answer rests on, and that cannot have matched.
+fn unwritten(
+    attempt: &Attempt<'_>,
+    words: &Words<'_>,
+    known: &[Facts],
+    told: &[usize],
+) -> Option<String> {
+    let (op, cas) = told
+        .iter()
+        .find_map(|&op| match known.get(op)?.sources()[..] {
+            [only] if known[only as usize].is_impossible() => Some((op, only as usize)),
+            _ => None,
+        })?;
+    let recorded = words.relaxed(cas);
+    let expected = items(recorded.input.value.as_ref()?).first()?;
+    // The excerpt lacks the writes that came too late.
+    let whole = words.original();
+    let number = whole
+        .iter()
+        .position(|it| it.call.index == recorded.call.index)?;
+    let in_whole = facts(&attempt.within(u64::MAX), whole, &|it| {
+        it as usize == number
+    })
+    .ok()?;
+    let when = if in_whole[number].is_impossible() {
+        "never"
+    } else {
+        "not yet"
+    };
+    (recorded.input.f == Function::Cas).then(|| {
+        format!(
+            "{}, which only {} can have written, but {} was {when} {}",
+            words.deed(op),
+            words.doing(cas),
+            words.it(cas),
+            short(expected)
+        )
+    })
+}
+
+/// Tells two grants of a lock: a token that did not increase, or a lease that had not expired.
+fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<String> {
+    let is_acquire = |&op: &usize| words.relaxed(op).input.f == Function::Acquire;
+    let acquires: Vec<usize> = told.iter().copied().filter(is_acquire).collect();
+    let (Promise::Lease(lease), &[first, then]) = (promise, &acquires[..]) else {
+        return None;
+    };
+    let [earlier, later] = [first, then].map(|op| words.relaxed(op));
+    if is_refusal(earlier) || is_refusal(later) || earlier.returned.and(later.returned).is_none() {
+        return None;
+    }
+    let (deed, returned) = (words.deed(first), words.returned(first));
+    if let (Some(Value::Int(old)), Some(Value::Int(new))) = (result(earlier), result(later))
+        && (new == old || new < old && words.ends_before(earlier, later))
+    {
+        return Some(format!(
+            "{}, but {deed} {returned}: the token did not increase",
+            words.deed_at(then)
+        ));
+    }
+    let mut expiry = earlier.call;
+    expiry.time = Some(
+        expiry
+            .time?
+            .checked_add(u64::try_from(lease.as_nanos()).ok()?)?,
+    );
+    let releases = told.iter().filter(|&&op| op > first && !is_acquire(&op));
+    let release = releases
+        .copied()
+        .find(|&op| words.relaxed(op).process == earlier.process);
+    let is_held = release.is_none_or(|op| words.relaxed(op).called > later.returned.unwrap_or(0));
+    (is_held && later.end?.time < expiry.time).then(|| {
+        format!(
+            "{} had {} by {}, but the lease of {} lasted until {}, and {3} had not released it",
+            words.process(then),
+            words.it(then),
+            words.moment(&later.end.unwrap_or(later.call)),
+            words.process(first),
+            words.moment(&expiry)
+        )
+    })
 }
 
 fn headline(

@@ -7,16 +7,21 @@ use testimony_checker::{Budget, Reason, Verdict};
 use testimony_history::{Model, Promise};
 
 use crate::promised::definitions::keeps;
-use crate::promised::history;
+use crate::promised::{clock_error, history};
 use crate::seeds::seeds;
 
 fn agrees_with_the_definitions(model: Model) {
-    let promises = &Promise::all_for(model)[1..];
+    let promises = match model {
+        // Only objects with views are judged across keys.
+        Model::Queue | Model::Mutex => Promise::all_for(model).split_off(1),
+        _ => Promise::all_for(model),
+    };
     // For each promise: histories that keep it without being linearizable, and that break it.
     let mut counts = vec![[0, 0]; promises.len()];
     for seed in seeds(200, promises.len() as u64) {
         let (initial, history) = history(model, seed);
-        let inquiry = Inquiry::of(model, Some(&initial), &history, &Budget::for_tests());
+        let (budget, error) = (Budget::for_tests(), clock_error(seed));
+        let inquiry = Inquiry::with_clock_error(model, Some(&initial), &history, &budget, error);
         for (promise, counts) in promises.iter().zip(&mut counts) {
             let promise = match *promise {
                 Promise::Stale(_) => Promise::Stale(Duration::from_nanos(1 + seed % 7)),
@@ -24,10 +29,14 @@ fn agrees_with_the_definitions(model: Model) {
                 other => other,
             };
             let verdict = inquiry.judge(promise).verdict;
-            let keeps = |history| keeps(model, &initial, history, promise);
+            let keeps = |history| keeps(model, &initial, history, (promise, error));
             let agrees = match &verdict {
                 Verdict::Linearizable(witness) => {
-                    counts[0] += u32::from(witness.partitions.is_empty());
+                    counts[0] += u32::from(
+                        witness.partitions.is_empty()
+                            || promise == Promise::Linearizable
+                            || promise.is_of_delivery(),
+                    );
                     keeps(&history)
                 }
                 Verdict::Illegal(found) => {

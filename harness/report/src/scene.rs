@@ -23,6 +23,8 @@ pub(crate) use records::node;
 const UNSEEN_MAX: usize = 3;
 /// Operations shown at most; the file of the counterexample has them all.
 const OPERATIONS_MAX: usize = 60;
+/// The updates that the answers of a broken promise rest on are shown if there are no more of them.
+const SOURCES_MAX: usize = 12;
 /// Faults shown at most.
 const FAULTS_MAX: usize = 8;
 /// A fault that ended so long before the contradiction still counts as around it, in nanoseconds.
@@ -278,7 +280,8 @@ fn chosen<'a>(found: &'a Counterexample, records: &Records<'_>) -> (Vec<&'a Reco
         .collect();
     chosen.sort_by_key(|operation| (!told.contains(&operation.call.index), operation.called));
     // A sum that breaks a promise brings along every add, which would bury the contradiction.
-    if found.confirmed_by == ConfirmedBy::SecondCheck && !told.is_empty() {
+    let is_buried = chosen.len() > told.len() + SOURCES_MAX;
+    if found.confirmed_by == ConfirmedBy::SecondCheck && !told.is_empty() && is_buried {
         chosen.truncate(told.len());
     }
     chosen.truncate(OPERATIONS_MAX);

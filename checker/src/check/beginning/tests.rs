@@ -109,3 +109,24 @@ fn an_order_does_not_lead_through_an_unknown_outcome() {
     let found = check_from_any(Kind::Kv, &history, &budget);
     assert!(matches!(found.judgement.verdict, Verdict::Linearizable(_)));
 }
+
+#[test]
+fn only_a_plausible_first_value_excuses() {
+    use crate::objects::tests::lines::history_at;
+
+    let excuses = |model, lines: &str| {
+        let found = check_from_plausible(model, &history_at(model, 1, lines), &Budget::for_tests());
+        matches!(found.judgement.verdict, Verdict::Linearizable(_))
+    };
+    let sum = |read| format!("1 invoke add 4\n1 ok add 4\n2 invoke read\n2 ok read {read}");
+    assert_eq!(
+        [3, 9, -2].map(|read| excuses(Model::Counter, &sum(read))),
+        [false, true, true]
+    );
+    let (failed, read) = (
+        "1 invoke write 8\n1 fail write 8",
+        "2 invoke read\n2 ok read 8",
+    );
+    assert!(!excuses(Model::Register, &[failed, read].join("\n")));
+    assert!(excuses(Model::Register, &[read, failed, read].join("\n")));
+}

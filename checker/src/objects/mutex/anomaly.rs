@@ -37,7 +37,16 @@ pub(super) struct Held {
 const NEVER_RELEASED: &str =
     "An acquire of unknown outcome is never released, so it cannot come before another grant.";
 
+const REENTRANT: &str = "A mutex does not let its holder acquire it again. A reentrant lock needs \
+                         another model: give it with `--model-program`.";
+
 impl Anomaly {
+    /// Whether a process acquired the mutex while it held it.
+    pub(super) fn is_reentrant(self, operations: &[Recorded]) -> bool {
+        matches!(self, Anomaly::HeldTwice(first, then)
+            if operations[first.grant].process == operations[then.grant].process)
+    }
+
     /// The completed operations whose answers cannot all be true; the last one is blamed.
     pub(super) fn answers(self) -> Vec<usize> {
         match self {
@@ -64,6 +73,18 @@ impl Anomaly {
     /// The sentence, with `words` for each operation.
     fn headline<'a>(self, words: impl Fn(usize) -> Words<'a>) -> String {
         match self {
+            Anomaly::HeldTwice(first, then)
+                if words(first.grant).process(0) == words(then.grant).process(0) =>
+            {
+                let (first, then) = (words(first.grant), words(then.grant));
+                format!(
+                    "{} {}, but already held it: {} had acquired it {} and had not released it",
+                    then.deed(0),
+                    then.returned(0),
+                    first.process(0),
+                    first.returned(0)
+                )
+            }
             Anomaly::HeldTwice(first, then) => {
                 let until = first
                     .release
@@ -135,6 +156,9 @@ impl Anomaly {
         {
             told.sentences.push(NEVER_RELEASED.to_owned());
         }
+        if self.is_reentrant(operations) {
+            told.sentences.push(REENTRANT.to_owned());
+        }
         Some(told)
     }
 }
@@ -158,6 +182,22 @@ mod tests {
             headline(Mutex, concurrent),
             "p2 acquired the mutex (returned at 0.300 s), but p1 held it: p1 had acquired it \
             (returned at 0.200 s) and did not call release before 0.400 s"
+        );
+    }
+
+    #[test]
+    fn a_holder_that_acquires_again_is_told_of_reentrant_locks() {
+        let (acquire, release) = (
+            "4 invoke acquire\n4 ok acquire\n",
+            "4 invoke release\n4 ok release\n",
+        );
+        assert_eq!(
+            headline(
+                Mutex,
+                [acquire, acquire, release, release].concat().trim_end()
+            ),
+            "p4 acquired the mutex (returned at 0.300 s), but already held it: p4 had acquired it \
+            (returned at 0.100 s) and had not released it"
         );
     }
 

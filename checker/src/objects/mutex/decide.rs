@@ -105,8 +105,9 @@ fn tokens_rise(ops: &[MutexOp]) -> bool {
         })
 }
 
-/// The anomalies that decide the recorded operations of one mutex. A release without a hold comes
-/// first, since it stands alone; the others in the order in which they show.
+/// The anomalies that decide the recorded operations of one mutex. A holder's second acquire comes
+/// first, since it causes others, and then a release without a hold, since it stands alone; the
+/// others in the order in which they show.
 pub(super) fn anomalies(operations: &[Recorded]) -> Vec<Anomaly> {
     let mut anomalies = Holds::of(&decode_key::<Mutex>(operations)).anomalies();
     anomalies.order_by_key(|anomaly| {
@@ -115,7 +116,8 @@ pub(super) fn anomalies(operations: &[Recorded]) -> Vec<Anomaly> {
             .into_iter()
             .map(|op| operations[op].returned)
             .max();
-        (!matches!(anomaly, Anomaly::NotHeld { .. }), shows)
+        let is_alone = matches!(anomaly, Anomaly::NotHeld { .. });
+        (!anomaly.is_reentrant(operations), !is_alone, shows)
     });
     anomalies
 }

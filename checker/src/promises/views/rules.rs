@@ -8,6 +8,7 @@ use testimony_history::{Contents, Promise};
 
 use super::graph::{Edge, Graph, Ground};
 use crate::promises::attempt::{Attempt, predecessors};
+use crate::promises::joint::{Pair, in_real_time};
 use crate::promises::needs::Facts;
 use crate::spec::operations::{Recorded, precedes};
 use crate::spec::partition::narrow;
@@ -26,7 +27,10 @@ pub(crate) fn spans_keys(promise: Promise) -> bool {
 pub(crate) fn heeds_real_time(promise: Promise) -> bool {
     matches!(
         promise,
-        Promise::ReadYourWrites | Promise::MonotonicReads | Promise::Stale(_)
+        Promise::ReadYourWrites
+            | Promise::MonotonicReads
+            | Promise::Stale(_)
+            | Promise::Linearizable
     )
 }
 
@@ -49,7 +53,12 @@ impl Rules<'_> {
     }
 
     /// The graph, with its operations as close to the given order as the promise allows.
-    pub(super) fn graph<'a>(&self, attempt: &'a Attempt<'a>, mut order: Vec<u32>) -> Graph<'a> {
+    pub(super) fn graph<'a>(
+        &self,
+        attempt: &'a Attempt<'a>,
+        mut order: Vec<u32>,
+        pairs: Option<&[Pair]>,
+    ) -> Graph<'a> {
         if !spans_keys(self.promise) {
             order = order
                 .iter()
@@ -58,6 +67,13 @@ impl Rules<'_> {
         }
         let mut graph = Graph::new(attempt, order);
         let mut link = |from, to, shows| graph.insert(Edge { from, to, shows }, Ground::Promised);
+        if let Some(pairs) = pairs {
+            // If the budget ends, the search gives up at its first step, for the same reason.
+            for &(first, then) in pairs.iter().take_while(|_| attempt.may_go_on().is_ok()) {
+                link(first, then, true);
+            }
+            return graph;
+        }
         let is_timed = heeds_real_time(self.promise);
         for (op, before) in (0..).zip(predecessors(self.all)) {
             if !spans_keys(self.promise)
@@ -96,22 +112,10 @@ impl Rules<'_> {
 
     /// Orders the updates of the only key by real time.
     fn order_versions(&self, attempt: &Attempt<'_>, link: &mut dyn FnMut(u32, u32, bool)) {
-        let op = |number: u32| &self.all[number as usize];
-        let mut recent: Vec<u32> = Vec::new();
-        for update in (0..narrow(self.all.len())).filter(|&op| self.is_update(op)) {
-            let has_ended = |it: &&u32| op(**it).returned < Some(op(update).called);
-            let latest = recent.iter().rfind(has_ended).map(|&it| op(it).called);
-            recent.retain(|&it| op(it).returned >= latest);
-            attempt.store(size_of::<(Edge, Ground)>() * recent.iter().filter(has_ended).count());
-            if attempt.may_go_on().is_err() {
-                // The search gives up at its first step, for the same reason.
-                return;
-            }
-            recent
-                .iter()
-                .filter(has_ended)
-                .for_each(|&it| link(it, update, false));
-            recent.extend(op(update).returned.map(|_| update));
+        let updates = (0..narrow(self.all.len())).filter(|&op| self.is_update(op));
+        // If the budget ends, the search gives up at its first step, for the same reason.
+        for (first, then) in in_real_time(attempt, self.all, updates).unwrap_or_default() {
+            link(first, then, false);
         }
     }
 }

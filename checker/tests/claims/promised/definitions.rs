@@ -13,7 +13,7 @@ pub(crate) fn keeps(
     model: Model,
     initial: &Value,
     history: &RecordedHistory,
-    promise: Promise,
+    (promise, clock_error): (Promise, u64),
 ) -> bool {
     let mut choices: Vec<Vec<&Op>> = vec![Vec::new()];
     for op in history
@@ -34,6 +34,8 @@ pub(crate) fn keeps(
             model,
             initial,
             promise,
+            clock_error,
+            history,
             ops,
         }
         .keeps()
@@ -67,6 +69,8 @@ struct World<'a> {
     model: Model,
     initial: &'a Value,
     promise: Promise,
+    clock_error: u64,
+    history: &'a RecordedHistory,
     ops: Vec<&'a Op>,
 }
 
@@ -80,7 +84,8 @@ impl World<'_> {
     }
 
     fn in_session(&self, a: usize, b: usize) -> bool {
-        a < b && self.ops[a].process == self.ops[b].process
+        let [first, then] = [a, b].map(|op| self.history.client(self.ops[op].process));
+        a < b && first == then && self.ops[a].returned.is_some()
     }
 
     fn share_key(&self, a: usize, b: usize) -> bool {
@@ -95,7 +100,7 @@ impl World<'_> {
         let op = self.ops[op];
         op.returned
             .and_then(|_| op.end?.time)
-            .unwrap_or(u64::MAX)
+            .map_or(u64::MAX, |time| time + 2 * self.clock_error)
             .into()
     }
 
@@ -127,13 +132,17 @@ impl World<'_> {
             })
         };
         match self.promise {
+            Promise::Linearizable => in_one_order(&|a, b| self.precedes(a, b)),
             Promise::Sequential => in_one_order(&|a, b| self.in_session(a, b)),
             Promise::Stale(lag) => in_one_order(&|a, b| {
                 self.share_key(a, b)
                     && match (self.is_update(a), self.is_update(b)) {
+                        (true, false) if self.in_session(a, b) => {
+                            self.end(a) + lag.as_nanos()
+                                < self.start(b) + u128::from(2 * self.clock_error)
+                        }
                         (_, false) => self.end(a) + lag.as_nanos() < self.start(b),
-                        (false, true) => self.end(a) < self.start(b),
-                        (true, true) => self.precedes(a, b),
+                        (_, true) => self.precedes(a, b),
                     }
             }),
             Promise::Lease(lease) => some_order(&[], &all, &|done, left| {

@@ -144,7 +144,13 @@ fn weak_reply(
     answer
 }
 
-/// An initial value, and up to seven operations whose events are at most 2 ns apart.
+/// The error of the clocks in a history.
+pub(crate) fn clock_error(seed: u64) -> u64 {
+    u64::from(seed % 4 == 3) * (1 + seed % 3)
+}
+
+/// An initial value, and up to seven operations whose events are at most 2 ns apart. Some clocks
+/// are coarse or wrong, and some clients go on after an unknown outcome.
 pub(crate) fn history(model: Model, seed: u64) -> (Value, RecordedHistory) {
     let random = &mut ChaCha8Rng::seed_from_u64(seed);
     let initial = match (model, random.random_bool(0.2)) {
@@ -198,15 +204,20 @@ pub(crate) fn history(model: Model, seed: u64) -> (Value, RecordedHistory) {
         };
         now += random.random_range(u64::from(kind != Kind::Invoke)..3);
         let mut event = Event::new(Process::Client(*process), kind, asked.f);
-        (event.index, event.time) = (events.len() as u64, Some(now));
+        (event.index, event.time) = (
+            events.len() as u64,
+            Some(now / if seed % 4 == 2 { 6 } else { 1 }),
+        );
         (event.key, event.value) = (asked.key, answer.value.or(asked.value));
         (event.swapped, event.actual, event.result) =
             (answer.swapped, answer.actual, answer.result);
         events.push(event);
-        if kind == Kind::Info {
+        if kind == Kind::Info && (model == Model::Mutex || seed % 8 < 4) {
             (*process, *holds) = (*process + 3, false);
         }
     }
-    let paired = Recording::from_events(Header::default(), events).history(model);
+    let mut header = Header::default();
+    header.set("clock-error", clock_error(seed).into());
+    let paired = Recording::from_events(header, events).history(model);
     (initial, paired.expect("the events pair").0)
 }

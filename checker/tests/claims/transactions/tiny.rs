@@ -71,7 +71,13 @@ pub(crate) fn recording(seed: u64) -> Recording {
         model: Some(Model::Txn),
         ..Header::default()
     };
-    Recording::from_events(header, events(&all, &kinds, rng))
+    let mut events = events(&all, &kinds, rng);
+    if seed % 5 == 4 {
+        for event in &mut events {
+            event.time = event.time.map(|time| time / 5);
+        }
+    }
+    Recording::from_events(header, events)
 }
 
 fn answered(

@@ -43,6 +43,24 @@ pub(crate) struct Judged {
 }
 
 impl Judged {
+    /// A judgement that was neither examined nor compared with those of other keys.
+    fn plain(
+        judgement: Judgement,
+        levels: Option<Assessment>,
+        check_seconds: f64,
+        watch: &Stopwatch,
+    ) -> Self {
+        Judged {
+            judgement,
+            levels,
+            examination: None,
+            shrinking: None,
+            keys: Comparison::default(),
+            check_seconds,
+            explain_seconds: watch.seconds() - check_seconds,
+        }
+    }
+
     /// The key that is illegal, if one is; that of a history without keys is none.
     pub(crate) fn illegal_key(&self) -> Option<Option<Value>> {
         match &self.judgement.verdict {
@@ -70,15 +88,7 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits, scrutiny: Scrutiny)
         None => transactions::judge(file, limits).map(|it| (it.0, Some(it.1), it.2)),
     };
     if let Some((judgement, levels, check_seconds)) = apart {
-        return Judged {
-            judgement,
-            levels,
-            examination: None,
-            shrinking: None,
-            keys: Comparison::default(),
-            check_seconds,
-            explain_seconds: watch.seconds() - check_seconds,
-        };
+        return Judged::plain(judgement, levels, check_seconds, &watch);
     }
     let Decided {
         mut judgement,
@@ -86,6 +96,13 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits, scrutiny: Scrutiny)
         examination,
         check_seconds,
     } = decide(file, limits);
+    if matches!(judgement.verdict, Verdict::Linearizable(_))
+        && let Some(judgement) = promises::across_keys(file, limits)
+    {
+        let mut judged = Judged::plain(judgement, None, check_seconds, &watch);
+        judged.keys.is_across_keys = true;
+        return judged;
+    }
     let (mut denied, mut keys) = (None, Comparison::default());
     if let Verdict::Illegal(found) = &mut judgement.verdict {
         if judgement.partitions > 1 && found.key.is_some() {

@@ -32,7 +32,9 @@ pub(crate) type Scrutiny = fn(&HistoryFile, &Counterexample, &Budget) -> Standin
 #[derive(Debug, Default)]
 pub(crate) struct Comparison {
     /// Whether the chosen counterexample was found to be [`Standing::Certain`].
-    pub(crate) is_certain: bool,
+    pub(super) is_certain: bool,
+    /// Whether each key is linearizable, and only the clients' orders across keys contradict.
+    pub(super) is_across_keys: bool,
     illegal: Vec<Value>,
     /// Keys that got no verdict within the bounds.
     unchecked: usize,

@@ -1,5 +1,6 @@
 //! Judges a history of transactions, and trusts a contradiction only as it stands in a file.
 
+use std::collections::HashSet;
 use std::io::Write;
 use std::path::Path;
 
@@ -10,6 +11,7 @@ use testimony_report::evidence;
 
 use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
+use crate::files::reading::Beginning;
 use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -23,6 +25,61 @@ pub(super) fn judge(
     file: &mut HistoryFile,
     limits: &Limits,
 ) -> Option<(Judgement, Assessment, f64)> {
+    let database = file.database.as_mut()?;
+    if file.beginning == Beginning::Any {
+        if database.transactions.has_predicates() {
+            let why = "a first value for each key (`--initial unknown`) cannot be judged together \
+                       with predicate reads: record the first rows as a transaction of inserts";
+            let (mut judgement, _, seconds) = as_recorded(file, limits)?;
+            if let Verdict::Illegal(_) = judgement.verdict {
+                judgement.verdict = undecided(why.to_owned());
+            }
+            return Some((judgement, Assessment::default(), seconds));
+        }
+        database.transactions.assume_first_values();
+    }
+    let judged = as_recorded(file, limits)?;
+    let has_garbage = judged.1.anomalies.iter().any(|it| it == "garbage-read");
+    if file.beginning != Beginning::Unstated || !has_garbage {
+        return Some(judged);
+    }
+    Some(with_first_values(file, limits).unwrap_or(judged))
+}
+
+/// The judgement if registers started as the unwritten values that were read; `None` if there are
+/// none. Lists are left alone, since tests that seed them are rare.
+fn with_first_values(
+    file: &mut HistoryFile,
+    limits: &Limits,
+) -> Option<(Judgement, Assessment, f64)> {
+    let database = file.database.as_mut()?;
+    let mut seeded = database.transactions.clone();
+    let first_values = seeded.assume_first_values();
+    let lists = (0..seeded.keys().len()).filter(|&key| seeded.keys()[key].is_list);
+    let lists: HashSet<_> = lists.map(|key| seeded.name(key)).collect();
+    if seeded.has_predicates() || first_values.iter().any(|it| lists.contains(&it.0)) {
+        return None;
+    }
+    let (key, value) = first_values.first()?;
+    database.transactions = seeded;
+    let (mut judgement, mut assessment, seconds) = as_recorded(file, limits)?;
+    if !matches!(judgement.verdict, Verdict::Illegal(_)) {
+        judgement.verdict = undecided(format!(
+            "no violation was found if each key started with a value of its own, as key {key} with \
+             {value}: `--initial unknown` (if they started empty: `--initial null`)"
+        ));
+        let asked = assessment.asked;
+        assessment = Assessment::default();
+        assessment.asked = asked;
+    }
+    Some((judgement, assessment, seconds))
+}
+
+fn undecided(how: String) -> Verdict {
+    Verdict::Undecided(Exhausted::because(Reason::Reading(how)))
+}
+
+fn as_recorded(file: &mut HistoryFile, limits: &Limits) -> Option<(Judgement, Assessment, f64)> {
     let database = file.database.as_ref()?;
     let (watch, (budget, _deadline)) = (Stopwatch::start(), limits.start());
     let survey = Survey::of(&database.transactions, &database.question, &budget);

@@ -15,6 +15,7 @@ mod maelstrom;
 mod manual;
 mod modelling;
 mod namespaces;
+mod ordering;
 mod own;
 mod pipelines;
 mod power;

@@ -8,6 +8,7 @@ use testimony_checker::{Judgement, Verdict};
 use testimony_history::{Header, Promise, Value};
 
 const STANDINGS: &str = "promises";
+const KEYS_APART: &str = "keys-apart";
 const UNDELIVERED: &str = "undelivered";
 
 /// Makes the reports on a recording show how other promises stand, beside that of its header.
@@ -58,6 +59,11 @@ pub fn undelivered_json(header: &Header) -> Option<serde_json::Value> {
             "excused": counts.excused,
         })
     })
+}
+
+/// Makes the reports on a recording say that its keys were only judged one by one.
+pub fn show_keys_apart(header: &mut Header) {
+    header.set(KEYS_APART, Value::Bool(true));
 }
 
 /// The promise that a header's history is judged by, unless that is linearizability.
@@ -114,5 +120,14 @@ pub(crate) fn summary(header: &Header) -> Vec<(&'static str, String)> {
     };
     let standings = [Standing::Holds, Standing::Broken, Standing::Undecided];
     let others = standings.into_iter().filter_map(row);
-    missing(header).into_iter().chain(others).collect()
+    let apart = header.get(KEYS_APART).map(|_| {
+        let note = "each key is linearizable. Where the clock cannot order a client's calls on \
+                    different keys, an order across keys was neither found nor ruled out";
+        ("note", note.to_owned())
+    });
+    apart
+        .into_iter()
+        .chain(missing(header))
+        .chain(others)
+        .collect()
 }

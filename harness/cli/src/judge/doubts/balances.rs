@@ -35,7 +35,7 @@ pub(super) fn heed(
 
 /// The history with the new balances, if it has balances and they fit 64 bits.
 pub(super) fn corrected(file: &HistoryFile, history: &RecordedHistory) -> Option<RecordedHistory> {
-    if !are_told(file) {
+    if !are_told(file) || !may_be_a_convention(file, history) {
         return None;
     }
     let mut operations = history.operations().to_vec();
@@ -52,6 +52,20 @@ pub(super) fn corrected(file: &HistoryFile, history: &RecordedHistory) -> Option
         }
     }
     Some(RecordedHistory::from_operations(operations))
+}
+
+/// A lost addition also makes later answers too low. So it takes two answers, and either no
+/// addition without one, or an answer that is the initial value.
+fn may_be_a_convention(file: &HistoryFile, history: &RecordedHistory) -> bool {
+    let additions = history.operations().iter().filter(|it| added(it).is_some());
+    let answers = additions.filter_map(|it| match &it.outcome {
+        Outcome::Completed(answer) => Some(answer.result.as_ref()),
+        Outcome::Failed | Outcome::Unknown => None,
+    });
+    let answers: Vec<Option<&Value>> = answers.collect();
+    let initial = file.initial.as_ref().unwrap_or(&Value::Int(0));
+    answers.iter().flatten().count() > 1
+        && (!answers.contains(&None) || answers.contains(&Some(initial)))
 }
 
 fn added<O>(operation: &Operation<Call, O>) -> Option<i64> {

@@ -31,8 +31,17 @@ pub(crate) enum ElleOutput {
 }
 
 fn level_of_model(word: &str) -> Result<Level, String> {
-    match word {
+    let word = word.trim_start_matches(':').to_ascii_lowercase();
+    match word.as_str() {
         "read-atomic" => Ok(Level::SessionlessReadAtomic),
+        // One-copy serializability: clients cannot tell it from serializability.
+        "1sr" => Ok(Level::Serializable),
+        "strict-1sr" | "strong-1sr" => Ok(Level::StrictSerializable),
+        "strong-session-1sr" => Ok(Level::StrongSessionSerializable),
+        "strong-session-pl-1" => Ok(Level::StrongSessionReadUncommitted),
+        "strong-session-pl-2" => Ok(Level::StrongSessionReadCommitted),
+        "strong-pl-1" => Ok(Level::StrongReadUncommitted),
+        "strong-pl-2" => Ok(Level::StrongReadCommitted),
         word => word.parse(),
     }
 }
@@ -45,12 +54,13 @@ fn level_against(word: &str) -> Result<Level, String> {
     };
     let rule = match anomaly {
         "G0" | "duplicate-elements" => Some(Rule::ReadUncommitted),
-        "G1" | "G1a" | "G1b" | "G1c" | "dirty-update" | "incompatible-order" => {
+        "G1" | "G1a" | "G1b" | "G1c" | "dirty-update" | "incompatible-order" | "future-read" => {
             Some(Rule::ReadCommitted)
         }
         "internal" => Some(Rule::ReadAtomic),
         "G-single" | "G-single-item" | "lost-update" => Some(Rule::ConsistentView),
-        "G-nonadjacent" | "G-nonadjacent-item" | "GSIa" | "GSIb" => Some(Rule::Snapshot),
+        "G-nonadjacent" | "G-nonadjacent-item" | "GSI" | "GSIa" | "GSIb" | "G-SI" | "G-SIa"
+        | "G-SIb" => Some(Rule::Snapshot),
         "G2-item" | "write-skew" => Some(Rule::RepeatableRead),
         "G2" => Some(Rule::Serializable),
         _ => None,

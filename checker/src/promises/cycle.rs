@@ -1,0 +1,129 @@
+//! Finds the cycle of "must come before" in a small history that has no order.
+
+use std::collections::VecDeque;
+
+use testimony_history::Promise;
+
+use super::attempt::predecessors;
+use super::needs::Facts;
+use crate::consistency::need::{Ending, Need};
+use crate::spec::explanation::{CycleEdge, Why};
+use crate::spec::operations::{Recorded, precedes};
+
+/// A longer history is not searched for a cycle.
+const OPERATIONS_MAX: usize = 40;
+
+/// By two operations: why the first must come before the second.
+type Reasons = Vec<Vec<Option<Why>>>;
+
+/// The shortest cycle that the promise forbids, if the answers show one without a case distinction.
+pub(super) fn shortest(
+    promise: Promise,
+    all: &[Recorded],
+    facts: &[Facts],
+) -> Option<Vec<CycleEdge>> {
+    let is_total = matches!(promise, Promise::Sequential | Promise::Linearizable);
+    if all.len() > OPERATIONS_MAX || !(is_total || promise == Promise::Causal) {
+        return None;
+    }
+    let seen = seen(promise, all, facts);
+    let mut missed = Vec::new();
+    for (op, ending) in endings(all, facts) {
+        let others = ending.among.iter().filter(|it| !ending.tail.contains(it));
+        let is_newer = |&update: &usize| match (&ending.bases[..], ending.from_start) {
+            ([], true) => true,
+            (&[base], false) => {
+                base as usize != update && path(&seen, base as usize, update).is_some()
+            }
+            _ => false,
+        };
+        let newer = others
+            .map(|&it| it as usize)
+            .filter(|&it| it != op)
+            .filter(is_newer);
+        missed.extend(newer.map(|update| (op, update)));
+    }
+    let mut every = seen.clone();
+    for &(op, update) in &missed {
+        every[op][update].get_or_insert(Why::Missed);
+    }
+    // Causal consistency lets two operations miss each other.
+    let back = if is_total { &every } else { &seen };
+    let pairs = (0..all.len()).flat_map(|a| (0..all.len()).map(move |b| (a, b)));
+    let cycles = pairs.filter(|&(a, b)| every[a][b].is_some());
+    let cycle = cycles
+        .filter_map(|(a, b)| path(back, b, a))
+        .min_by_key(Vec::len)?;
+    let joints = cycle.iter().zip(cycle.iter().cycle().skip(1));
+    let edge = |(&from, &to): (&usize, &usize)| {
+        Some(CycleEdge {
+            from: all[from].call.index,
+            to: all[to].call.index,
+            why: every[from][to]?,
+        })
+    };
+    joints.map(edge).collect()
+}
+
+/// What completed operations need to have seen.
+fn endings<'a>(
+    all: &'a [Recorded],
+    facts: &'a [Facts],
+) -> impl Iterator<Item = (usize, &'a Ending)> {
+    let completed = facts
+        .iter()
+        .enumerate()
+        .filter(|it| all[it.0].returned.is_some());
+    completed.flat_map(|(op, facts)| {
+        facts.needs.iter().filter_map(move |need| match &**need {
+            Need::Ending(ending) => Some((op, ending)),
+            Need::Sum(_) | Need::Replay => None,
+        })
+    })
+}
+
+/// The orders of clients and of real time, and the updates that an answer certainly shows.
+fn seen(promise: Promise, all: &[Recorded], facts: &[Facts]) -> Reasons {
+    let mut reasons = vec![vec![None; all.len()]; all.len()];
+    for (op, before) in predecessors(all).into_iter().enumerate() {
+        for first in (0..op).filter(|&it| promise == Promise::Linearizable && precedes(all, it, op))
+        {
+            reasons[first][op] = Some(Why::RealTime);
+        }
+        if let Some(before) = before {
+            reasons[before as usize][op] = Some(Why::Session);
+        }
+    }
+    for (op, ending) in endings(all, facts) {
+        let base = ending
+            .bases
+            .first()
+            .filter(|_| ending.bases.len() == 1 && !ending.from_start);
+        for &source in ending
+            .tail
+            .iter()
+            .chain(base)
+            .filter(|&&it| it as usize != op)
+        {
+            reasons[source as usize][op].get_or_insert(Why::ReadsFrom);
+        }
+    }
+    reasons
+}
+
+/// The shortest way from one operation to another, with both ends.
+fn path(reasons: &Reasons, from: usize, to: usize) -> Option<Vec<usize>> {
+    let (mut onward, mut open) = (vec![None; reasons.len()], VecDeque::from([to]));
+    while let Some(op) = open.pop_front() {
+        if op == from {
+            return Some(std::iter::successors(Some(from), |&it| onward[it]).collect());
+        }
+        for first in (0..reasons.len()).filter(|&it| it != to && reasons[it][op].is_some()) {
+            if onward[first].is_none() {
+                onward[first] = Some(op);
+                open.push_back(first);
+            }
+        }
+    }
+    None
+}

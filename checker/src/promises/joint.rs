@@ -1,0 +1,76 @@
+//! One order for operations whose clients the clock cannot keep in order.
+//!
+//! Linearizability is local only as long as real time orders each client's calls. With equal times
+//! or a clock error, every key can have an order while the clients' orders close a cycle through
+//! several keys. Usually the keys' orders merge; otherwise the search for views decides.
+
+use rustc_hash::FxHashMap;
+
+use super::attempt::{Attempt, predecessors};
+use crate::spec::operations::Recorded;
+use crate::spec::verdict::{Reason, Witness};
+
+/// One operation must come before another.
+pub(super) type Pair = (u32, u32);
+
+/// The number of each operation, by the index of its invocation.
+pub(super) fn numbers(all: &[Recorded]) -> FxHashMap<u64, u32> {
+    all.iter().map(|op| op.call.index).zip(0..).collect()
+}
+
+/// Whether a link leads from one key to another, so that the keys' orders may not merge.
+pub(super) fn links_keys(all: &[Recorded]) -> bool {
+    let is_across = |op: &Recorded, before: u32| all[before as usize].input.key != op.input.key;
+    all.iter()
+        .any(|op| op.after.is_some_and(|it| is_across(op, it)))
+}
+
+/// The order of each client's calls.
+pub(super) fn in_sessions(all: &[Recorded]) -> Vec<Pair> {
+    let pairs = predecessors(all).into_iter().zip(0..);
+    pairs
+        .filter_map(|(before, op)| Some((before?, op)))
+        .collect()
+}
+
+/// Pairs from which the order of real time among some operations follows.
+pub(super) fn in_real_time(
+    attempt: &Attempt<'_>,
+    all: &[Recorded],
+    members: impl Iterator<Item = u32>,
+) -> Result<Vec<Pair>, Reason> {
+    let op = |number: u32| &all[number as usize];
+    let (mut recent, mut pairs) = (Vec::<u32>::new(), Vec::new());
+    for member in members {
+        let has_ended = |it: &&u32| op(**it).returned < Some(op(member).called);
+        let latest = recent.iter().rfind(has_ended).map(|&it| op(it).called);
+        recent.retain(|&it| op(it).returned >= latest);
+        let known = pairs.len();
+        pairs.extend(recent.iter().filter(has_ended).map(|&it| (it, member)));
+        attempt.store(32 * (pairs.len() - known));
+        attempt.visit(recent.len());
+        attempt.may_go_on()?;
+        recent.extend(op(member).returned.map(|_| member));
+    }
+    Ok(pairs)
+}
+
+/// Whether one order of all operations keeps the orders of a witness, and these pairs. O(n).
+pub(super) fn merges(all: &[Recorded], witness: &Witness, pairs: &[Pair]) -> bool {
+    let numbers = numbers(all);
+    let steps = witness.partitions.iter().flat_map(|it| it.order.windows(2));
+    let steps = steps.map(|pair| (numbers[&pair[0]], numbers[&pair[1]]));
+    let (mut later, mut waits) = (vec![Vec::new(); all.len()], vec![0_u32; all.len()]);
+    for (first, then) in steps.chain(pairs.iter().copied()) {
+        later[first as usize].push(then as usize);
+        waits[then as usize] += 1;
+    }
+    let mut free: Vec<usize> = (0..all.len()).filter(|&op| waits[op] == 0).collect();
+    while let Some(op) = free.pop() {
+        for &next in &later[op] {
+            waits[next] -= 1;
+            free.extend((waits[next] == 0).then_some(next));
+        }
+    }
+    waits.iter().all(|&it| it == 0)
+}

@@ -1,0 +1,203 @@
+//! One client's calls keep their order, what explains a broken promise, and first values.
+
+use std::fmt::Write;
+
+use crate::program::{file, typed};
+
+/// A call: its process, its start and end in milliseconds, its outcome, and its other fields.
+type Call<'a> = (u32, u32, u32, &'a str, &'a str);
+
+fn history(header: &str, calls: &[Call<'_>]) -> String {
+    let mut events = Vec::new();
+    for &(process, start, end, outcome, fields) in calls {
+        let asked = fields.split(" -> ").next().unwrap_or_default();
+        events.push((start, process, "invoke", asked.to_owned()));
+        events.push((end, process, outcome, fields.replace(" -> ", ",")));
+    }
+    events.sort_by_key(|event| event.0);
+    let mut lines = format!("{{\"testimony\":1,{header}}}\n");
+    for (time, process, kind, fields) in events {
+        let fields = fields.replace('\'', "\"");
+        let who = format!(r#""time":{time}000000,"process":{process},"type":"{kind}""#);
+        writeln!(lines, "{{{who},{fields}}}").expect("memory takes it");
+    }
+    lines
+}
+
+/// Checks a file; of a violation, the counterexample must be one too.
+fn checks(text: &str, options: &str, code: i32, words: &[&str]) {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    file(folder.path(), "h", text);
+    let command = format!("check h --evidence e {options}");
+    typed(folder.path(), command.trim_end())
+        .exits_with(code)
+        .says(words);
+    if code == 1 {
+        typed(folder.path(), "check e/counterexample.jsonl").exits_with(1);
+    }
+}
+
+const KV: &str = r#""model":"kv""#;
+const SKEWED: &str = r#""model":"kv","clock-error":9000000"#;
+
+#[test]
+fn a_clock_error_excuses_other_clients_only() {
+    let write = (3, 10, 11, "ok", "'f':'write','key':'m','value':5");
+    let miss = |process| {
+        (
+            process,
+            15,
+            16,
+            "ok",
+            "'f':'read','key':'m' -> 'value':null",
+        )
+    };
+    checks(&history(SKEWED, &[write, miss(4)]), "", 0, &[]);
+    checks(
+        &history(SKEWED, &[write, miss(4)]),
+        "--promise stale=1ms",
+        0,
+        &[],
+    );
+    for promise in [
+        "linearizable",
+        "sequential",
+        "read-your-writes",
+        "stale=1ms",
+    ] {
+        let option = format!("--promise {promise}");
+        checks(&history(SKEWED, &[write, miss(3)]), &option, 1, &[]);
+    }
+}
+
+#[test]
+fn equal_times_keep_a_client_in_order_across_keys() {
+    let calls = [
+        (1, 4, 5, "ok", "'f':'write','key':'m','value':7"),
+        (2, 4, 5, "ok", "'f':'write','key':'n','value':8"),
+        (1, 5, 6, "ok", "'f':'read','key':'n' -> 'value':null"),
+        (2, 5, 6, "ok", "'f':'read','key':'m' -> 'value':null"),
+    ];
+    for header in [KV, SKEWED] {
+        let text = history(header, &calls);
+        checks(
+            &text,
+            "",
+            1,
+            &["no order across keys", "form a cycle"].map(|it| &it[1..]),
+        );
+        checks(&text, "--promise sequential", 1, &["form a cycle"]);
+        checks(&text, "--promise causal", 0, &[]);
+    }
+}
+
+#[test]
+fn a_session_goes_on_after_an_unknown_outcome() {
+    let objects = |missed| {
+        [
+            (6, 1, 2, "ok", "'f':'write','key':'m','value':1"),
+            (6, 3, 4, "info", "'f':'write','key':'n','value':2"),
+            (6, 5, 6, "ok", missed),
+        ]
+    };
+    let [own, unknown] = [
+        "'f':'read','key':'m' -> 'value':null",
+        "'f':'read','key':'n' -> 'value':null",
+    ];
+    checks(&history(KV, &objects(own)), "--promise causal", 1, &[]);
+    checks(&history(KV, &objects(unknown)), "--promise causal", 0, &[]);
+    let transactions = |missed| {
+        [
+            (6, 1, 2, "ok", "'f':'append','key':'m','value':1"),
+            (6, 3, 4, "info", "'f':'append','key':'n','value':2"),
+            (6, 5, 6, "ok", missed),
+        ]
+    };
+    for (read, code) in [(own, 1), (unknown, 0)] {
+        let text = history(r#""model":"txn""#, &transactions(read));
+        checks(&text, "--level read-atomic", code, &[]);
+    }
+}
+
+#[test]
+fn a_pass_counts_the_elements_that_unknown_dequeues_excuse() {
+    let calls = [
+        (1, 1, 2, "ok", "'f':'enqueue','value':30"),
+        (2, 3, 4, "info", "'f':'dequeue'"),
+        (3, 5, 6, "ok", "'f':'dequeue' -> 'value':null"),
+    ];
+    let text = history(r#""model":"queue""#, &calls);
+    let excused = "1 acknowledged element was never delivered; 1 unknown dequeue may";
+    checks(&text, "--promise at-least-once", 0, &[excused]);
+    checks(
+        &text,
+        "--promise at-least-once-acked",
+        1,
+        &["1 of 1 acknowledged element"],
+    );
+    let drained = [calls[0], (2, 3, 4, "ok", "'f':'drain' -> 'value':[]")];
+    let text = history(r#""model":"queue""#, &drained);
+    checks(&text, "--promise at-least-once", 3, &["may be lost"]);
+}
+
+#[test]
+fn a_broken_promise_is_told_by_its_cause() {
+    let grants = |start, token| {
+        [
+            (1, 2, 3, "ok", "'f':'acquire' -> 'result':40"),
+            (2, start, start + 1, "ok", token),
+        ]
+    };
+    let lease = r#""model":"mutex","promise":"lease 20ms""#;
+    let early = history(lease, &grants(8, "'f':'acquire' -> 'result':41"));
+    checks(&early, "", 1, &["by 0.009 s", "until 0.022 s"]);
+    let same = history(lease, &grants(50, "'f':'acquire' -> 'result':40"));
+    checks(&same, "", 1, &["did not increase"]);
+    let swap = [
+        (1, 1, 2, "info", "'f':'cas','key':'m','value':[6,7]"),
+        (2, 3, 4, "ok", "'f':'read','key':'m' -> 'value':7"),
+    ];
+    checks(
+        &history(KV, &swap),
+        "--promise monotonic-reads",
+        1,
+        &["m was never 6"],
+    );
+    let adds = [
+        (1, 1, 2, "ok", "'f':'add','value':5"),
+        (1, 3, 4, "ok", "'f':'add','value':5 -> 'result':5"),
+    ];
+    checks(&history(r#""model":"counter""#, &adds), "", 1, &[]);
+}
+
+#[test]
+fn each_key_of_transactions_may_have_a_first_value() {
+    let reads = |last| {
+        let first = "{:process 0 :type :ok :value [[:r :a 50] [:r :b 60] [:w :a 51]]}";
+        format!("{first}\n{{:process 1 :type :ok :value [[:r :a 51] [:r :b {last}]]}}\n")
+    };
+    checks(
+        &reads(60),
+        "--level serializable",
+        3,
+        &["--initial unknown"],
+    );
+    checks(&reads(61), "--level serializable", 1, &[]);
+    checks(&reads(60), "--level serializable --initial null", 1, &[]);
+}
+
+#[test]
+fn elles_other_names_and_its_verbose_answer_are_taken() {
+    let stale = [
+        (1, 1, 2, "ok", "'f':'append','key':'m','value':1"),
+        (2, 3, 4, "ok", "'f':'read','key':'m' -> 'value':[]"),
+    ];
+    let text = history(r#""model":"txn""#, &stale);
+    checks(&text, "-c strict-1SR", 1, &["false"]);
+    checks(
+        &text,
+        "-c read-committed -a G-SI --verbose",
+        0,
+        &[r#""valid?":true"#],
+    );
+}
