@@ -160,9 +160,7 @@ fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<
         1 => format!(
             "causality violation: {misses}, which leads to it through a cycle of {count} operations"
         ),
-        _ => format!(
-            "no order across keys: {misses}. With each process's own order, that is a cycle"
-        ),
+        _ => format!("no common order: {misses}. With each process's own order, that is a cycle"),
     })
 }
 

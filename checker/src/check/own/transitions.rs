@@ -188,7 +188,7 @@ impl Table {
 pub(super) fn in_words(call: &Call) -> String {
     format!(
         "{}({})",
-        call.f,
+        call.f.name().replace(char::is_control, "\u{fffd}"),
         call.value.as_ref().map(briefly).unwrap_or_default()
     )
 }

@@ -122,11 +122,6 @@ pub(crate) fn progress(line: &str) {
     }
 }
 
-/// Whether `--verbose` was typed.
-pub(crate) fn is_verbose() -> bool {
-    manners().verbose
-}
-
 /// One line on stderr, only with `--verbose`.
 pub(crate) fn detail(line: &str) {
     if manners().verbose {

@@ -80,12 +80,7 @@ fn equal_times_keep_a_client_in_order_across_keys() {
     ];
     for header in [KV, SKEWED] {
         let text = history(header, &calls);
-        checks(
-            &text,
-            "",
-            1,
-            &["no order across keys", "form a cycle"].map(|it| &it[1..]),
-        );
+        checks(&text, "", 1, &["No common order", "form a cycle"]);
         checks(&text, "--promise sequential", 1, &["form a cycle"]);
         checks(&text, "--promise causal", 0, &[]);
     }
@@ -187,7 +182,7 @@ fn each_key_of_transactions_may_have_a_first_value() {
 }
 
 #[test]
-fn elles_other_names_and_its_verbose_answer_are_taken() {
+fn elles_other_names_are_taken() {
     let stale = [
         (1, 1, 2, "ok", "'f':'append','key':'m','value':1"),
         (2, 3, 4, "ok", "'f':'read','key':'m' -> 'value':[]"),
@@ -196,7 +191,7 @@ fn elles_other_names_and_its_verbose_answer_are_taken() {
     checks(&text, "-c strict-1SR", 1, &["false"]);
     checks(
         &text,
-        "-c read-committed -a G-SI --verbose",
+        "-c read-committed -a G-SI --output json",
         0,
         &[r#""valid?":true"#],
     );

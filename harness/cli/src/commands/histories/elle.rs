@@ -19,18 +19,14 @@ pub(super) fn translated(arguments: &CheckArguments) -> CheckArguments {
             .extend(elle.anomalies.iter().map(ToString::to_string));
     }
     reading.total_amount = reading.total_amount.or(elle.total);
-    let is_elle_model = matches!(
-        reading.model.as_deref(),
-        Some("list-append" | "rw-register")
-    );
-    reading.is_elle_cli = is_elle_model && terminal::is_verbose()
-        || elle.output.is_some()
-        || !elle.consistency_models.is_empty()
-        || !elle.anomalies.is_empty();
+    reading.is_elle_cli =
+        elle.output.is_some() || !elle.consistency_models.is_empty() || !elle.anomalies.is_empty();
     reading.defaults_to_strict = reading.is_elle_cli;
-    // elle-cli prints its whole analysis as JSON when it is verbose.
-    let is_verbose = reading.is_elle_cli && elle.output.is_none() && terminal::is_verbose();
-    ours.json |= is_verbose || elle.output == Some(ElleOutput::Json);
+    ours.json |= elle.output == Some(ElleOutput::Json);
+    if ours.reading.is_elle_cli && !ours.json {
+        // elle-cli prints JSON when it is verbose; scripts rely on our line of text instead.
+        terminal::detail("note: unlike in elle-cli, --verbose prints no JSON; give --output json");
+    }
     ours
 }
 
