@@ -229,6 +229,7 @@ impl Conductor {
             }
             self.leader = leader;
         }
+        self.note_present(&status);
         self.status = Some(status);
     }
 
@@ -274,7 +275,6 @@ impl Conductor {
                 .healed_at
                 .is_some_and(|healed| open.invoked_at >= healed)
             && self.shows_service(&open.call)
-            && self.is_present(&open.node)
         {
             self.served.insert(open.node);
         }

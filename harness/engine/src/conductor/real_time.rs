@@ -8,6 +8,7 @@ use testimony_history::{Call, Value};
 use super::Conductor;
 use super::signal::Phase;
 use crate::cluster::node::NodeName;
+use crate::cluster::status::ClusterStatus;
 use crate::plan::CALL_GRACE;
 use crate::recording::stretch::{Stretch, least_limit};
 use crate::units::nanos::Nanos;
@@ -22,6 +23,8 @@ pub(super) struct RealTime {
     limits: Stretch,
     /// The keys on which a call has completed; `None` once a call without a key has.
     answered: Option<BTreeSet<Value>>,
+    /// The nodes that have answered the lab since the last heal.
+    present: BTreeSet<NodeName>,
     /// When the final reads end at the latest.
     reads_end: Nanos,
 }
@@ -40,6 +43,7 @@ impl Conductor {
         self.real_time = Some(RealTime {
             limits,
             answered: Some(BTreeSet::new()),
+            present: BTreeSet::new(),
             reads_end: Nanos::ZERO,
         });
         self = self.needing_an_answer();
@@ -77,11 +81,18 @@ impl Conductor {
     /// Whether a node may have had a part in a call that asked it first. A client that a dead node
     /// refuses completes its call at another, so the node must also answer the lab.
     pub(super) fn is_present(&self, node: &NodeName) -> bool {
-        let status = self
-            .status
-            .as_ref()
-            .and_then(|status| status.nodes.get(node));
-        self.real_time.is_none() || status.is_some_and(|status| status.alive)
+        let real_time = self.real_time.as_ref();
+        real_time.is_none_or(|it| it.present.contains(node))
+    }
+
+    /// One answer after the last heal is enough: on a busy machine many come too late to count.
+    pub(super) fn note_present(&mut self, status: &ClusterStatus) {
+        if let (Some(real_time), Some(_)) = (&mut self.real_time, self.healed_at) {
+            let alive = status.nodes.iter().filter(|(_, node)| node.alive);
+            real_time
+                .present
+                .extend(alive.map(|(name, _)| name.clone()));
+        }
     }
 
     pub(super) fn note_completed(&mut self, call: &Call) {

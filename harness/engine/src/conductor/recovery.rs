@@ -81,7 +81,7 @@ impl Conductor {
     /// Those that have not served since.
     pub(super) fn silent(&self) -> Vec<NodeName> {
         let mut silent = self.remaining();
-        silent.retain(|name| !self.served.contains(name));
+        silent.retain(|name| !(self.served.contains(name) && self.is_present(name)));
         silent
     }
 
