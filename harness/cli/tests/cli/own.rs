@@ -164,8 +164,14 @@ fn a_run_in_which_nothing_is_completed_ends_early_and_says_first_what_came_back(
     let answer = answer.says(&[
         ") Only errors came back: status-502 (",
         "no quorum",
-        "in 10s without faults",
+        "s without faults",
     ]);
+    // It waits ten seconds, or three times a slow first start.
+    let stretch = text_of(folder, "runs/latest/stretch.json");
+    let stretch: testimony_engine::Stretch = serde_json::from_str(&stretch).unwrap();
+    let least = (stretch.first_start * 3).as_secs().max(10);
+    let waited = |seconds| answer.stdout.contains(&format!(" {seconds}s "));
+    assert!((least..least + 3).any(waited), "{}", answer.stdout);
     assert!(!answer.stdout.contains("--time"), "{}", answer.stdout);
     answer.complains(&["no node has connected to another"]);
     assert!(

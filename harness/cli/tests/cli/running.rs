@@ -159,7 +159,7 @@ fn a_plan_is_run_again_as_it_was() {
 #[test]
 fn a_harness_that_is_killed_leaves_no_process_and_a_readable_recording() {
     let folder = folder();
-    let mut harness = Harness::start(folder.path(), &["--seed", "9"]);
+    let mut harness = Harness::start(folder.path(), &["--seed", "9", "--nodes", "3"]);
     wait_for("a recording of some length", || {
         let history = folder.path().join("runs/latest/history.jsonl");
         fs::metadata(history).is_ok_and(|file| file.len() > 20_000)
