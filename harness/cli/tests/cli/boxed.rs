@@ -196,6 +196,25 @@ fn a_race_is_found_among_interleavings_and_its_packed_folder_is_red_elsewhere() 
 }
 
 #[test]
+fn workers_that_share_a_port_but_no_data_are_found_and_a_difference_from_linux_is_named() {
+    let Some(folder) = racy_project() else { return };
+    let here = folder.path();
+    let workers = "import socket\n\
+        socket.socket().getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 8)\n\
+        ThreadingHTTPServer.allow_reuse_port = True\n\
+        os.fork()\n\
+        os.makedirs(own := f'{sys.argv[2]}/{os.getpid()}')\n\
+        sys.argv[2] = own\n\
+        ThreadingHTTPServer((";
+    change(here, "server.py", "ThreadingHTTPServer((", workers);
+    typed(here, "run --seed 1 --time 200ms --interleavings 0..5")
+        .exits_with(1)
+        .says(&["repeatable: two runs", "the box is not Linux: TCP_INFO"]);
+    let differences = &verdict(here)["virtual"]["differences"];
+    assert_eq!(differences.as_array().map(Vec::len), Some(1));
+}
+
+#[test]
 fn interleavings_keep_the_plan_and_change_the_run() {
     let Some(folder) = racy_project() else { return };
     let answer = typed(folder.path(), "run --seed 1 --interleavings 3..5 --json").exits_with(0);

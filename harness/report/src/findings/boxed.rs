@@ -18,6 +18,7 @@ pub(crate) struct Repetition {
     digest: String,
     repeatable: bool,
     unknown_calls: BTreeSet<String>,
+    differences: BTreeSet<String>,
     preempted: BTreeSet<String>,
     unexplored: &'static str,
     #[serde(skip)]
@@ -34,6 +35,7 @@ impl Repetition {
             repeatable: stamp.is_repeatable(),
             digest: stamp.digest,
             unknown_calls: stamp.unknown_calls,
+            differences: stamp.differences,
             preempted: stamp.preempted,
             unexplored: UNEXPLORED,
             repeated: stamp.repeated,
@@ -61,6 +63,8 @@ impl Repetition {
                 format!("the box does not know these system calls, and failed them: {calls}");
             remarks.push(("calls", text));
         }
+        let differences = self.differences.iter();
+        remarks.extend(differences.map(|it| ("differs", format!("the box is not Linux: {it}"))));
         if outcome == RunOutcome::Pass {
             remarks.push(("unexplored", UNEXPLORED.to_owned()));
         }
