@@ -69,8 +69,34 @@ fn as_json(value: Option<&Value>, quoted: bool) -> String {
 
 /// Outside quotes, a variable that spells a number, `true` or `false` is that; any other is text.
 fn variable(text: &str) -> Value {
-    match serde_json::from_str(text) {
-        Ok(json @ (Json::Number(_) | Json::Bool(_))) if json.to_string() == text => to_value(&json),
-        _ => Value::str(text),
+    let json: Json = serde_json::from_str(text).unwrap_or_default();
+    // `1.50` must not reach the system as `1.5`.
+    let spelling = json.to_string();
+    match (json.is_number() || json.is_boolean()) && spelling == text {
+        true => to_value(&json),
+        false => Value::str(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use testimony_engine::ProcessId;
+    use testimony_history::{Call, Function};
+
+    use super::*;
+
+    #[test]
+    fn a_variable_stays_text_in_a_path_and_in_a_body() {
+        let body = r#"{"w":{var.w},"v":{var.v},"q":"{var.v}"}"#;
+        let read = json!({"path": "/{key}?v={var.v}", "body": body, "value": "body", "ok": 200});
+        let requests: Requests = serde_json::from_value(json!({ "read": read })).unwrap();
+        let variables = [("w", "1"), ("v", "\"a&b")].map(|(name, it)| (name.into(), it.into()));
+        let (f, key, value) = (Function::Read, Some("k".into()), None);
+        let call = Call { f, key, value };
+        let question = Question::of(&call, ProcessId(0), "");
+        let asked = request(&requests, &question, &variables.into()).unwrap();
+        assert_eq!(asked.path, "/k?v=%22a%26b");
+        assert_eq!(asked.body.unwrap(), r#"{"w":1,"v":"\"a&b","q":"\"a&b"}"#);
     }
 }
