@@ -153,7 +153,7 @@ pub(crate) fn headline(plan: &Plan) -> String {
     )
 }
 
-/// Labels and texts for the plan's variables, secrets and third-party program, as far as it has any.
+/// Labels and texts for the plan's variables, secrets and third-party program, if it has any.
 pub(crate) fn inputs(plan: &Plan) -> Vec<(String, String)> {
     let variables = plan.variables().into_iter();
     let variables =

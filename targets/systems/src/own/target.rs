@@ -46,8 +46,8 @@ impl OwnTarget {
         OwnTarget::described(system.into(), external, prefix)
     }
 
-    /// The same with all that the plan's `[system]` says. A secret whose value the plan does not hold
-    /// comes from the environment.
+    /// The same with all that the plan's `[system]` says. A secret whose value the plan does not
+    /// hold comes from the environment.
     ///
     /// # Errors
     /// If the plan has no `[system]`, a secret has no value, or headers or certificates cannot be

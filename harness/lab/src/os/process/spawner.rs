@@ -164,12 +164,8 @@ impl Start {
         }
     }
 
-    fn run(
-        self,
-        launcher: &Launcher,
-        guard: &Arc<Guard>,
-        secrets: &Arc<Secrets>,
-    ) -> io::Result<Started> {
+    /// The launcher with its options, up to the `--` before the program.
+    fn entrance(&self, launcher: &Launcher) -> Command {
         #[expect(
             clippy::disallowed_methods,
             reason = "this is the lab starting a process"
@@ -187,6 +183,16 @@ impl Start {
             command.arg("--announce-saves");
         }
         command.arg("--");
+        command
+    }
+
+    fn run(
+        self,
+        launcher: &Launcher,
+        guard: &Arc<Guard>,
+        secrets: &Arc<Secrets>,
+    ) -> io::Result<Started> {
+        let mut command = self.entrance(launcher);
         command.arg(&self.program).args(&self.args).envs(self.env);
         let mut outputs = Vec::new();
         let mut open = |path: &Path| -> io::Result<OwnedFd> {

@@ -141,7 +141,7 @@ impl OwnClient {
         let written = &request.operation.headers;
         asked = match headers(written, "http", &self.variables.secrets) {
             Ok(headers) => asked.headers(headers),
-            // A target that was made without a plan has no secrets, and its headers were not checked.
+            // A target without a plan has no secrets, and its headers were not checked.
             Err(_) => written
                 .iter()
                 .fold(asked, |it, (name, value)| it.header(name, value)),

@@ -80,17 +80,24 @@ fn variable(text: &str) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-    use testimony_engine::ProcessId;
+    use testimony_engine::{Draft, ProcessId};
     use testimony_history::{Call, Function};
 
     use super::*;
 
     #[test]
     fn a_variable_stays_text_in_a_path_and_in_a_body() {
-        let body = r#"{"w":{var.w},"v":{var.v},"q":"{var.v}"}"#;
-        let read = json!({"path": "/{key}?v={var.v}", "body": body, "value": "body", "ok": 200});
-        let requests: Requests = serde_json::from_value(json!({ "read": read })).unwrap();
+        let scenario = r#"
+            [system.http.read]
+            path = "/{key}?v={var.v}"
+            body = '{"w":{var.w},"v":{var.v},"q":"{var.v}"}'
+            value = "body"
+            ok = 200"#;
+        let requests = Draft::from_toml(scenario)
+            .unwrap()
+            .description()
+            .unwrap()
+            .http;
         let variables = [("w", "1"), ("v", "\"a&b")].map(|(name, it)| (name.into(), it.into()));
         let (f, key, value) = (Function::Read, Some("k".into()), None);
         let call = Call { f, key, value };
