@@ -427,7 +427,7 @@ impl<'a> Words<'a> {
             return None;
         }
         if kept.is_empty() {
-            return Some(format!("{} elements", whole.len()));
+            return Some(format!("a list of {} elements", whole.len()));
         }
         let is_end = whole.ends_with(&kept);
         let mut shown: Vec<String> = kept.iter().map(ToString::to_string).collect();

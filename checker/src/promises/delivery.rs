@@ -24,7 +24,7 @@ pub struct Undelivered {
     pub missing: u64,
     /// The dequeues of unknown outcome on the queues that miss elements.
     pub unknown_dequeues: u64,
-    /// How many of the missing elements those dequeues may have taken: one each, from its own queue.
+    /// How many missing elements those dequeues may have taken: one each, from its own queue.
     pub excused: u64,
 }
 

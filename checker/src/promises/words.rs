@@ -99,12 +99,7 @@ pub(super) fn counterexample(
         .or_else(|| of_lease(promise, &words, &told))
         .or_else(|| cycle.as_deref().and_then(|it| of_cycle(it, all, &words)))
         .unwrap_or_else(|| headline(promise, &words, &told, missed));
-    let mut sentences = Vec::new();
-    for process in sorted_once(told.iter().map(|&op| all[op].process)) {
-        let own = told.iter().filter(|&&op| all[op].process == process);
-        let deeds: Vec<String> = own.map(|&op| words.sentence(op)).collect();
-        sentences.push(deeds.join(", then ") + ".");
-    }
+    let mut sentences = by_process(all, &words, &told);
     sentences.push(match is_to_blame {
         true => meaning(promise),
         false => "No promise allows an answer that no update can have caused.".to_owned(),
@@ -131,6 +126,17 @@ pub(super) fn counterexample(
         },
         operations: history,
     }
+}
+
+/// A sentence for each process.
+fn by_process(all: &[Recorded], words: &Words<'_>, told: &[usize]) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for process in sorted_once(told.iter().map(|&op| all[op].process)) {
+        let own = told.iter().filter(|&&op| all[op].process == process);
+        let deeds: Vec<String> = own.map(|&op| words.sentence(op)).collect();
+        sentences.push(deeds.join(", then ") + ".");
+    }
+    sentences
 }
 
 /// Names a cycle as those of transactions are named.
@@ -164,7 +170,7 @@ fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<
     })
 }
 
-/// Tells a compare-and-set of unknown outcome that an answer rests on, and that cannot have matched.
+/// Tells a compare-and-set of unknown outcome that an answer rests on and that cannot match.
 fn unwritten(
     attempt: &Attempt<'_>,
     words: &Words<'_>,

@@ -35,8 +35,7 @@ pub struct Origin {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation<I, O> {
     /// The process that called. A process that goes on after an unknown outcome is counted as a new
-    /// one ([`History::client`] names the old one), except in a history of a mutex or of
-    /// transactions.
+    /// one ([`History::client`] names the old one), except with a mutex or transactions.
     pub process: u64,
     /// What it asked.
     pub input: I,
@@ -47,7 +46,7 @@ pub struct Operation<I, O> {
     /// When it returned; `None` for an unknown outcome, which stays open to the end.
     pub returned: Option<Position>,
     /// The operation (an index into the history) that the same process completed last before, where
-    /// the positions alone do not put it before this one: the clock cannot tell the two events apart.
+    /// the positions alone do not put it before this one: the clock is too coarse or wrong.
     pub after: Option<u32>,
     /// The call's place in the file.
     pub call: Origin,
@@ -107,8 +106,8 @@ impl<I, O> History<I, O> {
         History { clients, ..self }
     }
 
-    /// The client that a process belongs to: itself, or the one that it goes on for after an unknown
-    /// outcome. A client's completed calls keep their order.
+    /// The client that a process belongs to: itself, or the one that it goes on for after an
+    /// unknown outcome. A client's completed calls keep their order.
     pub fn client(&self, process: u64) -> u64 {
         let place = self.clients.binary_search_by_key(&process, |it| it.0);
         place.map_or(process, |at| self.clients[at].1)
