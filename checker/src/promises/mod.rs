@@ -11,6 +11,7 @@ mod cycle;
 mod decide;
 mod delivery;
 mod joint;
+pub mod losses;
 mod needs;
 mod shrink;
 mod timed;

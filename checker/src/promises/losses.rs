@@ -1,0 +1,111 @@
+//! Counts the acknowledged updates that are gone at the end of a history.
+//!
+//! A verdict names one contradiction. These counts tell a person how much data it cost, and how much
+//! of a pass rests on operations of unknown outcome. They never change a verdict.
+//!
+//! An update is *lost* if the final reads of its key were called after it returned, none of them
+//! shows it, and no other operation explains that. It is *excused* if only an operation of unknown
+//! outcome does.
+
+mod counters;
+mod elements;
+mod key;
+mod queues;
+mod registers;
+#[cfg(test)]
+mod tests;
+
+use rustc_hash::FxHashMap;
+use testimony_history::compact::{Action, Fate, Row, ValueId};
+use testimony_history::{Answer, Call, CompactHistory, Model, Operation};
+
+use crate::spec::partition::narrow;
+pub use key::Setting;
+use key::{Key, Tally};
+
+/// What [`Losses`] counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Updates {
+    /// Writes, swaps, appends and removes of registers and maps.
+    Writes,
+    /// Adds to sets.
+    Adds,
+    /// Appends to logs.
+    Appends,
+    /// Enqueues.
+    Enqueues,
+    /// Adds of 1 to counters.
+    Increments,
+    /// The amounts of adds to counters, where some are not 1.
+    Amounts,
+}
+
+/// What became of the acknowledged updates of a history.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Losses {
+    /// What is counted.
+    pub updates: Updates,
+    /// How many were acknowledged.
+    pub acknowledged: u64,
+    /// How many of them no final read can speak of.
+    pub unchecked: u64,
+    /// How many are gone, whatever the operations of unknown outcome did.
+    pub lost: u64,
+    /// How many more are gone, which operations of unknown outcome can explain.
+    pub excused: u64,
+    /// How many such operations there are.
+    pub unknown: u64,
+    /// By how much counters ended above all that may have been added.
+    pub surplus: u64,
+    /// The first lost update and a read that lacks it, where a single update can be named.
+    pub example: Option<[Operation<Call, Answer>; 2]>,
+}
+
+/// Counts the losses of a history; `None` if its model has no such count. O(n) in the number of
+/// operations and the length of the final reads.
+pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> {
+    let rows = history.rows();
+    let (updates, count): (_, fn(&Key<'_>) -> Tally) = match history.model() {
+        Model::Register | Model::CasRegister | Model::Kv => (Updates::Writes, registers::count),
+        Model::Set => (Updates::Adds, elements::count_set),
+        Model::Log => (Updates::Appends, elements::count_log),
+        Model::Queue | Model::PriorityQueue => (Updates::Enqueues, queues::count),
+        Model::Counter => match counters::only_increments(history) {
+            true => (Updates::Increments, counters::count),
+            false => (Updates::Amounts, counters::count),
+        },
+        _ => return None,
+    };
+    let is_update = |row: &&Row| {
+        !matches!(row.action, Action::Read | Action::Contains) && row.fate != Fate::Failed
+    };
+    let quiet_from = rows.iter().rfind(is_update).map_or(0, |row| row.called);
+    let mut keys: FxHashMap<ValueId, Vec<u32>> = FxHashMap::default();
+    for (number, row) in rows.iter().enumerate() {
+        if row.fate != Fate::Failed {
+            keys.entry(row.key).or_default().push(narrow(number));
+        }
+    }
+    let tallies = keys.into_values().map(|numbers| {
+        count(&Key {
+            history,
+            setting,
+            numbers,
+            quiet_from,
+        })
+    });
+    let sum = tallies.fold(Tally::default(), Tally::and);
+    let operation = |number: u32| history.operation(number as usize);
+    Some(Losses {
+        updates,
+        acknowledged: sum.acknowledged,
+        unchecked: sum.acknowledged.saturating_sub(sum.checked),
+        lost: sum.lost,
+        excused: sum.excused,
+        unknown: sum.unknown,
+        surplus: sum.surplus,
+        example: sum.example.map(|pair| pair.map(operation)),
+    })
+}

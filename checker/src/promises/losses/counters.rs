@@ -1,0 +1,61 @@
+//! How far counters ended below or above what their adds allow.
+
+use testimony_history::compact::{Action, Fate};
+use testimony_history::{CompactHistory, Value};
+
+use super::key::{Key, Tally};
+
+pub(super) fn only_increments(history: &CompactHistory) -> bool {
+    let mut adds = history.rows().iter().filter(|it| it.action == Action::Add);
+    adds.all(|add| history.values().integer(add.argument) == Some(1))
+}
+
+/// Counts amounts, since a sum does not say which adds are in it.
+pub(super) fn count(key: &Key<'_>) -> Tally {
+    let integer = |id| key.history.values().integer(id).map(i128::from);
+    let adds = key.rows().filter(|(_, row)| row.action == Action::Add);
+    let adds: Vec<_> = adds
+        .filter_map(|(_, row)| Some((row, integer(row.argument)?)))
+        .collect();
+    let acknowledged = adds.iter().filter(|(row, _)| row.fate.happened());
+    let mut tally = Tally {
+        acknowledged: positive(acknowledged.map(|(_, amount)| *amount.max(&0)).sum()),
+        ..Tally::default()
+    };
+    let initial = match key.setting.initial {
+        None | Some(Value::Null) => 0,
+        Some(Value::Int(initial)) => i128::from(*initial),
+        Some(_) => return tally,
+    };
+    let Some(reads) = key.final_reads(1) else {
+        return tally;
+    };
+    let sums: Option<Vec<i128>> = reads.rows.iter().map(|read| integer(read.answer)).collect();
+    let sums = sums.unwrap_or_default();
+    let (Some(lowest), Some(highest)) = (sums.iter().min(), sums.iter().max()) else {
+        return tally;
+    };
+    let (mut least, mut most, mut checked) = (initial, initial, 0);
+    let (mut doubtful, mut unknown) = (0, 0);
+    for (row, amount) in adds {
+        if row.returned < reads.since {
+            (least, most, checked) = (least + amount, most + amount, checked + amount.max(0));
+        } else if amount >= 0 {
+            most += amount;
+        } else if row.fate == Fate::Unknown {
+            (doubtful, unknown) = (doubtful - amount, unknown + 1);
+        } else {
+            least += amount;
+        }
+    }
+    tally.checked = positive(checked);
+    tally.lost = positive(least - doubtful - highest);
+    tally.excused = positive(least - highest) - tally.lost;
+    tally.unknown = if tally.excused > 0 { unknown } else { 0 };
+    tally.surplus = positive(lowest - most);
+    tally
+}
+
+fn positive(amount: i128) -> u64 {
+    u64::try_from(amount.max(0)).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,91 @@
+//! The lost elements of sets and logs.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_history::compact::{Action, Fate, Row, ValueId};
+
+use super::key::{FinalReads, Key, Tally, returned};
+use crate::spec::values::{canonical, items};
+
+/// An add is lost if no final read has its element, and no remove can have come after it.
+pub(super) fn count_set(key: &Key<'_>) -> Tally {
+    let mut tally = Tally::of(key.completed(Action::Add).count());
+    let Some(reads) = key.final_reads(1) else {
+        return tally;
+    };
+    let shown = reads.rows.iter().flat_map(|read| elements(key, read));
+    let shown: FxHashSet<ValueId> = shown.map(|(_, element)| element).collect();
+    let (mut removed, mut unknown) = (FxHashMap::default(), FxHashMap::default());
+    for (_, row) in key.rows().filter(|(_, row)| key.removes(row)) {
+        if row.fate == Fate::Unknown {
+            *unknown.entry(row.argument).or_insert(0) += 1;
+        } else {
+            let last = removed.entry(row.argument).or_insert(0);
+            *last = row.returned.max(*last);
+        }
+    }
+    let adds = key.completed(Action::Add);
+    for (number, add) in adds.filter(|(_, add)| add.returned < reads.since) {
+        tally.checked += 1;
+        let is_removed = removed.get(&add.argument) >= Some(&add.called);
+        if is_removed || shown.contains(&add.argument) {
+            continue;
+        }
+        match unknown.get_mut(&add.argument) {
+            Some(removes) => {
+                tally.excused += 1;
+                tally.unknown += std::mem::take(removes);
+            }
+            None => tally.lose(number, &reads),
+        }
+    }
+    tally
+}
+
+/// An append is lost if no final read has its value at any offset.
+pub(super) fn count_log(key: &Key<'_>) -> Tally {
+    let mut tally = Tally::of(key.completed(Action::Append).count());
+    let Some(reads) = read_one_by_one(key).or_else(|| key.final_reads(1)) else {
+        return tally;
+    };
+    let shown = reads.rows.iter().flat_map(|read| match offset(key, read) {
+        Some(offset) => vec![(offset, returned(read))],
+        None => elements(key, read),
+    });
+    let mut copies: FxHashMap<ValueId, u64> = FxHashMap::default();
+    for (_, value) in shown.collect::<FxHashSet<_>>() {
+        *copies.entry(value).or_default() += 1;
+    }
+    let appends = key.completed(Action::Append);
+    for (number, append) in appends.filter(|(_, append)| append.returned < reads.since) {
+        tally.checked += 1;
+        match copies.get_mut(&append.argument) {
+            Some(left @ 1..) => *left -= 1,
+            _ => tally.lose(number, &reads),
+        }
+    }
+    tally
+}
+
+/// The reads after the last update, if they went through every offset up to one that was empty.
+fn read_one_by_one<'a>(key: &Key<'a>) -> Option<FinalReads<'a>> {
+    let reads = key.completed(Action::Read);
+    let reads: Vec<_> = reads.filter(|it| it.1.called > key.quiet_from).collect();
+    let empty = reads.iter().filter(|it| returned(it.1) == ValueId::NULL);
+    let end = empty.filter_map(|it| offset(key, it.1)).min()?;
+    let offsets: FxHashSet<usize> = reads.iter().filter_map(|it| offset(key, it.1)).collect();
+    let is_whole = (0..end).all(|offset| offsets.contains(&offset));
+    FinalReads::of(&reads).filter(|_| is_whole)
+}
+
+fn offset(key: &Key<'_>, read: &Row) -> Option<usize> {
+    usize::try_from(key.history.values().integer(read.argument)?).ok()
+}
+
+/// The elements of a whole read that any operation names, each with its offset.
+fn elements(key: &Key<'_>, read: &Row) -> Vec<(usize, ValueId)> {
+    let values = key.history.values();
+    let list = values.get(returned(read));
+    let all = items(&list).iter().enumerate();
+    all.filter_map(|(offset, element)| Some((offset, values.find(&canonical(element))?)))
+        .collect()
+}

@@ -1,0 +1,139 @@
+//! The operations on one key, the reads that show how it ended, and what is counted of it.
+
+use rustc_hash::FxHashSet;
+use testimony_history::compact::{Action, Fate, Row, ValueId};
+use testimony_history::{CompactHistory, Position, Promise, Value};
+
+/// What is known of a history beside its operations.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Setting<'a> {
+    /// The value that each object started with.
+    pub initial: Option<&'a Value>,
+    /// The promise that it is judged by, unless that is linearizability.
+    pub promise: Option<Promise>,
+    /// Whether the reads at its end were made on purpose, after all faults were healed. Otherwise
+    /// one old value of a register is a stale read, and it takes two to call a write lost.
+    pub has_final_reads: bool,
+}
+
+/// The operations on one key that did not fail.
+pub(super) struct Key<'a> {
+    pub(super) history: &'a CompactHistory,
+    pub(super) setting: Setting<'a>,
+    pub(super) numbers: Vec<u32>,
+    /// When the last update of the whole history was called.
+    pub(super) quiet_from: Position,
+}
+
+/// The completed reads that show how a key ended; at least one.
+pub(super) struct FinalReads<'a> {
+    pub(super) rows: Vec<&'a Row>,
+    /// When the first of them was called. They all must show what had returned by then.
+    pub(super) since: Position,
+    /// The number of the last of them.
+    pub(super) last: u32,
+}
+
+/// The counts of one key, or of several.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Tally {
+    pub(super) acknowledged: u64,
+    pub(super) checked: u64,
+    pub(super) lost: u64,
+    pub(super) excused: u64,
+    pub(super) unknown: u64,
+    pub(super) surplus: u64,
+    /// The numbers of the first lost update and of a read that lacks it.
+    pub(super) example: Option<[u32; 2]>,
+}
+
+impl<'a> Key<'a> {
+    /// Each operation with its number, in the order of their calls.
+    pub(super) fn rows(&self) -> impl DoubleEndedIterator<Item = (u32, &'a Row)> {
+        let rows = self.history.rows();
+        self.numbers.iter().map(|&it| (it, &rows[it as usize]))
+    }
+
+    /// The completed operations of one kind.
+    pub(super) fn completed(
+        &self,
+        action: Action,
+    ) -> impl DoubleEndedIterator<Item = (u32, &'a Row)> {
+        self.rows()
+            .filter(move |(_, row)| row.action == action && row.fate.happened())
+    }
+
+    /// The reads after the last update of the history: each client's last one, so that every
+    /// replica that was asked has its say. If there are fewer than `least`, the key's last two.
+    pub(super) fn final_reads(&self, least: usize) -> Option<FinalReads<'a>> {
+        let whole = || {
+            let reads = self.completed(Action::Read).rev();
+            reads.filter(|(_, row)| row.argument == ValueId::ABSENT)
+        };
+        let quiet = whole().take_while(|(_, row)| row.called > self.quiet_from);
+        let mut reads: Vec<(u32, &Row)> = quiet.collect();
+        if reads.len() < least {
+            reads = whole().take(2).collect();
+            return FinalReads::of(&reads).filter(|_| reads.len() == 2);
+        }
+        if !self.setting.has_final_reads {
+            let mut clients = FxHashSet::default();
+            reads.retain(|(number, _)| clients.insert(self.history.process(*number as usize)));
+        }
+        FinalReads::of(&reads)
+    }
+
+    /// Whether a `remove` may have removed something.
+    pub(super) fn removes(&self, row: &Row) -> bool {
+        let found_nothing = row.fate == Fate::Completed
+            && row.answer != ValueId::ABSENT
+            && self.history.values().get(row.answer) == Value::Bool(false);
+        row.action == Action::Remove && !found_nothing
+    }
+}
+
+impl<'a> FinalReads<'a> {
+    pub(super) fn of(reads: &[(u32, &'a Row)]) -> Option<Self> {
+        Some(FinalReads {
+            since: reads.iter().map(|(_, row)| row.called).min()?,
+            last: reads.iter().map(|(number, _)| *number).max()?,
+            rows: reads.iter().map(|(_, row)| *row).collect(),
+        })
+    }
+}
+
+impl Tally {
+    /// Of a key with so many acknowledged updates, before any of them is checked.
+    pub(super) fn of(acknowledged: usize) -> Self {
+        Tally {
+            acknowledged: acknowledged as u64,
+            ..Tally::default()
+        }
+    }
+
+    pub(super) fn lose(&mut self, update: u32, reads: &FinalReads<'_>) {
+        self.lost += 1;
+        self.example.get_or_insert([update, reads.last]);
+    }
+
+    pub(super) fn and(self, other: Tally) -> Tally {
+        Tally {
+            acknowledged: self.acknowledged.saturating_add(other.acknowledged),
+            checked: self.checked.saturating_add(other.checked),
+            lost: self.lost.saturating_add(other.lost),
+            excused: self.excused.saturating_add(other.excused),
+            unknown: self.unknown + other.unknown,
+            surplus: self.surplus.saturating_add(other.surplus),
+            example: self.example.into_iter().chain(other.example).min(),
+        }
+    }
+}
+
+/// What a read returned; a missing value is null.
+pub(super) fn returned(row: &Row) -> ValueId {
+    match row.answer {
+        ValueId::ABSENT => ValueId::NULL,
+        answer => answer,
+    }
+}

@@ -1,0 +1,31 @@
+//! The lost elements of queues.
+
+use testimony_history::compact::{Action, ValueId};
+use testimony_history::{Model, Promise};
+
+use super::key::{Key, Tally, returned};
+use crate::promises::delivery::undelivered;
+
+/// Only a queue that was found empty in the end has lost what it never delivered.
+pub(super) fn count(key: &Key<'_>) -> Tally {
+    let enqueues = || key.completed(Action::Enqueue);
+    let mut tally = Tally::of(enqueues().count());
+    let last = key.completed(Action::Dequeue).next_back();
+    let is_emptied = last.is_some_and(|(_, last)| {
+        returned(last) == ValueId::NULL && enqueues().all(|(_, row)| row.returned < last.called)
+    });
+    if !is_emptied {
+        return tally;
+    }
+    tally.checked = tally.acknowledged;
+    let promise = key.setting.promise.unwrap_or(Promise::AtLeastOnce);
+    let operations = key.history.select(&key.numbers);
+    if let Some(counts) = undelivered(Model::Queue, key.setting.initial, &operations, promise) {
+        // The elements that the queue started with are owed too.
+        (tally.acknowledged, tally.checked) = (counts.acknowledged, counts.acknowledged);
+        tally.lost = counts.missing - counts.excused;
+        tally.excused = counts.excused;
+        tally.unknown = counts.unknown_dequeues;
+    }
+    tally
+}

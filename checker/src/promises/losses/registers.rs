@@ -1,0 +1,104 @@
+//! The lost writes of registers and maps. A write that is lost and then overwritten leaves no trace
+//! in the final reads; it shows as stale reads, if at all.
+
+use rustc_hash::FxHashSet;
+use testimony_history::Value;
+use testimony_history::compact::{Action, Fate, Row, ValueId};
+
+use super::key::{FinalReads, Key, Tally, returned};
+use crate::spec::values::canonical;
+
+/// Each piece is searched for in the whole text, so a text of more pieces stays unchecked.
+const APPENDS_MAX: u64 = 10_000;
+
+pub(super) fn count(key: &Key<'_>) -> Tally {
+    let is_text = |(_, row): (u32, &Row)| matches!(row.action, Action::Append | Action::Read);
+    match key.rows().all(is_text) {
+        true => count_appends(key),
+        false => count_writes(key),
+    }
+}
+
+/// A text that is only appended to has lost a piece that no final read contains.
+fn count_appends(key: &Key<'_>) -> Tally {
+    let mut tally = Tally::of(key.completed(Action::Append).count());
+    let reads = final_reads(key).filter(|_| tally.acknowledged <= APPENDS_MAX);
+    let Some(reads) = reads else {
+        return tally;
+    };
+    let text = |id| match key.history.values().get(id) {
+        Value::Str(text) => Some(text),
+        Value::Null => Some("".into()),
+        _ => None,
+    };
+    let shown: Option<Vec<_>> = reads.rows.iter().map(|read| text(returned(read))).collect();
+    let appends = key.completed(Action::Append);
+    for (number, append) in appends.filter(|(_, row)| row.returned < reads.since) {
+        if let (Some(shown), Some(piece)) = (&shown, text(append.argument)) {
+            tally.checked += 1;
+            if !shown.iter().any(|whole| whole.contains(&*piece)) {
+                tally.lose(number, &reads);
+            }
+        }
+    }
+    tally
+}
+
+fn final_reads<'a>(key: &Key<'a>) -> Option<FinalReads<'a>> {
+    key.final_reads(if key.setting.has_final_reads { 1 } else { 2 })
+}
+
+/// A write is lost if every final read returns a value from before it.
+fn count_writes(key: &Key<'_>) -> Tally {
+    let writes = || key.rows().filter(|(_, row)| written(key, row).is_some());
+    let acknowledged = || writes().filter(|(_, row)| row.fate.happened());
+    let mut tally = Tally::of(acknowledged().count());
+    // These make values that no argument names.
+    let computes = |(_, row): (u32, &Row)| matches!(row.action, Action::Append | Action::Add);
+    let Some(reads) = final_reads(key).filter(|_| !key.rows().any(computes)) else {
+        return tally;
+    };
+    let shown: FxHashSet<ValueId> = reads.rows.iter().map(|read| returned(read)).collect();
+    let makes_shown = |row: &Row| written(key, row).is_some_and(|value| shown.contains(&value));
+    let makers: Vec<(u32, &Row)> = writes().filter(|(_, row)| makes_shown(row)).collect();
+    let initial = canonical(key.setting.initial.unwrap_or(&Value::Null));
+    let made = makers.iter().filter_map(|(_, row)| written(key, row));
+    let explained: FxHashSet<ValueId> = made.chain(key.history.values().find(&initial)).collect();
+    if !shown.is_subset(&explained) {
+        return tally;
+    }
+    let (known, unknown): (Vec<(u32, &Row)>, Vec<_>) =
+        makers.into_iter().partition(|(_, row)| row.fate.happened());
+    let newest = known.iter().map(|(_, row)| row.returned).max();
+    // A final value proves that its write took effect, and nothing is excused if the client was
+    // still waiting for it. Null proves nothing: lost data looks the same.
+    let waited_until = unknown
+        .iter()
+        .filter(|(_, row)| written(key, row) != Some(ValueId::NULL))
+        .map(|(number, _)| key.history.operation(*number as usize).end)
+        .map(|end| end.map_or(u64::MAX, |end| end.index))
+        .max();
+    for (number, write) in acknowledged().filter(|(_, row)| row.returned < reads.since) {
+        tally.checked += 1;
+        if newest >= Some(write.called) || waited_until > Some(key.history.index(number as usize)) {
+            continue;
+        }
+        if unknown.is_empty() {
+            tally.lose(number, &reads);
+        } else {
+            tally.excused += 1;
+            tally.unknown = unknown.len() as u64;
+        }
+    }
+    tally
+}
+
+/// The value that an operation leaves, if it changes any.
+fn written(key: &Key<'_>, row: &Row) -> Option<ValueId> {
+    match row.action {
+        Action::Write if row.argument == ValueId::ABSENT => Some(ValueId::NULL),
+        Action::Write => Some(row.argument),
+        Action::Cas if row.fate != Fate::NotSwapped => Some(row.replacement),
+        _ => key.removes(row).then_some(ValueId::NULL),
+    }
+}
