@@ -42,6 +42,7 @@ pub use nemesis::NemesisParams;
 pub use own::{External, OwnSystem};
 pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};
 pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, Script, TargetInfo};
+pub use recording::output::OutputSizes;
 pub use recording::record::InjectionRecord;
 pub use recording::story::{Happening, Moment};
 pub use recording::stretch::Stretch;

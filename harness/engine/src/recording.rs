@@ -1,5 +1,6 @@
 //! The records of a run beside its history: injections, the story of a simulation, the summary.
 
+pub(crate) mod output;
 pub mod power;
 pub mod record;
 pub mod story;

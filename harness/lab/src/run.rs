@@ -4,6 +4,7 @@
 pub(crate) mod host;
 mod observer;
 mod options;
+mod output_sizes;
 mod processes;
 mod progress;
 mod stage;

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
+use super::output_sizes::OutputWatch;
 use crate::recording::folder::Folder;
 use crate::venue::Venue;
 use crate::venue::error::LabError;
@@ -25,6 +26,7 @@ const ANSWER_DEADLINE: Duration = Duration::from_millis(500);
 pub(crate) struct Observer {
     path: PathBuf,
     file: File,
+    output: OutputWatch,
     latest: SmallMap<NodeName, watch::Receiver<NodeStatus>>,
     _askers: JoinSet<()>,
 }
@@ -48,6 +50,7 @@ impl Observer {
         Ok(Observer {
             path,
             file,
+            output: OutputWatch::create(folder, nodes),
             latest,
             _askers: askers,
         })
@@ -55,6 +58,7 @@ impl Observer {
 
     /// What every node said last; written down as of `time`.
     pub(crate) fn sample(&mut self, time: Nanos) -> Result<ClusterStatus, LabError> {
+        self.output.note(time);
         let latest = self.latest.iter();
         let nodes = latest.map(|(node, answer)| (node.clone(), answer.borrow().clone()));
         let sample = StatusSample {

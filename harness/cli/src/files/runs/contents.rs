@@ -26,13 +26,14 @@ const WRITTEN_LATER: [&str; 7] = [
 ];
 
 /// What else a run without a list may hold at its top. It was killed, or an older version made it.
-const USUAL: [&str; 15] = [
+const USUAL: [&str; 16] = [
     "plan.toml",
     "history.jsonl",
     "injections.jsonl",
     "status.jsonl",
     "summary.json",
     "stretch.json",
+    "output-sizes.jsonl",
     "power.jsonl",
     "failed-restarts.jsonl",
     "harness.log",

@@ -1,0 +1,41 @@
+//! Notes how the nodes' output grows, so that a report can quote the lines of a moment.
+
+use std::fs::{self, File};
+use std::io::Write;
+use std::path::PathBuf;
+
+use testimony_engine::{Nanos, NodeName, OutputSizes};
+
+use crate::recording::folder::Folder;
+
+/// The file of sizes, and each node's output files with their last sizes. Quotes are a courtesy, so
+/// no error here ends a run.
+pub(super) struct OutputWatch {
+    file: Option<File>,
+    nodes: Vec<(NodeName, [PathBuf; 2], [u64; 2])>,
+}
+
+impl OutputWatch {
+    pub(super) fn create(folder: &Folder, nodes: &[NodeName]) -> Self {
+        let paths = |node| OutputSizes::STREAMS.map(|name| folder.node(node).join(name));
+        let nodes = nodes.iter().map(|node| (node.clone(), paths(node), [0; 2]));
+        OutputWatch {
+            file: File::create(folder.file(OutputSizes::FILE)).ok(),
+            nodes: nodes.collect(),
+        }
+    }
+
+    pub(super) fn note(&mut self, time: Nanos) {
+        let size = |path: &PathBuf| fs::metadata(path).map_or(0, |it| it.len());
+        for (node, paths, known) in &mut self.nodes {
+            let bytes = paths.each_ref().map(size);
+            if std::mem::replace(known, bytes) == bytes {
+                continue;
+            }
+            let sizes = OutputSizes::new(time, node.clone(), bytes);
+            let mut line = serde_json::to_vec(&sizes).expect("sizes are words and numbers");
+            line.push(b'\n');
+            self.file.take_if(|file| file.write_all(&line).is_err());
+        }
+    }
+}
