@@ -52,8 +52,12 @@ impl Axis {
     fn of(sheet: Sheet, scene: &Scene) -> Self {
         let mut events = events(scene);
         events.sort_unstable();
-        let last = events.last().map_or(0, |event| event.0);
-        let mut instants: Vec<u64> = events.iter().map(|event| event.0).collect();
+        // A fault keeps its place in the order, but its time outside the operations takes no room.
+        let is_operation = |mark| matches!(mark, Mark::Called(_) | Mark::Returned(_));
+        let mut inside = events.iter().filter(|it| is_operation(it.2)).map(|it| it.0);
+        let first = inside.next().unwrap_or(0);
+        let last = inside.next_back().unwrap_or(first);
+        let mut instants: Vec<u64> = events.iter().map(|it| it.0.clamp(first, last)).collect();
         let mut marks: Vec<Mark> = events.into_iter().map(|event| event.2).collect();
         instants.push(last);
         marks.push(Mark::End);
@@ -161,20 +165,9 @@ fn events(scene: &Scene) -> Vec<(u64, u32, Mark)> {
             events.push((at(shown.to, returned), returned, Mark::Returned(number)));
         }
     }
-    let window = (
-        events.iter().map(|e| e.0).min(),
-        events.iter().map(|e| e.0).max(),
-    );
-    if let (true, (Some(first), Some(last))) = (timed, window) {
-        for (number, band) in scene.faults.iter().enumerate() {
-            let (from, to) = (band.from.clamp(first, last), band.to.clamp(first, last));
-            events.push((
-                from,
-                if from < band.from { u32::MAX } else { 0 },
-                Mark::FaultBegins(number),
-            ));
-            events.push((to, u32::MAX, Mark::FaultEnds(number)));
-        }
+    for (number, band) in scene.faults.iter().enumerate() {
+        events.push((band.from, 0, Mark::FaultBegins(number)));
+        events.push((band.to, u32::MAX, Mark::FaultEnds(number)));
     }
     events
 }
@@ -220,6 +213,12 @@ pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
     if scene.operations.is_empty() {
         return None;
     }
+    // Without times a fault has no place among the operations.
+    let mut scene = scene.clone();
+    if !scene.is_timed() {
+        scene.faults.clear();
+    }
+    let scene = &scene;
     let axis = Axis::of(sheet, scene);
     let rows = rows(scene, &axis);
     let (strip, strips) = faults(scene, &axis);
@@ -461,3 +460,6 @@ fn shortened(axis: &Axis) -> Vec<(f64, u64)> {
     }
     shortened
 }
+
+#[cfg(test)]
+mod tests;
