@@ -15,6 +15,9 @@ use crate::findings::outcome::RunOutcome;
 use crate::findings::promise;
 use crate::findings::run_report::RunReport;
 use crate::github::markdown::{block, code, plain};
+use crate::overview::coverage::Coverage;
+use crate::overview::details::Details;
+use crate::overview::harm::Harm;
 use crate::scene::{Scene, Shown};
 use crate::text::shrunk;
 use crate::words::{advice, phrase};
@@ -27,6 +30,11 @@ const VALUE_MAX: usize = 40;
 
 /// The step summary, in GitHub's Markdown.
 pub fn summary(report: &RunReport<'_>) -> String {
+    summary_with(report, &Details::default())
+}
+
+/// The same with all that is known of the run.
+pub fn summary_with(report: &RunReport<'_>, details: &Details<'_>) -> String {
     let mut out = String::new();
     let sign = match report.outcome {
         RunOutcome::Pass => "✅",
@@ -35,7 +43,9 @@ pub fn summary(report: &RunReport<'_>) -> String {
     };
     let outcome = phrase::sentence(report.outcome.name());
     let _ = writeln!(out, "## {sign} {outcome}: {}\n", plain(&report.title()));
+    opening(&mut out, report, details);
     why(&mut out, report);
+    coverage(&mut out, &Coverage::of(report, details));
     if report.outcome != RunOutcome::Broken {
         for (word, names) in promise::summary(&report.events.header) {
             let _ = writeln!(out, "**{word}:** {}\n", plain(&names));
@@ -53,6 +63,35 @@ pub fn summary_of_lost(seed: u64, error: &str) -> String {
         "## ⚠️ Broken: seed {seed} was not tested\n\n{}\n",
         plain(error)
     )
+}
+
+/// The harm, the variant of the system, and the story. The nodes' log lines stay in the run's
+/// folder: more people can read a step's page.
+fn opening(out: &mut String, report: &RunReport<'_>, details: &Details<'_>) {
+    if let Some(harm) = Harm::of(report.judgement, details.losses, report.examination) {
+        let _ = writeln!(out, "**{}.**\n", plain(&harm.headline));
+    }
+    for (word, text) in report.variant() {
+        let _ = writeln!(out, "**{word}:** {}\n", code(&text));
+    }
+    for step in details.story {
+        let _ = writeln!(out, "1. {}: {}", step.at(), plain(&step.text));
+    }
+    if !details.story.is_empty() {
+        out.push('\n');
+    }
+}
+
+fn coverage(out: &mut String, coverage: &Coverage) {
+    if !out.ends_with("\n\n") {
+        out.push('\n');
+    }
+    for warning in &coverage.warnings {
+        let _ = writeln!(out, "⚠️ **{}**\n", plain(warning));
+    }
+    for (word, text) in &coverage.lines {
+        let _ = writeln!(out, "**{word}:** {}\n", plain(text));
+    }
 }
 
 fn why(out: &mut String, report: &RunReport<'_>) {
@@ -189,6 +228,9 @@ fn counts(out: &mut String, report: &RunReport<'_>) {
         report.faults_in_words(),
         plain(&end)
     );
+    for trouble in report.first_troubles() {
+        let _ = writeln!(out, "{}.\n", plain(&trouble));
+    }
 }
 
 fn errors(out: &mut String, report: &RunReport<'_>) {

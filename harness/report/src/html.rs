@@ -4,8 +4,9 @@ mod check;
 mod consistency;
 mod contradiction;
 mod isolation;
+mod overview;
 mod page;
 mod run;
 
-pub use check::{check, check_with_levels};
-pub use run::{run, run_with_levels};
+pub use check::{check, check_with, check_with_levels};
+pub use run::{run, run_with, run_with_levels};

@@ -1,6 +1,7 @@
 //! Verdicts as JSON: `verdict.json`, and the one object of `--json`.
 
 mod isolation;
+mod overview;
 
 use serde::Serialize;
 use serde_json::value::Value as Json;
@@ -24,6 +25,7 @@ use crate::findings::understanding::{Tally, Understood};
 use crate::words::phrase::json;
 
 pub use isolation::with_levels;
+pub use overview::{run_with, with_harm};
 
 /// What is said of a verdict, in the order in which it is written.
 #[derive(Debug, Serialize)]
@@ -33,6 +35,8 @@ struct Judged<'a> {
     promise: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     other_promises: Option<Json>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    undelivered: Option<Json>,
     operations: usize,
     partitions: usize,
     #[serde(flatten)]
@@ -287,6 +291,7 @@ fn judged<'a>(
         verdict: "linearizable",
         promise: asked.map(|it| it.to_string()),
         other_promises: asked.map(|_| Json::from_iter(promise::others(&recording.header))),
+        undelivered: promise::undelivered_json(&recording.header),
         operations: judgement.operations,
         partitions: judgement.partitions,
         timings: timings.map(seconds),

@@ -12,6 +12,7 @@ pub mod github;
 pub mod html;
 pub mod json;
 pub mod junit;
+mod overview;
 pub mod text;
 mod words;
 
@@ -27,5 +28,9 @@ pub use findings::outcome::RunOutcome;
 pub use findings::run_report::RunReport;
 pub use findings::stopped_early::StoppedEarly;
 pub use findings::understanding::Tally;
+pub use overview::coverage::warnings;
+pub use overview::details::Details;
+pub use overview::logs::{LogFile, LogLine};
+pub use overview::recap;
 pub use scene::surroundings::neighbours;
 pub use words::phrase::counted;

@@ -7,6 +7,7 @@ mod consistency;
 mod isolation;
 mod layout;
 mod order;
+mod overview;
 pub(crate) mod paint;
 mod run;
 mod shrinking;

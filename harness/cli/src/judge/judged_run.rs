@@ -1,5 +1,8 @@
 //! Judges what a run left, and writes down the evidence first, the report after it.
 
+mod node_logs;
+mod overview;
+
 use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +14,9 @@ use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::{Moment, Nanos, Plan, Recovery, RunSummary, TargetInfo, story};
 use testimony_history::Warning;
 use testimony_lab::sim::{Costs, Finding};
-use testimony_report::{RunOutcome, RunReport, Timings, counted, evidence, html, json, power};
+use testimony_report::{
+    Details, RunOutcome, RunReport, Timings, counted, evidence, html, json, power,
+};
 
 use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
@@ -22,6 +27,7 @@ use crate::judge::transactions;
 use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
+use overview::Overview;
 
 /// A run that has been judged.
 pub(crate) struct JudgedRun {
@@ -36,6 +42,7 @@ pub(crate) struct JudgedRun {
     /// The limits within which it was judged, as they are typed.
     limits: Vec<String>,
     has_page: bool,
+    overview: Overview,
     pub(crate) shrinking: Option<ShrinkLog>,
     pub(crate) outcome: RunOutcome,
 }
@@ -114,7 +121,8 @@ impl JudgedRun {
                 testimony_lab::quoted(&humantime::format_duration(limit).to_string())
             )
         });
-        Ok(JudgedRun {
+        let mut run = JudgedRun {
+            overview: Overview::default(),
             has_page: folder.file(PAGE).is_file(),
             folder,
             leftovers,
@@ -127,7 +135,9 @@ impl JudgedRun {
             unavailable,
             limits: limits.as_typed().into_iter().chain(required).collect(),
             outcome,
-        })
+        };
+        run.overview = Overview::of(run.folder(), &run.file, &run.report());
+        Ok(run)
     }
 
     pub(crate) fn report(&self) -> RunReport<'_> {
@@ -166,14 +176,17 @@ impl JudgedRun {
         }
     }
 
+    /// What its reports show beyond [`JudgedRun::report`].
+    pub(crate) fn details(&self) -> Details<'_> {
+        self.overview.details(self.levels.as_ref())
+    }
+
     /// The report, as a terminal shows it.
     pub(crate) fn text(&self) -> String {
-        terminal::layout().run_with_search(
-            &self.report_here(),
-            self.page().as_deref(),
-            self.levels.as_ref(),
-            self.search().as_deref(),
-        )
+        let (page, search) = (self.page(), self.search());
+        let mut details = self.details();
+        (details.page, details.search) = (page.as_deref(), search.as_deref());
+        terminal::layout().run_with(&self.report_here(), &details)
     }
 
     /// Completes a run of the virtual lab by its stamped plan, and by its story around the messages
@@ -191,7 +204,7 @@ impl JudgedRun {
 
     /// One of its reports as JSON.
     pub(crate) fn json(&self, report: &RunReport<'_>) -> String {
-        json::with_levels(json::run(report), self.levels.as_ref())
+        json::run_with(report, &self.details())
     }
 
     /// The path of the report for a browser, if there is one.
@@ -309,10 +322,10 @@ impl JudgedRun {
         terminal::survive(self.write_evidence());
         let verdict = format!("{}\n", self.json(&report));
         terminal::survive(self.folder.write("verdict.json", verdict.as_bytes()));
-        self.has_page = terminal::survive(self.folder.write(
-            PAGE,
-            html::run_with_levels(&report, self.levels.as_ref()).as_bytes(),
-        ));
+        self.has_page = terminal::survive(
+            self.folder
+                .write(PAGE, html::run_with(&report, &self.details()).as_bytes()),
+        );
     }
 
     fn write_evidence(&self) -> Result<(), Failure> {

@@ -8,6 +8,7 @@ use serde_json::json;
 use testimony_report::RunOutcome;
 use testimony_report::github::{self, Annotations, Page};
 use testimony_report::junit::{self, Case};
+use testimony_report::text::Layout;
 
 use crate::files::disk::write_to;
 use crate::judge::judged_run::JudgedRun;
@@ -53,10 +54,17 @@ impl Output {
         } else {
             terminal::verdict(&run.text());
         }
-        self.cases.push(Case::of_run(&report, run.seconds()));
+        let details = run.details();
+        self.cases.push(Case {
+            text: Layout::new(false).run_with(&report, &details),
+            ..Case::of_run(&report, run.seconds())
+        });
         if let Some(step) = &mut self.step {
             command(&step.annotations.add(&report));
-            step.append(&github::summary(&report));
+            for warning in testimony_report::warnings(&report, &details) {
+                command(&github::warning(&warning));
+            }
+            step.append(&github::summary_with(&report, &details));
         }
         // If it cannot be written, that was said at the start and is said at the end.
         let _ = self.write_junit_so_far();

@@ -1,5 +1,7 @@
 //! What came back where an operation was not completed: counts by kind, with one answer as it came.
 
+mod ids;
+
 use std::collections::BTreeMap;
 
 use serde::Serialize;
@@ -11,8 +13,8 @@ use crate::words::phrase;
 
 /// Kinds that are told apart; a system that puts a key or a time into its errors has thousands.
 const KINDS_MAX: usize = 8;
-/// Characters of an error, and of an answer.
-const TEXT_MAX: usize = 120;
+/// Characters of an error, and of an answer. The cause may stand anywhere in it, so tables wrap it.
+const TEXT_MAX: usize = 500;
 
 /// The heads of a table of [`Errors::row`]s.
 pub(crate) const HEADS: [&str; 5] = ["error", "failed", "unknown", "operations", "last answer"];
@@ -38,7 +40,11 @@ impl Errors {
                 kinds.entry(kind(event)).or_default().push(event);
             }
         }
-        let mut kinds = Vec::from_iter(kinds);
+        let mut kinds = ids::merge(kinds);
+        for (error, events) in &mut kinds {
+            *error = fitted(error);
+            events.sort_by_key(|event| event.index);
+        }
         kinds.sort_by_key(|(_, events)| std::cmp::Reverse(events.len()));
         if kinds.len() > KINDS_MAX {
             let rare = kinds.split_off(KINDS_MAX - 1);
@@ -115,8 +121,8 @@ fn kind(event: &Event) -> String {
         .as_ref()
         .map_or_else(|| "(not told)".to_owned(), text);
     match error.split_once(": ") {
-        Some((kind, _)) if is_misread(&error) => fitted(kind),
-        _ => fitted(&error),
+        Some((kind, _)) if is_misread(&error) => kind.to_owned(),
+        _ => error,
     }
 }
 
@@ -169,8 +175,29 @@ mod tests {
     }
 
     #[test]
+    fn errors_that_differ_only_in_ids_are_one_kind_and_codes_stay_apart() {
+        let errors = [
+            "shard 7: 10.0.0.1:80 refused job 3f2a-77b1 (code 11)",
+            "shard 7: 10.0.0.2:80 refused job 9c01-aa3e (code 11)",
+            "shard 7: 10.0.0.2:80 refused job 9c01-aa3e (code 12)",
+            "status-500",
+            "status-503",
+        ];
+        assert_eq!(
+            rows(errors.map(|it| format!(r#""type":"fail","f":"read","error":"{it}""#))),
+            [
+                "shard 7: …:80 refused job … (code 11)|2|0|2 read|",
+                "shard 7: 10.0.0.2:80 refused job 9c01-aa3e (code 12)|1|0|1 read|",
+                "status-500|1|0|1 read|",
+                "status-503|1|0|1 read|"
+            ]
+        );
+    }
+
+    #[test]
     fn of_a_hundred_kinds_every_operation_is_counted() {
-        let rows = rows((0..100).map(|n| format!(r#""type":"fail","f":"read","error":"e{n}""#)));
+        let ends = (1..=100).map(|n| "e".repeat(n));
+        let rows = rows(ends.map(|it| format!(r#""type":"fail","f":"read","error":"{it}""#)));
         assert_eq!(rows[KINDS_MAX - 1..], ["(93 other kinds)|93|0|93 read|"]);
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use testimony_checker::examination::Examination;
 use testimony_checker::{Judgement, Verdict};
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::is_carried;
 use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
     RunSummary, Shortcoming, StatusSample, Trouble,
@@ -21,8 +21,10 @@ use crate::findings::promise;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::scene::Scene;
 use crate::scene::band::Band;
-use crate::words::{advice, phrase};
+use crate::words::{advice, links, phrase};
 
+/// Reasons told of why faults did not go as planned, where space is short.
+const TROUBLES_MAX: usize = 3;
 /// Faults of the plan said at most.
 const SCHEDULE_MAX: usize = 60;
 
@@ -76,7 +78,7 @@ impl RunReport<'_> {
             .map(|bug| format!(" with the planted bug {bug}"));
         phrase::printable(&format!(
             "{}{} in the {} lab, {}, {}{}, seed {}",
-            self.target(),
+            self.system(),
             bug.unwrap_or_default(),
             plan.lab,
             phrase::counted(u64::from(plan.nodes), "node"),
@@ -126,9 +128,36 @@ impl RunReport<'_> {
         format!("{}{}", self.plan.target, mode.unwrap_or_default())
     }
 
+    /// What the user calls the system: the scenario's name, or else the target.
+    fn system(&self) -> String {
+        self.plan.name().unwrap_or_else(|| self.target())
+    }
+
+    /// Which variant of the system ran, beside a word each. Secrets have only their names.
+    pub(crate) fn variant(&self) -> Vec<(&'static str, String)> {
+        let program = self.plan.server_program().map(|it| match &it.version {
+            Some(version) => format!("{} ({version})", it.path),
+            None => it.path.clone(),
+        });
+        let variables = self.plan.variables().into_iter();
+        let variables = Vec::from_iter(variables.map(|(name, value)| format!("{name}={value}")));
+        let rows = [
+            ("program", program.unwrap_or_default()),
+            ("variables", variables.join(", ")),
+            (
+                "secrets",
+                Vec::from_iter(self.plan.secret_names()).join(", "),
+            ),
+        ];
+        let known = rows.into_iter().filter(|row| !row.1.is_empty());
+        known
+            .map(|(word, text)| (word, phrase::printable(&text)))
+            .collect()
+    }
+
     /// What it came to, in a few words.
     pub(crate) fn title(&self) -> String {
-        let (target, seed) = (self.target(), self.seed());
+        let (target, seed) = (self.system(), self.seed());
         let is_by_history =
             self.is_illegal() || matches!(self.outcome, RunOutcome::Pass | RunOutcome::Undecided);
         let judgement = self.judgement.filter(|_| is_by_history);
@@ -289,7 +318,7 @@ impl RunReport<'_> {
         })
     }
 
-    /// How the run ended, in one line: recovery, final reads, changes of the leader.
+    /// How the run ended, in one line: recovery and final reads.
     pub(crate) fn end_in_words(&self) -> String {
         let summary = self.summary;
         let recovery = match &summary.recovery {
@@ -297,21 +326,36 @@ impl RunReport<'_> {
             Recovery::NotAsked => "recovery was not checked".to_owned(),
             Recovery::Recovered { after } => {
                 let after = phrase::duration(Nanos::from(*after).0);
-                format!("every node served {after} after the last heal")
+                match &self.left_down()[..] {
+                    [] => format!("every node served {after} after the last heal"),
+                    down => format!(
+                        "{} did not come back; the other nodes served {after} after the last heal",
+                        down.join(", ")
+                    ),
+                }
             }
             Recovery::NotRecovered { silent } => {
                 format!("{} took no update after the last heal", silent.join(", "))
             }
         };
         let (read, keys) = (summary.final_reads.keys_read, summary.final_reads.keys);
-        let changes = phrase::counted(summary.leader_changes, "change");
-        let changes = self.is_led().then(|| format!("; {changes} of the leader"));
+        let is_excused = read < keys && summary.final_reads.missing.is_empty();
+        let rest = is_excused.then_some(" (no call had completed on the rest)");
         format!(
             "{recovery}; {} of {} read at the end{}",
             phrase::count(read),
             phrase::counted(keys, "key"),
-            changes.unwrap_or_default(),
+            rest.unwrap_or_default(),
         )
+    }
+
+    /// The nodes that a fault took for good, or whose heal failed. The summary of an older run may
+    /// say that they served, because its clients went on to another node.
+    fn left_down(&self) -> Vec<&str> {
+        let faults = self.injections.iter();
+        let lasting = faults.filter(|it| it.verified && (!it.healed || it.kind.is_for_good()));
+        let nodes = lasting.flat_map(|it| it.action.lives());
+        Vec::from_iter(BTreeSet::from_iter(nodes.map(|node| node.as_str())))
     }
 
     /// Whether any node ever said whether it leads.
@@ -334,6 +378,16 @@ impl RunReport<'_> {
             }
         }
         groups.iter().map(|group| trouble_in_words(group)).collect()
+    }
+
+    /// The first few of them.
+    pub(crate) fn first_troubles(&self) -> Vec<String> {
+        let mut troubles = self.troubles();
+        if troubles.len() > TROUBLES_MAX + 1 {
+            let more = troubles.split_off(TROUBLES_MAX).len();
+            troubles.push(format!("verdict.json has {more} more reasons"));
+        }
+        troubles
     }
 
     /// That the plan goes beyond what any protocol here claims to stand, if it does.
@@ -382,7 +436,7 @@ impl RunReport<'_> {
         let settings = plan
             .settings
             .iter()
-            .filter(|(name, _)| ![testimony_engine::own::SETTING, VIRTUAL].contains(&name.as_str()))
+            .filter(|(name, _)| !is_carried(name))
             .map(|(name, value)| format!("{name}={value}"));
         let settings: Vec<String> = settings.collect();
         if !settings.is_empty() {
@@ -434,12 +488,12 @@ impl RunReport<'_> {
         let end = self.end();
         self.injections
             .iter()
-            .map(|injection| band(injection, end))
+            .map(|injection| band(injection, end, self.plan.nodes))
             .collect()
     }
 }
 
-fn band(injection: &InjectionRecord, end: u64) -> Band {
+fn band(injection: &InjectionRecord, end: u64, nodes: u32) -> Band {
     let from = injection.started_at.unwrap_or(injection.requested_at).0;
     let to = injection.ended_at.map_or(end, |ended| ended.0).max(from);
     let verified = if injection.verified {
@@ -449,7 +503,10 @@ fn band(injection: &InjectionRecord, end: u64) -> Band {
     };
     let instants = phrase::Instants::telling_apart([]);
     let (says_from, says_to) = (instants.say(from), instants.say(to));
-    let action = phrase::printable(&injection.action.to_string());
+    let action = phrase::printable(&links::action(
+        &injection.action.to_string(),
+        nodes as usize,
+    ));
     let name = phrase::printable(injection.name());
     Band {
         from,

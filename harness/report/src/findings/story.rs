@@ -5,13 +5,13 @@
 //! what they were answered, and how many messages were lost meanwhile.
 
 mod cast;
-mod cut;
 
 use std::collections::BTreeMap;
 
 use testimony_engine::{Happening, Moment};
 
 use crate::findings::run_report::RunReport;
+use crate::words::links;
 use crate::words::phrase::{self, Instants};
 
 pub(crate) use cast::Cast;
@@ -147,10 +147,13 @@ fn turn(moment: &Moment, cast: &Cast) -> Option<Turn> {
             format!("{node} {says}")
         }
         Happening::Injected { injection, action } => {
-            format!("injection {injection}: {}", cut::said(action))
+            format!("injection {injection}: {}", links::command(action))
         }
         Happening::Healed { injection, action } => {
-            format!("injection {injection} is undone: {}", cut::said(action))
+            format!(
+                "injection {injection} is undone: {}",
+                links::command(action)
+            )
         }
         Happening::Called {
             process,

@@ -13,6 +13,8 @@ use crate::html::consistency::{consistency, other_promises};
 use crate::html::contradiction::contradiction;
 use crate::html::isolation::isolation;
 use crate::html::page::{Banner, command, page, section, tiles};
+use crate::overview::details::Details;
+use crate::overview::harm::Harm;
 use crate::scene::nemesis;
 use crate::text::{judged, shrunk, took};
 use crate::words::{advice, phrase};
@@ -24,6 +26,13 @@ pub fn check(report: &CheckReport<'_>) -> String {
 
 /// The same with the isolation levels of a history of transactions.
 pub fn check_with_levels(report: &CheckReport<'_>, assessment: Option<&Assessment>) -> String {
+    check_with(report, &Details::of_levels(assessment))
+}
+
+/// The same with all that is known of the history.
+pub fn check_with(report: &CheckReport<'_>, details: &Details<'_>) -> String {
+    let assessment = details.levels;
+    let harm = Harm::of(Some(report.judgement), details.losses, report.examination);
     let content = html! {
         @if let Some(assessment) = assessment.filter(|_| report.outcome() != RunOutcome::Broken) {
             @let faults = nemesis::faults(report.recording);
@@ -54,7 +63,7 @@ pub fn check_with_levels(report: &CheckReport<'_>, assessment: Option<&Assessmen
         }))
         (section("Check it again", &command(report.command)))
     };
-    page(&banner(report), &content)
+    page(&banner(report).leading_with(harm), &content)
 }
 
 fn banner(report: &CheckReport<'_>) -> Banner {
@@ -91,5 +100,6 @@ fn banner(report: &CheckReport<'_>) -> Banner {
             None => title.to_owned(),
         },
         meaning,
+        warnings: Vec::new(),
     }
 }

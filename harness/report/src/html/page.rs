@@ -3,6 +3,7 @@
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use crate::findings::outcome::RunOutcome;
+use crate::overview::harm::Harm;
 
 /// What a browser may load for the page: nothing but what is in it.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:";
@@ -17,6 +18,19 @@ pub(crate) struct Banner {
     pub(crate) title: String,
     /// One or two sentences that say what that means.
     pub(crate) meaning: Vec<String>,
+    /// What a reader of a pass must not miss.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl Banner {
+    /// The same with the harm as its title, if there is any.
+    pub(crate) fn leading_with(mut self, harm: Option<Harm>) -> Self {
+        if let Some(harm) = harm {
+            self.meaning.insert(0, format!("{}.", self.title));
+            self.title = harm.headline;
+        }
+        self
+    }
 }
 
 /// A whole page.
@@ -39,6 +53,7 @@ pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
                         p.what { (banner.what) }
                         h1 { (banner.title) }
                         @for sentence in &banner.meaning { p { (sentence) } }
+                        @for warning in &banner.warnings { p.warning { "Warning: " (warning) } }
                     }
                 }
                 main { (content) }

@@ -13,7 +13,11 @@ use crate::findings::story;
 use crate::html::consistency::{consistency, other_promises};
 use crate::html::contradiction::contradiction;
 use crate::html::isolation::isolation;
+use crate::html::overview;
 use crate::html::page::{Banner, command, legend, page, section, tiles};
+use crate::overview::coverage::Coverage;
+use crate::overview::details::Details;
+use crate::overview::harm::Harm;
 use crate::plot::canvas::frame::Frame;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::faults::faults;
@@ -23,7 +27,7 @@ use crate::plot::samples::samples;
 use crate::plot::space_time::space_time;
 use crate::plot::throughput::throughput;
 use crate::text::{judged, shrunk, took};
-use crate::words::{advice, phrase};
+use crate::words::{advice, links, phrase};
 
 /// Injections listed at most.
 const INJECTIONS_MAX: usize = 400;
@@ -35,8 +39,21 @@ pub fn run(report: &RunReport<'_>) -> String {
 
 /// The same with the isolation levels of a history of transactions.
 pub fn run_with_levels(report: &RunReport<'_>, assessment: Option<&Assessment>) -> String {
+    run_with(report, &Details::of_levels(assessment))
+}
+
+/// The same with all that is known of the run.
+pub fn run_with(report: &RunReport<'_>, details: &Details<'_>) -> String {
+    // Nothing can be concluded from a broken run, so no level is said to hold.
+    let assessment = details
+        .levels
+        .filter(|_| report.outcome != RunOutcome::Broken);
+    let harm = Harm::of(report.judgement, details.losses, report.examination);
+    let coverage = Coverage::of(report, details);
+    let tested = html! { (numbers(report, &coverage)) (overview::coverage(&coverage)) };
     let content = html! {
-        @if report.outcome != RunOutcome::Violation { (numbers(report)) }
+        (overview::story(details))
+        @if report.outcome != RunOutcome::Violation { (tested) }
         @if report.outcome == RunOutcome::Broken { (section("Errors", &errors(report))) }
         @if assessment.is_none() || !report.is_illegal() { (accusation(report)) }
         @if let (Some(assessment), Some(judgement)) = (assessment, report.judgement) {
@@ -45,10 +62,11 @@ pub fn run_with_levels(report: &RunReport<'_>, assessment: Option<&Assessment>) 
         (inside(report))
         (consistency(report.examination))
         @if report.outcome != RunOutcome::Broken { (other_promises(&report.events.header)) }
-        @if report.outcome == RunOutcome::Violation { (numbers(report)) }
+        @if report.outcome == RunOutcome::Violation { (tested) }
         (section("Run it again", &html! {
             (command(&report.command))
             p.note { "The recording is in " code { (report.folder) } "." }
+            @if details.story.is_empty() { (overview::logs(details)) }
         }))
         (over_time(report))
         (section("Operations", &operations(report)))
@@ -56,10 +74,13 @@ pub fn run_with_levels(report: &RunReport<'_>, assessment: Option<&Assessment>) 
         (section("Injections", &injections(report)))
         (section("Plan", &plan(report)))
     };
-    page(&banner(report), &content)
+    page(
+        &banner(report, coverage.warnings).leading_with(harm),
+        &content,
+    )
 }
 
-fn banner(report: &RunReport<'_>) -> Banner {
+fn banner(report: &RunReport<'_>, warnings: Vec<String>) -> Banner {
     // The reason of a broken run begins with its deaths anyway.
     let deaths = report.shortcomings().into_iter().take(report.deaths.len());
     let mut meaning = Vec::from_iter(deaths.filter(|_| report.outcome != RunOutcome::Broken));
@@ -72,15 +93,18 @@ fn banner(report: &RunReport<'_>) -> Banner {
     meaning.extend(report.after_broken().map(str::to_owned));
     meaning.extend(report.remarks_in_sentences());
     let outcome = phrase::sentence(report.outcome.name());
+    let variant = report.variant().into_iter();
+    let variant = String::from_iter(variant.map(|(word, text)| format!("; {word} {text}")));
     Banner {
         outcome: report.outcome,
-        what: report.what(),
+        what: report.what() + &variant,
         title: format!("{outcome}: {}", report.title()),
         meaning,
+        warnings,
     }
 }
 
-fn numbers(report: &RunReport<'_>) -> Markup {
+fn numbers(report: &RunReport<'_>, coverage: &Coverage) -> Markup {
     let summary = report.summary;
     let tile = |number: u64, noun: &str, rest: &str| {
         let words = format!("{} {rest}", phrase::plural(number, noun));
@@ -95,8 +119,8 @@ fn numbers(report: &RunReport<'_>) -> Markup {
         ),
         tile(summary.all_injections().verified, "fault", "verified"),
     ];
-    if report.is_led() {
-        known.push(tile(summary.leader_changes, "change", "of the leader"));
+    if let Some(leaders) = &coverage.leaders {
+        known.push(tile(leaders.changes, "change", "of the leader"));
     }
     known.push((
         phrase::duration(report.end()),
@@ -269,12 +293,13 @@ fn injections(report: &RunReport<'_>) -> Markup {
             html! { span.bad { "no" } }
         }
     };
+    let nodes = report.plan.nodes as usize;
     let row = |injection: &InjectionRecord| {
         html! {
             tr {
                 td.number { (injection.injection) }
                 th scope="row" { (phrase::printable(injection.name())) }
-                td.words { (phrase::printable(&injection.action.to_string())) }
+                td.words { (phrase::printable(&links::action(&injection.action.to_string(), nodes))) }
                 td.number { (instants.say(injection.requested_at.0)) }
                 td.number { (at(injection.started_at).unwrap_or_else(|| "–".to_owned())) }
                 td.number { (at(injection.ended_at).unwrap_or_else(|| "–".to_owned())) }

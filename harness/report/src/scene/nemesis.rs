@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use testimony_history::{Event, Kind, Process, Recording, Value};
 
 use crate::scene::band::Band;
+use crate::words::links;
 use crate::words::phrase::{self, Instants};
 use words::Word;
 
@@ -42,7 +43,7 @@ pub(crate) fn faults(recording: &Recording) -> Vec<Band> {
         .nemesis()
         .filter(|event| event.time.is_some())
         .partition(|event| further(event, "injection").is_some());
-    let mut bands = injections(&ours);
+    let mut bands = injections(&ours, recording.header.nodes.len());
     let mut by_name: BTreeMap<&str, Vec<&Event>> = BTreeMap::new();
     for event in others {
         if let Process::Named(name) = &event.process {
@@ -138,7 +139,7 @@ impl Fault<'_> {
 }
 
 /// Our own: two events for each injection, when it was in effect and when it was healed.
-fn injections(events: &[&Event]) -> Vec<Band> {
+fn injections(events: &[&Event], nodes: usize) -> Vec<Band> {
     let mut injections: BTreeMap<String, Vec<&Event>> = BTreeMap::new();
     for event in events {
         let number = further(event, "injection").map(ToString::to_string);
@@ -163,7 +164,7 @@ fn injections(events: &[&Event]) -> Vec<Band> {
         let name = phrase::printable(start.f.name());
         let what = further(start, "action")
             .or(start.value.as_ref())
-            .map(phrase::plainly);
+            .map(|what| links::action(&phrase::plainly(what), nodes));
         let what = what.map(|what| format!(": {what}")).unwrap_or_default();
         Some(Band {
             from,

@@ -9,7 +9,7 @@ use crate::words::{phrase, table};
 const WIDTH: usize = 92;
 /// Columns before a sentence, and before what stands beside a word.
 const INDENT: usize = 2;
-const MARGIN: usize = 13;
+pub(crate) const MARGIN: usize = 13;
 /// Characters of a value in the table.
 const VALUE_MAX: usize = 32;
 
@@ -54,6 +54,18 @@ impl Page {
         }
     }
 
+    /// The same for what matters most.
+    pub(crate) fn strong(&mut self, text: &str) {
+        for line in self.wrap(text) {
+            self.line(&format!("  {}", self.paint.strong(&line)));
+        }
+    }
+
+    /// The columns beside a word, in lines of `width` at most.
+    pub(crate) fn room(&self, width: usize) -> usize {
+        width.min(self.columns) - MARGIN
+    }
+
     fn wrap(&self, text: &str) -> Vec<String> {
         table::wrap(&phrase::printable(text), WIDTH.min(self.columns - INDENT))
     }
@@ -94,10 +106,7 @@ impl Page {
 
 /// The contradiction: sentences, the operations as a table, the faults around them.
 pub(crate) fn contradiction(page: &mut Page, scene: &Scene) {
-    let paint = page.paint;
-    for line in page.wrap(&scene.headline) {
-        page.line(&format!("  {}", paint.strong(&line)));
-    }
+    page.strong(&scene.headline);
     page.gap();
     for sentence in scene
         .sentences

@@ -2,20 +2,23 @@
 
 use testimony_checker::transactions::Assessment;
 use testimony_checker::{Counterexample, Verdict};
-use testimony_engine::{RunSummary, Shortcoming};
+use testimony_engine::RunSummary;
 
 use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::run_report::RunReport;
+use crate::overview::coverage::Coverage;
+use crate::overview::details::Details;
+use crate::overview::harm::Harm;
 use crate::scene::Scene;
 use crate::text::blocks::{Page, contradiction};
 use crate::text::consistency::{consistency, other_promises};
 use crate::text::isolation::levels;
-use crate::text::{Layout, judged, shrunk, took};
+use crate::text::{Layout, judged, overview, shrunk, took};
 use crate::words::{advice, phrase, table};
 
-/// Reasons told of why faults had no effect.
-const TROUBLES_MAX: usize = 3;
+/// Columns of the table of errors at most.
+const ERRORS_WIDTH: usize = 100;
 
 /// The end of a run, as a terminal shows it.
 pub fn run(report: &RunReport<'_>, colour: bool) -> String {
@@ -46,6 +49,16 @@ impl Layout {
         assessment: Option<&Assessment>,
         search: Option<&str>,
     ) -> String {
+        let details = Details {
+            page: html,
+            search,
+            ..Details::of_levels(assessment)
+        };
+        self.run_with(report, &details)
+    }
+
+    /// The same with all that is known of the run.
+    pub fn run_with(self, report: &RunReport<'_>, details: &Details<'_>) -> String {
         let mut page = Page::new(self);
         let outcome = page.paint.outcome(report.outcome);
         page.line(&format!(
@@ -53,13 +66,7 @@ impl Layout {
             phrase::printable(&report.title())
         ));
         page.gap();
-        why(&mut page, report);
-        if let (Some(assessment), Some(judgement)) = (assessment, report.judgement) {
-            levels(&mut page, assessment, judgement, report.events);
-        }
-        if report.outcome != RunOutcome::Broken {
-            other_promises(&mut page, &report.events.header);
-        }
+        findings(&mut page, report, details);
         counts(&mut page, report);
         if let Some(stopped) = report.stopped_early {
             page.entry("stopped", &phrase::printable(&stopped.to_string()));
@@ -79,12 +86,15 @@ impl Layout {
         for (word, text) in report.remarks() {
             page.entry(word, &text);
         }
-        if let Some(search) = search {
+        if let Some(search) = details.search {
             page.verbatim("pin down", search);
         }
         page.verbatim("folder", &report.folder);
-        if let Some(html) = html {
+        if let Some(html) = details.page {
             page.verbatim("report", html);
+        }
+        if report.outcome != RunOutcome::Pass && !details.logs.is_empty() {
+            page.verbatim("logs", &format!("{}/nodes", report.folder));
         }
         if report.outcome == RunOutcome::Undecided {
             page.verbatim(
@@ -94,6 +104,29 @@ impl Layout {
         }
         page.verbatim("again", &report.command);
         page.into_text()
+    }
+}
+
+/// What was found, and what the run exercised.
+fn findings(page: &mut Page, report: &RunReport<'_>, details: &Details<'_>) {
+    let harm = Harm::of(report.judgement, details.losses, report.examination);
+    overview::harm(page, harm);
+    let variant = report.variant();
+    for (word, text) in &variant {
+        page.entry(word, text);
+    }
+    if !variant.is_empty() {
+        page.gap();
+    }
+    overview::story(page, details.story);
+    why(page, report);
+    overview::coverage(page, &Coverage::of(report, details));
+    // Nothing can be concluded from a broken run, so nothing is said to hold.
+    if report.outcome != RunOutcome::Broken {
+        if let (Some(assessment), Some(judgement)) = (details.levels, report.judgement) {
+            levels(page, assessment, judgement, report.events);
+        }
+        other_promises(page, &report.events.header);
     }
 }
 
@@ -125,19 +158,6 @@ fn why(page: &mut Page, report: &RunReport<'_>) {
     for shortcoming in &shortcomings {
         page.sentences(shortcoming);
     }
-    let lacks_faults = |it: &Shortcoming| {
-        matches!(
-            it,
-            Shortcoming::NoFaultTookEffect { .. } | Shortcoming::FewFaultsTookEffect { .. }
-        )
-    };
-    if report.outcome == RunOutcome::Broken
-        && report.summary.shortcomings().iter().any(lacks_faults)
-    {
-        for trouble in report.troubles().iter().take(TROUBLES_MAX) {
-            page.sentences(&format!("{trouble}."));
-        }
-    }
     if let Some(advice) = report.after_broken() {
         page.sentences(advice);
     }
@@ -158,6 +178,9 @@ fn counts(page: &mut Page, report: &RunReport<'_>) {
     page.entries("operations", &table::align(&operations(report.summary)));
     errors(page, report);
     page.entry("faults", &report.faults_in_words());
+    for trouble in report.first_troubles() {
+        page.paragraph("", &trouble, page.room(ERRORS_WIDTH));
+    }
     if let Some(forgotten) = report.forgotten() {
         page.entry("power", &forgotten);
     }
@@ -211,5 +234,26 @@ fn errors(page: &mut Page, report: &RunReport<'_>) {
         heads.pop();
     }
     rows.insert(0, heads);
-    page.entries("errors", &table::align(&rows));
+    let room = page.room(ERRORS_WIDTH);
+    let mut lines = table::align(&rows);
+    if lines.iter().any(|line| line.chars().count() > room) {
+        lines = wrapped(&rows, room);
+    }
+    page.entries("errors", &lines);
+}
+
+/// The same rows with each error in several lines, and its last answer below it.
+fn wrapped(rows: &[Vec<String>], room: usize) -> Vec<String> {
+    let width = room - "  failed  unknown".len();
+    let mut narrow = vec![rows[0][..3].to_vec()];
+    for row in &rows[1..] {
+        let mut lines = table::fit(&row[0], width).into_iter();
+        narrow.push([&[lines.next().unwrap_or_default()], &row[1..3]].concat());
+        narrow.extend(lines.map(|line| vec![line]));
+        if !row[3].is_empty() {
+            let answer = table::fit(&format!("last answer: {}", row[3]), width - 2);
+            narrow.extend(answer.iter().map(|line| vec![format!("  {line}")]));
+        }
+    }
+    table::align(&narrow)
 }

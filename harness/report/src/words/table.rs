@@ -40,6 +40,15 @@ pub(crate) fn wrap(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
+/// The same where no line may be longer: a word that is too long is broken too.
+pub(crate) fn fit(text: &str, width: usize) -> Vec<String> {
+    let pieces = |line: String| {
+        let letters = Vec::from_iter(line.chars());
+        Vec::from_iter(letters.chunks(width.max(1)).map(String::from_iter))
+    };
+    wrap(text, width).into_iter().flat_map(pieces).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,5 +6,6 @@ mod evidence;
 mod gallery;
 mod inside;
 mod order;
+mod overview;
 mod sample;
 mod words;

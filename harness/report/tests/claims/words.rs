@@ -261,7 +261,6 @@ fn end_early(summary: &mut RunSummary) {
     summary.interrupted = true;
     summary.left_out = Duration::from_secs(6);
     summary.injections_cut_off = 2;
-    summary.leader_changes = 1;
     let skipped = |injection| InjectionTrouble {
         injection,
         kind: FaultKind::Halves,
@@ -279,7 +278,7 @@ fn an_interrupted_run_is_no_pass_and_not_said_to_be_untested() {
     insta::assert_snapshot!(said);
     let page = with_report(Some(&pass), broken, end_early, html::run);
     let together = "Injections 8 (halves), 9 (halves) were skipped: the run was ended early.";
-    assert!(page.contains(together) && page.contains("change of the leader"));
+    assert!(page.contains(together) && said.contains(together.trim_end_matches('.')));
 }
 
 #[test]

@@ -1,0 +1,89 @@
+//! The nodes' output in a run's folder, found by the time at which it was written.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
+
+use testimony_engine::{OutputSizes, Plan};
+use testimony_report::{LogFile, LogLine};
+
+/// The most that is read of what a node wrote between two measurements.
+const CHUNK_MAX: u64 = 64 * 1024;
+
+/// The output files that hold anything.
+pub(super) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
+    let nodes = plan.node_names();
+    let of_node = |node: &str| OutputSizes::STREAMS.map(|stream| LogFile::new(node, stream));
+    let all = nodes.iter().flat_map(|node| of_node(node.as_str()));
+    // A folder may come from elsewhere, and a link in it must not get another file quoted.
+    let is_output = |file: &LogFile| {
+        let path = folder.join(&file.path);
+        let mut parts = path.ancestors().take(3);
+        !parts.any(Path::is_symlink) && fs::metadata(&path).is_ok_and(|it| it.len() > 0)
+    };
+    all.filter(is_output).collect()
+}
+
+/// The lines that a node wrote between two times. Older runs did not note when, and have none.
+pub(super) fn lines(
+    folder: &Path,
+    files: &[LogFile],
+    node: &str,
+    (from, to): (u64, u64),
+) -> Vec<LogLine> {
+    let index = fs::read_to_string(folder.join(OutputSizes::FILE)).unwrap_or_default();
+    let index = index.lines().map_while(|it| serde_json::from_str(it).ok());
+    let is_wanted = |it: &OutputSizes| it.node.as_str() == node && it.time.0 <= to;
+    let index: Vec<OutputSizes> = index.filter(is_wanted).collect();
+    let mut lines = Vec::new();
+    for (number, stream) in OutputSizes::STREAMS.into_iter().enumerate() {
+        let path = LogFile::new(node, stream).path;
+        if files.iter().any(|file| file.path == path) {
+            let sizes = index.iter().map(|it| (it.time.0, it.bytes[number]));
+            lines.extend(lines_since(&folder.join(path), sizes, from).unwrap_or_default());
+        }
+    }
+    lines
+}
+
+/// A line belongs to the time at which it was first seen complete.
+fn lines_since(
+    path: &Path,
+    sizes: impl Iterator<Item = (u64, u64)>,
+    from: u64,
+) -> io::Result<Vec<LogLine>> {
+    let (mut file, mut lines, mut before) = (File::open(path)?, Vec::new(), 0);
+    for (time, size) in sizes {
+        let known = std::mem::replace(&mut before, size);
+        if time < from || size <= known {
+            continue;
+        }
+        let (start, mut bytes) = (size.saturating_sub(CHUNK_MAX), Vec::new());
+        file.seek(SeekFrom::Start(start))?;
+        (&file).take(size - start).read_to_end(&mut bytes)?;
+        let mut end = start;
+        for line in bytes.split_inclusive(|byte| *byte == b'\n') {
+            let is_cut = end == start && start > 0;
+            end += line.len() as u64;
+            if end > known && !is_cut && line.ends_with(b"\n") {
+                lines.push(LogLine::new(time, &String::from_utf8_lossy(line)));
+            }
+        }
+    }
+    Ok(lines)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_that_is_written_in_parts_is_quoted_whole_and_once() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "old\n\u{1b}[1mhalf\u{1b}[0m done\nlate\n").unwrap();
+        let sizes = [(1, 8), (2, 22), (3, 24), (4, 900)];
+        let lines = lines_since(file.path(), sizes.into_iter(), 2).unwrap();
+        let said = Vec::from_iter(lines.iter().map(|it| (it.time_ns, it.text.as_str())));
+        assert_eq!(said, [(2, "half done"), (4, "late")]);
+    }
+}

@@ -1,0 +1,47 @@
+//! The first sections of a run's page: the story with the nodes' logs, or what was exercised.
+
+use maud::{Markup, html};
+
+use crate::html::page::section;
+use crate::overview::coverage::Coverage;
+use crate::overview::details::Details;
+use crate::words::phrase;
+
+pub(super) fn story(details: &Details<'_>) -> Markup {
+    let steps = html! {
+        div.scroll tabindex="0" role="group" aria-label="Steps to the violation" {
+            table { tbody { @for step in details.story { tr {
+                td.number { (step.at()) }
+                td.words.step {
+                    (step.text)
+                    @if let (Some(node), [_, ..]) = (&step.node, &step.log[..]) {
+                        pre.story.log { @for line in &step.log { (node) "| " (line.text) "\n" } }
+                    }
+                }
+            } } } }
+        }
+        (logs(details))
+    };
+    html! { @if !details.story.is_empty() { (section("How it came to this", &steps)) } }
+}
+
+/// Links that work while the page lies in the run's folder.
+pub(super) fn logs(details: &Details<'_>) -> Markup {
+    html! {
+        @if !details.logs.is_empty() {
+            p.note {
+                "The nodes' logs:"
+                @for file in details.logs { " " a href=(file.path) { (file.path) } }
+            }
+        }
+    }
+}
+
+pub(super) fn coverage(coverage: &Coverage) -> Markup {
+    let lines = html! {
+        @for (word, text) in &coverage.lines {
+            p { strong { (phrase::sentence(word)) ": " } (text) "." }
+        }
+    };
+    section("What was tested", &lines)
+}

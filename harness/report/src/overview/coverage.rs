@@ -1,0 +1,304 @@
+//! What a run exercised and what its pass excused, so that a green run says what it is worth.
+
+use serde::Serialize;
+use testimony_checker::promises::losses::{Losses, Updates};
+use testimony_engine::workload::steps::only_reads;
+use testimony_engine::{Action, InjectionRecord, Stretch};
+use testimony_history::{Call, Event, Function, Kind, Process};
+
+use crate::findings::outcome::RunOutcome;
+use crate::findings::promise;
+use crate::findings::run_report::RunReport;
+use crate::overview::details::Details;
+use crate::overview::harm::{noun, share, unknown};
+use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span, stopped};
+use crate::words::phrase::{self, Instants, count, counted};
+
+/// The object `coverage` of a verdict.
+#[derive(Debug, Serialize)]
+pub(crate) struct Coverage {
+    /// None if no node ever said whether it leads.
+    pub(crate) leaders: Option<Leaders>,
+    restarts: u64,
+    longest_outage: Option<Outage>,
+    /// None if the model has no such count.
+    updates: Option<Counts>,
+    /// What a reader of a pass must not miss, in sentences.
+    pub(crate) warnings: Vec<String>,
+    /// A word and what stands beside it.
+    #[serde(skip)]
+    pub(crate) lines: Vec<(&'static str, String)>,
+}
+
+#[derive(Debug, Serialize)]
+pub(crate) struct Leaders {
+    /// How often another node took over.
+    pub(crate) changes: u64,
+    /// How many of those changes came during a fault, or right after one.
+    changes_by_faults: u64,
+    /// The faults that cut off or stopped the leader and left a majority running.
+    faults_on_leader: u64,
+    /// How often another node took over from a leader that such a fault had hit.
+    failovers: u64,
+    #[serde(skip)]
+    longest_fault: u64,
+}
+
+/// A time in which clients asked for updates and none completed.
+#[derive(Clone, Copy, Debug, Serialize)]
+struct Outage {
+    from_ns: u64,
+    length_ns: u64,
+    /// False if it lasted to the end of the run.
+    ended: bool,
+}
+
+#[derive(Debug, Serialize)]
+struct Counts {
+    acknowledged: u64,
+    unchecked: u64,
+    lost: u64,
+    excused: u64,
+    excused_by: u64,
+}
+
+impl Coverage {
+    pub(crate) fn of(report: &RunReport<'_>, details: &Details<'_>) -> Self {
+        let mut it = Coverage {
+            leaders: report.is_led().then(|| Leaders::of(report)),
+            restarts: report.injections.iter().map(restarts).sum(),
+            longest_outage: longest_outage(&report.events.events),
+            updates: details.losses.map(|losses| Counts {
+                acknowledged: losses.acknowledged,
+                unchecked: losses.unchecked,
+                lost: losses.lost,
+                excused: losses.excused,
+                excused_by: losses.unknown,
+            }),
+            warnings: Vec::new(),
+            lines: Vec::new(),
+        };
+        it.lines.push(("exercised", it.exercised()));
+        let outage = it.longest_outage.map(Outage::in_words);
+        it.lines.extend(outage.map(|words| ("outage", words)));
+        if report.outcome == RunOutcome::Pass {
+            // A promise of delivery has a row of its own for this.
+            if promise::undelivered(&report.events.header).is_none() {
+                it.lines.push(("excused", excused(report, details.losses)));
+            }
+            let no_failover = it.leaders.as_ref().and_then(Leaders::warning);
+            it.warnings.extend(no_failover);
+            it.warnings.extend(details.losses.and_then(maybe_lost));
+        }
+        let stretched = details.stretch.and_then(stretched);
+        it.lines.extend(stretched.map(|words| ("stretched", words)));
+        it
+    }
+
+    fn exercised(&self) -> String {
+        let restarts = counted(self.restarts, "restart");
+        let Some(leaders) = &self.leaders else {
+            return format!("{restarts}; no node says whether it leads");
+        };
+        let others = match leaders.changes - leaders.changes_by_faults {
+            0 => String::new(),
+            others => format!(" and {} without a fault", count(others)),
+        };
+        format!(
+            "{} of leader caused by faults{others}; {} hit the leader; {restarts}",
+            counted(leaders.changes_by_faults, "change"),
+            counted(leaders.faults_on_leader, "fault"),
+        )
+    }
+}
+
+impl Leaders {
+    fn of(report: &RunReport<'_>) -> Self {
+        let (reigns, nodes) = (reigns(report.status), report.plan.nodes);
+        let faults = report.injections.iter().filter(|fault| fault.verified);
+        let on_leader = faults.clone().filter(|fault| {
+            let leader = reign_at(&reigns, span(fault).0);
+            stopped(&fault.action).len() * 2 <= nodes as usize
+                && nodes > 1
+                && leader.is_some_and(|it| hits(fault, it.node.as_str(), nodes))
+        });
+        let (all, on_leader) = (Vec::from_iter(faults), Vec::from_iter(on_leader));
+        let changes_by = |faults: &[&InjectionRecord]| {
+            let is_caused = |pair: &&[Reign<'_>]| {
+                let mut spans = faults.iter().map(|fault| span(fault));
+                spans.any(|(from, to)| {
+                    from <= pair[1].from && to.saturating_add(AFTERMATH) >= pair[0].to
+                })
+            };
+            reigns.windows(2).filter(is_caused).count() as u64
+        };
+        let end = report.end();
+        let length = |fault: &&InjectionRecord| {
+            let (from, to) = span(fault);
+            to.min(end).saturating_sub(from)
+        };
+        Leaders {
+            changes: reigns.len().saturating_sub(1) as u64,
+            changes_by_faults: changes_by(&all),
+            faults_on_leader: on_leader.len() as u64,
+            failovers: changes_by(&on_leader),
+            longest_fault: on_leader.iter().map(length).max().unwrap_or(0),
+        }
+    }
+
+    fn warning(&self) -> Option<String> {
+        (self.faults_on_leader > 0 && self.failovers == 0).then(|| {
+            format!(
+                "No failover was tested: {} hit the leader, for {} at most, but no other node {}. \
+                 If the system takes longer to elect a leader, raise `nemesis.duration` in the \
+                 scenario.",
+                counted(self.faults_on_leader, "fault"),
+                phrase::duration(self.longest_fault),
+                if self.changes == 0 {
+                    "ever led"
+                } else {
+                    "took over then"
+                },
+            )
+        })
+    }
+}
+
+/// How many nodes a fault surely ended and its heal started again.
+fn restarts(fault: &InjectionRecord) -> u64 {
+    match &fault.action {
+        _ if !fault.verified || !fault.healed || fault.kind.is_for_good() => 0,
+        Action::Kill { nodes }
+        | Action::Wipe { nodes }
+        | Action::LockDisk { nodes }
+        | Action::PowerLoss { nodes, .. } => nodes.len() as u64,
+        Action::Ambush { .. } => 1,
+        _ => 0,
+    }
+}
+
+/// Reads count only where nothing else was called: a cluster without a quorum may still answer
+/// them. The time before the first answer is the cluster's start, and no outage.
+fn longest_outage(events: &[Event]) -> Option<Outage> {
+    let of_clients = || {
+        let all = events.iter();
+        all.filter(|event| matches!(event.process, Process::Client(_)))
+    };
+    let has_updates = of_clients().any(is_update);
+    let (mut open, mut waiting_since, mut last) = (0_u64, None, 0);
+    let mut longest: Option<Outage> = None;
+    let longer = |than: Option<Outage>, from_ns: u64, to: u64, ended| {
+        let length_ns = to.saturating_sub(from_ns);
+        let kept = than.filter(|it| it.length_ns >= length_ns);
+        kept.unwrap_or(Outage {
+            from_ns,
+            length_ns,
+            ended,
+        })
+    };
+    for event in of_clients().filter(|event| !has_updates || is_update(event)) {
+        last = event.time?;
+        if event.kind == Kind::Invoke {
+            open += 1;
+            waiting_since.get_or_insert(last);
+            continue;
+        }
+        open = open.saturating_sub(1);
+        if event.kind == Kind::Ok {
+            let from = waiting_since.filter(|_| longest.is_some()).unwrap_or(last);
+            longest = Some(longer(longest, from, last, true));
+            waiting_since = (open > 0).then_some(last);
+        }
+    }
+    waiting_since.map_or(longest, |from| Some(longer(longest, from, last, false)))
+}
+
+fn is_update(event: &Event) -> bool {
+    let call = || Call {
+        f: Function::Txn,
+        key: None,
+        value: event.value.clone(),
+    };
+    match event.f {
+        Function::Read | Function::Contains => false,
+        Function::Txn => !only_reads(&call()),
+        _ => true,
+    }
+}
+
+impl Outage {
+    fn in_words(self) -> String {
+        format!(
+            "the longest time without service was {}, from {} s{}",
+            phrase::duration(self.length_ns),
+            Instants::telling_apart([]).say(self.from_ns),
+            if self.ended { "" } else { " to the end" },
+        )
+    }
+}
+
+/// The acknowledged updates that are gone although the run passed.
+fn excused(report: &RunReport<'_>, losses: Option<&Losses>) -> String {
+    let Some(losses) = losses else {
+        let open = counted(report.summary.unknown(), "operation");
+        return format!("not counted for this model; {open} had an unknown outcome");
+    };
+    let mut clauses = Vec::new();
+    if losses.excused > 0 {
+        let (gone, how) = match losses.updates {
+            Updates::Enqueues => ("never delivered", "taken"),
+            Updates::Writes => ("missing at the end", "overwritten"),
+            _ => ("missing at the end", "removed"),
+        };
+        clauses.push(format!(
+            "{} {gone}; {} may have {how} {}",
+            share(losses, losses.excused),
+            unknown(losses.updates, losses.unknown),
+            if losses.excused == 1 { "it" } else { "them" },
+        ));
+    }
+    if losses.lost > 0 {
+        let lost = share(losses, losses.lost);
+        clauses.push(format!(
+            "{lost} missing at the end, which the promise allows"
+        ));
+    }
+    if clauses.is_empty() {
+        let update = noun(losses.updates);
+        clauses.push(format!(
+            "nothing: no acknowledged {update} was found missing"
+        ));
+    }
+    if losses.unchecked > 0 {
+        let unchecked = share(losses, losses.unchecked);
+        clauses.push(format!("{unchecked} not checked by a final read"));
+    }
+    clauses.join("; ")
+}
+
+/// A consumer never sees what an unanswered dequeue took, so to the user it is lost.
+fn maybe_lost(losses: &Losses) -> Option<String> {
+    (losses.updates == Updates::Enqueues && losses.excused > 0).then(|| {
+        format!(
+            "{} never delivered, and only {} can explain that. If such a dequeue takes nothing in \
+             your system, they were lost.",
+            share(losses, losses.excused),
+            unknown(losses.updates, losses.unknown),
+        )
+    })
+}
+
+/// Every schedule takes a little longer than planned, since gaps count from a verified heal.
+fn stretched(stretch: &Stretch) -> Option<String> {
+    (stretch.stretched_by.as_secs() >= 1).then(|| {
+        format!(
+            "the faults took {} longer than planned, because the schedule waited for the nodes",
+            phrase::duration_of_seconds(stretch.stretched_by.as_secs_f64()),
+        )
+    })
+}
+
+/// What a reader of a pass must not miss, in sentences.
+pub fn warnings(report: &RunReport<'_>, details: &Details<'_>) -> Vec<String> {
+    Coverage::of(report, details).warnings
+}

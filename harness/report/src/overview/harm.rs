@@ -1,0 +1,119 @@
+//! What a violation cost, in the user's words: lost updates, or else stale reads.
+
+use serde::Serialize;
+use testimony_checker::examination::Examination;
+use testimony_checker::promises::losses::{Losses, Updates};
+use testimony_checker::{Judgement, Verdict};
+
+use crate::findings::consistency::lag;
+use crate::words::phrase::{count, counted, plural};
+
+/// The object `harm` of a verdict.
+#[derive(Debug, Serialize)]
+pub(crate) struct Harm {
+    /// `lost`, `surplus` or `stale`.
+    kind: &'static str,
+    count: u64,
+    /// How many updates were acknowledged, or how many answers could be checked.
+    of: u64,
+    /// Without a full stop.
+    pub(crate) headline: String,
+}
+
+impl Harm {
+    /// None unless the history is illegal and its harm can be counted.
+    pub(crate) fn of(
+        judgement: Option<&Judgement>,
+        losses: Option<&Losses>,
+        examination: Option<Result<&Examination, &str>>,
+    ) -> Option<Self> {
+        judgement.filter(|it| matches!(it.verdict, Verdict::Illegal(_)))?;
+        let of_updates = losses.and_then(|it| Harm::lost(it).or_else(|| Harm::surplus(it)));
+        of_updates.or_else(|| Harm::stale(examination?.ok()?))
+    }
+
+    fn lost(losses: &Losses) -> Option<Self> {
+        let lost = Some(losses.lost).filter(|lost| *lost > 0)?;
+        let headline = match (losses.excused, losses.updates) {
+            (0, _) => format!("{} lost", share(losses, lost)),
+            (more, updates) => format!(
+                "At least {} lost; {} more {} missing, which {} can explain",
+                share(losses, lost),
+                count(more),
+                if more == 1 { "is" } else { "are" },
+                unknown(updates, losses.unknown),
+            ),
+        };
+        Some(Harm {
+            kind: "lost",
+            count: lost,
+            of: losses.acknowledged,
+            headline,
+        })
+    }
+
+    fn surplus(losses: &Losses) -> Option<Self> {
+        (losses.surplus > 0).then(|| Harm {
+            kind: "surplus",
+            count: losses.surplus,
+            of: losses.acknowledged,
+            headline: format!(
+                "The count ended {} higher than all adds can explain, even those of unknown outcome",
+                count(losses.surplus)
+            ),
+        })
+    }
+
+    fn stale(examination: &Examination) -> Option<Self> {
+        let reads = &examination.staleness.reads;
+        let worst = lag(reads.first()?.lag, examination.unit);
+        let (stale, asked) = (reads.len() as u64, examination.answers.asked);
+        let (verb, by) = match stale {
+            1 => ("was", "by"),
+            _ => ("were", "by up to"),
+        };
+        Some(Harm {
+            kind: "stale",
+            count: stale,
+            of: asked,
+            headline: format!(
+                "{} of {} {verb} stale, {by} {worst}",
+                count(stale),
+                counted(asked, "read")
+            ),
+        })
+    }
+}
+
+/// One of the updates, as a noun.
+pub(super) fn noun(updates: Updates) -> &'static str {
+    match updates {
+        Updates::Writes => "write",
+        Updates::Appends => "append",
+        Updates::Enqueues => "enqueue",
+        Updates::Increments => "increment",
+        _ => "add",
+    }
+}
+
+/// Some of the acknowledged updates, with their verb: `21 of 106 acknowledged adds were`.
+pub(super) fn share(losses: &Losses, some: u64) -> String {
+    let (part, all) = (count(some), count(losses.acknowledged));
+    if losses.updates == Updates::Amounts {
+        return format!("{part} of the {all} that acknowledged adds put on the count were");
+    }
+    let updates = plural(losses.acknowledged, noun(losses.updates));
+    let verb = if some == 1 { "was" } else { "were" };
+    format!("{part} of {all} acknowledged {updates} {verb}")
+}
+
+/// The operations that excuse missing updates: `21 dequeues of unknown outcome`.
+pub(super) fn unknown(updates: Updates, number: u64) -> String {
+    let noun = match updates {
+        Updates::Adds => "remove",
+        Updates::Enqueues => "dequeue",
+        Updates::Increments | Updates::Amounts => "decrement",
+        _ => "update",
+    };
+    format!("{} of unknown outcome", counted(number, noun))
+}

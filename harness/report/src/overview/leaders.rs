@@ -1,0 +1,81 @@
+//! Which node led when, by what the nodes said of themselves, and which faults hit it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use testimony_engine::{Action, InjectionRecord, NodeName, Role, StatusSample};
+
+/// A fault may still have its effect so long after its heal, in nanoseconds.
+pub(super) const AFTERMATH: u64 = 1_000_000_000;
+
+/// One node's time as the leader, until another node took over.
+pub(super) struct Reign<'a> {
+    pub(super) node: &'a NodeName,
+    /// When it was first and last seen to lead.
+    pub(super) from: u64,
+    pub(super) to: u64,
+}
+
+/// The reigns in order. Of two nodes that both claim to lead, the one with the higher term does;
+/// without terms, the one whose claim is newer, since a deposed leader may not know it yet.
+pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
+    let mut reigns: Vec<Reign<'_>> = Vec::new();
+    let mut claims: BTreeMap<&NodeName, u64> = BTreeMap::new();
+    let mut highest = None;
+    for sample in samples {
+        let (now, mut leader) = (sample.time.0, None);
+        for (node, status) in sample.nodes.iter().filter(|(_, status)| status.alive) {
+            if status.role == Some(Role::Leader) {
+                let since = *claims.entry(node).or_insert(now);
+                leader = leader.max(Some((status.term, since, node)));
+            } else {
+                claims.remove(node);
+            }
+        }
+        let is_current = |term: Option<u64>| term.is_none() || term >= highest;
+        let Some((term, _, node)) = leader.filter(|it| is_current(it.0)) else {
+            continue;
+        };
+        highest = term;
+        match reigns.last_mut() {
+            Some(reign) if reign.node == node => reign.to = now,
+            _ => reigns.push(Reign {
+                node,
+                from: now,
+                to: now,
+            }),
+        }
+    }
+    reigns
+}
+
+/// The latest reign that had begun by then.
+pub(super) fn reign_at<'a, 'b>(reigns: &'b [Reign<'a>], time: u64) -> Option<&'b Reign<'a>> {
+    reigns[..reigns.partition_point(|reign| reign.from <= time)].last()
+}
+
+/// When a fault may have begun, and when it was over.
+pub(super) fn span(fault: &InjectionRecord) -> (u64, u64) {
+    let healed = fault.ended_at.map_or(u64::MAX, |time| time.0);
+    (fault.requested_at.0, healed)
+}
+
+/// Whether a fault stopped a node or kept it from reaching a majority. What a user's command does
+/// to its node is not known, so it counts.
+pub(super) fn hits(fault: &InjectionRecord, node: &str, nodes: u32) -> bool {
+    match &fault.action {
+        Action::Cut { links } => {
+            let cut = links.iter().filter(|link| link.from.as_str() == node);
+            cut.count() * 2 >= nodes as usize
+        }
+        Action::Command { node: aim, .. } => aim.as_str() == node,
+        action => stopped(action).iter().any(|it| it.as_str() == node),
+    }
+}
+
+/// The nodes that an action surely keeps from working.
+pub(super) fn stopped(action: &Action) -> BTreeSet<&NodeName> {
+    match action {
+        Action::Starve { .. } | Action::Ambush { .. } | Action::FillDisk { .. } => BTreeSet::new(),
+        action => action.lives(),
+    }
+}

@@ -1,0 +1,78 @@
+//! The nodes' output, and the few lines of it that are worth quoting at a moment.
+
+use serde::Serialize;
+
+use crate::words::phrase;
+
+/// Lines quoted at a moment, and the characters of each.
+const LINES_MAX: usize = 3;
+const LINE_MAX: usize = 400;
+/// Where a node writes more than can be quoted, lines with these words come first.
+const TELLING: [&str; 14] = [
+    "leader", "primary", "master", "elect", "vote", "step", "rollback", "truncat", "recover",
+    "quorum", "error", "warn", "fatal", "panic",
+];
+
+/// A file of a node's output.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct LogFile {
+    /// The node.
+    pub node: String,
+    /// Its path within the run's folder.
+    pub path: String,
+}
+
+/// A line that a node wrote.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct LogLine {
+    /// When the line was first seen in its file.
+    pub time_ns: u64,
+    /// The line, without colours and control characters.
+    pub text: String,
+}
+
+impl LogFile {
+    /// The file `stream` of a node.
+    pub fn new(node: &str, stream: &str) -> Self {
+        LogFile {
+            node: node.to_owned(),
+            path: format!("nodes/{node}/{stream}"),
+        }
+    }
+}
+
+impl LogLine {
+    /// A line as the node wrote it.
+    pub fn new(time_ns: u64, raw: &str) -> Self {
+        let mut parts = raw.split("\u{1b}[");
+        let first = parts.next();
+        let is_code = |c: char| c.is_ascii_digit() || c == ';';
+        let rest = parts.map(|it| {
+            it.trim_start_matches(is_code)
+                .strip_prefix('m')
+                .unwrap_or(it)
+        });
+        let text = String::from_iter(first.into_iter().chain(rest));
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
+        LogLine {
+            time_ns,
+            text: phrase::printable(&phrase::shorten(&text, LINE_MAX)),
+        }
+    }
+}
+
+/// The most telling lines nearest to a moment, in the order in which they were written.
+pub(super) fn choose(lines: Vec<LogLine>, moment: u64) -> Vec<LogLine> {
+    let mut lines = Vec::from_iter(lines.into_iter().enumerate());
+    lines.retain(|(_, line)| !line.text.is_empty());
+    lines.sort_by_cached_key(|(_, line)| {
+        let text = line.text.to_lowercase();
+        let is_plain = !TELLING.iter().any(|word| text.contains(word));
+        (is_plain, line.time_ns.abs_diff(moment))
+    });
+    lines.truncate(LINES_MAX);
+    lines.sort_by_key(|(number, line)| (line.time_ns, *number));
+    lines.into_iter().map(|(_, line)| line).collect()
+}

@@ -1,0 +1,217 @@
+//! How a run came to its violation, in about five steps: which node led, the fault, the answers
+//! that contradict each other, and which node took over. It gives times, and claims no cause.
+
+use std::cmp::Reverse;
+
+use serde::Serialize;
+use testimony_checker::promises::losses::Losses;
+use testimony_engine::{Action, InjectionRecord, NodeName};
+use testimony_history::{Function, Outcome};
+
+use crate::findings::run_report::RunReport;
+use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span};
+use crate::overview::logs::{self, LogLine};
+use crate::scene::{self, Shown};
+use crate::words::{links, phrase};
+
+/// Operations told at most, and the characters of a value in them.
+const OPERATIONS_MAX: usize = 3;
+const VALUE_MAX: usize = 24;
+/// Log lines are quoted from so long before and after a step, in nanoseconds.
+const NEAR: u64 = 1_000_000_000;
+
+/// One step of the story.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Step {
+    /// When it happened.
+    pub time_ns: u64,
+    /// The node that it is about, if that is known.
+    pub node: Option<String>,
+    /// What happened.
+    pub text: String,
+    /// What that node wrote then.
+    pub log: Vec<LogLine>,
+}
+
+impl Step {
+    fn new(time_ns: u64, node: Option<&str>, text: &str) -> Self {
+        Step {
+            time_ns,
+            node: node.map(str::to_owned),
+            text: phrase::printable(text),
+            log: Vec::new(),
+        }
+    }
+
+    /// Its time, as reports say it.
+    pub(crate) fn at(&self) -> String {
+        phrase::Instants::telling_apart([]).say(self.time_ns) + " s"
+    }
+}
+
+/// The steps in order; none unless the history is illegal and has times. `read_log` gives the lines
+/// that a node wrote between two times.
+pub fn story(
+    report: &RunReport<'_>,
+    losses: Option<&Losses>,
+    read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>,
+) -> Vec<Step> {
+    let answers = answers(report, losses).unwrap_or_default();
+    let times = || answers.iter().map(|step| step.time_ns);
+    let (Some(first), Some(last)) = (times().min(), times().max()) else {
+        return Vec::new();
+    };
+    let reigns = reigns(report.status);
+    let fault = fault(report, &answers, &reigns, (first, last));
+    let start = fault.map_or(first, |fault| span(fault).0.min(first));
+    let mut steps = leadership(&reigns, start, last);
+    if let Some(fault) = fault {
+        let leader = reign_at(&reigns, span(fault).0).map(|it| it.node.as_str());
+        let asked = answers.iter().filter_map(|step| step.node.as_deref());
+        let nodes = report.plan.node_names();
+        let all = nodes.iter().map(NodeName::as_str);
+        let mut candidates = leader.into_iter().chain(asked).chain(all);
+        let victim = candidates.find(|node| hits(fault, node, report.plan.nodes));
+        steps.extend(fault_steps(report, fault, victim.or(leader), last));
+    }
+    steps.extend(answers);
+    steps.sort_by_key(|step| step.time_ns);
+    quote(&mut steps, read_log);
+    steps
+}
+
+/// The first lost update and the read that lacks it, or else the operations of the contradiction.
+fn answers(report: &RunReport<'_>, losses: Option<&Losses>) -> Option<Vec<Step>> {
+    let scene = report.scene()?;
+    let events = &report.events.events;
+    let event = |index| events.iter().find(|event| event.index == index);
+    let Some((Some([update, read]), lost)) = losses.map(|it| (it.example.as_ref(), it.lost)) else {
+        let any_marked = scene.operations.iter().any(|it| it.marked);
+        let told = scene.operations.iter().filter(|it| it.marked == any_marked);
+        let told = told
+            .clone()
+            .skip(told.count().saturating_sub(OPERATIONS_MAX));
+        return told.map(|it| answer(it, &it.label(VALUE_MAX))).collect();
+    };
+    let [update, read] = [update, read].map(|operation| Shown {
+        node: scene::node(operation, event),
+        ..Shown::of(operation)
+    });
+    let which = match lost {
+        1 => "which was lost".to_owned(),
+        _ => format!("the first of {} that were lost", phrase::count(lost)),
+    };
+    let [made, asked] = [&update, &read].map(|it| phrase::call(&it.call, VALUE_MAX));
+    Some(vec![
+        answer(&update, &format!("{made}, {which}"))?,
+        answer(&read, &format!("{asked} without it"))?,
+    ])
+}
+
+fn answer(operation: &Shown, what: &str) -> Option<Step> {
+    // Of a call that one node passed to another, the second answered.
+    let node = operation.node.as_deref();
+    let node = node.and_then(|it| it.rsplit(" → ").next());
+    let asks = matches!(
+        operation.call.f,
+        Function::Read | Function::Contains | Function::Dequeue
+    );
+    let (verb, time) = match operation.outcome {
+        Outcome::Completed(_) if asks => ("answered", operation.to),
+        Outcome::Completed(_) => ("acknowledged", operation.to),
+        Outcome::Failed => ("refused", operation.to),
+        Outcome::Unknown => ("was sent", operation.from),
+    };
+    let (subject, process) = (node.unwrap_or("the system"), operation.process);
+    let text = format!("{subject} {verb} p{process}'s {what}");
+    Some(Step::new(time?, node, &text))
+}
+
+/// The fault nearest to the matter: one that held a node while it answered, else the first that hit
+/// such a node or the leader, else the latest.
+fn fault<'a>(
+    report: &RunReport<'a>,
+    answers: &[Step],
+    reigns: &[Reign<'_>],
+    (first, last): (u64, u64),
+) -> Option<&'a InjectionRecord> {
+    let near = report.injections.iter().filter(|fault| {
+        let (from, to) = span(fault);
+        fault.verified && from <= last && to.saturating_add(AFTERMATH) >= first
+    });
+    near.max_by_key(|fault| {
+        let (from, to) = span(fault);
+        let is_hit = |node: &str| hits(fault, node, report.plan.nodes);
+        let hit = answers
+            .iter()
+            .filter(|it| it.node.as_deref().is_some_and(is_hit));
+        let held = hit.clone().any(|it| (from..=to).contains(&it.time_ns));
+        let on_leader = reign_at(reigns, from).is_some_and(|it| is_hit(it.node.as_str()));
+        let matters = to >= first && (on_leader || hit.count() > 0);
+        (held, matters, matters.then_some(Reverse(from)), from)
+    })
+}
+
+fn fault_steps(
+    report: &RunReport<'_>,
+    fault: &InjectionRecord,
+    node: Option<&str>,
+    last: u64,
+) -> Vec<Step> {
+    let names = Vec::from_iter(fault.action.lives().into_iter().map(NodeName::as_str)).join(", ");
+    let (what, undone) = match fault.action {
+        Action::Kill { .. } => (format!("{names} killed"), format!("{names} restarted")),
+        Action::PowerLoss { .. } => (format!("{names} lost power"), format!("{names} restarted")),
+        Action::Pause { .. } => (format!("{names} paused"), format!("{names} resumed")),
+        _ => (
+            links::action(&fault.action.to_string(), report.plan.nodes as usize),
+            format!("injection {} healed", fault.injection),
+        ),
+    };
+    let what = format!("{what} ({}, injection {})", fault.name(), fault.injection);
+    let began = fault.started_at.unwrap_or(fault.requested_at).0;
+    let healed = Some(span(fault).1).filter(|to| *to <= last && !fault.action.is_instant());
+    let healed = healed.map(|time| Step::new(time, node, &undone));
+    [Step::new(began, node, &what)]
+        .into_iter()
+        .chain(healed)
+        .collect()
+}
+
+/// The leader at `start`, and the first node that took over before `end`.
+fn leadership(reigns: &[Reign<'_>], start: u64, end: u64) -> Vec<Step> {
+    let step = |reign: &Reign<'_>, what: &str| {
+        let node = reign.node.as_str();
+        Step::new(reign.from, Some(node), &format!("{node} {what}"))
+    };
+    let mut later = reigns.iter().filter(|it| start < it.from && it.from <= end);
+    let next = later.next().map(|reign| match later.count() as u64 {
+        0 => step(reign, "took over"),
+        more => {
+            let more = phrase::counted(more, "more change");
+            step(reign, &format!("took over; {more} of leader followed"))
+        }
+    });
+    let first = reign_at(reigns, start).map(|reign| step(reign, "led"));
+    first.into_iter().chain(next).collect()
+}
+
+/// Gives each line to the step of its node that is nearest to it.
+fn quote(steps: &mut [Step], read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) {
+    for number in 0..steps.len() {
+        let (time, Some(node)) = (steps[number].time_ns, steps[number].node.clone()) else {
+            continue;
+        };
+        let is_its = |step: &&Step| step.node.as_ref() == Some(&node);
+        let halfway = |other: &Step| time.midpoint(other.time_ns);
+        let before = steps[..number]
+            .iter()
+            .rfind(is_its)
+            .map(|it| halfway(it) + 1);
+        let after = steps[number + 1..].iter().find(is_its).map(halfway);
+        let from = before.unwrap_or(0).max(time.saturating_sub(NEAR));
+        let to = after.unwrap_or(u64::MAX).min(time.saturating_add(NEAR));
+        steps[number].log = logs::choose(read_log(&node, from, to), time);
+    }
+}

@@ -1,0 +1,120 @@
+//! Faults on links as a person would say them: by their sides, and not link by link.
+
+use std::collections::BTreeSet;
+
+/// Links that lead from each of some nodes to each of some others.
+struct Sides<'a> {
+    these: BTreeSet<&'a str>,
+    others: BTreeSet<&'a str>,
+    both_ways: bool,
+}
+
+/// An action on a cluster of so many nodes, for tables and pictures: `cut n1>n2 n2>n1 n2>n3 n3>n2`
+/// is `n2 cut off`. Any other text, and links of no simple shape, stay as they are.
+pub(crate) fn action(action: &str, nodes: usize) -> String {
+    let Some((verb, links)) = split(action) else {
+        return action.to_owned();
+    };
+    let Some(mut sides) = Sides::of(&links) else {
+        return pairs(&links).map_or_else(|| action.to_owned(), |it| format!("{verb} {it}"));
+    };
+    if sides.both_ways && sides.these.len() > sides.others.len() {
+        std::mem::swap(&mut sides.these, &mut sides.others);
+    }
+    let is_all = sides.these.len() + sides.others.len() == nodes;
+    let (these, others) = (listed(&sides.these), listed(&sides.others));
+    match (verb, sides.both_ways) {
+        ("cut", true) if is_all && sides.these.len() < sides.others.len() => {
+            format!("{these} cut off")
+        }
+        ("cut", true) => format!("{these} cut off from {others}"),
+        (_, true) => format!("{verb} the links between {these} and {others}"),
+        (_, false) => format!("{verb} the links from {these} to {others}"),
+    }
+}
+
+/// A cut as a step of a simulation's story: `cut n1 from n2, n3`.
+pub(crate) fn command(action: &str) -> String {
+    let cut = split(action).filter(|(verb, _)| *verb == "cut");
+    let Some(sides) = cut.and_then(|(_, links)| Sides::of(&links)) else {
+        return action.to_owned();
+    };
+    let (these, others) = (listed(&sides.these), listed(&sides.others));
+    match sides.both_ways {
+        true => format!("cut {these} from {others}"),
+        false => format!("cut the link from {these} to {others}"),
+    }
+}
+
+type Links<'a> = BTreeSet<(&'a str, &'a str)>;
+
+/// What is done, and the links that end the text.
+fn split(action: &str) -> Option<(&str, Links<'_>)> {
+    let (verb, links) = action.split_at(action[..action.find('>')?].rfind(' ')?);
+    let links = links.split_whitespace().map(|word| word.split_once('>'));
+    Some((verb, links.collect::<Option<_>>()?))
+}
+
+impl<'a> Sides<'a> {
+    fn of(links: &Links<'a>) -> Option<Self> {
+        let (first, second) = *links.first()?;
+        let others = links.iter().filter(|it| it.0 == first).map(|it| it.1);
+        let these = links.iter().filter(|it| it.1 == second).map(|it| it.0);
+        let (these, others) = (BTreeSet::from_iter(these), BTreeSet::from_iter(others));
+        let there = these
+            .iter()
+            .flat_map(|a| others.iter().map(move |b| (*a, *b)));
+        let there = Links::from_iter(there);
+        let back = there.iter().map(|&(from, to)| (to, from)).collect();
+        let both_ways = &there | &back == *links;
+        (both_ways || there == *links).then_some(Sides {
+            these,
+            others,
+            both_ways,
+        })
+    }
+}
+
+/// Links that all go both ways, each pair once.
+fn pairs(links: &Links<'_>) -> Option<String> {
+    let is_mutual = links.iter().all(|&(from, to)| links.contains(&(to, from)));
+    let once = links.iter().filter(|(from, to)| from < to);
+    let pairs = Vec::from_iter(once.map(|(from, to)| format!("{from}–{to}")));
+    is_mutual.then(|| format!("the links {}", pairs.join(", ")))
+}
+
+fn listed(names: &BTreeSet<&str>) -> String {
+    Vec::from_iter(names.iter().copied()).join(", ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{action, command};
+
+    #[test]
+    fn cuts_are_said_by_their_sides() {
+        let cases = [
+            ("cut n1>n2 n1>n3 n2>n1 n3>n1", "cut n1 from n2, n3"),
+            ("cut n1>n3 n2>n3 n3>n1 n3>n2", "cut n1, n2 from n3"),
+            ("cut n1>n2 n1>n3", "cut the link from n1 to n2, n3"),
+            ("cut n1>n2 n2>n3", "cut n1>n2 n2>n3"),
+            ("kill n1", "kill n1"),
+        ];
+        for (action, expected) in cases {
+            assert_eq!(command(action), expected);
+        }
+    }
+
+    #[test]
+    fn only_a_minority_that_reaches_no_other_node_is_cut_off() {
+        let third = "cut n1>n3 n2>n3 n3>n1 n3>n2";
+        assert_eq!(action(third, 3), "n3 cut off");
+        assert_eq!(action(third, 4), "n3 cut off from n1, n2");
+        assert_eq!(action("cut n3>n1", 3), "cut the links from n3 to n1");
+        assert_eq!(
+            action("reset a>b b>a", 3),
+            "reset the links between a and b"
+        );
+        assert_eq!(action("cut a>b b>a c>d d>c", 4), "cut the links a–b, c–d");
+    }
+}

@@ -1,0 +1,164 @@
+//! What a report says first: the harm and its story, or what a pass exercised and excused.
+
+use serde_json::{Value as Json, json};
+use testimony_checker::promises::losses::{Setting, losses};
+use testimony_checker::{Budget, Verdict, check_recorded};
+use testimony_engine::{InjectionRecord, StatusSample};
+use testimony_history::{CompactHistory, ReadOptions, read};
+use testimony_report::text::Layout;
+use testimony_report::{Details, LogFile, LogLine, RunOutcome, github, html, json, recap};
+
+use crate::sample::run::{plan, report, summary};
+use crate::sample::{Sample, Shape};
+
+const MILLI: u64 = 1_000_000;
+const SHAPE: Shape = Shape {
+    seed: 3,
+    seconds: 9,
+    clients: 2,
+    rate: 1,
+    stale_read: false,
+};
+
+/// A call at a millisecond, the node, the function, its value, and how it ended 5 ms later.
+type Operation = (u64, &'static str, &'static str, Json, &'static str);
+
+fn fault(action: &Json, healed: bool) -> InjectionRecord {
+    let record = json!({
+        "injection": 1, "kind": "isolate-leader", "action": action, "verified": true,
+        "requested_at": 2_000 * MILLI, "started_at": 2_010 * MILLI,
+        "ended_at": healed.then_some(5_000 * MILLI), "healed": healed,
+    });
+    serde_json::from_value(record).expect("it is a record")
+}
+
+fn n3_cut_off() -> InjectionRecord {
+    let links = ["n3>n1", "n3>n2", "n1>n3", "n2>n3"];
+    fault(&json!({"do": "cut", "links": links}), true)
+}
+
+/// n3 claims to lead until the heal at least; n1 does from `failover` on. No node tells a term.
+fn status(failover: Option<u64>) -> Vec<StatusSample> {
+    let node = |leads| json!({"alive": true, "role": if leads { "leader" } else { "follower" }});
+    let sample = |at: u64| {
+        let is_deposed = failover.is_some_and(|failover| at >= failover);
+        let nodes = json!({"n1": node(is_deposed), "n3": node(!is_deposed || at <= 5_000)});
+        serde_json::from_value(json!({"time": at * MILLI, "nodes": nodes})).expect("a sample")
+    };
+    (1..90).map(|tick| sample(tick * 100)).collect()
+}
+
+/// The terminal's text, the page, the step summary and the JSON.
+fn reports(
+    model: &str,
+    operations: &[Operation],
+    fault: InjectionRecord,
+    failover: Option<u64>,
+) -> ([String; 3], Json) {
+    let mut file = format!("{}\n", json!({"testimony": 1, "model": model}));
+    for (process, (at, node, f, value, end)) in operations.iter().enumerate() {
+        let argument = Some(value).filter(|_| !["read", "dequeue"].contains(f));
+        for (kind, time, value) in [("invoke", *at, argument), (*end, at + 5, Some(value))] {
+            let mut event = json!({"process": process, "type": kind, "f": f, "node": node});
+            event["time"] = json!(time * MILLI);
+            if let Some(value) = value {
+                event["value"] = value.clone();
+            }
+            file += &format!("{event}\n");
+        }
+    }
+    let sample = Sample {
+        recording: read(file.as_bytes(), &ReadOptions::default()).expect("it is well-formed"),
+        injections: vec![fault],
+        status: status(failover),
+    };
+    let model = sample.recording.header.model.expect("the header names it");
+    let (history, _) = sample.recording.history(model).expect("it pairs");
+    let judgement = check_recorded(model, None, &history, &Budget::for_tests());
+    let outcome = match judgement.verdict {
+        Verdict::Illegal(_) => RunOutcome::Violation,
+        _ => RunOutcome::Pass,
+    };
+    let (mut plan, summary) = (plan(&SHAPE, &sample), summary(&SHAPE, &sample));
+    plan.nodes = 3;
+    let report = report(&sample, &plan, &summary, Some(&judgement), outcome);
+    let losses = losses(&CompactHistory::of(model, &history), Setting::default());
+    let story = recap::story(&report, losses.as_ref(), &|node, from, to| {
+        let is_then = node == "n1" && (from..=to).contains(&(3_450 * MILLI));
+        Vec::from_iter(is_then.then(|| LogLine::new(3_450 * MILLI, "won the <b>election</b>")))
+    });
+    let logs = [LogFile::new("n1", "stderr")];
+    let mut details = Details::default();
+    (details.losses, details.story, details.logs) = (losses.as_ref(), &story, &logs);
+    let texts = [
+        Layout::new(false).run_with(&report, &details),
+        html::run_with(&report, &details),
+        github::summary_with(&report, &details),
+    ];
+    let object = serde_json::from_str(&json::run_with(&report, &details));
+    (texts, object.expect("it is JSON"))
+}
+
+#[test]
+fn a_violation_starts_with_the_harm_and_tells_its_story() {
+    let operations = [
+        (1_000, "n3", "add", json!(1), "ok"),
+        (2_500, "n3", "add", json!(2), "ok"),
+        (2_600, "n3", "add", json!(3), "ok"),
+        (8_000, "n2", "read", json!([1]), "ok"),
+    ];
+    let (texts, object) = reports("set", &operations, n3_cut_off(), Some(3_500));
+    let first: Vec<&str> = texts[0].lines().skip(2).take(9).collect();
+    let expected = [
+        "  2 of 3 acknowledged adds were lost.",
+        "",
+        "  0.100 s    n3 led",
+        "  2.010 s    n3 cut off (isolate-leader, injection 1)",
+        "  2.505 s    n3 acknowledged p1's add 2, the first of 2 that were lost",
+        "  3.500 s    n1 took over",
+        "               n1| won the <b>election</b>",
+        "  5.000 s    injection 1 healed",
+        "  8.005 s    n2 answered p3's read without it",
+    ];
+    assert_eq!(first, expected);
+    let [_, page, step] = &texts;
+    assert!(page.contains("<h1>2 of 3 acknowledged adds were lost</h1>"));
+    assert!(page.contains("&lt;b&gt;election") && page.contains("href=\"nodes/n1/stderr\""));
+    assert!(step.contains("adds were lost") && step.contains("n1 took over"));
+    assert!(texts.iter().all(|text| !text.contains("n3>n1")));
+    assert_eq!(object["harm"]["count"], 2);
+    assert_eq!(object["story"][3]["node"], "n1");
+}
+
+#[test]
+fn a_pass_says_what_it_excused_and_warns_if_no_other_node_led() {
+    let operations = [
+        (1_000, "n3", "enqueue", json!(1), "ok"),
+        (2_100, "n3", "dequeue", Json::Null, "info"),
+        (5_195, "n3", "dequeue", Json::Null, "ok"),
+    ];
+    let (texts, object) = reports("queue", &operations, n3_cut_off(), None);
+    for text in &texts {
+        for words in [
+            "0 changes of leader caused by faults; 1 fault hit the leader; 0 restarts",
+            "without service was 3.1 s, from 2.100 s",
+            "never delivered; 1 dequeue of unknown outcome may have taken it",
+            "nemesis.duration",
+        ] {
+            assert!(text.contains(words), "{words} is not in {text}");
+        }
+    }
+    assert_eq!(object["coverage"]["updates"]["excused"], 1);
+    let (texts, object) = reports("queue", &operations[..1], n3_cut_off(), Some(3_500));
+    assert!(texts[0].contains("1 change of leader caused by faults"));
+    assert_eq!(object["coverage"]["warnings"], json!([]));
+}
+
+#[test]
+fn a_node_that_stayed_down_is_not_said_to_have_served() {
+    let kill = |healed| fault(&json!({"do": "kill", "nodes": ["n2"]}), healed);
+    let operations = [(1_000, "n3", "add", json!(1), "ok")];
+    let text = |healed| reports("set", &operations, kill(healed), None).0[0].clone();
+    assert!(text(true).contains("every node served") && text(true).contains("1 restart"));
+    assert!(!text(false).contains("every node") && text(false).contains("n2 did not come back"));
+}
