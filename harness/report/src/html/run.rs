@@ -295,11 +295,12 @@ fn injections(report: &RunReport<'_>) -> Markup {
     };
     let nodes = report.plan.nodes as usize;
     let row = |injection: &InjectionRecord| {
+        let action = links::action(&injection.action.to_string(), nodes);
         html! {
             tr {
                 td.number { (injection.injection) }
                 th scope="row" { (phrase::printable(injection.name())) }
-                td.words { (phrase::printable(&links::action(&injection.action.to_string(), nodes))) }
+                td.words { (phrase::printable(&action)) }
                 td.number { (instants.say(injection.requested_at.0)) }
                 td.number { (at(injection.started_at).unwrap_or_else(|| "–".to_owned())) }
                 td.number { (at(injection.ended_at).unwrap_or_else(|| "–".to_owned())) }

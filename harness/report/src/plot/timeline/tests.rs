@@ -1,3 +1,5 @@
+//! The drawing keeps the order that its caption claims.
+
 use proptest::collection::vec;
 use testimony_history::{Answer, Call, Function, Operation, Origin, Outcome};
 

@@ -1,7 +1,7 @@
 //! Counts the acknowledged updates that are gone at the end of a history.
 //!
-//! A verdict names one contradiction. These counts tell a person how much data it cost, and how much
-//! of a pass rests on operations of unknown outcome. They never change a verdict.
+//! A verdict names one contradiction. These counts tell a person how much data it cost, and how
+//! much of a pass rests on operations of unknown outcome. They never change a verdict.
 //!
 //! An update is *lost* if the final reads of its key were called after it returned, none of them
 //! shows it, and no other operation explains that. It is *excused* if only an operation of unknown
