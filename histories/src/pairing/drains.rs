@@ -107,38 +107,51 @@ impl Drains {
     /// How many elements of each queue no dequeue certainly took. An element that was delivered
     /// twice does not make up for another one.
     fn left(&self, operations: &[Op], initial: Option<&Value>) -> FxHashMap<Option<Value>, usize> {
-        let mut queues: FxHashMap<&Option<Value>, FxHashMap<Value, isize>> = FxHashMap::default();
+        let mut queues: FxHashMap<&Option<Value>, Copies> = FxHashMap::default();
         let mut drains = self.0.iter().peekable();
         for (operation, number) in operations.iter().zip(0..) {
             let drains = drains.next_if(|&&drain| drain == number).is_some();
-            let (values, change) = match &operation.outcome {
+            let (values, side) = match &operation.outcome {
                 Outcome::Failed => continue,
                 _ if operation.input.f == Function::Enqueue => {
-                    (operation.input.value.iter().collect(), 1)
+                    (operation.input.value.iter().collect(), CAME)
                 }
-                Outcome::Completed(answer) if drains => (elements(answer.value.as_ref()), -1),
-                Outcome::Completed(answer) => (answer.value.iter().collect(), -1),
-                Outcome::Unknown => (Vec::new(), 0),
+                Outcome::Completed(answer) if drains => (elements(answer.value.as_ref()), WENT),
+                Outcome::Completed(answer) => (
+                    answer
+                        .value
+                        .iter()
+                        .filter(|it| **it != Value::Null)
+                        .collect(),
+                    WENT,
+                ),
+                Outcome::Unknown => (Vec::new(), WENT),
             };
             let copies = queues.entry(&operation.input.key).or_insert_with(|| {
                 let mut copies = FxHashMap::default();
-                count(&mut copies, elements(initial), 1);
+                count(&mut copies, elements(initial), CAME);
                 copies
             });
-            count(copies, values, change);
+            count(copies, values, side);
         }
-        let left = |copies: FxHashMap<Value, isize>| {
-            let copies = copies.into_values();
-            copies.filter_map(|it| usize::try_from(it).ok()).sum()
+        let left = |copies: Copies| {
+            let taken = |&[came, went]: &[usize; 2]| if came == 0 { went } else { went.min(came) };
+            let came: usize = copies.values().map(|it| it[CAME]).sum();
+            came.saturating_sub(copies.values().map(taken).sum())
         };
         let queues = queues.into_iter();
         queues.map(|(key, it)| (key.clone(), left(it))).collect()
     }
 }
 
-fn count(copies: &mut FxHashMap<Value, isize>, values: Vec<&Value>, change: isize) {
+/// How often each value came into a queue, and how often it went.
+type Copies = FxHashMap<Value, [usize; 2]>;
+const CAME: usize = 0;
+const WENT: usize = 1;
+
+fn count(copies: &mut Copies, values: Vec<&Value>, side: usize) {
     for value in values {
-        *copies.entry(value.canonical()).or_default() += change;
+        copies.entry(value.canonical()).or_default()[side] += 1;
     }
 }
 

@@ -66,6 +66,11 @@ fn a_drain_that_never_returned_took_at_most_what_may_have_been_there() {
         unknown_dequeues(&[enqueue, enqueued, drain, dequeue, dequeued]),
         0
     );
+    let own = r#"{"process":1,"type":"ok","f":"dequeue","value":"a"}"#;
+    let twice = [
+        enqueue, enqueued, another, drain, dequeue, own, dequeue, own,
+    ];
+    assert_eq!(unknown_dequeues(&twice), 1);
     assert_eq!(
         unknown_dequeues(&[enqueue, enqueued, drain, lost, again, another]),
         2
