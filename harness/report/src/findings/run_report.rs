@@ -349,13 +349,21 @@ impl RunReport<'_> {
         )
     }
 
-    /// The nodes that a fault took for good, or whose heal failed. The summary of an older run may
-    /// say that they served, because its clients went on to another node.
+    /// The nodes that died, that a fault took for good, or whose heal failed. A summary may say
+    /// that they served, because their clients went on to another node.
     fn left_down(&self) -> Vec<&str> {
         let faults = self.injections.iter();
         let lasting = faults.filter(|it| it.verified && (!it.healed || it.kind.is_for_good()));
         let nodes = lasting.flat_map(|it| it.action.lives());
-        Vec::from_iter(BTreeSet::from_iter(nodes.map(|node| node.as_str())))
+        // A run keeps its deaths as sentences: `n1, n2 and n3 ended by themselves`.
+        let dead = self
+            .deaths
+            .iter()
+            .filter_map(|it| it.split_once(" ended by "));
+        let dead = dead.flat_map(|(names, _)| names.split([' ', ',']));
+        let is_node = |word: &&str| self.plan.node_names().contains(&(*word).into());
+        let down = nodes.map(|node| node.as_str()).chain(dead.filter(is_node));
+        Vec::from_iter(BTreeSet::from_iter(down))
     }
 
     /// Whether any node ever said whether it leads.

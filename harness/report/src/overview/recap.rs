@@ -117,8 +117,10 @@ fn answer(operation: &Shown, what: &str) -> Option<Step> {
         operation.call.f,
         Function::Read | Function::Contains | Function::Dequeue
     );
-    let (verb, time) = match operation.outcome {
-        Outcome::Completed(_) if asks => ("answered", operation.to),
+    let (verb, time) = match &operation.outcome {
+        Outcome::Completed(told) if asks || told.swapped == Some(false) => {
+            ("answered", operation.to)
+        }
         Outcome::Completed(_) => ("acknowledged", operation.to),
         Outcome::Failed => ("refused", operation.to),
         Outcome::Unknown => ("was sent", operation.from),

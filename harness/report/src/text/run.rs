@@ -89,12 +89,12 @@ impl Layout {
         if let Some(search) = details.search {
             page.verbatim("pin down", search);
         }
+        if report.outcome != RunOutcome::Pass && !details.logs.is_empty() {
+            page.verbatim("logs", &format!("{}/nodes", report.folder));
+        }
         page.verbatim("folder", &report.folder);
         if let Some(html) = details.page {
             page.verbatim("report", html);
-        }
-        if report.outcome != RunOutcome::Pass && !details.logs.is_empty() {
-            page.verbatim("logs", &format!("{}/nodes", report.folder));
         }
         if report.outcome == RunOutcome::Undecided {
             page.verbatim(
@@ -109,6 +109,13 @@ impl Layout {
 
 /// What was found, and what the run exercised.
 fn findings(page: &mut Page, report: &RunReport<'_>, details: &Details<'_>) {
+    let mut shortcomings = report.shortcomings();
+    // A failed restart takes the place of the deaths.
+    let deaths = report.deaths.len().min(shortcomings.len());
+    for death in shortcomings.drain(..deaths) {
+        page.sentences(&death);
+        page.gap();
+    }
     let harm = Harm::of(report.judgement, details.losses, report.examination);
     overview::harm(page, harm);
     let variant = report.variant();
@@ -119,7 +126,7 @@ fn findings(page: &mut Page, report: &RunReport<'_>, details: &Details<'_>) {
         page.gap();
     }
     overview::story(page, details.story);
-    why(page, report);
+    why(page, report, &shortcomings);
     overview::coverage(page, &Coverage::of(report, details));
     // Nothing can be concluded from a broken run, so nothing is said to hold.
     if report.outcome != RunOutcome::Broken {
@@ -130,14 +137,7 @@ fn findings(page: &mut Page, report: &RunReport<'_>, details: &Details<'_>) {
     }
 }
 
-fn why(page: &mut Page, report: &RunReport<'_>) {
-    let mut shortcomings = report.shortcomings();
-    // A failed restart takes the place of the deaths.
-    let deaths = report.deaths.len().min(shortcomings.len());
-    for death in shortcomings.drain(..deaths) {
-        page.sentences(&death);
-        page.gap();
-    }
+fn why(page: &mut Page, report: &RunReport<'_>, shortcomings: &[String]) {
     let verdict = report.judgement.map(|judgement| &judgement.verdict);
     match (verdict, report.scene()) {
         (Some(Verdict::Illegal(found)), Some(scene)) => {
@@ -155,7 +155,7 @@ fn why(page: &mut Page, report: &RunReport<'_>) {
         }
         _ => {}
     }
-    for shortcoming in &shortcomings {
+    for shortcoming in shortcomings {
         page.sentences(shortcoming);
     }
     if let Some(advice) = report.after_broken() {

@@ -104,7 +104,8 @@ fn a_dead_node_is_shown_before_the_contradiction() {
         |folder, role, words| {
             change(folder, SCENARIO, "leader = true\n", role);
             let run = "run --time 2s --nemesis none --seed 1 --to-the-end";
-            typed(folder, run).exits_with(1).says(&[words]);
+            let answer = typed(folder, run).exits_with(1).says(&[words]);
+            assert!(!answer.stdout.contains("every node served"));
         },
     );
 }
