@@ -17,7 +17,7 @@ mod tests;
 
 use rustc_hash::FxHashMap;
 use testimony_history::compact::{Action, Fate, Row, ValueId};
-use testimony_history::{Answer, Call, CompactHistory, Model, Operation};
+use testimony_history::{Answer, Call, CompactHistory, Contents, Operation, Promise};
 
 use crate::spec::partition::narrow;
 pub use key::Setting;
@@ -67,12 +67,14 @@ pub struct Losses {
 /// operations and the length of the final reads.
 pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> {
     let rows = history.rows();
-    let (updates, count): (_, fn(&Key<'_>) -> Tally) = match history.model() {
-        Model::Register | Model::CasRegister | Model::Kv => (Updates::Writes, registers::count),
-        Model::Set => (Updates::Adds, elements::count_set),
-        Model::Log => (Updates::Appends, elements::count_log),
-        Model::Queue | Model::PriorityQueue => (Updates::Enqueues, queues::count),
-        Model::Counter => match counters::only_increments(history) {
+    let model = history.model();
+    let (updates, count): (_, fn(&Key<'_>) -> Tally) = match model.contents() {
+        _ if model.spans_keys() || model.needs_program() => return None,
+        _ if Promise::AtLeastOnce.fitting(model).is_ok() => (Updates::Enqueues, queues::count),
+        Contents::Value => (Updates::Writes, registers::count),
+        Contents::Set => (Updates::Adds, elements::count_set),
+        Contents::Sequence => (Updates::Appends, elements::count_log),
+        Contents::Number => match counters::only_increments(history) {
             true => (Updates::Increments, counters::count),
             false => (Updates::Amounts, counters::count),
         },

@@ -1,7 +1,7 @@
 //! The lost elements of queues.
 
+use testimony_history::Promise;
 use testimony_history::compact::{Action, ValueId};
-use testimony_history::{Model, Promise};
 
 use super::key::{Key, Tally, returned};
 use crate::promises::delivery::undelivered;
@@ -20,7 +20,8 @@ pub(super) fn count(key: &Key<'_>) -> Tally {
     tally.checked = tally.acknowledged;
     let promise = key.setting.promise.unwrap_or(Promise::AtLeastOnce);
     let operations = key.history.select(&key.numbers);
-    if let Some(counts) = undelivered(Model::Queue, key.setting.initial, &operations, promise) {
+    let (model, initial) = (key.history.model(), key.setting.initial);
+    if let Some(counts) = undelivered(model, initial, &operations, promise) {
         // The elements that the queue started with are owed too.
         (tally.acknowledged, tally.checked) = (counts.acknowledged, counts.acknowledged);
         tally.lost = counts.missing - counts.excused;

@@ -1,3 +1,5 @@
+//! The counts of examples, and of random histories against the checker.
+
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{CompactHistory, Model, ReadOptions, RecordedHistory, read};
@@ -87,6 +89,14 @@ fn one_old_value_of_a_register_is_stale_and_two_are_a_loss() {
 fn a_text_has_lost_the_pieces_that_it_does_not_contain() {
     let script = r#"0 append "a"; 0 append "b"; 1 read -> "b"; 2 read -> "b""#;
     assert_eq!(counts(Model::Kv, script), [2, 0, 1, 0]);
+}
+
+#[test]
+fn locks_and_transactions_have_no_count() {
+    for model in [Model::Mutex, Model::Txn, Model::Own] {
+        let history = CompactHistory::of(model, &RecordedHistory::from_operations(Vec::new()));
+        assert_eq!(losses(&history, Setting::default()), None);
+    }
 }
 
 #[test]
