@@ -51,7 +51,8 @@ impl Probe {
                         _carrier: carrier,
                     }));
                 }
-                Err(_) if proxy.is_cut() => break,
+                // A connection that met a cut is dropped at the heal, and will never arrive.
+                Err(_) if proxy.is_cut() || carrier.try_join_next().is_some() => break,
                 Err(_) => {}
             }
         }
@@ -71,5 +72,31 @@ impl Probe {
         let reading = self.ear.read_exact(&mut heard);
         timeout(deadline, reading).await.ok()?.ok()?;
         Some(since.elapsed())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::link::gate::Shape;
+    use crate::link::proxy::Way;
+
+    #[tokio::test]
+    async fn a_probe_that_met_a_cut_is_not_waited_for_after_the_heal() {
+        let way = Way::new();
+        let proxy = Proxy::new(Arc::clone(&way), Way::new(), 1);
+        let cut = Shape {
+            cut: true,
+            ..Shape::default()
+        };
+        way.gate.set(cut);
+        let since = Instant::now();
+        let heal = async {
+            tokio::time::sleep(OPEN_DEADLINE / 2).await;
+            way.gate.set(Shape::default());
+        };
+        let (probe, ()) = tokio::join!(Probe::open(proxy), heal);
+        probe.unwrap();
+        assert!(since.elapsed() < OPEN_DEADLINE * OPEN_ROUNDS);
     }
 }
