@@ -1,5 +1,7 @@
 """Checks that what processes share and learn about each other behaves as on Linux."""
 
+from __future__ import annotations
+
 import ctypes
 import errno
 import fcntl
@@ -70,7 +72,8 @@ def copies_of_a_timerfd_are_one_timer() -> None:
         copy = duplicate(timer)
         assert arm(copy) == 0
         os.close(timer)
-        assert os.read(timer := copy, 8) == struct.pack("q", 1)
+        timer = copy
+        assert os.read(timer, 8) == struct.pack("q", 1)
     assert code_of(forked(lambda: arm(timer))) == 0
     assert os.read(timer, 8) == struct.pack("q", 1)
     program = (

@@ -1,5 +1,7 @@
 """Checks that TCP behaves as on Linux where the Unix sockets that carry it in the box would not."""
 
+from __future__ import annotations
+
 import errno
 import os
 import select
