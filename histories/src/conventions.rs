@@ -3,35 +3,32 @@
 //! Our format says of each part of an event what it is. Others leave it open: what an operation
 //! answered stands in the `value` of its completion, a key stands before its value in a pair,
 //! clients have names. These conventions have their one home here. A reader of somebody else's
-//! format hands over its events as they stand in the file, as a [`Raw`] recording, and
-//! [`settle`] tells which part is what, so that afterwards they are as our format has them.
+//! format hands over its events as they stand in the file, to a [`Raw`] recording. When the file
+//! has ended, [`rules`] are inferred from it, and then applied to one operation at a time, so that
+//! afterwards the events are as our format has them.
 //!
 //! **The shape of a file decides how it is read, never the verdict**: each rule looks at all events
 //! alike, and none asks whether the history would be linearizable if it were read otherwise.
 
-mod answers;
-mod arguments;
-mod calls;
-mod clients;
-mod comparisons;
+mod extras;
 mod glance;
-mod keys;
-mod synonyms;
-mod threads;
+mod outcomes;
+mod raw;
+mod rules;
+mod settled;
 mod transactions;
-mod versions;
 
 use std::sync::Arc;
 
-use crate::events::recording::Recording;
-use crate::events::words::Words;
-use crate::models::row::Contents;
 use crate::models::table::Model;
-use crate::reading::errors::ReadError;
-use crate::reading::options::{Keyed, ReadOptions};
-use calls::Calls;
-use glance::Glance;
-pub(crate) use synonyms::known;
+use crate::reading::definition::{Entry, Reading};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::Named;
+pub(crate) use outcomes::Said;
+pub(crate) use raw::{Raw, Shape};
+pub(crate) use rules::keys::Pairs;
+pub(crate) use rules::synonyms::{finds, is_read, known};
+pub(crate) use settled::Settled;
 pub(crate) use transactions::{is_transaction, unnamed_process};
 
 /// What a person says about a recording of somebody else's format, beyond [`ReadOptions`].
@@ -52,6 +49,11 @@ pub struct Conventions {
     pub(crate) columns: Vec<(Arc<str>, Arc<str>)>,
     /// How far clocks may be wrong, in nanoseconds.
     pub(crate) clock_error: u64,
+    reading: Reading,
+    /// How many bytes reading may take.
+    pub(crate) memory_limit: Option<u64>,
+    /// Whether the fields that nothing reads are dropped from the events of clients.
+    pub(crate) drops_extras: bool,
 }
 
 impl Conventions {
@@ -85,7 +87,7 @@ impl Conventions {
     }
 
     /// The clocks of different processes may be apart by so many nanoseconds: each operation is
-    /// taken to last that much longer at both ends.
+    /// taken to last that much longer at both ends. It becomes the header's `clock-error`.
     #[must_use]
     pub fn clock_error(self, nanoseconds: u64) -> Self {
         Conventions {
@@ -93,110 +95,46 @@ impl Conventions {
             ..self
         }
     }
-}
 
-/// A recording as it stands in a file, before it is told which part of a value is what.
-pub(crate) struct Raw {
-    pub(crate) recording: Recording,
-    /// Whether the format says itself what each part is, so that nothing is left open.
-    pub(crate) is_settled: bool,
-    /// Whether its values may be pairs of a key and a value.
-    pub(crate) pairs: Pairs,
-}
+    /// Adds the entries of a reading, in place of earlier ones about the same things.
+    #[must_use]
+    pub fn reading(mut self, reading: &Reading) -> Self {
+        for entry in reading.entries() {
+            self.reading.set(entry.clone());
+        }
+        self
+    }
 
-/// What a file says of its values that is lost in them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Pairs {
-    /// Nothing.
-    #[default]
-    Possible,
-    /// One is tagged as a pair of a key and a value.
-    Tagged,
-    /// A call has a set, which nobody takes for a pair.
-    None,
-}
-
-impl Raw {
-    /// A recording of a format that says what each part is.
-    pub(crate) fn settled(recording: Recording) -> Self {
-        Raw {
-            recording,
-            is_settled: true,
-            pairs: Pairs::Possible,
+    /// Reading gives up with [`ReadProblem::OutOfMemory`] before it takes more bytes than these.
+    #[must_use]
+    pub fn memory_limit(self, bytes: u64) -> Self {
+        Conventions {
+            memory_limit: Some(bytes),
+            ..self
         }
     }
 
-    /// A recording in which an argument stands in the `value` of a call, and an answer in that of
-    /// its completion.
-    pub(crate) fn open(recording: Recording) -> Self {
-        Raw {
-            recording,
-            is_settled: false,
-            pairs: Pairs::Possible,
+    /// All that a person said as one reading. Columns are short forms of its entries.
+    pub(crate) fn told(&self) -> Result<Reading, ReadError> {
+        let mut columns = Reading::default();
+        for (part, name) in &self.columns {
+            let unknown = || ReadError::of_file(ReadProblem::UnknownPart(part.as_ref().into()));
+            let Named { part, unit, .. } = Named::of(part).ok_or_else(unknown)?;
+            let mut names = columns.fields(part).unwrap_or_default().to_vec();
+            names.push(Arc::clone(name));
+            columns.set(Entry::Fields(part, names, unit));
         }
+        let entries = columns.entries().iter().chain(self.reading.entries());
+        Ok(entries.cloned().collect())
     }
-}
 
-/// Tells which part of each event is what. O(n).
-pub(crate) fn settle(
-    raw: Raw,
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Result<Recording, ReadError> {
-    let Raw {
-        mut recording,
-        pairs,
-        ..
-    } = raw;
-    let told = conventions.model.or(recording.header.model);
-    let glance = Glance::of(&recording);
-    let has_transactions = || glance.transaction.is_some() || transactions::are_audits(&recording);
-    if told.map_or_else(has_transactions, |model| model == Model::Txn) {
-        transactions::settle(&mut recording, &conventions.not_clients);
-        return Ok(recording);
+    /// Whether anything is said that only a reader of foreign formats applies.
+    pub(crate) fn rereads(&self) -> bool {
+        let is_number = |name: &Arc<str>| name.parse::<u64>().is_ok();
+        // Such a format states every outcome.
+        let is_of_silence = |it: &Entry| matches!(it, Entry::Outcome(word, _) if word.is_empty());
+        !self.columns.is_empty()
+            || !self.reading.entries().iter().all(is_of_silence)
+            || self.not_clients.iter().any(is_number)
     }
-    if told == Some(Model::Own) {
-        // Only the user's model knows what the words mean, so nothing is guessed from them.
-        clients::number(&mut recording, told, &conventions.not_clients);
-        if options.keyed == Keyed::Yes {
-            let calls = Calls::of(&recording);
-            keys::split(&mut recording, &calls, Keyed::Yes, (pairs, glance.has_keys))?;
-        }
-        return Ok(recording);
-    }
-    transactions::refuse(&recording, glance.transaction)?;
-    if glance.has_others {
-        synonyms::resolve(&mut recording);
-    }
-    if glance.has_named {
-        clients::number(&mut recording, told, &conventions.not_clients);
-    }
-    let calls = Calls::of(&recording);
-    keys::split(
-        &mut recording,
-        &calls,
-        options.keyed,
-        (pairs, glance.has_keys),
-    )?;
-    if glance.has_pairs {
-        versions::drop(&mut recording, &calls);
-    }
-    let model = told.or_else(|| Words::of(&recording.events).suggested_model());
-    let contents = model.map(Model::contents);
-    if contents == Some(Contents::Holder) {
-        threads::join(&mut recording);
-    }
-    if glance.has_steps && contents == Some(Contents::Number) {
-        synonyms::add_steps(&mut recording, &calls);
-    }
-    if glance.lacks_arguments {
-        arguments::complete(&mut recording, &calls, model);
-    }
-    if glance.answers(model) {
-        answers::tell(&mut recording, &calls, model)?;
-    }
-    if glance.compares {
-        comparisons::read(&mut recording, &calls, options.failed_cas);
-    }
-    Ok(recording)
 }

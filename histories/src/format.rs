@@ -11,9 +11,12 @@ mod sessions;
 use std::borrow::Cow;
 use std::io;
 
-use crate::conventions::{self, Conventions, Raw};
+use crate::conventions::{Conventions, Raw, Settled};
 use crate::events::recording::{Recording, Warning};
+use crate::reading::definition::Entry;
 use crate::reading::encoding::{self, LOOKED_AT, Saved, Zeros};
+use crate::reading::fields::Part;
+use crate::reading::window::Window;
 
 pub use crate::reading::errors::{ReadError, ReadProblem};
 pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};
@@ -51,16 +54,34 @@ pub fn read_by(
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<Recording, ReadError> {
-    read_told(bytes, options, conventions).map(|told| told.recording)
+    match read_told(bytes, options, conventions)? {
+        Told::Stated(recording) => Ok(recording),
+        Told::Settled(mut settled) => {
+            settled.unpack(&|_| true)?;
+            Ok(settled.recording)
+        }
+    }
 }
 
-/// A recording, and what its format says.
-pub(crate) struct Told {
-    pub(crate) recording: Recording,
-    /// Whether the format has a place for what objects start as, so that none means nothing.
-    pub(crate) initial: bool,
-    /// Whether events are in the order of clocks.
-    pub(crate) is_by_clocks: bool,
+/// A file that has been read.
+pub(crate) enum Told {
+    /// Its format states what each part is, and a person has added nothing.
+    Stated(Recording),
+    Settled(Box<Settled>),
+}
+
+impl Told {
+    fn warn(&mut self, warning: Warning) {
+        match self {
+            Told::Stated(recording) => recording.warnings.push(warning),
+            Told::Settled(settled) => settled.recording.warnings.push(warning),
+        }
+    }
+}
+
+/// Whether a person said something that a format which states each part has to obey too.
+pub(crate) fn rereads(options: &ReadOptions, conventions: &Conventions) -> bool {
+    conventions.rereads() || options.failed_cas != FailedCas::Detect || options.keyed == Keyed::Yes
 }
 
 /// Reads a history file, and tells what its format leaves open.
@@ -81,12 +102,7 @@ pub(crate) fn read_told(
         }
     };
     if format == Format::JsonLines {
-        let recording = jsonl::read(&bytes, options)?;
-        return Ok(Told {
-            recording,
-            initial: true,
-            is_by_clocks: false,
-        });
+        return read_foreign(format, &bytes, options, conventions);
     }
     let zeros = Zeros::at_the_end(&bytes);
     let saved = zeros.as_ref().map_or(&*bytes, |zeros| zeros.before);
@@ -96,13 +112,14 @@ pub(crate) fn read_told(
             let read = read_foreign(format, &decoded, options, conventions);
             let mut told = read.map_err(|_| error.clone())?;
             let line = error.place.line;
-            told.recording.warnings.push(Warning::CodePage { line });
+            told.warn(Warning::CodePage { line });
             told
         }
         read => read?,
     };
-    let torn = zeros.map(|zeros| Warning::TornLastLine { line: zeros.line });
-    told.recording.warnings.extend(torn);
+    if let Some(zeros) = zeros {
+        told.warn(Warning::TornLastLine { line: zeros.line });
+    }
     Ok(told)
 }
 
@@ -112,31 +129,56 @@ fn read_foreign(
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<Told, ReadError> {
-    let text = || encoding::utf8(bytes);
-    let raw = match format {
-        Format::JsonLines => Raw::settled(jsonl::read(bytes, options)?),
-        Format::Edn => edn::read(bytes, options)?,
-        Format::PorcupineLog => Raw::settled(porcupine::read_log(bytes, options)?),
-        Format::PorcupineKv => porcupine::read_kv(bytes, options)?,
-        Format::JepsenText => jepsen::read_text(text()?, options)?,
-        Format::JepsenLog => jepsen::read_log(text()?, options)?,
-        Format::Records => records::read_json(text()?, options, conventions)?,
-        Format::Table => records::read_table(text()?, options, conventions)?,
-        Format::Plume | Format::Awdit | Format::Dbcop | Format::Cobra => {
-            Raw::settled(sessions::read(format, bytes)?)
+    if is_read_in_parts(format) {
+        let text = &mut Window::whole(encoding::utf8(bytes)?);
+        return read_window(format, text, options, conventions).map(|it| Told::Settled(it.into()));
+    }
+    let mut raw = Raw::new(format, options, conventions)?;
+    let names_fields = |entry: &Entry| matches!(entry, Entry::Fields(part, ..) if !matches!(part, Part::Key | Part::Transaction));
+    if raw.ledger.told.entries().iter().any(names_fields) {
+        let why = format!(
+            "the format {} has fixed fields, so --columns cannot name others",
+            format.name()
+        );
+        return Err(ReadError::of_file(ReadProblem::CannotObey(why.into())));
+    }
+    let stated = match format {
+        Format::JepsenText => jepsen::read_text(encoding::utf8(bytes)?, &mut raw).map(|()| None)?,
+        Format::JepsenLog => jepsen::read_log(encoding::utf8(bytes)?, &mut raw).map(|()| None)?,
+        Format::JsonLines => Some(jsonl::read(bytes, options)?),
+        Format::PorcupineLog => Some(porcupine::read_log(bytes, options)?),
+        _ => Some(sessions::read(format, bytes)?),
+    };
+    match stated {
+        Some(recording) if !rereads(options, conventions) && conventions.clock_error == 0 => {
+            return Ok(Told::Stated(recording));
         }
-    };
-    let is_settled = raw.is_settled;
-    let recording = if is_settled {
-        raw.recording
-    } else {
-        conventions::settle(raw, options, conventions)?
-    };
-    Ok(Told {
-        is_by_clocks: matches!(format, Format::Records | Format::Table),
-        initial: is_settled || recording.header.initial.is_some(),
-        recording,
-    })
+        Some(recording) => raw.take_settled(recording)?,
+        None => {}
+    }
+    raw.settle().map(|it| Told::Settled(it.into()))
+}
+
+/// Whether a format can be read through a [`Window`].
+pub(crate) fn is_read_in_parts(format: Format) -> bool {
+    use Format::{Edn, PorcupineKv, Records, Table};
+    matches!(format, Edn | PorcupineKv | Records | Table)
+}
+
+/// Reads a file of such a format.
+pub(crate) fn read_window(
+    format: Format,
+    text: &mut Window<'_>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<Settled, ReadError> {
+    let mut raw = Raw::new(format, options, conventions)?;
+    match format {
+        Format::Records => records::read_json(text, &mut raw)?,
+        Format::Table => records::read_table(text, &mut raw)?,
+        _ => edn::read(text, options, &mut raw)?,
+    }
+    raw.settle()
 }
 
 /// Writes a history file.

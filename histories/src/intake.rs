@@ -7,6 +7,7 @@
 
 mod batch;
 mod blocks;
+mod foreign;
 mod pairing;
 mod repeats;
 mod row;
@@ -17,12 +18,12 @@ mod transactions;
 
 use std::io::{self, Read};
 
+use crate::account::Account;
 use crate::compact::CompactHistory;
 use crate::conventions::Conventions;
-use crate::events::event::{Event, Process};
+use crate::events::event::Event;
 use crate::events::place::Place;
-use crate::events::recording::{Header, Recording, Warning};
-use crate::events::words::Words;
+use crate::events::recording::{Header, Warning};
 use crate::format::jsonl::{header, is_blank, placed};
 use crate::format::{self, detection};
 use crate::models::table::Model;
@@ -32,6 +33,7 @@ use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::{Format, ReadOptions};
 use crate::reading::strings::Strings;
 use blocks::Blocks;
+pub use foreign::{read_account, read_events};
 use pairing::Pairing;
 use scanner::Scanner;
 pub use transactions::{micros_of, scan_transactions};
@@ -90,6 +92,8 @@ pub struct Intake {
     pub tells_initial: bool,
     /// Whether the order of its events is that of clocks, which may have been apart.
     pub is_by_clocks: bool,
+    /// How it was read, unless its format states that and nothing was added.
+    pub account: Option<Account>,
 }
 
 /// Who says what a history is a history of.
@@ -118,16 +122,24 @@ pub enum CompactError {
     /// Neither the options nor the header say what it is a history of, nor do its functions.
     #[error("the file names no model")]
     NoModel,
+    /// It names no model, and calls a function that no model has.
+    #[error("{place}: no model has the operation {name:?}")]
+    UnknownOperation {
+        /// Where the function is first called.
+        place: Place,
+        /// Its name.
+        name: Box<str>,
+    },
 }
 
 /// Reads a history in any format. O(n) in its length.
 ///
 /// `open` gives the file from its beginning. It is called once, and again only if the functions
 /// called late in a file without a model suggest another one than those called early, or its
-/// header names [`Model::Own`].
+/// header names [`Model::Own`], or a long file of a foreign format has an error or a code page.
 ///
-/// JSON lines are read in blocks, without an allocation for each event. Files in other formats, and
-/// those that are to be sorted, are read as a whole first.
+/// JSON lines are read in blocks, without an allocation for each event. Other JSON, CSV and EDN are
+/// read in parts and wait packed. Files in further formats are read as a whole first.
 ///
 /// # Errors
 /// Those of `open` and of what it gives; else the same error, at the same place, as
@@ -161,10 +173,11 @@ pub fn read_compact_by<R: Read + Send>(
     options: &CompactOptions,
     conventions: &Conventions,
 ) -> Result<Intake, CompactError> {
-    match read_once(&mut open()?, options, conventions, None)? {
+    let mut open = || Ok(Box::new(open()?) as Box<dyn Read + Send>);
+    match read_once(&mut open, options, conventions, None)? {
         Attempt::Read(intake) => Ok(*intake),
         Attempt::Suggests(model) => {
-            match read_once(&mut open()?, options, conventions, Some(model))? {
+            match read_once(&mut open, options, conventions, Some(model))? {
                 Attempt::Read(intake) => Ok(*intake),
                 // The source has changed between the two.
                 Attempt::Suggests(_) => Err(CompactError::NoModel),
@@ -180,13 +193,14 @@ enum Attempt {
 }
 
 /// Not generic, so that reading is compiled here, for speed, and not with each caller.
-fn read_once(
-    source: &mut (dyn Read + Send),
+fn read_once<'a>(
+    open: &mut dyn FnMut() -> io::Result<Box<dyn Read + Send + 'a>>,
     options: &CompactOptions,
     conventions: &Conventions,
     suggested: Option<Model>,
 ) -> Result<Attempt, CompactError> {
-    let start = beginning(source)?;
+    let mut source = open()?;
+    let start = beginning(&mut source)?;
     let is_plain = Saved::of(&start) == Saved::Plainly;
     let told = options.read.format;
     let format = told.or_else(|| detection::detect(&start, conventions));
@@ -195,28 +209,25 @@ fn read_once(
     }
     // The scanner knows only the words of the bundled models.
     let is_own = options.model.or(suggested) == Some(Model::Own);
-    if is_plain && !is_own && format == Some(Format::JsonLines) && !options.read.sort_by_time {
+    let is_as_stated = !options.read.sort_by_time && !format::rereads(&options.read, conventions);
+    if is_plain && !is_own && format == Some(Format::JsonLines) && is_as_stated {
         let marked = if start.starts_with(BYTE_ORDER_MARK) {
             BYTE_ORDER_MARK.len()
         } else {
             0
         };
         let source = (&start[marked..]).chain(source);
-        return JsonLines::start(source, options)?.read(options, suggested);
+        let mut lines = JsonLines::start(source, options)?;
+        if conventions.clock_error > 0 {
+            lines.header.set_clock_error(conventions.clock_error);
+        }
+        return lines.read(options, suggested);
     }
-    let mut bytes = start;
-    source.read_to_end(&mut bytes)?;
-    let conventions = Conventions {
-        model: conventions.model.or(options.model),
-        ..conventions.clone()
-    };
-    let told = format::read_told(&bytes, &options.read, &conventions)?;
-    drop(bytes);
-    Ok(Attempt::Read(Box::new(Intake {
-        recording: of_recording(told.recording, options)?,
-        tells_initial: told.initial,
-        is_by_clocks: told.is_by_clocks,
-    })))
+    let mut conventions = conventions.clone();
+    conventions.model = conventions.model.or(options.model);
+    conventions.drops_extras = true;
+    let told = foreign::read(start, source, open, &options.read, &conventions)?;
+    foreign::pair(told, options).map(|intake| Attempt::Read(Box::new(intake)))
 }
 
 /// As much of the beginning as tells the format.
@@ -229,39 +240,6 @@ fn beginning(source: &mut dyn Read) -> io::Result<Vec<u8>> {
             return Ok(start);
         }
     }
-}
-
-fn of_recording(
-    recording: Recording,
-    options: &CompactOptions,
-) -> Result<CompactRecording, CompactError> {
-    let told = told_model(&recording.header, options);
-    let suggested = || Words::of(&recording.events).suggested_model();
-    let (model, model_from) = told
-        .or_else(|| suggested().map(|model| (model, ModelFrom::Functions)))
-        .ok_or(CompactError::NoModel)?;
-    let (history, oddities) = recording.history(model)?;
-    let history = CompactHistory::of(model, &history);
-    let named = |event: &Event| matches!(event.process, Process::Named(_));
-    let events = recording.events.len() as u64;
-    let lines = recording.lines.into_iter();
-    let nemesis = lines.zip(recording.events);
-    let mut warnings = recording.warnings;
-    warnings.extend(oddities);
-    Ok(CompactRecording {
-        header: recording.header,
-        completed: completed(&history),
-        history,
-        model_from,
-        nemesis: nemesis.filter(|(_, event)| named(event)).collect(),
-        events,
-        warnings,
-    })
-}
-
-fn completed(history: &CompactHistory) -> u64 {
-    let happened = history.rows().iter().filter(|row| row.fate.happened());
-    happened.count() as u64
 }
 
 fn told_model(header: &Header, options: &CompactOptions) -> Option<(Model, ModelFrom)> {
@@ -352,6 +330,7 @@ impl<R: Read + Send> JsonLines<R> {
             recording,
             tells_initial: true,
             is_by_clocks: false,
+            account: None,
         })))
     }
 }

@@ -38,6 +38,7 @@
 //! Who makes histories in a test of their own uses [`History::builder`]; who records a run, a
 //! [`Recorder`].
 
+pub mod account;
 pub mod compact;
 pub mod conventions;
 mod events;
@@ -45,6 +46,7 @@ pub mod format;
 pub mod intake;
 mod models;
 mod operations;
+mod packed;
 pub mod pairing;
 mod reading;
 pub mod recorder;
@@ -82,5 +84,8 @@ pub use operations::naming::Naming;
 pub use operations::spelling::spelled_alike;
 pub use pairing::online::{OnlinePairing, Paired};
 pub use pairing::{HistoryError, HistoryProblem};
+pub use reading::definition::{Entry, Reading};
+pub use reading::fields::{Part, Unit};
+pub use reading::outcomes::Meaning;
 pub use recorder::{Ending, InjectionState, Recorder, Reply, Stamp};
 pub use value::Value;

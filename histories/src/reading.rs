@@ -1,10 +1,14 @@
-//! The parts that the readers of all formats share: options, errors, encodings, dates.
+//! The parts that the readers of all formats share: readings, options, errors, encodings.
 
 pub(crate) mod date;
+pub(crate) mod definition;
 pub(crate) mod encoding;
 pub(crate) mod entries;
 pub(crate) mod errors;
+pub(crate) mod fields;
 pub(crate) mod gather;
 pub(crate) mod mismatch;
 pub(crate) mod options;
+pub(crate) mod outcomes;
 pub(crate) mod strings;
+pub(crate) mod window;

@@ -152,6 +152,9 @@ pub enum Reason {
     NoLevel(Level),
     /// The history does not show whether its promise is kept; says what it lacks.
     Untested(String),
+    /// The verdict would rest on something in the file that was not understood; says what, and
+    /// what settles it.
+    NotUnderstood(String),
 }
 
 /// A small history that no order explains, made from the judged one by sound steps only: whatever
@@ -277,7 +280,9 @@ impl fmt::Display for Reason {
                 "no level was asked for, and the strongest known to hold is {level}. If the system \
                  promises no more, give --level {level}"
             ),
-            Reason::Reading(how) | Reason::Untested(how) => f.write_str(how),
+            Reason::Reading(how) | Reason::Untested(how) | Reason::NotUnderstood(how) => {
+                f.write_str(how)
+            }
             Reason::EvidenceFailed(what) => {
                 write!(f, "the evidence did not hold, which is our bug: {what}")
             }

@@ -1,90 +1,155 @@
-//! What a recording has, seen at one look: most need few of the rules, and each rule looks at every
-//! event.
+//! What a file shows while it is read, so that most rules need no further look at it.
 
-use super::transactions;
-use crate::events::event::Kind;
-use crate::events::recording::Recording;
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+
+use super::rules::keys::Signs;
+use super::rules::synonyms::finds;
+use super::rules::wrappers::Shapes;
+use super::transactions::{self, Audits};
+use crate::events::event::{Event, Kind, Process};
+use crate::events::place::Place;
 use crate::models::function::Function;
-use crate::models::row::Contents;
 use crate::models::table::Model;
+use crate::packed::Pair;
 use crate::value::Value;
 
-/// Which rules have something to do.
-#[derive(Debug, Default)]
-pub(super) struct Glance {
-    /// The first event that is a transaction.
-    pub(super) transaction: Option<usize>,
-    /// Whether anything is called by a word that no model knows.
-    pub(super) has_others: bool,
-    /// Whether anything with a name calls.
-    pub(super) has_named: bool,
-    /// Whether calls lack an argument that clients may have chosen.
-    pub(super) lacks_arguments: bool,
-    /// Whether any event has a key apart from its value.
-    pub(super) has_keys: bool,
-    /// Whether any call has a list.
-    pub(super) has_pairs: bool,
-    /// Whether anything is incremented or decremented.
-    pub(super) has_steps: bool,
-    /// Whether clients compare and set.
-    pub(super) compares: bool,
-    /// Whether clients do anything but read, write and compare, or are told something apart.
-    updates: bool,
+/// How the clients call a function.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Calls {
+    /// Where it is first called.
+    pub(super) place: Place,
+    pub(super) has_completed: bool,
+    /// Whether a call has no argument, perhaps behind a key.
+    pub(super) lacks_argument: bool,
 }
 
-/// Whether a value is none, perhaps behind a key.
+#[derive(Default)]
+pub(super) struct Glance {
+    /// Where the first transaction stands.
+    pub(super) transaction: Option<Place>,
+    pub(super) audits: Audits,
+    pub(super) functions: FxHashMap<Function, Calls>,
+    /// The clients with names, and the number of the first pair of each.
+    pub(super) named: FxHashMap<Arc<str>, u32>,
+    pub(super) keys: Signs,
+    /// Of values as they stand, and of values behind a key.
+    pub(super) shapes: [Shapes; 2],
+    pub(super) calls: u64,
+    /// How many of them have a key in a field of its own.
+    keyed_calls: u64,
+    pub(super) completed: u64,
+    /// Whether any read has an answer other than null.
+    pub(super) has_answers: bool,
+    /// Whether a `get` is answered with anything but a text.
+    pub(super) gets_no_text: bool,
+}
+
 fn lacks_argument(value: Option<&Value>) -> bool {
     match value {
         None | Some(Value::Null) => true,
-        Some(Value::List(parts)) => parts.last() == Some(&Value::Null),
+        Some(Value::List(parts)) => !parts.is_empty() && lacks_argument(parts.last()),
         Some(_) => false,
     }
 }
 
+/// A value as it stands, and what it is if it is a pair of a key and a value.
+fn both_ways(value: &Value) -> [&Value; 2] {
+    match value {
+        Value::List(parts) if parts.len() == 2 => [value, &parts[1]],
+        _ => [value, value],
+    }
+}
+
 impl Glance {
-    /// O(n).
-    pub(super) fn of(recording: &Recording) -> Self {
-        let mut glance = Glance::default();
-        for (index, event) in recording.events.iter().enumerate() {
-            if transactions::is_one(event) {
-                glance.transaction = Some(index);
-                return glance;
+    pub(super) fn see(&mut self, number: u32, pair: &Pair, is_of_client: bool) {
+        for placed in pair.events() {
+            if transactions::is_one(&placed.event) {
+                let place = placed.place(|columns| columns.f);
+                self.transaction = Some(self.transaction.map_or(place, |it| it.min(place)));
             }
-            let calls = event.kind == Kind::Invoke;
-            let is_told = matches!(event.value, Some(Value::Bool(_))) && !calls;
-            glance.updates |= is_told || (event.f == Function::Read && event.result.is_some());
-            let is_client = event.is_of_client();
-            glance.has_named |= calls && !is_client;
-            glance.has_keys |= event.key.is_some();
-            if !calls {
-                continue;
-            }
-            glance.has_pairs |= matches!(event.value, Some(Value::List(_)));
-            match event.f {
-                Function::Read => {}
-                Function::Other(_) => {
-                    glance.has_others = true;
-                    glance.has_steps = true;
-                }
-                _ => {
-                    glance.lacks_arguments |= lacks_argument(event.value.as_ref());
-                    glance.compares |= event.f == Function::Cas;
-                    let steps = matches!(event.f, Function::Increment | Function::Decrement);
-                    glance.has_steps |= steps;
-                    glance.updates |= !matches!(event.f, Function::Write | Function::Cas);
-                }
-            }
+            self.audits.see(&placed.event);
+            self.keys.has_keys |= placed.event.key.is_some();
         }
-        // Behind another word may be anything.
-        glance.lacks_arguments |= glance.has_others;
-        glance.compares |= glance.has_others;
-        glance.updates |= glance.has_others;
-        glance
+        // A completion without a call is an error later, for which the model has to be known.
+        let Some(placed) = pair.events().next().filter(|_| is_of_client) else {
+            return;
+        };
+        let (call, end) = (&placed.event, pair.end.as_ref());
+        if let Process::Named(name) = &call.process
+            && !self.named.contains_key(name)
+        {
+            self.named.insert(Arc::clone(name), number);
+        }
+        let end = end.filter(|end| end.event.kind == Kind::Ok);
+        if !self.functions.contains_key(&call.f) {
+            let calls = Calls {
+                place: placed.place(|columns| columns.f),
+                has_completed: false,
+                lacks_argument: false,
+            };
+            self.functions.insert(call.f.clone(), calls);
+        }
+        if let Some(calls) = self.functions.get_mut(&call.f) {
+            calls.has_completed |= end.is_some();
+            calls.lacks_argument |= lacks_argument(call.value.as_ref());
+        }
+        self.calls += 1;
+        self.keyed_calls += u64::from(!matches!(call.key, None | Some(Value::Null)));
+        self.completed += u64::from(end.is_some());
+        self.keys.see(number, call, end.map(|end| &end.event));
+        match end {
+            _ if !finds(&call.f) => self.see_update(call, end.map(|end| &end.event)),
+            Some(end) => self.see_read(&end.event, end.line),
+            None => {}
+        }
     }
 
-    /// Whether completions may hold answers where others have values.
-    pub(super) fn answers(&self, model: Option<Model>) -> bool {
-        let is_cell = model.is_none_or(|model| model.contents() == Contents::Value);
-        self.updates || self.compares || !is_cell
+    fn see_update(&mut self, call: &Event, end: Option<&Event>) {
+        let told = call.value.as_ref().filter(|it| !lacks_argument(Some(it)));
+        let Some(value) = told.or_else(|| end?.value.as_ref()) else {
+            return;
+        };
+        for (shapes, value) in self.shapes.iter_mut().zip(both_ways(value)) {
+            match value {
+                Value::List(parts) if call.f == Function::Cas => {
+                    parts.last().inspect(|new| shapes.see_argument(new));
+                }
+                value => shapes.see_argument(value),
+            }
+        }
+    }
+
+    fn see_read(&mut self, end: &Event, line: u32) {
+        self.gets_no_text |= end.f.name() == "get" && !matches!(end.value, Some(Value::Str(_)));
+        let Some(value) = &end.value else { return };
+        self.has_answers |= *value != Value::Null;
+        for (shapes, value) in self.shapes.iter_mut().zip(both_ways(value)) {
+            shapes.see_answer(value, line);
+        }
+    }
+
+    pub(super) fn has_keyed_calls(&self) -> bool {
+        self.keyed_calls > 0
+    }
+
+    /// What is called with `get`, `set`, `put` and `delete`: a map if every call has a key, a
+    /// register if none has. `composes` says that fields will give every call a key.
+    pub(super) fn store(&self, composes: bool) -> Option<Model> {
+        let names = || self.functions.keys().map(Function::name);
+        let own = ["get", "set", "put", "delete", "remove"];
+        let others = ["read", "write", "cas", "append"];
+        let is_store = names().all(|name| own.contains(&name) || others.contains(&name));
+        let only_removes = names().all(|name| matches!(name, "remove" | "read"));
+        if !is_store || only_removes || !names().any(|name| own.contains(&name)) {
+            return None;
+        }
+        let is_plain = names().all(|name| !["cas", "append", "delete", "remove"].contains(&name));
+        match self.keyed_calls {
+            keyed if composes || keyed == self.calls => Some(Model::Kv),
+            0 if is_plain => Some(Model::Register),
+            _ => None,
+        }
     }
 }

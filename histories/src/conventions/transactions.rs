@@ -3,32 +3,23 @@
 //! They are recognised by their shape: to judge `[[:r 1 nil] [:w 2 3]]` as what a register holds
 //! would accuse every database.
 
+pub(super) mod rows;
+
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::clients;
+use super::rules::clients::{self, Numbers};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::recording::{Columns, Order, Recording};
 use crate::models::function::Function;
 use crate::models::micro::{Micro, Verb};
 use crate::models::table::Model;
-use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
 
 /// The process of a transaction that names none, until [`settle`] numbers it.
 pub(crate) fn unnamed_process() -> Process {
     Process::Named(Arc::from(""))
-}
-
-/// An error at the first transaction, if there is one.
-pub(super) fn refuse(recording: &Recording, first: Option<usize>) -> Result<(), ReadError> {
-    first.map_or(Ok(()), |event| {
-        Err(ReadError {
-            place: recording.place(event, |columns| columns.f),
-            problem: ReadProblem::Transactions,
-        })
-    })
 }
 
 /// Whether an event calls, or completes, a transaction.
@@ -45,27 +36,37 @@ fn is_nemesis(event: &Event) -> bool {
 
 /// Whether a value is a list of micro-operations such as `[:append 4 1]` or `["r", 1, null]`.
 pub(crate) fn is_transaction(value: &Value) -> bool {
-    let is_micro = |part: &Value| {
-        matches!(part, Value::List(words) if words.len() == 3) && Micro::of(part).is_some()
-    };
+    let is_micro = |part: &Value| Micro::of(part).is_some();
     matches!(value, Value::List(parts) if !parts.is_empty() && parts.iter().all(is_micro))
 }
 
 /// Whether clients only read balances, which change: an excerpt of a bank, and no register.
-pub(super) fn are_audits(recording: &Recording) -> bool {
-    let events = || recording.events.iter().filter(|event| event.is_of_client());
-    let is_audit = |event: &Event| match (&event.f, &event.key, &event.value) {
-        (Function::Read, None, Some(Value::Map(accounts))) => {
-            accounts.len() > 1 && accounts.iter().all(|it| matches!(it.1, Value::Int(_)))
+#[derive(Default)]
+pub(super) struct Audits {
+    has_others: bool,
+    first: Option<Value>,
+    change: bool,
+}
+
+impl Audits {
+    pub(super) fn see(&mut self, event: &Event) {
+        if self.has_others || !event.is_of_client() {
+            return;
         }
-        (f, ..) => *f == Function::Read && event.kind != Kind::Ok,
-    };
-    let answers = || {
-        events()
-            .filter(|it| it.kind == Kind::Ok)
-            .map(|it| &it.value)
-    };
-    events().all(is_audit) && answers().zip(answers().skip(1)).any(|(a, b)| a != b)
+        self.has_others = !match (&event.f, &event.key, &event.value) {
+            (Function::Read, None, Some(Value::Map(accounts))) => {
+                accounts.len() > 1 && accounts.iter().all(|it| matches!(it.1, Value::Int(_)))
+            }
+            (f, ..) => *f == Function::Read && event.kind != Kind::Ok,
+        };
+        if let (Kind::Ok, Some(value)) = (event.kind, &event.value) {
+            self.change |= self.first.get_or_insert_with(|| value.clone()) != value;
+        }
+    }
+
+    pub(super) fn are_all(&self) -> bool {
+        !self.has_others && self.change
+    }
 }
 
 /// Brings the events into the form of our own format. O(n).
@@ -78,10 +79,26 @@ pub(super) fn settle(recording: &mut Recording, not_clients: &[Arc<str>]) {
     }
     number_unnamed(recording);
     name_functions(&mut recording.events);
-    clients::number(recording, Some(Model::Txn), not_clients);
+    number_named(recording, not_clients);
     if only_reads {
         add_writers(recording);
     }
+}
+
+fn number_named(recording: &mut Recording, not_clients: &[Arc<str>]) {
+    let mut seen = FxHashSet::default();
+    let calls = recording.events.iter().filter(|it| it.kind == Kind::Invoke);
+    let calls = calls.filter(|call| clients::is_client(call, Some(Model::Txn), not_clients));
+    let names = calls.filter_map(|call| match &call.process {
+        Process::Named(name) if seen.insert(name) => Some(Arc::clone(name)),
+        _ => None,
+    });
+    let processes = recording.events.iter().map(|event| &event.process);
+    let (numbers, warning) = Numbers::of(names.collect(), processes);
+    for event in &mut recording.events {
+        numbers.apply(event);
+    }
+    recording.warnings.extend(warning);
 }
 
 /// Elle takes completions alone. Their order is then no real time.

@@ -58,6 +58,14 @@ impl Header {
         }
     }
 
+    /// Says how large the error of a client's clock may be, in nanoseconds.
+    pub fn set_clock_error(&mut self, error: u64) {
+        self.set(
+            "clock-error",
+            Value::Int(i64::try_from(error).unwrap_or(i64::MAX)),
+        );
+    }
+
     pub(crate) fn deny_real_time(&mut self) {
         self.set("real-time", Value::Bool(false));
     }

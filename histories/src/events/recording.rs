@@ -189,7 +189,7 @@ pub enum Warning {
         /// What was taken off each, in nanoseconds.
         zero: u64,
     },
-    /// Nothing tells what the times count. No verdict depends on it.
+    /// Nothing tells what the times count.
     TimesWithoutUnit {
         /// The line of the first.
         line: u32,
@@ -213,6 +213,54 @@ pub enum Warning {
         /// How many completed.
         operations: u64,
     },
+    /// A key of the header that means nothing, and is close to one that does.
+    MisspeltKey {
+        /// The key in the file.
+        found: Arc<str>,
+        /// The key that it is close to.
+        known: &'static str,
+    },
+    /// A person asks that at least this share of the operations completed.
+    LeastCompleted {
+        /// The share, in millionths.
+        millionths: u32,
+    },
+    /// Some records of a foreign file did not complete, for one reason.
+    Records {
+        /// How they count.
+        counted: Counted,
+        /// Why.
+        reason: Arc<str>,
+        /// The line of the first.
+        line: u32,
+        /// How many there are.
+        times: u64,
+    },
+}
+
+/// How a record counts that did not complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum Counted {
+    /// It did not happen.
+    Failed,
+    /// It may have happened.
+    Unknown,
+    /// It is a read without an answer. The history has it as failed, which judges nothing.
+    Unanswered,
+    /// It is no operation of the history.
+    LeftOut,
+}
+
+impl Counted {
+    /// Its word in reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Counted::Failed => "failed",
+            Counted::Unknown => "unknown",
+            Counted::Unanswered | Counted::LeftOut => "left out",
+        }
+    }
 }
 
 impl Recording {
@@ -319,6 +367,9 @@ impl fmt::Display for Warning {
             | Warning::TimesCountedFrom { .. }
             | Warning::TimesWithoutUnit { .. }
             | Warning::CallsOverlap { .. }
+            | Warning::MisspeltKey { .. }
+            | Warning::LeastCompleted { .. }
+            | Warning::Records { .. }
             | Warning::MostlyConcurrent { .. } => self.tell_of_records(f),
         }
     }
@@ -375,6 +426,31 @@ impl Warning {
                 f,
                 "the times are too coarse: of {operations} completed operations, {concurrent} seem to be \
                  concurrent, so that hardly any order was tested"
+            ),
+            other => other.tell_of_reading(f),
+        }
+    }
+
+    /// What a person should know of how a file was read.
+    fn tell_of_reading(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Warning::MisspeltKey { found, known } => write!(
+                f,
+                "the header's key {found:?} means nothing here; is it meant to be {known:?}?"
+            ),
+            Warning::LeastCompleted { millionths } => {
+                let percent = f64::from(*millionths) / 1e4;
+                write!(f, "at least {percent} % of the operations have to complete")
+            }
+            Warning::Records {
+                counted,
+                reason,
+                line,
+                times,
+            } => write!(
+                f,
+                "{times} {}: {reason} (first on line {line})",
+                counted.name()
             ),
             other => write!(f, "{other:?}"),
         }

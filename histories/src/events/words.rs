@@ -1,6 +1,7 @@
 //! Which functions the clients of a history called, and which model that suggests.
 
 use crate::events::event::{Event, Process};
+use crate::models::function::Function;
 use crate::models::row::Guess;
 use crate::models::table::Model;
 use crate::models::word::Word;
@@ -19,6 +20,11 @@ impl Words {
             }
         }
         words
+    }
+
+    /// The words of these functions.
+    pub(crate) fn of_functions<'a>(functions: impl Iterator<Item = &'a Function>) -> Self {
+        Words::named(functions.map(Function::name))
     }
 
     pub(crate) fn insert(&mut self, word: Word) {

@@ -6,12 +6,11 @@
 use crate::conventions::Raw;
 use crate::events::event::{Event, Kind};
 use crate::events::place::{Place, excerpt, ordinal};
-use crate::events::recording::{Columns, Header, Order, Warning};
+use crate::events::recording::{Columns, Warning};
 use crate::format::edn::{self, Form, SyntaxError};
+use crate::packed::Placed;
 use crate::reading::encoding::lines;
 use crate::reading::errors::{ReadError, ReadProblem};
-use crate::reading::gather::Gather;
-use crate::reading::options::ReadOptions;
 use crate::value::Value;
 
 /// The logger that writes events into the log.
@@ -32,13 +31,16 @@ pub(crate) fn is_log(text: &str) -> bool {
 }
 
 /// Reads `history.txt`. O(n) in its length.
-pub(crate) fn read_text(text: &str, options: &ReadOptions) -> Result<Raw, ReadError> {
+pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
     let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
-    let mut events = Events::new(options);
+    let mut events = Events { raw, count: 0 };
     for (number, line, whole) in lines(text) {
         match Words::of(line, 0) {
             Some(words) => events.take(words, number, whole)?,
-            None if !whole => events.gather.warn(Warning::TornLastLine { line: number }),
+            None if !whole => events
+                .raw
+                .warnings
+                .push(Warning::TornLastLine { line: number }),
             None => return Err(unexpected(expected, number, line)),
         }
     }
@@ -47,8 +49,8 @@ pub(crate) fn read_text(text: &str, options: &ReadOptions) -> Result<Raw, ReadEr
 
 /// Reads the events of `jepsen.log`; its other lines say nothing that is judged. O(n) in its
 /// length.
-pub(crate) fn read_log(text: &str, options: &ReadOptions) -> Result<Raw, ReadError> {
-    let mut events = Events::new(options);
+pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+    let mut events = Events { raw, count: 0 };
     for (number, line, whole) in lines(text) {
         if let Some(words) = logged(line).and_then(|start| Words::of(&line[start..], start)) {
             events.take(words, number, whole)?;
@@ -66,24 +68,17 @@ fn logged(line: &str) -> Option<usize> {
     Some(line.len() - rest.len())
 }
 
-struct Events {
-    gather: Gather,
+struct Events<'a, 'r> {
+    raw: &'a mut Raw<'r>,
     count: u64,
 }
 
-impl Events {
-    fn new(options: &ReadOptions) -> Self {
-        Events {
-            gather: Gather::new(Header::default(), Order::Lines, options.sort_by_time),
-            count: 0,
-        }
-    }
-
+impl Events<'_, '_> {
     fn take(&mut self, words: Words<'_>, line: u32, whole: bool) -> Result<(), ReadError> {
         let (event, columns) = match words.event() {
             Ok(event) => event,
             Err(_) if !whole => {
-                self.gather.warn(Warning::TornLastLine { line });
+                self.raw.warnings.push(Warning::TornLastLine { line });
                 return Ok(());
             }
             Err(SyntaxError { at, problem }) => {
@@ -93,18 +88,22 @@ impl Events {
             }
         };
         if !whole {
-            self.gather.warn(Warning::NoFinalNewline { line });
+            self.raw.warnings.push(Warning::NoFinalNewline { line });
         }
         self.count += 1;
-        let column = columns.event;
-        let time = Place { line, column };
-        self.gather.push(event, false, line, columns, time)
+        let placed = Placed {
+            event,
+            line,
+            columns,
+            is_indexed: false,
+        };
+        self.raw.event(placed, None)
     }
 
-    fn finish(self, text: &str, expected: &'static str) -> Result<Raw, ReadError> {
+    fn finish(self, text: &str, expected: &'static str) -> Result<(), ReadError> {
         match lines(text).next() {
             Some((number, line, _)) if self.count == 0 => Err(unexpected(expected, number, line)),
-            _ => self.gather.finish().map(Raw::open),
+            _ => Ok(()),
         }
     }
 }
@@ -149,7 +148,7 @@ impl<'a> Word<'a> {
     }
 
     /// The one form of EDN that it is.
-    fn form(self) -> Result<Form, SyntaxError> {
+    fn form(self) -> Result<Form<'a>, SyntaxError> {
         let forms = edn::forms(self.text).map_err(|error| SyntaxError {
             at: self.at + error.at,
             ..error

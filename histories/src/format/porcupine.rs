@@ -4,7 +4,6 @@
 //! failed `cas` did not match, a failed read timed out, and `:info` is unknown. And EDN, one map a
 //! line, of a map from keys to strings in which each key starts as the empty string.
 
-use crate::conventions::Raw;
 use crate::events::event::{Event, Kind};
 use crate::events::place::{Place, excerpt, ordinal};
 use crate::events::recording::{Columns, Header, Order, Recording, Warning};
@@ -116,7 +115,11 @@ fn event_start(line: &str) -> Option<usize> {
 }
 
 /// Process, kind, function, value, and perhaps an error.
-fn from_forms(forms: Vec<Form>, kind: Kind, start: usize) -> Result<(Event, Columns), SyntaxError> {
+fn from_forms(
+    forms: Vec<Form<'_>>,
+    kind: Kind,
+    start: usize,
+) -> Result<(Event, Columns), SyntaxError> {
     let mut forms = forms.into_iter();
     let mut missing = |key| {
         forms.next().ok_or(SyntaxError {
@@ -140,7 +143,7 @@ fn from_forms(forms: Vec<Form>, kind: Kind, start: usize) -> Result<(Event, Colu
             what: What::Keyword(error),
             ..
         } if kind == Kind::Info => {
-            event.error = Some(Value::Str(error));
+            event.error = Some(Value::str(&error));
         }
         value => event.value = Some(value.value()?),
     }
@@ -155,22 +158,4 @@ fn from_forms(forms: Vec<Form>, kind: Kind, start: usize) -> Result<(Event, Colu
         }
     }
     Ok((event, columns))
-}
-
-/// Reads a map from keys to strings. O(n) in its length.
-pub(crate) fn read_kv(bytes: &[u8], options: &ReadOptions) -> Result<Raw, ReadError> {
-    let mut raw = edn::read(bytes, options)?;
-    let recording = &mut raw.recording;
-    recording.header.model.get_or_insert(Model::Kv);
-    // Where an absent key reads as nil, it is some other system's history in the same words.
-    let nil = recording.events.iter().any(|event| {
-        event.kind == Kind::Ok
-            && matches!(&event.f, Function::Other(word) if &**word == "get")
-            && !matches!(event.value, Some(Value::Str(_)))
-    });
-    if !nil && recording.header.initial.is_none() {
-        recording.header.initial = Some(Value::str(""));
-        recording.warnings.push(Warning::StartsAsEmptyString);
-    }
-    Ok(raw)
 }

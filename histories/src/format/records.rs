@@ -2,213 +2,307 @@
 //! its start and its end. They come as objects of JSON or as rows of a table, under the names that
 //! people use.
 //!
-//! What a record says is told apart here as far as names say it ([`part`]). What an argument or an
-//! answer means is told by the conventions that all foreign formats share.
+//! The first records show which field has which part ([`inference`]); then that [`layout`] is
+//! applied to all. What an argument or an answer means is told by the conventions that all foreign
+//! formats share.
 
 mod clock;
-mod coarse;
 mod event;
+mod inference;
 mod json;
+mod layout;
 mod operation;
 mod outcome;
-mod part;
 mod record;
-mod sequences;
 pub(crate) mod table;
-mod unfold;
 
 use std::sync::Arc;
 
-use crate::conventions::{Conventions, Raw};
-use crate::events::event::{Event, Kind};
+use rustc_hash::FxHashMap;
+
+use crate::account::ledger::Why;
+use crate::account::{Concern, Doubt};
+use crate::conventions::{Raw, Shape};
 use crate::events::place::Place;
-use crate::events::recording::{Header, Warning};
+use crate::events::recording::{Counted, Order, Warning};
+use crate::models::function::Function;
 use crate::models::table::Model;
+use crate::reading::definition::Entry;
 use crate::reading::errors::{ReadError, ReadProblem};
-use crate::reading::options::ReadOptions;
+use crate::reading::fields::{Part, Unit};
+use crate::reading::window::Window;
 use crate::value::Value;
-use event::{Events, is_event};
-use operation::Operations;
-use part::{Names, Part};
+use clock::{Clock, Moment};
+use inference::{SAMPLE, Sample};
+use layout::Layout;
+use outcome::Outcomes;
 use record::Record;
-use unfold::Unfolding;
 
 pub(crate) use table::has_columns;
 
-/// Reads objects of JSON. O(n log n) in their number.
-pub(crate) fn read_json(
-    text: &str,
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Result<Raw, ReadError> {
-    let mut collector = Collector::new(conventions)?;
-    json::read(text, &mut collector)?;
-    collector.finish(options)
+/// Reads objects of JSON. O(n) in their number.
+pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+    let mut collector = Collector::new(raw);
+    let read = json::read(text, &mut collector);
+    collector.finish(read)
 }
 
-/// Reads a table. O(n log n) in the number of its rows.
-pub(crate) fn read_table(
-    text: &str,
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Result<Raw, ReadError> {
-    let mut collector = Collector::new(conventions)?;
-    table::read(text, &mut collector)?;
-    collector.finish(options)
-}
-
-/// What the records of a file are.
-enum Shape {
-    /// So many records of other things stand before the first; this is the line of the first of
-    /// them.
-    Unknown(Option<u32>, u64),
-    Events(Events),
-    Operations(Operations),
+/// Reads a table. O(n) in the number of its rows.
+pub(crate) fn read_table(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+    let mut collector = Collector::new(raw);
+    let read = table::read(text, &mut collector);
+    collector.finish(read)
 }
 
 /// Takes the records of a file.
-struct Collector<'a> {
-    conventions: &'a Conventions,
-    names: Names,
-    unfolding: Unfolding,
-    header: Header,
-    shape: Shape,
-    warnings: Vec<Warning>,
-    /// Names that are no parts of an operation, the first few.
-    unread: Vec<Arc<str>>,
+struct Collector<'a, 'r> {
+    raw: &'a mut Raw<'r>,
+    layout: Layout,
+    /// The first records, until the layout has been inferred from them.
+    sample: Option<Vec<Record>>,
+    /// Where the first event or operation stands.
+    first: Option<Place>,
+    /// The first line of other records before it, and how many those are.
+    skipped: Option<(u32, u64)>,
+    /// The function that each name of an operation means.
+    functions: FxHashMap<Arc<str>, Function>,
+    clock: Clock,
+    unit: Option<Unit>,
+    outcomes: Outcomes,
+    /// How many fields a person named as the key.
+    key_fields: usize,
+    /// Whether a person said that each operation has a client of its own.
+    separates_clients: bool,
+    /// Whether a person said what the numbers of operations mean.
+    renames_numbers: bool,
+    /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
+    /// string.
+    are_numbered: bool,
+    /// Whether calls are called `invoke`.
+    are_invoked: bool,
+    /// Whether any operation has a field for its end.
+    has_ends: bool,
+    /// An unread field that may hold ends.
+    later: Option<Arc<str>>,
 }
 
-/// More unread names than these are not told.
-const UNREAD_MOST: usize = 8;
-
-impl<'a> Collector<'a> {
-    fn new(conventions: &'a Conventions) -> Result<Self, ReadError> {
-        let names = Names::new(conventions).map_err(|part| ReadError {
-            place: Place { line: 1, column: 1 },
-            problem: ReadProblem::UnknownPart(part.as_ref().into()),
-        })?;
-        Ok(Collector {
-            conventions,
-            names,
-            unfolding: Unfolding::default(),
-            header: Header::default(),
-            shape: Shape::Unknown(None, 0),
-            warnings: Vec::new(),
-            unread: Vec::new(),
-        })
+impl<'a, 'r> Collector<'a, 'r> {
+    fn new(raw: &'a mut Raw<'r>) -> Self {
+        raw.has_read_the_key();
+        raw.order = Order::Time;
+        let told = &raw.ledger.told;
+        Collector {
+            layout: Layout::new(told.clone()),
+            sample: Some(Vec::new()),
+            first: None,
+            skipped: None,
+            functions: FxHashMap::default(),
+            clock: Clock::default(),
+            unit: told.unit(),
+            outcomes: Outcomes::default(),
+            key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
+            separates_clients: told.fields(Part::Process).is_some_and(<[_]>::is_empty),
+            renames_numbers: ["0", "1"].iter().any(|word| told.function(word).is_some()),
+            are_numbered: false,
+            are_invoked: false,
+            has_ends: false,
+            later: None,
+            raw,
+        }
     }
 
-    fn has_records(&self) -> bool {
-        !matches!(self.shape, Shape::Unknown(..))
+    /// Takes the next record, of which only the cells are known yet.
+    fn take(&mut self, record: &mut Record) -> Result<(), ReadError> {
+        let Some(sample) = &mut self.sample else {
+            return self.apply(record);
+        };
+        sample.push(record.clone());
+        match sample.len() {
+            SAMPLE => self.take_sample(),
+            _ => Ok(()),
+        }
     }
 
-    /// Takes the next record. What stands before the first event or operation tells of the run.
-    fn take(&mut self, mut record: Record) -> Result<(), ReadError> {
-        self.unfolding.unfold(&mut record, &mut self.names);
-        if let Shape::Unknown(first, count) = &mut self.shape {
-            match shape_of(&record)? {
-                Some(shape) => {
-                    if let (Some(line), times) = (*first, *count) {
-                        self.warnings.push(Warning::LinesSkipped { line, times });
-                    }
-                    self.shape = shape;
-                }
-                None => {
-                    first.get_or_insert(record.line);
-                    *count += 1;
-                    self.tell(&record);
-                    return Ok(());
-                }
+    /// Gives a record its parts and its function.
+    fn arrange(&mut self, record: &mut Record) {
+        self.layout.arrange(record);
+        record.f = match record.called() {
+            Some(Value::Str(word)) if let Some(f) = self.functions.get(word) => Some(f.clone()),
+            Some(Value::Str(word)) => Some(self.function(word)),
+            Some(Value::Int(number)) if self.renames_numbers => {
+                Some(self.function(&number.to_string().into()))
             }
+            None if record.has_micros() => Some(Function::Txn),
+            _ => record.numbered().map(Function::from_name),
+        };
+    }
+
+    fn function(&mut self, word: &Arc<str>) -> Function {
+        let f = match self.raw.ledger.told.function(word) {
+            Some(Some(f)) => f.clone(),
+            // It keeps its name, by which it is then skipped.
+            Some(None) => Function::Other(Arc::clone(word)),
+            None => record::function(word),
+        };
+        self.functions.insert(Arc::clone(word), f.clone());
+        f
+    }
+
+    /// Infers what the first records show, and then reads them.
+    fn take_sample(&mut self) -> Result<(), ReadError> {
+        let Some(mut rows) = self.sample.take() else {
+            return Ok(());
+        };
+        let arranged = |collector: &mut Self| {
+            let mut records = rows.clone();
+            records.iter_mut().for_each(|it| collector.arrange(it));
+            records
+        };
+        let mut records = arranged(self);
+        let are_events = records.iter().find(|it| it.called().is_some());
+        let are_events = are_events.is_some_and(event::is_event);
+        if !self.outcomes.are_ours {
+            let sample = Sample::of(&records);
+            sample.correct(&mut self.layout, are_events);
+            self.outcomes.writes_troubles = sample.writes_troubles();
+            records = arranged(self);
         }
-        for (name, value) in &record.extra.list {
-            let is_new = self.unread.len() < UNREAD_MOST && !self.unread.contains(name);
-            if is_new && *value != Value::Null {
-                self.unread.push(Arc::clone(name));
-            }
+        self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
+        self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
+        for record in &records {
+            self.foresee(record, are_events);
         }
-        match &mut self.shape {
-            Shape::Events(events) => events.take(record),
-            Shape::Operations(operations) => operations.take(record),
-            Shape::Unknown(..) => Ok(()),
+        rows.iter_mut().try_for_each(|row| self.apply(row))
+    }
+
+    /// Shows a record of the sample to the clock and to the outcomes.
+    fn foresee(&mut self, record: &Record, are_events: bool) {
+        let Some(f) = &record.f else { return };
+        if !are_events || event::returns(record) {
+            self.outcomes.foresee(record, f, &mut self.raw.ledger);
+        }
+        let Ok((start, end)) = self.moments(record) else {
+            return;
+        };
+        if !start.is_negative() {
+            self.clock.see(start, record.place(Part::Start));
+        }
+        if let Some(end) = end.filter(|_| !are_events) {
+            self.clock.see(end, record.place(Part::End));
+        }
+        if self.later.is_none() {
+            let is_time =
+                |cell: &&record::Cell| matches!(Moment::of(&cell.value, None), Ok(Some(_)));
+            let cell = record
+                .cells
+                .iter()
+                .filter(|it| it.named.is_none())
+                .rfind(is_time);
+            self.later = cell.map(|it| Arc::clone(&self.layout.fields[it.field as usize].name));
+        }
+    }
+
+    fn moment(&self, record: &Record, part: Part) -> Result<Option<Moment>, ReadError> {
+        let Some(cell) = record.cell(part) else {
+            return Ok(None);
+        };
+        let unit = cell.named.and_then(|named| named.unit).or(self.unit);
+        Moment::of(&cell.value, unit).map_err(|problem| record.error(part, problem))
+    }
+
+    /// Reads a record. What stands before the first event or operation tells of the run.
+    fn apply(&mut self, record: &mut Record) -> Result<(), ReadError> {
+        self.arrange(record);
+        if self.first.is_none() {
+            let Some(shape) = shape_of(record)? else {
+                self.skipped.get_or_insert((record.line, 0)).1 += 1;
+                self.raw.ledger.account.records += 1;
+                let ledger = &mut self.raw.ledger;
+                ledger.count(Counted::LeftOut, Why::NoOperation, record.line);
+                self.tell(record);
+                return Ok(());
+            };
+            (self.raw.shape, self.raw.has_clients) = (shape, shape == Shape::Events);
+            self.first = Some(record.start());
+            let skipped = self
+                .skipped
+                .map(|(line, times)| Warning::LinesSkipped { line, times });
+            self.raw.warnings.extend(skipped);
+        }
+        self.layout.note_read(record);
+        match self.raw.shape {
+            Shape::Operations => self.take_operation(record),
+            _ => self.take_event(record),
         }
     }
 
     /// What a record that is no operation says of all of them.
     fn tell(&mut self, record: &Record) {
-        let model = record
-            .extra
-            .list
-            .iter()
-            .find(|(name, _)| &**name == "model");
-        if let Some((_, Value::Str(name))) = model {
-            self.header.model = Model::from_name(name);
+        for cell in &record.cells {
+            if let ("model", Value::Str(name)) =
+                (&*self.layout.fields[cell.field as usize].name, &cell.value)
+            {
+                self.raw.header.model = Model::from_name(name);
+            }
         }
     }
 
-    fn finish(mut self, options: &ReadOptions) -> Result<Raw, ReadError> {
-        if let Some(name) = self.names.missing() {
+    /// The text has ended, or has an error. An error in an earlier record counts first.
+    fn finish(mut self, read: Result<(), ReadError>) -> Result<(), ReadError> {
+        self.take_sample()?;
+        read?;
+        if let Some(name) = self.layout.missing() {
+            return Err(ReadError::of_file(ReadProblem::MissingColumn(
+                name.as_ref().into(),
+            )));
+        }
+        let Some(first) = self.first else {
+            let (line, column) = (self.skipped.map_or(1, |(line, _)| line), 1);
+            let (place, problem) = (Place { line, column }, ReadProblem::NoRecord);
+            return Err(ReadError { place, problem });
+        };
+        let raw = self.raw;
+        if raw.shape == Shape::Operations && !self.has_ends {
+            let problem = ReadProblem::NoEnd(self.later.as_deref().unwrap_or("FIELD").into());
             return Err(ReadError {
-                place: Place { line: 1, column: 1 },
-                problem: ReadProblem::MissingColumn(name.as_ref().into()),
+                place: first,
+                problem,
             });
         }
-        let mut recording = match self.shape {
-            Shape::Events(events) => events.finish(self.header, options, self.conventions)?,
-            Shape::Operations(operations) => {
-                operations.finish(self.header, options, self.conventions)?
-            }
-            Shape::Unknown(line, _) => {
-                let line = line.unwrap_or(1);
-                return Err(ReadError {
-                    place: Place { line, column: 1 },
-                    problem: ReadProblem::NoRecord,
-                });
-            }
-        };
-        recording.warnings.splice(0..0, self.warnings.drain(..));
-        if !self.unread.is_empty() {
-            let names = self.unread;
-            recording.warnings.push(Warning::NamesUnread { names });
+        raw.count_time_from(self.clock.zero()?);
+        if self.are_numbered {
+            raw.header.model.get_or_insert(Model::Kv);
+            raw.header.initial.get_or_insert(Value::str(""));
+            raw.warnings.push(Warning::StartsAsEmptyString);
         }
-        let model = recording.header.model;
-        recording.header.model = model.or_else(|| store(&recording.events));
-        Ok(Raw::open(recording))
-    }
-}
-
-/// What is called with `get`, `set`, `put` and `delete`: a map if every call has a key, a register
-/// if none has.
-fn store(events: &[Event]) -> Option<Model> {
-    let is_call = |event: &&Event| event.kind == Kind::Invoke;
-    let calls = || events.iter().filter(is_call);
-    let named = |event: &Event, words: &[&str]| words.contains(&event.f.name());
-    let own = ["get", "set", "put", "delete"];
-    let others = ["read", "write", "cas", "append"];
-    let is_store = calls().all(|event| named(event, &own) || named(event, &others));
-    if !is_store || !calls().any(|event| named(event, &own)) {
-        return None;
-    }
-    let is_keyed = |event: &Event| matches!(&event.key, Some(key) if *key != Value::Null);
-    match (calls().all(is_keyed), calls().any(is_keyed)) {
-        (true, _) => Some(Model::Kv),
-        (false, false) if calls().all(|event| !named(event, &["cas", "append", "delete"])) => {
-            Some(Model::Register)
+        let unit = self
+            .clock
+            .doubt(first, raw.clock_error(), &mut raw.ledger)?;
+        let successes = self.outcomes.doubt(&mut raw.ledger);
+        raw.warnings.extend(unit.into_iter().chain(successes));
+        for entry in self.layout.entries().entries() {
+            raw.ledger.infer(entry.clone());
         }
-        _ => None,
+        if !raw.has_clients {
+            let question = "no field names the client".to_owned();
+            let otherwise = Entry::Fields(Part::Process, Vec::new(), None);
+            let doubt = Doubt::new(Concern::Sessions, first.line, question, otherwise);
+            raw.ledger.doubt(doubt);
+        }
+        Ok(())
     }
 }
 
 /// What a record is; nothing if it has no part of an operation.
 fn shape_of(record: &Record) -> Result<Option<Shape>, ReadError> {
     let has = |part| record.cell(part).is_some();
-    let is_called = has(Part::F) || has(Part::Type);
-    if is_event(record) {
-        return Ok(Some(Shape::Events(Events::default())));
+    let is_called = has(Part::F) || has(Part::Type) || record.has_micros();
+    if event::is_event(record) {
+        return Ok(Some(Shape::Events));
     }
     let is_timed = has(Part::Start) || (has(Part::Time) && (has(Part::End) || has(Part::Duration)));
     if is_called && is_timed {
-        return Ok(Some(Shape::Operations(Operations::default())));
+        return Ok(Some(Shape::Operations));
     }
     // To pass over an operation that lacks something would make what others saw of it impossible.
     let missing = match (is_called || has(Part::Process), is_timed, has(Part::F)) {

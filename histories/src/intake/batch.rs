@@ -62,6 +62,14 @@ impl NumberedBatch<'_> {
 
     /// The whole event of a row, read again.
     pub(super) fn event(&self, row: &Row) -> EventLine {
+        if let Some(placed) = self.scanned.events.get(row.start) {
+            return EventLine {
+                event: placed.event.clone(),
+                columns: placed.columns,
+                indexed: true,
+                time: placed.columns.event,
+            };
+        }
         let known = event(self.scanned.line(row), &mut Strings::default());
         known.expect("a line that made a row is an event")
     }

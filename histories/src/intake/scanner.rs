@@ -11,11 +11,12 @@ use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 
-use crate::events::event::{Kind, Process};
+use crate::events::event::{Event, Kind, Process};
 use crate::events::place::index32;
-use crate::format::jsonl::{EventLine, event, is_blank, is_torn};
+use crate::format::jsonl::{event, is_blank, is_torn};
 use crate::intake::row::{Batch, BatchEnd, Datum, Row, Who};
 use crate::models::word::Word;
+use crate::packed::Placed;
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
@@ -60,7 +61,7 @@ impl Scanner {
             return;
         } else {
             match event(line, &mut self.strings) {
-                Ok(known) => self.known(known, row),
+                Ok(known) => self.known(&known.event, known.indexed, row),
                 Err(error) if is_last && is_torn(line, &error) => {
                     self.batch.end = BatchEnd::Torn { line: number };
                     return;
@@ -77,9 +78,28 @@ impl Scanner {
         }
     }
 
+    /// Makes rows of the events of a foreign file, whose lines count from the file's first.
+    pub(crate) fn take(&mut self, events: Vec<Placed>) -> Batch {
+        self.places.clear();
+        self.batch.rows.reserve(events.len());
+        for (start, placed) in events.iter().enumerate() {
+            let line = placed.line.saturating_sub(1);
+            self.known(
+                &placed.event,
+                true,
+                Row {
+                    line,
+                    start,
+                    ..EMPTY
+                },
+            );
+        }
+        self.batch.events = events;
+        std::mem::take(&mut self.batch)
+    }
+
     /// Makes a row of an event that was read otherwise.
-    fn known(&mut self, line: EventLine, row: Row) {
-        let event = line.event;
+    fn known(&mut self, event: &Event, is_indexed: bool, row: Row) {
         let who = match event.process {
             Process::Client(process) => Who::Client(process),
             Process::Named(_) => Who::Named,
@@ -89,7 +109,7 @@ impl Scanner {
             kind: event.kind,
             word: Word::from_text(event.f.name().as_bytes()),
             swapped: event.swapped,
-            index: line.indexed.then_some(event.index),
+            index: is_indexed.then_some(event.index),
             time: event.time,
             key: self.datum(event.key.as_ref()),
             value: self.datum(event.value.as_ref()),
@@ -99,7 +119,7 @@ impl Scanner {
         };
         self.batch.rows.push(row);
         if who == Who::Named {
-            self.batch.named.push(event);
+            self.batch.named.push(event.clone());
         }
     }
 
@@ -110,6 +130,11 @@ impl Scanner {
             Some(Value::Bool(truth)) => Datum::Truth(*truth),
             Some(Value::Int(integer)) => Datum::Int(*integer),
             Some(Value::Str(text)) => self.text(text.as_bytes(), || Arc::clone(text)),
+            Some(Value::List(parts)) if let [first, second] = &parts[..] => {
+                let pair = [self.datum(Some(first)), self.datum(Some(second))];
+                self.batch.pairs.push(pair);
+                Datum::Pair(index32(self.batch.pairs.len() - 1))
+            }
             Some(other) => match other.canonical() {
                 Value::Int(integer) => Datum::Int(integer),
                 other => self.hold(other),

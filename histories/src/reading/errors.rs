@@ -138,8 +138,9 @@ pub enum ReadProblem {
     MissingColumn(Box<str>),
     /// A column that was named for something that operations do not have.
     #[error(
-        "no part of an operation is called {0:?}; there are client, f, key, value, old, new, output, \
-         start, end, duration, time, type, status, error and node"
+        "no part of an operation is called {0:?}; there are client, operation, key, argument, old, \
+         new, answer, swapped, actual, outcome, error, start, end, duration, time, type, node and \
+         transaction"
     )]
     UnknownPart(Box<str>),
     /// Times of which some are in another unit, or dates.
@@ -148,12 +149,37 @@ pub enum ReadProblem {
         /// Where the other one stands.
         line: u32,
     },
-    /// Times that are to be widened by an error in seconds, and do not say what they count.
+    /// Times that do not say what they count, beside something that does.
     #[error(
-        "these times have no unit, and --clock-error needs one: name the columns \
+        "these times have no unit, and one is needed: say --time-unit ms, or name the columns \
          start_ms and end_ms, or say --columns start_ms=start,end_ms=end"
     )]
     TimesWithoutUnit,
+    /// Operations of which none says when it ended.
+    #[error(
+        "no field says when an operation ended; name it with --columns end={0}, or with \
+         --columns duration={0} if it says how long the operation took"
+    )]
+    NoEnd(Box<str>),
+    /// An option or an entry of a reading that cannot be applied to this file.
+    #[error("{0}")]
+    CannotObey(Box<str>),
+    /// A transaction that read a set, which shows no order of appends.
+    #[error(
+        "this read answers with a set, which does not show the order of its elements; record a \
+         vector, or judge the sets with a model of your own (--model-program)"
+    )]
+    SetInTransaction,
+    /// A row of a transaction that is none of its steps.
+    #[error(
+        "{0:?} is no step of a transaction; steps read, write, append, begin, commit or abort. If \
+         the field of transactions means something else, give --model, or list it under `ignore` \
+         in a reading"
+    )]
+    NoStep(Box<str>),
+    /// A file that needs more memory than is allowed.
+    #[error("reading this file needs more memory than the limit allows")]
+    OutOfMemory,
     /// An operation whose end is before its start.
     #[error("the operation ends before it starts")]
     EndsBeforeItStarts,
@@ -169,6 +195,12 @@ pub enum ReadProblem {
 }
 
 impl ReadError {
+    /// An error about the file as a whole.
+    pub(crate) fn of_file(problem: ReadProblem) -> Self {
+        let place = Place { line: 1, column: 1 };
+        ReadError { place, problem }
+    }
+
     /// What the user can do about it, if there is something.
     pub fn hint(&self) -> Option<&'static str> {
         match self.problem {

@@ -92,10 +92,6 @@ impl Gather {
         self.recording.warnings.push(warning);
     }
 
-    pub(crate) fn warn_of(&mut self, warnings: impl IntoIterator<Item = Warning>) {
-        self.recording.warnings.extend(warnings);
-    }
-
     /// Takes the next event. `time` is where its time stands.
     pub(crate) fn push(
         &mut self,

@@ -10,6 +10,7 @@ mod generate;
 mod intake;
 mod jepsen;
 mod jsonl;
+mod long_files;
 mod misplaced;
 mod no_panic;
 mod online;

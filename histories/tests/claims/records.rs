@@ -219,29 +219,18 @@ fn who_holds_a_lock_has_to_be_told() {
 fn a_clock_error_widens_each_operation_at_both_ends() {
     let text = r#"{"client":0,"op":"put","value":1,"start_ms":10,"end_ms":20,"ok":true}
                   {"client":1,"op":"get","output":null,"start_ms":21,"end_ms":30,"ok":true}"#;
-    let times = |conventions: &Conventions| {
-        let recording = reads_by(text, conventions);
-        let times: Vec<_> = recording.events.iter().map(|event| event.time).collect();
-        times
-            .into_iter()
-            .flatten()
-            .map(|time| time / 1_000_000)
-            .collect::<Vec<_>>()
+    let is_ordered = |error: u64| {
+        let recording = reads_by(text, &Conventions::new().clock_error(error));
+        assert_eq!(recording.header.clock_error(), error);
+        // Evidence shows the times as they were recorded.
+        assert_eq!(recording.events, reads(text).events);
+        let (history, _) = recording.history(Model::Register).unwrap();
+        let [put, get] = history.operations() else {
+            panic!("{history:?}");
+        };
+        put.returned < Some(get.called)
     };
-    assert_eq!(times(&Conventions::new()), [10, 20, 21, 30]);
-    assert_eq!(
-        times(&Conventions::new().clock_error(2_000_000)),
-        [8, 19, 22, 32]
-    );
-    let events = r#"{"process":0,"type":"invoke","f":"write","value":1,"time":10000000}
-                    {"process":0,"type":"ok","f":"write","time":20000000}
-                    {"process":0,"type":"invoke","f":"read","time":21000000}
-                    {"process":0,"type":"ok","f":"read","value":1,"time":30000000}"#;
-    let wide = reads_by(events, &Conventions::new().clock_error(2_000_000));
-    let times = wide.events.iter().filter_map(|event| event.time);
-    let times: Vec<u64> = times.map(|time| time / 1_000_000).collect();
-    assert_eq!(times, [8, 19, 22, 32]);
-    assert!(wide.history(Model::Register).is_ok());
+    assert_eq!([0, 499_999, 500_000].map(is_ordered), [true, true, false]);
     let untold = text.replace("_ms", "");
     let error = read_by(
         untold.as_bytes(),

@@ -1,17 +1,18 @@
 //! A history as it is loaded from a path: a file in any format, or a run's folder.
 
+pub(crate) mod misspelt;
 mod promise;
+mod reader;
 mod transactions;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
+use testimony_history::account::Account;
 use testimony_history::compact::{Action, Fate, ValueId};
-use testimony_history::intake::scan_transactions;
 use testimony_history::{
-    Answer, Call, CompactError, CompactHistory, CompactOptions, CompactRecording, Conventions,
-    Event, Format, Model, Operation, Process, ReadError, RecordedHistory, Recording, Value,
-    Warning, read_by, read_compact_by, spelled_alike,
+    Answer, Call, CompactHistory, Event, Format, Model, Operation, Process, Recording, Value,
+    Warning, spelled_alike,
 };
 use testimony_report::check_report::MANY;
 
@@ -21,7 +22,8 @@ use crate::files::source::{Source, cobra_logs};
 use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{limits, terminal};
+use crate::shell::terminal;
+pub(crate) use reader::{refused, unread};
 
 /// A first event later than this, in nanoseconds, is by a clock that did not start with the test.
 const LATE: u64 = 60_000_000_000;
@@ -55,6 +57,12 @@ pub(crate) struct HistoryFile {
     pub(crate) seconds: f64,
     /// The only key that is judged, if one was typed.
     pub(crate) key: Option<Value>,
+    /// How a foreign file was read.
+    pub(crate) account: Account,
+    /// Whether reading was given up at the memory limit. The history is then empty.
+    pub(crate) is_too_large: bool,
+    /// What was said about the file, with the entries of a reading's file.
+    reading: Reading,
     /// What is taken off every time.
     zero: u64,
     /// Whether each line is known to hold one event.
@@ -71,7 +79,11 @@ impl HistoryFile {
         let path = history_in(path);
         let name = path.display().to_string();
         let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
-        HistoryFile::of(name, source.map_err(Failure::usage)?, reading, &watch)
+        let source = source.map_err(Failure::usage)?;
+        let file = HistoryFile::of(name, source, &reading.with_its_file()?, &watch)?;
+        file.warn();
+        let typed = reading.as_typed();
+        Ok(HistoryFile { typed, ..file })
     }
 
     /// Reads the JSON lines that somebody followed.
@@ -85,6 +97,7 @@ impl HistoryFile {
             ..reading.clone()
         };
         let file = HistoryFile::of(name, source, &as_lines, &Stopwatch::start())?;
+        file.warn();
         Ok(HistoryFile {
             typed: reading.as_typed(),
             ..file
@@ -98,22 +111,17 @@ impl HistoryFile {
         watch: &Stopwatch,
     ) -> Result<Self, Failure> {
         let understood = Understood::of(reading, false)?;
-        let options = CompactOptions {
-            read: understood.options,
-            model: reading.model()?,
-            threads: limits::cores(),
-            ..CompactOptions::default()
-        };
-        let is_plain = reading.initial.is_none() && !reading.as_text && source.can_be_reopened();
-        let scan = || scan_transactions(&mut source.open().ok()?, &options);
-        let (scanned, read) = is_plain.then(scan).flatten().unzip();
-        let (read, tells_initial, is_by_clocks) = match read {
-            Some(read) => (read, true, false),
-            None => read_compact_by(|| source.open(), &options, &understood.conventions)
-                .map(|intake| (intake.recording, intake.tells_initial, intake.is_by_clocks))
-                .map_err(|error| unread(&name, error))?,
-        };
-        warn_of(&name, &read);
+        let reader::Read {
+            recording: mut read,
+            scanned,
+            tells_initial,
+            is_by_clocks,
+            account,
+            is_too_large,
+        } = reader::read(&name, &source, reading, &understood)?;
+        if let Some((key, value)) = &reading.header_key {
+            read.header.set(key, value.clone());
+        }
         let alike = reading
             .as_text
             .then(|| spelled_alike(&read.history.expand()));
@@ -128,7 +136,7 @@ impl HistoryFile {
             model_program: reading.model_program.clone(),
             initial: initial(&read.header, reading)?,
             beginning: Beginning::of(reading, tells_initial),
-            typed: reading.as_typed(),
+            typed: Vec::new(),
             all_succeeded: reading.all_succeeded,
             compares_text: reading.as_text,
             is_by_clocks,
@@ -147,12 +155,41 @@ impl HistoryFile {
             name,
             source,
             understood,
+            account,
+            is_too_large,
+            reading: reading.clone(),
         };
+        if is_too_large {
+            return Ok(file);
+        }
         file.settle_promise(reading)?;
         file.open_database(scanned, reading)?;
         file.note_if_nothing_is_told();
         file.count_time_from_the_first_event();
         file.seconds = watch.seconds();
+        Ok(file)
+    }
+
+    fn warn(&self) {
+        for warning in &self.recording.warnings {
+            if !testimony_report::understanding::is_said(warning) {
+                terminal::tell(&format!("warning: {}: {warning}", self.name));
+            }
+        }
+    }
+
+    /// The same file as it would be if more were said about it. It warns of nothing.
+    pub(crate) fn read_otherwise(&self, say: impl FnOnce(&mut Reading)) -> Result<Self, Failure> {
+        let mut reading = self.reading.clone();
+        say(&mut reading);
+        let (name, source) = (self.name.clone(), self.source.clone());
+        let mut file = HistoryFile::of(name, source, &reading, &Stopwatch::start())?;
+        // Under another key, no operation may have the one that was typed.
+        if let Some(key) = &self.key
+            && !file.history.on_key(Some(key)).is_empty()
+        {
+            file.history = keys::only(&file.history, Some(key));
+        }
         Ok(file)
     }
 
@@ -219,28 +256,6 @@ impl HistoryFile {
         self.history.model()
     }
 
-    /// The history as it would be if more were known of the file.
-    pub(crate) fn read_by(
-        &self,
-        more: impl FnOnce(Conventions) -> Conventions,
-    ) -> Option<RecordedHistory> {
-        let conventions = more(self.understood.conventions.clone().model(self.model()));
-        let bytes = self.source.bytes().ok()?;
-        let recording = read_by(&bytes, &self.understood.options, &conventions).ok()?;
-        let (history, _) = recording.history(self.model()).ok()?;
-        let alike = self
-            .compares_text
-            .then(|| spelled_alike(&history))
-            .flatten();
-        let history = alike.unwrap_or(history);
-        Some(match &self.key {
-            Some(key) => {
-                keys::only(&CompactHistory::of(self.model(), &history), Some(key)).expand()
-            }
-            None => history,
-        })
-    }
-
     /// Reads the whole recording again, for who needs every event.
     pub(crate) fn recall_all(&mut self) -> Result<(), Failure> {
         let bytes = self.source.bytes().context("it cannot be read again");
@@ -298,29 +313,6 @@ fn tells_anything(history: &CompactHistory) -> bool {
     })
 }
 
-fn warn_of(name: &str, read: &CompactRecording) {
-    let unsaid = |warning: &&Warning| !testimony_report::understanding::is_said(warning);
-    for warning in read.warnings.iter().filter(unsaid) {
-        warn(&format!("{name}: {warning}"));
-    }
-}
-
-fn unread(name: &str, error: CompactError) -> Failure {
-    match error {
-        CompactError::Io(error) => {
-            Failure::usage(anyhow!(error).context(format!("{name} cannot be read")))
-        }
-        CompactError::Read(error) => refused(name, error),
-        CompactError::History(error) => Failure::usage(anyhow!(error).context(name.to_owned())),
-        CompactError::NoModel => Failure::usage(anyhow!("{name}: {error}; give --model")),
-    }
-}
-
-fn refused(name: &str, error: ReadError) -> Failure {
-    let hint = error.hint();
-    Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint)
-}
-
 /// Reads a file, or the history in a run's folder, without pairing it.
 pub(crate) fn read_recording(
     path: &Path,
@@ -355,8 +347,4 @@ pub(crate) fn history_in(path: &Path) -> PathBuf {
     let found = known.find(|file| file.exists());
     let found = found.or_else(|| cobra_logs(path).first().map(|_| path.to_path_buf()));
     found.unwrap_or_else(|| path.join(HISTORIES[0]))
-}
-
-fn warn(line: &str) {
-    terminal::tell(&format!("warning: {line}"));
 }

@@ -1,9 +1,11 @@
 //! How a file is to be read, from what a person typed.
 
+pub(crate) mod toml_file;
+
 use anyhow::{Context, anyhow};
 use testimony_history::{
-    Conventions, FailedCas, Format, Header, Keyed, Model, ReadError, ReadOptions, Recording, Value,
-    read_by,
+    Conventions, Entry, FailedCas, Format, Header, Keyed, Meaning, Model, ReadError, ReadOptions,
+    Recording, Value, read_by,
 };
 
 use crate::shell::args::{Answer, FailedCas as FailedCasArgument, Reading};
@@ -14,6 +16,8 @@ use crate::shell::failure::Failure;
 pub(crate) struct Understood {
     pub(crate) options: ReadOptions,
     pub(crate) conventions: Conventions,
+    /// Whether something was said that changes the events of any format.
+    pub(crate) rereads: bool,
 }
 
 impl Understood {
@@ -21,6 +25,7 @@ impl Understood {
         Ok(Understood {
             options: options(reading, sort_by_time)?,
             conventions: conventions(reading)?,
+            rereads: reading.rereading().is_some(),
         })
     }
 
@@ -40,6 +45,28 @@ impl Reading {
                 "give either --model {other} or --model-program"
             ))),
         }
+    }
+
+    /// An option that changes the events of any format, if one was typed.
+    pub(crate) fn rereading(&self) -> Option<&'static str> {
+        let is_number = |name: &String| name.parse::<u64>().is_ok();
+        let options = [
+            (
+                "--reading",
+                self.reading_file.is_some() || !self.entries.is_empty(),
+            ),
+            ("--columns", !self.columns.is_empty()),
+            ("--operations", !self.operations.is_empty()),
+            ("--outcomes", !self.outcomes.is_empty()),
+            ("--time-unit", self.time_unit.is_some()),
+            (
+                "--failed-cas",
+                !matches!(self.failed_cas, FailedCasArgument::Detect),
+            ),
+            ("--keyed yes", matches!(self.keyed, Some(Answer::Yes))),
+            ("--not-client", self.not_client.iter().any(is_number)),
+        ];
+        options.iter().find(|it| it.1).map(|it| it.0)
     }
 
     /// What a person types for all but the model and the initial value.
@@ -72,6 +99,18 @@ impl Reading {
         }
         for (part, name) in &self.columns {
             option("columns", &format!("{part}={name}"));
+        }
+        if let Some(path) = &self.reading_file {
+            option("reading", &path.display().to_string());
+        }
+        for (name, function) in &self.operations {
+            option("operations", &format!("{name}={function}"));
+        }
+        for (word, meaning) in &self.outcomes {
+            option("outcomes", &format!("{word}={meaning}"));
+        }
+        if let Some(unit) = &self.time_unit {
+            option("time-unit", unit);
         }
         if let Some(error) = self.clock_error {
             let error = humantime::format_duration(error).to_string();
@@ -106,7 +145,30 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
     if let Some(error) = reading.clock_error {
         conventions = conventions.clock_error(u64::try_from(error.as_nanos()).unwrap_or(u64::MAX));
     }
-    Ok(conventions)
+    if let Some(bytes) = reading.memory {
+        conventions = conventions.memory_limit(bytes);
+    }
+    let mut entries = Vec::new();
+    let operations = reading.operations.iter().map(|it| ("operations", it));
+    for (table, (key, value)) in
+        operations.chain(reading.outcomes.iter().map(|it| ("outcomes", it)))
+    {
+        entries.push(Entry::parse(&[table, key], &Value::str(value)));
+    }
+    entries.extend(
+        reading
+            .time_unit
+            .iter()
+            .map(|it| Entry::parse(&["unit"], &Value::str(it))),
+    );
+    entries.extend(
+        reading
+            .all_succeeded
+            .then(|| Ok(Entry::Outcome("".into(), Meaning::Completed))),
+    );
+    let entries: Result<Vec<Entry>, String> = entries.into_iter().collect();
+    let typed = entries.map_err(|problem| Failure::usage(anyhow!(problem)))?;
+    Ok(conventions.reading(&reading.entries.iter().cloned().chain(typed).collect()))
 }
 
 fn options(reading: &Reading, sort_by_time: bool) -> Result<ReadOptions, Failure> {
@@ -184,11 +246,35 @@ pub(crate) fn initial(header: &Header, reading: &Reading) -> Result<Option<Value
 /// What elle-cli calls the workloads of the model `txn`.
 const ELLE_MODELS: [&str; 4] = ["list-append", "rw-register", "bank", "long-fork"];
 
+/// Why a model or an operation that other tools have cannot be judged here, if the word names one.
+pub(crate) fn lacking_model(word: &str) -> Option<String> {
+    let (what, nearest) = match &*word.to_lowercase().replace('_', "-") {
+        "set-full" => (
+            "a set that is only eventually complete",
+            "--model set asks every read to be up to date, or ",
+        ),
+        "broadcast" => (
+            "a broadcast, whose messages only have to arrive in the end",
+            "--model set --operations broadcast=add asks every read to be up to date, or ",
+        ),
+        word if word.contains("semaphore") => ("a semaphore, which has several permits", ""),
+        word if word.contains("reentrant") => ("a lock that its holder may acquire again", ""),
+        _ => return None,
+    };
+    Some(format!(
+        "{word:?} is {what}, and Testimony has no model for that; {nearest}--model-program takes a \
+         model of your own"
+    ))
+}
+
 /// The model of that name.
 pub(crate) fn model_named(word: Option<&str>) -> Result<Option<Model>, Failure> {
     let Some(word) = word else { return Ok(None) };
     if ELLE_MODELS.contains(&word) {
         return Ok(Some(Model::Txn));
+    }
+    if let Some(refusal) = lacking_model(word) {
+        return Err(Failure::usage(anyhow!(refusal)));
     }
     let known = Model::choices();
     let unknown = || Failure::usage(anyhow!("no model is called {word:?}; use {known}"));

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use testimony_history::format::join_cobra_logs;
+use testimony_history::intake::read_events;
 use testimony_history::{Event, Format, Order, Origin, ReadOptions, Recording, read};
 
 use crate::files::compression;
@@ -99,22 +100,21 @@ pub(crate) fn cobra_logs(folder: &Path) -> Vec<PathBuf> {
 }
 
 impl Source {
-    /// Whether it gives its bytes more than once; a named pipe does not.
-    pub(crate) fn can_be_reopened(&self) -> bool {
-        !matches!(self, Source::File(path) if !path.is_file())
-    }
-
     /// The source of that name; `-` is standard input, which is read to its end.
     pub(crate) fn of(path: &Path) -> io::Result<Self> {
         if let logs @ [_, ..] = &cobra_logs(path)[..] {
             let logs: Vec<Vec<u8>> = logs.iter().map(std::fs::read).collect::<io::Result<_>>()?;
             return Ok(Source::Kept(Kept(Arc::new(join_cobra_logs(&logs)))));
         }
-        if path.as_os_str() != "-" {
-            return Ok(Source::File(path.to_path_buf()));
-        }
         let mut bytes = Vec::new();
-        io::stdin().lock().read_to_end(&mut bytes)?;
+        match path.as_os_str() == "-" {
+            true => io::stdin().lock().read_to_end(&mut bytes)?,
+            false if path.is_file() || !path.exists() => {
+                return Ok(Source::File(path.to_path_buf()));
+            }
+            // A pipe gives its bytes once, and another reading of them may have to be tried.
+            false => File::open(path)?.read_to_end(&mut bytes)?,
+        };
         Ok(Source::Kept(Kept(Arc::new(bytes))))
     }
 
@@ -157,17 +157,17 @@ impl Source {
         let format = format.unwrap_or_else(|| Format::detect(&start));
         // Lines are told apart by `\n`, which a file in UTF-16 has elsewhere.
         if (format == Format::JsonLines || is_by_lines)
+            && !understood.rereads
             && let Ok(events) = self.lines(&origins, format)
             && events.len() == origins.len()
         {
             return Ok(events.into_iter().zip(lines).collect());
         }
-        let recording = understood.read(&self.bytes()?).map_err(io::Error::other)?;
-        let wanted = |(event, line): &(Event, u32)| {
-            indices.contains(&event.index) || (event.f.is_drain() && lines.contains(line))
+        let wanted = |event: &Event, line: u32| {
+            indices.contains(&event.index) || (event.f.is_drain() && lines.contains(&line))
         };
-        let events = recording.events.into_iter().zip(recording.lines);
-        Ok(events.filter(wanted).collect())
+        let (options, conventions) = (&understood.options, &understood.conventions);
+        read_events(|| self.open(), options, conventions, &wanted).map_err(io::Error::other)
     }
 
     /// The events on certain lines, which rise.

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
+use testimony_checker::Verdict;
+use testimony_checker::promises::losses::{Losses, Setting, losses};
 use testimony_report::text::Layout;
-use testimony_report::{CheckReport, Tally, json};
+use testimony_report::{CheckReport, Details, Tally, json};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
@@ -11,7 +13,7 @@ use crate::judge::doubts;
 use crate::judge::judging::{self, Judged};
 use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::{memory, terminal};
 
 /// One file that has been judged.
 pub(crate) struct Checked {
@@ -21,6 +23,8 @@ pub(crate) struct Checked {
     /// What the verdict is about.
     subject: String,
     command: String,
+    /// What a violation cost.
+    losses: Option<Losses>,
 }
 
 impl Checked {
@@ -31,8 +35,13 @@ impl Checked {
         key: Option<&str>,
         limits: &Limits,
     ) -> Result<Self, Failure> {
+        let memory = Some(limits.memory_limit.unwrap_or_else(memory::half_of_free));
+        let reading = &Reading {
+            memory,
+            ..reading.clone()
+        };
         let mut file = HistoryFile::load(path, reading)?;
-        if let Some(key) = key {
+        if let Some(key) = key.filter(|_| !file.is_too_large) {
             file.keep_key(key)?;
         }
         Checked::of(file, limits)
@@ -47,13 +56,24 @@ impl Checked {
             Some(database) => Tally::of_transactions(&database.transactions),
             None => Tally::of(&file.history),
         };
+        let tally = match file.key {
+            None => tally.with_left_out(&file.recording),
+            Some(_) => tally,
+        };
         let judged = doubts::judge(&mut file, limits)?;
         let command = command(&file, limits);
         let subject = match &file.key {
             Some(key) => format!("key {key} of {}", file.name),
             None => file.name.clone(),
         };
+        let mut setting = Setting::default();
+        (setting.initial, setting.promise) = (file.initial.as_ref(), file.promise());
+        let is_countable = matches!(judged.judgement.verdict, Verdict::Illegal(_))
+            && file.beginning != Beginning::Any;
         Ok(Checked {
+            losses: is_countable
+                .then(|| losses(&file.history, setting))
+                .flatten(),
             subject,
             file,
             judged,
@@ -62,17 +82,31 @@ impl Checked {
         })
     }
 
+    /// Asks that at least this share of the operations completed, in millionths.
+    pub(crate) fn require_completed(&mut self, least: Option<u32>) {
+        let warning =
+            least.map(|millionths| testimony_history::Warning::LeastCompleted { millionths });
+        self.file.recording.warnings.extend(warning);
+    }
+
     /// The report, as a terminal shows it.
     pub(crate) fn text(&self) -> String {
         self.text_in(terminal::layout())
     }
 
     pub(crate) fn text_in(&self, layout: Layout) -> String {
-        layout.check_with_levels(&self.report(), &self.tally, self.judged.levels.as_ref())
+        layout.check_with(&self.report(), &self.tally, &self.details())
+    }
+
+    pub(crate) fn details(&self) -> Details<'_> {
+        let mut details = Details::of_levels(self.judged.levels.as_ref());
+        details.losses = self.losses.as_ref();
+        details
     }
 
     pub(crate) fn json(&self) -> String {
         let object = json::check_understood(&self.report(), &self.tally);
+        let object = json::with_harm(object, &self.report(), &self.details());
         json::with_levels(object, self.judged.levels.as_ref())
     }
 
@@ -93,11 +127,11 @@ impl Checked {
 
 /// The command that judges the file again, whatever its header says.
 fn command(file: &HistoryFile, limits: &Limits) -> String {
-    let mut words = vec![
-        "testimony check".to_owned(),
-        testimony_lab::quoted(&file.name),
-    ];
-    words.push(format!("--model {}", file.model()));
+    // A name that begins with a dash would be taken for an option.
+    let is_dashed = file.name.starts_with('-') && file.name != "-";
+    let name = format!("{}{}", if is_dashed { "./" } else { "" }, file.name);
+    let mut words = vec!["testimony check".to_owned(), testimony_lab::quoted(&name)];
+    words.extend((!file.is_too_large).then(|| format!("--model {}", file.model())));
     if file.beginning == Beginning::Any {
         words.push("--initial unknown".to_owned());
     } else if let Some(initial) = &file.initial {

@@ -8,18 +8,18 @@
 mod balances;
 mod callers;
 mod clocks;
-mod columns;
 mod promises;
+mod readings;
 mod successes;
 mod unlearnt;
 
 use std::iter;
 
-use testimony_checker::beginning::{AnyBeginning, check_from_any};
+use testimony_checker::beginning::{AnyBeginning, check_from_any, check_from_plausible};
+use testimony_checker::transactions::Assessment;
 use testimony_checker::{
     Budget, Counterexample, Exhausted, Judgement, Reason, Verdict, decide_recorded,
 };
-use testimony_history::compact::Fate;
 use testimony_history::{Model, RecordedHistory, Value, spelled_alike};
 
 use crate::files::history_file::HistoryFile;
@@ -32,11 +32,35 @@ use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 
-/// Judges a history, and doubts a violation.
+/// Judges a history, and doubts a verdict that rests on how its file was read.
 ///
 /// # Errors
 /// Where the violation would rest on what was recorded in a way that cannot be judged.
 pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
+    if file.is_too_large {
+        let judged = judging::judge(file, limits, standing);
+        return Ok(with(
+            judged,
+            Verdict::Undecided(Exhausted::because(Reason::Bytes)),
+        ));
+    }
+    let judged = judge_as_read(file, limits)?;
+    let Some(reason) = readings::weigh(file, &judged, limits) else {
+        return Ok(judged);
+    };
+    // What holds besides rests on the same reading.
+    testimony_report::promise::show_beside(&mut file.recording.header, &[]);
+    let levels = judged.levels.as_ref().map(|levels| {
+        let mut nothing = Assessment::default();
+        nothing.asked = levels.asked;
+        nothing
+    });
+    let judged = with(judged, Verdict::Undecided(Exhausted::because(reason)));
+    Ok(Judged { levels, ..judged })
+}
+
+/// Judges the operations as they were read, and doubts what they leave open.
+fn judge_as_read(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
     if file.model() == Model::Own {
         let judged = own_model::judge(file, limits)?;
         if judged.illegal_key().is_some() && successes::are_untold(file) {
@@ -51,7 +75,7 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
         return Ok(judged);
     };
     callers::heed(file, found)?;
-    if !is_open(file) {
+    if judged.keys.is_across_keys || !is_open(file) {
         return Ok(judged);
     }
     if let Some(promise) = file.promise() {
@@ -153,7 +177,10 @@ fn weigh(
     }
     let from_any = |history: &RecordedHistory| {
         let (budget, _deadline) = limits.start();
-        check_from_any(file.model(), history, &budget)
+        match file.beginning {
+            Beginning::Any => check_from_any(file.model(), history, &budget),
+            _ => check_from_plausible(file.model(), history, &budget),
+        }
     };
     let any = from_any(whole);
     match any.judgement.verdict {
@@ -165,7 +192,7 @@ fn weigh(
             };
         }
         Verdict::Linearizable(_) => {
-            let how = started(&any) + denied(file, &any);
+            let how = started(&any);
             return undecided(judged, format!("linearizable if {how}"));
         }
         Verdict::Undecided(_) => return with(judged, any.judgement.verdict),
@@ -188,8 +215,7 @@ fn weigh(
     })
 }
 
-/// What else the history may be, and in which case. Each is made when it is asked for: some take
-/// reading the file again.
+/// What else the history may be, and in which case. Each is made when it is asked for.
 fn other_readings(
     file: &HistoryFile,
     whole: &RecordedHistory,
@@ -208,7 +234,7 @@ fn other_readings(
     };
     let alike = iter::once_with(alike).flatten();
     let in_doubt = iter::once_with(in_doubt).flatten();
-    alike.chain(columns::keyed(file)).chain(in_doubt)
+    alike.chain(in_doubt)
 }
 
 /// What objects have to have started as, and the option that says so.
@@ -219,21 +245,6 @@ fn started(any: &AnyBeginning) -> String {
             format!("it started as {value}: `--initial {typed}`")
         }
         None => "each key started as another value: `--initial unknown`".to_owned(),
-    }
-}
-
-/// A value that an update wanted to make which was recorded as failed need not have been there.
-fn denied(file: &HistoryFile, any: &AnyBeginning) -> &'static str {
-    let values = file.history.values();
-    let failed = |value: &Value| {
-        let id = values.find(value);
-        let mut rows = file.history.rows().iter();
-        rows.any(|row| row.fate == Fate::Failed && Some(row.argument) == id)
-    };
-    if any.beginnings.iter().any(|(_, value)| failed(value)) {
-        "; or if a write that was recorded as failed took effect (record a time-out as `info`)"
-    } else {
-        ""
     }
 }
 

@@ -63,6 +63,11 @@ impl Live {
         }
     }
 
+    /// The header, once it has been read.
+    pub(crate) fn header(&self) -> Option<&Header> {
+        self.reader.header()
+    }
+
     /// Takes the next bytes.
     pub(crate) fn feed(&mut self, bytes: &[u8]) -> Result<(), Failure> {
         if self.reader.header().is_none() && compression::is_packed(bytes) {

@@ -6,7 +6,8 @@ use std::path::Path;
 
 use testimony_checker::transactions::{Assessment, Contradiction, Survey, check_recording};
 use testimony_checker::{Budget, Exhausted, Judgement, Reason, Verdict};
-use testimony_history::{ReadOptions, Recording, read};
+use testimony_history::compact::NEVER;
+use testimony_history::{ReadOptions, Recording, Transactions, Value, read};
 use testimony_report::evidence;
 
 use crate::files::disk::write_to;
@@ -60,7 +61,7 @@ fn with_first_values(
     if seeded.has_predicates() || first_values.iter().any(|it| lists.contains(&it.0)) {
         return None;
     }
-    let (key, value) = first_values.first()?;
+    let (key, value) = read_before_written(&database.transactions, &first_values)?;
     database.transactions = seeded;
     let (mut judgement, mut assessment, seconds) = as_recorded(file, limits)?;
     if !matches!(judgement.verdict, Verdict::Illegal(_)) {
@@ -73,6 +74,30 @@ fn with_first_values(
         assessment.asked = asked;
     }
     Some((judgement, assessment, seconds))
+}
+
+/// A first value that is read before any write of its key has returned. Values that turn up only
+/// after their keys were overwritten are no plausible seeds.
+fn read_before_written<'a>(
+    history: &Transactions,
+    first_values: &'a [(Value, Value)],
+) -> Option<&'a (Value, Value)> {
+    let seeds: HashSet<&(Value, Value)> = first_values.iter().collect();
+    let mut written = vec![NEVER; history.keys().len()];
+    for number in history.numbers().filter(|&it| history.fate(it).happened()) {
+        let span = &history.spans()[number as usize];
+        for &step in history.steps(number) {
+            if !step.reads() {
+                written[step.key()] = written[step.key()].min(span.returned);
+            } else if span.called < written[step.key()] {
+                let read = history.micro(step);
+                if let Some(seed) = seeds.get(&(read.key, read.value)) {
+                    return Some(seed);
+                }
+            }
+        }
+    }
+    None
 }
 
 fn undecided(how: String) -> Verdict {

@@ -207,6 +207,29 @@ pub(crate) struct Reading {
     /// to last that much longer at both ends.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub(crate) clock_error: Option<Duration>,
+    /// Read the file as this TOML says: which field is what, and what its words mean.
+    /// `check --print-reading` writes one to correct.
+    #[arg(long = "reading", value_name = "FILE")]
+    pub(crate) reading_file: Option<PathBuf>,
+    /// Rename operations, or leave them out, such as `store=write,ping=skip`.
+    #[arg(long, value_name = "NAME=FUNCTION", value_delimiter = ',', value_parser = parse_column)]
+    pub(crate) operations: Vec<(String, String)>,
+    /// Say what words for outcomes mean (completed, failed, unknown, absent, refused), such as
+    /// `rejected=failed`.
+    #[arg(long, value_name = "WORD=MEANING", value_delimiter = ',', value_parser = parse_column)]
+    pub(crate) outcomes: Vec<(String, String)>,
+    /// What times count whose fields name no unit: ns, us, ms or s.
+    #[arg(long, value_name = "UNIT")]
+    pub(crate) time_unit: Option<String>,
+    /// The entries of the reading's file, and of another reading that is being tried.
+    #[arg(skip)]
+    pub(crate) entries: Vec<testimony_history::Entry>,
+    /// A key that is put into the header, to try what a misspelt one would change.
+    #[arg(skip)]
+    pub(crate) header_key: Option<(&'static str, testimony_history::Value)>,
+    /// How many bytes reading may take.
+    #[arg(skip)]
+    pub(crate) memory: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
@@ -245,6 +268,13 @@ pub(crate) struct CheckArguments {
     pub(crate) key: Option<String>,
     #[command(flatten)]
     pub(crate) reading: Reading,
+    /// Judge nothing, and write how the file is read, as TOML to correct and give to --reading.
+    #[arg(long, conflicts_with_all = ["follow", "json", "evidence", "html", "junit", "key"])]
+    pub(crate) print_reading: bool,
+    /// The share of the operations that has to complete for a pass, such as 5% or 0.05.
+    /// [default: 10%, from 20 operations on]
+    #[arg(long, value_name = "SHARE", value_parser = values::parse_share)]
+    pub(crate) min_completed: Option<u32>,
     /// One JSON object on stdout (for several files, an array).
     #[arg(long)]
     pub(crate) json: bool,

@@ -10,14 +10,37 @@ const UNKNOWN: u64 = 4_000_000_000;
 pub(crate) fn half_of_free() -> u64 {
     let machine = fs::read_to_string("/proc/meminfo");
     let machine = machine.ok().and_then(|text| available(&text));
-    let free = [machine, group()].into_iter().flatten().min();
+    let free = [machine, group(), address_space()]
+        .into_iter()
+        .flatten()
+        .min();
     free.map_or(UNKNOWN, |free| free / 2)
+}
+
+/// How many bytes of memory this process has now, where the system tells that.
+pub(crate) fn resident() -> Option<u64> {
+    kilobytes(&fs::read_to_string("/proc/self/status").ok()?, "VmRSS:")
+}
+
+/// What is left of a limit on this process's address space, as `ulimit -v` sets it.
+fn address_space() -> Option<u64> {
+    let limits = fs::read_to_string("/proc/self/limits").ok()?;
+    let line = limits
+        .lines()
+        .find_map(|it| it.strip_prefix("Max address space"))?;
+    let limit: u64 = line.split_whitespace().next()?.parse().ok()?;
+    let size = kilobytes(&fs::read_to_string("/proc/self/status").ok()?, "VmSize:")?;
+    Some(limit.saturating_sub(size))
 }
 
 /// `MemAvailable` of `/proc/meminfo`, in bytes.
 fn available(meminfo: &str) -> Option<u64> {
-    let mut lines = meminfo.lines();
-    let kilobytes = lines.find_map(|line| line.strip_prefix("MemAvailable:"))?;
+    kilobytes(meminfo, "MemAvailable:")
+}
+
+/// The bytes on the line of a file of the kernel that begins with `name`.
+fn kilobytes(text: &str, name: &str) -> Option<u64> {
+    let kilobytes = text.lines().find_map(|line| line.strip_prefix(name))?;
     let number = kilobytes.trim().strip_suffix("kB")?.trim();
     number.parse::<u64>().ok()?.checked_mul(1024)
 }

@@ -97,7 +97,7 @@ fn next_to_nothing_completed_is_no_pass() {
         events.push(format!("{process} info write 2"));
     }
     let events: Vec<&str> = events.iter().map(String::as_str).collect();
-    let said = "1 of 20 operations completed, so nothing was tested.";
+    let said = "is linearizable, but only 1 of 20 completed";
     says(&edn(&events), &[], 4, &["BROKEN", said]);
     says(&edn(&events[..38]), &[], 0, &["PASS"]);
 }

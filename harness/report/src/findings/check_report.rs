@@ -50,7 +50,14 @@ pub const MANY: u64 = 20;
 
 /// Whether a history in which so many of the operations called were completed tests nothing.
 pub fn tests_nothing(completed: u64, called: u64) -> bool {
-    completed == 0 || (called >= MANY && completed.saturating_mul(10) < called)
+    completes_too_few(completed, called, None)
+}
+
+/// The same, where a person may ask for another share than a tenth, in millionths.
+pub fn completes_too_few(completed: u64, called: u64, least: Option<u32>) -> bool {
+    let usual = if called >= MANY { 100_000 } else { 0 };
+    let least = u128::from(least.unwrap_or(usual));
+    completed == 0 || u128::from(completed) * 1_000_000 < u128::from(called) * least
 }
 
 impl CheckReport<'_> {
@@ -71,10 +78,34 @@ impl CheckReport<'_> {
             .filter(|_| self.outcome() != RunOutcome::Broken)
     }
 
+    /// Such as "is linearizable, but only 13 of 702 completed", if some did and too few.
+    pub(crate) fn too_few(&self) -> Option<String> {
+        let (header, called) = (&self.recording.header, self.judgement.operations as u64);
+        let least = self.recording.warnings.iter().find_map(|it| match it {
+            Warning::LeastCompleted { millionths } => Some(*millionths),
+            _ => None,
+        });
+        let claim = isolation::claim(header, self.judgement);
+        let claim = claim.or_else(|| promise::claim(header, self.judgement));
+        (self.completed > 0 && completes_too_few(self.completed, called, least)).then(|| {
+            format!(
+                "{}, but only {} of {} completed",
+                claim.as_deref().unwrap_or("is linearizable"),
+                phrase::count(self.completed),
+                phrase::count(called)
+            )
+        })
+    }
+
     /// Why an order that explains everything says next to nothing of the system, if it does.
     fn untested(&self) -> Option<String> {
         let called = self.judgement.operations as u64;
-        if tests_nothing(self.completed, called) {
+        if let Some(too_few) = self.too_few() {
+            return Some(format!(
+                "The history {too_few}. That is too few for a pass; --min-completed sets the share."
+            ));
+        }
+        if self.completed == 0 {
             return Some(format!(
                 "{} of {} completed, so nothing was tested.",
                 phrase::count(self.completed),

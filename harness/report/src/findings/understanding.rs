@@ -6,6 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use serde_json::value::Value as Json;
 use testimony_history::compact::{Action, Fate};
+use testimony_history::recording::Counted;
 use testimony_history::{CompactHistory, Contents, Model, Recording, Transactions, Warning};
 
 use crate::findings::check_report::CheckReport;
@@ -26,9 +27,34 @@ pub struct Tally {
     pub mismatched: u64,
     /// Compare-and-sets that failed, and say only that.
     pub silent: u64,
+    /// Records of a foreign file that are not judged.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub left_out: u64,
+}
+
+fn is_zero(number: &u64) -> bool {
+    *number == 0
 }
 
 impl Tally {
+    /// Counts the records that a file's warnings say were left out. A history has the reads
+    /// without an answer among its failed operations.
+    #[must_use]
+    pub fn with_left_out(mut self, recording: &Recording) -> Self {
+        for warning in &recording.warnings {
+            let Warning::Records { counted, times, .. } = warning else {
+                continue;
+            };
+            if *counted == Counted::Unanswered {
+                self.failed = self.failed.saturating_sub(*times);
+            }
+            if matches!(counted, Counted::Unanswered | Counted::LeftOut) {
+                self.left_out += times;
+            }
+        }
+        self
+    }
+
     /// Counts transactions. O(n).
     pub fn of_transactions(history: &Transactions) -> Self {
         Tally {
@@ -69,13 +95,25 @@ pub(crate) fn line(report: &CheckReport<'_>, tally: &Tally) -> String {
     let shows_times = report.outcome() == RunOutcome::Violation;
     let zero = time_zero(report.recording).filter(|_| shows_times);
     parts.extend(zero.map(|zero| Warning::TimesCountedFrom { zero }.to_string()));
+    let error = std::time::Duration::from_nanos(report.recording.header.clock_error());
+    parts.extend((!error.is_zero()).then(|| format!("clocks may be wrong by {error:?}")));
+    let left_out = match tally.left_out {
+        0 => String::new(),
+        some => format!(", {} left out", phrase::count(some)),
+    };
     parts.push(format!(
-        "{} completed, {} failed, {} unknown",
+        "{} completed, {} failed, {} unknown{left_out}",
         phrase::count(tally.completed),
         phrase::count(tally.failed),
         phrase::count(tally.unknown)
     ));
     parts.join("; ")
+}
+
+/// The records that did not complete, by reason.
+pub(crate) fn groups(recording: &Recording) -> impl Iterator<Item = &Warning> {
+    let warnings = recording.warnings.iter();
+    warnings.filter(|warning| matches!(warning, Warning::Records { .. }))
 }
 
 /// Such as "kv with 3 keys, each starting as null".
@@ -188,6 +226,7 @@ pub fn is_said(warning: &Warning) -> bool {
             | Warning::SilentCas { .. }
             | Warning::NamesUnread { .. }
             | Warning::NothingTold
+            | Warning::Records { .. }
             | Warning::TimesCountedFrom { .. }
     )
 }
@@ -201,6 +240,23 @@ pub(crate) struct Understood<'a> {
     initial: Option<Json>,
     #[serde(flatten)]
     tally: &'a Tally,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    records: Vec<Json>,
+}
+
+fn group(warning: &Warning) -> Option<Json> {
+    let Warning::Records {
+        counted,
+        reason,
+        line,
+        times,
+    } = warning
+    else {
+        return None;
+    };
+    Some(serde_json::json!({
+        "counted_as": counted.name(), "reason": reason, "first_line": line, "count": times,
+    }))
 }
 
 impl<'a> Understood<'a> {
@@ -210,6 +266,7 @@ impl<'a> Understood<'a> {
             keys: report.judgement.partitions,
             initial: report.initial.map(phrase::json),
             tally,
+            records: groups(report.recording).filter_map(group).collect(),
         }
     }
 }

@@ -6,15 +6,17 @@ use testimony_checker::{Counterexample, Judgement, Verdict};
 use crate::findings::check_report::{CheckReport, Timings};
 use crate::findings::outcome::RunOutcome;
 use crate::findings::understanding::{self, Tally};
-use crate::text::Layout;
+use crate::overview::details::Details;
+use crate::overview::harm::Harm;
 use crate::text::blocks::{Page, contradiction};
 use crate::text::consistency::{consistency, other_promises};
 use crate::text::isolation::levels;
+use crate::text::{Layout, overview};
 use crate::words::{advice, phrase};
 
 /// The end of a check, as a terminal shows it.
 pub fn check(report: &CheckReport<'_>, colour: bool) -> String {
-    checked(report, None, None, Layout::new(colour))
+    checked(report, None, &Details::default(), Layout::new(colour))
 }
 
 /// The same with a line that says what the file was taken for.
@@ -35,19 +37,31 @@ impl Layout {
         tally: &Tally,
         assessment: Option<&Assessment>,
     ) -> String {
-        checked(report, Some(tally), assessment, self)
+        self.check_with(report, tally, &Details::of_levels(assessment))
+    }
+
+    /// The same with all that is known of the history.
+    pub fn check_with(
+        self,
+        report: &CheckReport<'_>,
+        tally: &Tally,
+        details: &Details<'_>,
+    ) -> String {
+        checked(report, Some(tally), details, self)
     }
 }
 
 fn checked(
     report: &CheckReport<'_>,
     tally: Option<&Tally>,
-    assessment: Option<&Assessment>,
+    details: &Details<'_>,
     layout: Layout,
 ) -> String {
     let mut page = Page::new(layout);
     page.line(&headline(report, &page));
     page.gap();
+    let harm = Harm::of(Some(report.judgement), details.losses, report.examination);
+    overview::harm(&mut page, harm);
     match &report.judgement.verdict {
         Verdict::Illegal(found) => illegal(&mut page, report, found),
         Verdict::Undecided(exhausted) => {
@@ -61,7 +75,10 @@ fn checked(
         }
         Verdict::Linearizable(_) => {}
     }
-    if let Some(assessment) = assessment.filter(|_| report.outcome() != RunOutcome::Broken) {
+    if let Some(assessment) = details
+        .levels
+        .filter(|_| report.outcome() != RunOutcome::Broken)
+    {
         levels(&mut page, assessment, report.judgement, report.recording);
     }
     if report.outcome() != RunOutcome::Broken {
@@ -69,6 +86,8 @@ fn checked(
     }
     if let Some(tally) = tally {
         page.entry("read as", &understanding::line(report, tally));
+        let groups = understanding::groups(report.recording);
+        page.entries("records", &Vec::from_iter(groups.map(ToString::to_string)));
     }
     page.entry("judged", &judged(report.judgement, Some(report.model)));
     if let Some(timings) = report.timings {
@@ -89,7 +108,12 @@ fn headline(report: &CheckReport<'_>, page: &Page) -> String {
         Verdict::Illegal(_) => "is not linearizable",
         Verdict::Undecided(_) => "is undecided: it may or may not be linearizable",
     };
-    let what = report.claim().unwrap_or_else(|| what.to_owned());
+    let too_few = report
+        .too_few()
+        .filter(|_| report.outcome() == RunOutcome::Broken);
+    let what = too_few
+        .or_else(|| report.claim())
+        .unwrap_or_else(|| what.to_owned());
     format!("{outcome}  {file} {what}")
 }
 

@@ -77,6 +77,10 @@ pub(crate) fn after_undecided(reason: &Reason) -> &'static str {
         Reason::Reading(_) => {
             "Otherwise it is a violation. The file does not say which reading is right."
         }
+        Reason::NotUnderstood(_) => {
+            "`check --print-reading` writes how the file was read; correct that, and give it to \
+             `check --reading FILE`."
+        }
         Reason::Untested(_) => "A promise passes only if the history shows that it was kept.",
         Reason::NoLevel(_) => "Without a level, only a strictly serializable history passes.",
         Reason::EvidenceFailed(_) => {

@@ -2,14 +2,19 @@
 
 use std::sync::Arc;
 
-use super::syntax::{Form, Parsed, SyntaxError, What};
+use super::syntax::{Form, Parsed, Syntax, SyntaxError, What};
 use crate::conventions::{Pairs, is_transaction, unnamed_process};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::excerpt;
 use crate::models::function::Function;
+use crate::models::micro::Verb;
+use crate::reading::definition::{Entry, Reading};
 use crate::reading::entries::Entries;
 use crate::reading::errors::ReadProblem;
+use crate::reading::fields::Part;
 use crate::reading::mismatch::NO_MATCH;
+use crate::reading::outcomes::Meaning;
+use crate::reading::strings::Strings;
 use crate::value::Value;
 
 /// An event as it stands in a file, before keys are told from values.
@@ -40,69 +45,150 @@ pub(crate) struct Offsets {
 
 /// The parts of an event as they are found.
 #[derive(Default)]
-struct Parts {
+struct Parts<'a> {
+    /// A bit for each known key that was met.
+    seen: u16,
     index: Option<u64>,
     time: Option<u64>,
     process: Option<Process>,
     kind: Option<Kind>,
     f: Option<Function>,
     key: Option<Value>,
-    value: Option<Form>,
+    value: Option<Form<'a>>,
     swapped: Option<Option<bool>>,
     actual: Option<Value>,
     result: Option<Value>,
     node: Option<Arc<str>>,
-    error: Option<Form>,
+    error: Option<Form<'a>>,
     extra: Entries,
     offsets: Offsets,
 }
 
+/// The keys of an event, with the part that a reading calls each.
+const KEYS: [(&str, Part); 12] = [
+    ("index", Part::Index),
+    ("time", Part::Time),
+    ("type", Part::Type),
+    ("process", Part::Process),
+    ("f", Part::F),
+    ("value", Part::Value),
+    ("key", Part::Key),
+    ("swapped", Part::Swapped),
+    ("actual", Part::Actual),
+    ("result", Part::Output),
+    ("node", Part::Node),
+    ("error", Part::Error),
+];
+
+/// What the keys and types of a file mean.
+#[derive(Default)]
+pub(crate) struct Keys {
+    /// Keys that a person named: each with the usual key of its part, and whether it was met.
+    told: Vec<(Arc<str>, &'static str, bool)>,
+    /// The words for outcomes that a person explained.
+    outcomes: Reading,
+    strings: Strings,
+}
+
+impl Keys {
+    /// Fails with a part that events of EDN do not have.
+    pub(crate) fn of(reading: &Reading) -> Result<Self, Part> {
+        let mut told = Vec::new();
+        for entry in reading.entries() {
+            let Entry::Fields(part, names, _) = entry else {
+                continue;
+            };
+            // The conventions form keys and transactions, for every format.
+            if !matches!(part, Part::Key | Part::Transaction) {
+                let part = if *part == Part::Status {
+                    Part::Type
+                } else {
+                    *part
+                };
+                let (usual, _) = KEYS.iter().find(|it| it.1 == part).ok_or(part)?;
+                told.extend(names.iter().map(|name| (Arc::clone(name), *usual, false)));
+            }
+        }
+        Ok(Keys {
+            told,
+            outcomes: reading.clone(),
+            strings: Strings::default(),
+        })
+    }
+
+    /// A key that a person named, and that no event has.
+    pub(crate) fn missing(&self) -> Option<&str> {
+        self.told.iter().find(|it| !it.2).map(|it| &*it.0)
+    }
+}
+
 /// Reads an event from a map, tagged or not.
-pub(crate) fn event(form: Form) -> Parsed<Draft> {
-    let at = form.at;
-    let form = form.untagged();
+pub(crate) fn event(syntax: &mut Syntax<'_>, keys: &mut Keys) -> Parsed<Draft> {
+    let is_map = syntax.next()? == Some(b'{');
+    let mut parts = Parts::default();
+    parts.offsets.event = syntax.at;
+    if is_map {
+        syntax.entries(1, |key, value| parts.entry(key, value, keys))?;
+        return parts.finish();
+    }
+    let form = syntax.form()?.untagged();
     let What::Map(entries) = form.what else {
-        let found = excerpt(&form.value()?.to_string());
-        let problem = ReadProblem::Expected {
-            expected: "a map",
-            found,
-        };
+        let (expected, found) = ("a map", excerpt(&form.value()?.to_string()));
+        let (at, problem) = (
+            parts.offsets.event,
+            ReadProblem::Expected { expected, found },
+        );
         return Err(SyntaxError { at, problem });
     };
-    let mut parts = Parts::default();
-    parts.offsets.event = at;
-    let mut seen = Entries::default();
     for (key, value) in entries {
-        let Some(word) = key.word() else {
-            let problem = ReadProblem::Expected {
-                expected: "a keyword",
-                found: excerpt(&key.value()?.to_string()),
-            };
-            return Err(SyntaxError { at, problem });
-        };
-        if !seen.push(Arc::clone(word), Value::Null) {
-            let problem = ReadProblem::DuplicateKey(excerpt(word));
-            return Err(SyntaxError {
-                at: key.at,
-                problem,
-            });
-        }
-        parts.tell(word, value)?;
+        parts.entry(key, value, keys)?;
     }
     parts.finish()
 }
 
-impl Parts {
-    fn tell(&mut self, key: &Arc<str>, form: Form) -> Parsed<()> {
+impl<'a> Parts<'a> {
+    fn entry(&mut self, key: Form<'a>, value: Form<'a>, keys: &mut Keys) -> Parsed<()> {
+        let Some(word) = key.word() else {
+            let (expected, found) = ("a keyword", excerpt(&key.value()?.to_string()));
+            let (at, problem) = (
+                self.offsets.event,
+                ReadProblem::Expected { expected, found },
+            );
+            return Err(SyntaxError { at, problem });
+        };
+        let told = keys.told.iter_mut().find(|it| *it.0 == *word);
+        let meant = told.map_or(word, |(_, usual, is_met)| {
+            *is_met = true;
+            *usual
+        });
+        let is_new = match KEYS.iter().position(|it| it.0 == meant) {
+            Some(bit) => {
+                let is_new = self.seen & 1 << bit == 0;
+                self.seen |= 1 << bit;
+                self.tell(meant, value, keys)?;
+                is_new
+            }
+            None => self.extra.push(keys.strings.shared(word), value.value()?),
+        };
+        match is_new {
+            true => Ok(()),
+            false => Err(SyntaxError {
+                at: key.at,
+                problem: ReadProblem::DuplicateKey(excerpt(word)),
+            }),
+        }
+    }
+
+    fn tell(&mut self, key: &str, form: Form<'a>, keys: &Keys) -> Parsed<()> {
         let at = form.at;
-        match &**key {
+        match key {
             "index" => self.index = natural("index", form)?,
             "time" => self.time = natural("time", form)?,
             "process" => {
                 self.process = Some(process(form)?);
                 self.offsets.process = at;
             }
-            "type" => self.kind = Some(kind(form)?),
+            "type" => self.kind = Some(kind(form, &keys.outcomes)?),
             "f" => {
                 self.f = Some(function(form)?);
                 self.offsets.f = at;
@@ -122,10 +208,7 @@ impl Parts {
                 self.offsets.result = at;
             }
             "node" => self.node = name(form)?,
-            "error" => self.error = Some(form),
-            _ => {
-                self.extra.push(Arc::clone(key), form.value()?);
-            }
+            _ => self.error = Some(form),
         }
         Ok(())
     }
@@ -141,6 +224,10 @@ impl Parts {
             Some(value) if is_set(value) => Pairs::None,
             _ => Pairs::Possible,
         };
+        if let Some(at) = self.value.as_ref().and_then(set_that_was_read) {
+            let problem = ReadProblem::SetInTransaction;
+            return Err(SyntaxError { at, problem });
+        }
         let no_match = self.error.as_ref().is_some_and(says_no_match);
         let value = self.value.map(Form::value).transpose()?;
         // Elle's own examples leave out the function and the process.
@@ -175,14 +262,14 @@ impl Parts {
 }
 
 /// Whether a form is a pair that is tagged as one, under whatever other tags.
-fn is_tagged_tuple(form: &Form) -> bool {
+fn is_tagged_tuple(form: &Form<'_>) -> bool {
     match &form.what {
         What::Tagged(tag, form) => (is_tuple(tag) && is_pair(form)) || is_tagged_tuple(form),
         _ => false,
     }
 }
 
-fn is_set(form: &Form) -> bool {
+fn is_set(form: &Form<'_>) -> bool {
     match &form.what {
         What::Set(_) => true,
         What::Tagged(_, form) => is_set(form),
@@ -190,7 +277,22 @@ fn is_set(form: &Form) -> bool {
     }
 }
 
-fn is_pair(form: &Form) -> bool {
+/// Where a transaction reads a set of several elements, which would be taken for a sorted list.
+fn set_that_was_read(value: &Form<'_>) -> Option<usize> {
+    let What::List(steps) = &value.what else {
+        return None;
+    };
+    steps.iter().find_map(|step| match &step.what {
+        What::List(parts) if let [verb, _, answer] = &parts[..] => {
+            let reads = verb.word().and_then(Verb::from_name) == Some(Verb::Read);
+            let is_set = matches!(&answer.what, What::Set(items) if items.len() > 1);
+            (reads && is_set).then_some(answer.at)
+        }
+        _ => None,
+    })
+}
+
+fn is_pair(form: &Form<'_>) -> bool {
     match &form.what {
         What::List(items) => items.len() == 2,
         What::Tagged(_, form) => is_pair(form),
@@ -205,46 +307,53 @@ fn is_tuple(tag: &str) -> bool {
 }
 
 /// `:no-match`, or `[:no-match error]` where there is an error all the same.
-fn says_no_match(error: &Form) -> bool {
+fn says_no_match(error: &Form<'_>) -> bool {
     match &error.what {
         What::List(items) => items.first().is_some_and(is_no_match),
         _ => is_no_match(error),
     }
 }
 
-fn is_no_match(error: &Form) -> bool {
+fn is_no_match(error: &Form<'_>) -> bool {
     matches!(&error.what, What::Keyword(word) if &**word == NO_MATCH)
 }
 
 /// An error for people: a keyword without its colon.
-pub(crate) fn error_value(form: Form) -> Parsed<Value> {
+pub(crate) fn error_value(form: Form<'_>) -> Parsed<Value> {
     match form.what {
-        What::Keyword(word) => Ok(Value::Str(word)),
+        What::Keyword(word) => Ok(Value::str(&word)),
         what => Form { at: form.at, what }.value(),
     }
 }
 
-fn kind(form: Form) -> Parsed<Kind> {
-    let kind = form.word().and_then(|word| Kind::from_name(word));
+fn kind(form: Form<'_>, told: &Reading) -> Parsed<Kind> {
+    let explained = |word| match told.meaning(word)? {
+        Meaning::Completed => Some(Kind::Ok),
+        Meaning::Failed => Some(Kind::Fail),
+        _ => Some(Kind::Info),
+    };
+    let kind = form
+        .word()
+        .and_then(|word| Kind::from_name(word).or_else(|| explained(word)));
     kind.ok_or_else(|| wrong_type(form, "type", ":invoke, :ok, :fail or :info"))
 }
 
-pub(crate) fn function(form: Form) -> Parsed<Function> {
-    let word = form.word().map(|word| Function::from_name(word));
+pub(crate) fn function(form: Form<'_>) -> Parsed<Function> {
+    let word = form.word().map(Function::from_name);
     word.ok_or_else(|| wrong_type(form, "f", "a keyword"))
 }
 
-pub(crate) fn process(form: Form) -> Parsed<Process> {
+pub(crate) fn process(form: Form<'_>) -> Parsed<Process> {
     let process = match &form.what {
         What::Number(number) => number.to_u64().map(Process::Client),
-        _ => form.word().map(|word| Process::Named(Arc::clone(word))),
+        _ => form.word().map(|word| Process::Named(word.into())),
     };
     let expected = "a whole number (a client) or a keyword";
     process.ok_or_else(|| wrong_type(form, "process", expected))
 }
 
 /// A number from 0 on; nil is none, and so is a negative one, which Jepsen writes for "absent".
-fn natural(key: &'static str, form: Form) -> Parsed<Option<u64>> {
+fn natural(key: &'static str, form: Form<'_>) -> Parsed<Option<u64>> {
     match &form.what {
         What::Nil => Ok(None),
         What::Number(Value::Int(..0)) => Ok(None),
@@ -253,7 +362,7 @@ fn natural(key: &'static str, form: Form) -> Parsed<Option<u64>> {
     }
 }
 
-fn truth(key: &'static str, form: Form) -> Parsed<Option<bool>> {
+fn truth(key: &'static str, form: Form<'_>) -> Parsed<Option<bool>> {
     match form.what {
         What::Nil => Ok(None),
         What::Bool(truth) => Ok(Some(truth)),
@@ -262,9 +371,9 @@ fn truth(key: &'static str, form: Form) -> Parsed<Option<bool>> {
 }
 
 /// A node's name, whatever it is written as.
-fn name(form: Form) -> Parsed<Option<Arc<str>>> {
+fn name(form: Form<'_>) -> Parsed<Option<Arc<str>>> {
     match form.word() {
-        Some(word) => Ok(Some(Arc::clone(word))),
+        Some(word) => Ok(Some(word.into())),
         None => Ok(match form.value()? {
             Value::Null => None,
             other => Some(Arc::from(other.to_string())),
@@ -272,7 +381,7 @@ fn name(form: Form) -> Parsed<Option<Arc<str>>> {
     }
 }
 
-fn wrong_type(form: Form, key: &'static str, expected: &'static str) -> SyntaxError {
+fn wrong_type(form: Form<'_>, key: &'static str, expected: &'static str) -> SyntaxError {
     let at = form.at;
     match form.value() {
         Ok(value) => {

@@ -1,86 +1,53 @@
 //! A whole file of EDN: maps, bare or in a vector or list.
 
-use super::events::{self, Draft, Offsets};
+use super::events::{self, Draft, Keys};
 use super::syntax::{Form, Parsed, Syntax, SyntaxError};
 use super::{EQUAL_TIMES, HEADER};
-use crate::conventions::{Pairs, Raw};
+use crate::conventions::{Pairs, Raw, Shape};
 use crate::events::event::{Event, Kind};
 use crate::events::place::{Place, ordinal};
 use crate::events::recording::{Columns, Header, Order};
 use crate::format::jsonl;
 use crate::models::function::Function;
+use crate::packed::Placed;
 use crate::reading::errors::{ReadError, ReadProblem};
-use crate::reading::gather::Gather;
 use crate::reading::mismatch::refuse;
 use crate::reading::options::{Keyed, ReadOptions};
 use crate::reading::strings::Strings;
+use crate::reading::window::Window;
 use crate::value::Value;
 
 /// Reads a history. O(n) in its length.
-pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Raw, ReadError> {
-    let text = std::str::from_utf8(bytes).map_err(|error| ReadError {
-        place: Place::of(bytes, error.valid_up_to()),
-        problem: ReadProblem::NotUtf8,
+pub(crate) fn read(
+    text: &mut Window<'_>,
+    options: &ReadOptions,
+    raw: &mut Raw<'_>,
+) -> Result<(), ReadError> {
+    if text.text().trim_start().is_empty() {
+        return Err(ReadError::of_file(ReadProblem::Empty));
+    }
+    if let Some((header, order)) = own_header(text.text())? {
+        (raw.header, raw.order) = (header, order);
+        if options.keyed != Keyed::Yes {
+            raw.shape = Shape::Settled;
+        }
+    }
+    let keys = Keys::of(&raw.ledger.told).map_err(|part| {
+        let why = format!("events of EDN have no field for the part {:?}", part.name());
+        ReadError::of_file(ReadProblem::CannotObey(why.into()))
     })?;
-    let placed = |error: SyntaxError| ReadError {
-        place: Place::of(bytes, error.at),
-        problem: error.problem,
-    };
-    let start = if text.starts_with('\u{feff}') {
-        '\u{feff}'.len_utf8()
-    } else {
-        0
-    };
-    let own = own_header(&text[start..])?;
-    if text[start..].trim().is_empty() {
-        return Err(ReadError {
-            place: Place { line: 1, column: 1 },
-            problem: ReadProblem::Empty,
-        });
+    let mut maps = Maps { text, at: 0, keys };
+    while let Some(byte) = maps.next()? {
+        match byte {
+            b'#' if maps.parse(|syntax, _| passes_tag_of_container(syntax))? => {}
+            b'[' => maps.container(b']', "a vector", raw)?,
+            b'(' => maps.container(b')', "a list", raw)?,
+            _ => maps.event(raw)?,
+        }
     }
-    let drafts = drafts(text, start).map_err(placed)?;
-    let is_settled = own.is_some() && options.keyed != Keyed::Yes;
-    let pairs = pairs(&drafts);
-    let (header, order) = own.unwrap_or((Header::default(), Order::Lines));
-    let mut gather = Gather::new(header, order, options.sort_by_time);
-    gather.reserve(drafts.len());
-    let mut places = Places::of(bytes);
-    for draft in drafts {
-        let (line, columns) = places.columns(draft.offsets);
-        let time = Place {
-            line,
-            column: columns.event,
-        };
-        let indexed = draft.indexed;
-        let event = if is_settled {
-            settled(draft)
-        } else {
-            draft.event
-        };
-        gather.push(event, indexed, line, columns, time)?;
-    }
-    Ok(Raw {
-        recording: gather.finish()?,
-        is_settled,
-        pairs,
-    })
-}
-
-/// What the values of calls say of all of them.
-fn pairs(drafts: &[Draft]) -> Pairs {
-    let is_call = |draft: &&Draft| {
-        let event = &draft.event;
-        event.is_call()
-    };
-    let has = |pairs| drafts.iter().any(|draft| draft.pairs == pairs);
-    let has_set = drafts
-        .iter()
-        .filter(is_call)
-        .any(|draft| draft.pairs == Pairs::None);
-    match (has(Pairs::Tagged), has_set) {
-        (true, _) => Pairs::Tagged,
-        (false, true) => Pairs::None,
-        (false, false) => Pairs::Possible,
+    match maps.keys.missing() {
+        Some(name) => Err(ReadError::of_file(ReadProblem::MissingColumn(name.into()))),
+        None => Ok(()),
     }
 }
 
@@ -107,59 +74,98 @@ pub(crate) fn own_header(text: &str) -> Result<Option<(Header, Order)>, ReadErro
     )))
 }
 
-/// The events of a file, in order.
-fn drafts(text: &str, start: usize) -> Parsed<Vec<Draft>> {
-    let mut syntax = Syntax::new(text);
-    syntax.at = start;
-    let mut drafts = Vec::new();
-    while let Some(byte) = syntax.next()? {
-        let opening = syntax.at;
-        if byte == b'#' && is_tagged_container(text, opening)? {
-            syntax.tag()?;
-            continue;
-        }
-        match byte {
-            b'[' => container(&mut syntax, b']', "a vector", &mut drafts)?,
-            b'(' => container(&mut syntax, b')', "a list", &mut drafts)?,
-            _ => drafts.push(events::event(syntax.form()?)?),
-        }
-    }
-    Ok(drafts)
-}
-
-/// Whether a tag is followed by a vector or a list, such as `#jepsen.history.DenseHistory [...]`.
-fn is_tagged_container(text: &str, at: usize) -> Parsed<bool> {
-    if matches!(text.as_bytes().get(at + 1), Some(b'{' | b'"' | b'#')) {
+/// Passes over a tag if a vector or a list follows it, as in `#jepsen.history.DenseHistory [...]`.
+fn passes_tag_of_container(syntax: &mut Syntax<'_>) -> Parsed<bool> {
+    let start = syntax.at;
+    if matches!(syntax.rest().as_bytes().get(1), Some(b'{' | b'"' | b'#')) {
         return Ok(false);
     }
-    let mut ahead = Syntax::new(text);
-    ahead.at = at;
-    ahead.tag()?;
-    Ok(matches!(ahead.next()?, Some(b'[' | b'(')))
+    syntax.tag()?;
+    let is_container = matches!(syntax.next()?, Some(b'[' | b'('));
+    if !is_container {
+        syntax.at = start;
+    }
+    Ok(is_container)
 }
 
-fn container(
-    syntax: &mut Syntax<'_>,
-    close: u8,
-    what: &'static str,
-    drafts: &mut Vec<Draft>,
-) -> Parsed<()> {
-    let start = syntax.at;
-    syntax.at += 1;
-    loop {
-        match syntax.next()? {
-            None => {
-                return Err(SyntaxError {
-                    at: start,
-                    problem: ReadProblem::Unclosed(what),
-                });
+/// The maps of a text, read up to `at`.
+struct Maps<'a, 'w> {
+    text: &'a mut Window<'w>,
+    at: usize,
+    keys: Keys,
+}
+
+impl Maps<'_, '_> {
+    fn parse<T>(
+        &mut self,
+        parse: impl FnOnce(&mut Syntax<'_>, &mut Keys) -> Parsed<T>,
+    ) -> Result<T, ReadError> {
+        let mut syntax = Syntax::new(self.text.text());
+        syntax.at = self.at;
+        let parsed = parse(&mut syntax, &mut self.keys);
+        self.at = syntax.at;
+        parsed.map_err(|SyntaxError { at, problem }| {
+            let place = self.text.place(at);
+            ReadError { place, problem }
+        })
+    }
+
+    /// The first byte of the next form.
+    fn next(&mut self) -> Result<Option<u8>, ReadError> {
+        self.at = self.text.advance(self.at)?;
+        let next = self.parse(|syntax, _| syntax.next())?;
+        self.text.confirm(self.at).map(|()| next)
+    }
+
+    fn container(
+        &mut self,
+        close: u8,
+        what: &'static str,
+        raw: &mut Raw<'_>,
+    ) -> Result<(), ReadError> {
+        let place = self.text.place(self.at);
+        self.at += 1;
+        loop {
+            match self.next()? {
+                None => {
+                    let problem = ReadProblem::Unclosed(what);
+                    return Err(ReadError { place, problem });
+                }
+                Some(byte) if byte == close => {
+                    self.at += 1;
+                    return Ok(());
+                }
+                Some(_) => self.event(raw)?,
             }
-            Some(byte) if byte == close => {
-                syntax.at += 1;
-                return Ok(());
-            }
-            Some(_) => drafts.push(events::event(syntax.form()?)?),
         }
+    }
+
+    fn event(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
+        let draft = self.parse(events::event)?;
+        let at = draft.offsets;
+        let place = self.text.place(at.event);
+        let column = self.text.columns(place, at.event, self.at);
+        let column = |offset| if offset == 0 { 0 } else { column(offset) };
+        if draft.pairs == Pairs::Tagged || draft.event.is_call() {
+            raw.note_pairs(draft.pairs);
+        }
+        let placed = Placed {
+            line: place.line,
+            columns: Columns {
+                event: place.column,
+                process: column(at.process),
+                f: column(at.f),
+                key: column(at.key),
+                value: column(at.value),
+                result: column(at.result),
+            },
+            is_indexed: draft.indexed,
+            event: match raw.shape {
+                Shape::Settled => settled(draft),
+                _ => draft.event,
+            },
+        };
+        raw.event(placed, None)
     }
 }
 
@@ -188,56 +194,8 @@ fn settled(draft: Draft) -> Event {
     event
 }
 
-/// The places of offsets that grow, each byte looked at once.
-struct Places<'a> {
-    text: &'a [u8],
-    line: u32,
-    /// Where the line starts, and where it ends.
-    start: usize,
-    end: usize,
-}
-
-impl<'a> Places<'a> {
-    fn of(text: &'a [u8]) -> Self {
-        Places {
-            text,
-            line: 1,
-            start: 0,
-            end: line_end(text, 0),
-        }
-    }
-
-    fn columns(&mut self, offsets: Offsets) -> (u32, Columns) {
-        while self.end < offsets.event {
-            self.line = self.line.saturating_add(1);
-            self.start = self.end + 1;
-            self.end = line_end(self.text, self.start);
-        }
-        // A part on a later line has no column on this one.
-        let column = |offset: usize| match offset {
-            0 => 0,
-            offset if offset < self.end => ordinal(offset - self.start),
-            _ => 0,
-        };
-        let columns = Columns {
-            event: ordinal(offsets.event - self.start),
-            process: column(offsets.process),
-            f: column(offsets.f),
-            key: column(offsets.key),
-            value: column(offsets.value),
-            result: column(offsets.result),
-        };
-        (self.line, columns)
-    }
-}
-
-fn line_end(text: &[u8], start: usize) -> usize {
-    let rest = &text[start..];
-    start + memchr::memchr(b'\n', rest).unwrap_or(rest.len())
-}
-
 /// Reads all the forms of a text.
-pub(crate) fn forms(text: &str) -> Parsed<Vec<Form>> {
+pub(crate) fn forms(text: &str) -> Parsed<Vec<Form<'_>>> {
     let mut syntax = Syntax::new(text);
     let mut forms = Vec::new();
     while syntax.next()?.is_some() {
@@ -248,7 +206,8 @@ pub(crate) fn forms(text: &str) -> Parsed<Vec<Form>> {
 
 /// The event of a line that has nothing else, and whether it has an index of its own.
 pub(crate) fn event_of_line(line: &[u8]) -> Option<(Event, bool)> {
-    let [form] = forms(str::from_utf8(line).ok()?).ok()?.try_into().ok()?;
-    let draft = events::event(form).ok()?;
-    Some((draft.event, draft.indexed))
+    let mut syntax = Syntax::new(str::from_utf8(line).ok()?);
+    let draft = events::event(&mut syntax, &mut Keys::default()).ok()?;
+    let is_alone = syntax.next().ok()?.is_none();
+    is_alone.then_some((draft.event, draft.indexed))
 }

@@ -2,6 +2,7 @@
 
 mod atoms;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::events::place::excerpt;
@@ -20,13 +21,13 @@ pub(crate) type Parsed<T> = Result<T, SyntaxError>;
 
 /// A form, and where it starts.
 #[derive(Debug)]
-pub(crate) struct Form {
+pub(crate) struct Form<'a> {
     pub(crate) at: usize,
-    pub(crate) what: What,
+    pub(crate) what: What<'a>,
 }
 
 #[derive(Debug)]
-pub(crate) enum What {
+pub(crate) enum What<'a> {
     Nil,
     Bool(bool),
     Number(Value),
@@ -34,16 +35,16 @@ pub(crate) enum What {
     /// A character, as it is written.
     Char(Arc<str>),
     /// A keyword without its colon.
-    Keyword(Arc<str>),
+    Keyword(Cow<'a, str>),
     Symbol(Arc<str>),
     /// A vector or a list.
-    List(Vec<Form>),
-    Set(Vec<Form>),
-    Map(Vec<(Form, Form)>),
-    Tagged(Arc<str>, Box<Form>),
+    List(Vec<Form<'a>>),
+    Set(Vec<Form<'a>>),
+    Map(Vec<(Form<'a>, Form<'a>)>),
+    Tagged(Arc<str>, Box<Form<'a>>),
 }
 
-impl Form {
+impl Form<'_> {
     /// The value that JSON can hold. What JSON lacks is kept exactly, as a string: keywords with
     /// their colon, characters with their backslash, symbols, ratios. Sets become sorted lists;
     /// tags are dropped.
@@ -66,9 +67,10 @@ impl Form {
     }
 
     /// The text of a keyword, string or symbol.
-    pub(crate) fn word(&self) -> Option<&Arc<str>> {
+    pub(crate) fn word(&self) -> Option<&str> {
         match &self.what {
-            What::Keyword(word) | What::Str(word) | What::Symbol(word) => Some(word),
+            What::Keyword(word) => Some(word),
+            What::Str(word) | What::Symbol(word) => Some(word),
             _ => None,
         }
     }
@@ -82,12 +84,12 @@ impl Form {
     }
 }
 
-fn values(forms: Vec<Form>) -> Parsed<Vec<Value>> {
+fn values(forms: Vec<Form<'_>>) -> Parsed<Vec<Value>> {
     forms.into_iter().map(Form::value).collect()
 }
 
 /// Keys that are no strings become their text.
-fn map(forms: Vec<(Form, Form)>) -> Parsed<Value> {
+fn map(forms: Vec<(Form<'_>, Form<'_>)>) -> Parsed<Value> {
     let mut entries = Entries::default();
     for (key, value) in forms {
         let at = key.at;
@@ -121,9 +123,22 @@ impl<'a> Syntax<'a> {
         }
     }
 
+    /// What has not been read yet.
+    pub(crate) fn rest(&self) -> &'a str {
+        &self.text[self.at..]
+    }
+
     /// Passes over white space, commas, comments and discarded forms; answers the next byte.
     pub(crate) fn next(&mut self) -> Parsed<Option<u8>> {
         loop {
+            match self.text.as_bytes().get(self.at) {
+                Some(b' ' | b',' | b'\n') => {
+                    self.at += 1;
+                    continue;
+                }
+                Some(next @ b'!'..=b'~') if !matches!(next, b';' | b'#') => return Ok(Some(*next)),
+                _ => {}
+            }
             let rest = &self.text[self.at..];
             let blank = |next: char| next.is_whitespace() || next == ',';
             self.at += rest.len() - rest.trim_start_matches(blank).len();
@@ -142,7 +157,7 @@ impl<'a> Syntax<'a> {
     }
 
     /// Reads a form; there must be one.
-    pub(crate) fn form(&mut self) -> Parsed<Form> {
+    pub(crate) fn form(&mut self) -> Parsed<Form<'a>> {
         self.next()?;
         let at = self.at;
         let what = match self.text.as_bytes()[at..] {
@@ -190,7 +205,7 @@ impl<'a> Syntax<'a> {
     }
 
     /// A form, which the thing that starts at `start` needs.
-    fn some_form(&mut self, start: usize) -> Parsed<Form> {
+    fn some_form(&mut self, start: usize) -> Parsed<Form<'a>> {
         match self.next()? {
             None => Err(SyntaxError {
                 at: start,
@@ -216,7 +231,7 @@ impl<'a> Syntax<'a> {
         Ok(read)
     }
 
-    fn forms(&mut self, opening: usize, close: u8, what: &'static str) -> Parsed<Vec<Form>> {
+    fn forms(&mut self, opening: usize, close: u8, what: &'static str) -> Parsed<Vec<Form<'a>>> {
         let start = self.at;
         self.nested(opening, |syntax| {
             let mut forms = Vec::new();
@@ -236,24 +251,48 @@ impl<'a> Syntax<'a> {
         })
     }
 
-    fn map(&mut self, opening: usize) -> Parsed<What> {
-        let start = self.at;
-        let mut forms = self.forms(opening, b'}', "a map")?.into_iter();
-        let mut entries = Vec::with_capacity(forms.len() / 2);
-        while let Some(key) = forms.next() {
-            let Some(value) = forms.next() else {
-                return Err(SyntaxError {
-                    at: start,
-                    problem: ReadProblem::OddMap,
-                });
-            };
+    fn map(&mut self, opening: usize) -> Parsed<What<'a>> {
+        let mut entries = Vec::new();
+        self.entries(opening, |key, value| {
             entries.push((key, value));
-        }
+            Ok(())
+        })?;
         Ok(What::Map(entries))
     }
 
+    /// Reads a map whose opening has so many bytes, and hands on each key with its value.
+    pub(crate) fn entries(
+        &mut self,
+        opening: usize,
+        mut take: impl FnMut(Form<'a>, Form<'a>) -> Parsed<()>,
+    ) -> Parsed<()> {
+        let at = self.at;
+        self.nested(opening, |syntax| {
+            let mut key = None;
+            loop {
+                let problem = match (syntax.next()?, key.take()) {
+                    (None, _) => ReadProblem::Unclosed("a map"),
+                    (Some(b'}'), Some(_)) => ReadProblem::OddMap,
+                    (Some(b'}'), None) => {
+                        syntax.at += 1;
+                        return Ok(());
+                    }
+                    (Some(_), None) => {
+                        key = Some(syntax.form()?);
+                        continue;
+                    }
+                    (Some(_), Some(key)) => {
+                        take(key, syntax.form()?)?;
+                        continue;
+                    }
+                };
+                return Err(SyntaxError { at, problem });
+            }
+        })
+    }
+
     /// What starts with `#`.
-    fn dispatch(&mut self) -> Parsed<What> {
+    fn dispatch(&mut self) -> Parsed<What<'a>> {
         let start = self.at;
         match self.text.as_bytes().get(start + 1) {
             Some(b'{') => Ok(What::Set(self.forms(2, b'}', "a set")?)),
@@ -278,9 +317,14 @@ impl<'a> Syntax<'a> {
         }
     }
 
-    fn token(&mut self) -> Parsed<What> {
+    fn token(&mut self) -> Parsed<What<'a>> {
         let start = self.at;
         let token = self.take_token();
+        if let [b'1'..=b'9', ..] | [b'0'] = token.as_bytes()
+            && let Ok(number) = token.parse()
+        {
+            return Ok(What::Number(Value::Int(number)));
+        }
         let digits = token.strip_prefix(['+', '-']).unwrap_or(token);
         if digits.starts_with(|first: char| first.is_ascii_digit()) {
             return atoms::number(token).ok_or_else(|| SyntaxError {
@@ -300,7 +344,7 @@ impl<'a> Syntax<'a> {
             "true" => What::Bool(true),
             "false" => What::Bool(false),
             _ => match token.strip_prefix(':') {
-                Some(name) => What::Keyword(Arc::from(name)),
+                Some(name) => What::Keyword(Cow::Borrowed(name)),
                 None => What::Symbol(Arc::from(token)),
             },
         })
@@ -315,7 +359,11 @@ impl<'a> Syntax<'a> {
                     ',' | '"' | ';' | '(' | ')' | '[' | ']' | '{' | '}' | '\\'
                 )
         };
-        let token = &rest[..rest.find(ends).unwrap_or(rest.len())];
+        let is_plain = |next: &u8| next.is_ascii_alphanumeric() || matches!(next, b':' | b'-');
+        let plain = rest.bytes().take_while(is_plain).count();
+        let token = &rest[..rest[plain..]
+            .find(ends)
+            .map_or(rest.len(), |end| plain + end)];
         self.at += token.len();
         token
     }
@@ -337,7 +385,7 @@ impl<'a> Syntax<'a> {
     fn string(&mut self) -> Parsed<Arc<str>> {
         let start = self.at;
         self.at += 1;
-        let mut text = String::new();
+        let mut text = Cow::Borrowed("");
         loop {
             let rest = &self.text.as_bytes()[self.at..];
             let Some(length) = memchr::memchr2(b'"', b'\\', rest) else {
@@ -346,13 +394,13 @@ impl<'a> Syntax<'a> {
                     problem: ReadProblem::Unclosed("a string"),
                 });
             };
-            text.push_str(&self.text[self.at..self.at + length]);
+            text += &self.text[self.at..self.at + length];
             self.at += length;
             if rest[length] == b'"' {
                 self.at += 1;
                 return Ok(Arc::from(text));
             }
-            text.push(self.escape()?);
+            text.to_mut().push(self.escape()?);
         }
     }
 
@@ -424,13 +472,13 @@ fn unit(text: &[u8]) -> Option<u32> {
 }
 
 /// `#:ns{:a 1}` is `{:ns/a 1}`.
-fn qualified(namespace: &str, form: Form) -> What {
+fn qualified<'a>(namespace: &str, form: Form<'a>) -> What<'a> {
     let What::Map(entries) = form.what else {
         return form.what;
     };
-    let qualify = |(key, value): (Form, Form)| match &key.what {
+    let qualify = |(key, value): (Form<'a>, Form<'a>)| match &key.what {
         What::Keyword(name) if !name.contains('/') => {
-            let name = Arc::from(format!("{namespace}/{name}"));
+            let name = Cow::Owned(format!("{namespace}/{name}"));
             (
                 Form {
                     at: key.at,

@@ -318,7 +318,7 @@ impl<'a, 's> Syntax<'a, 's> {
         Ok(())
     }
 
-    fn expect(&mut self, byte: u8, what: &'static str) -> Parsed<()> {
+    pub(crate) fn expect(&mut self, byte: u8, what: &'static str) -> Parsed<()> {
         if self.next() != Some(byte) {
             return Err(self.unexpected("an object", what));
         }
@@ -348,7 +348,7 @@ impl<'a, 's> Syntax<'a, 's> {
     }
 
     /// The next character is none of those expected, or there is none and `what` breaks off.
-    fn unexpected(&self, what: &'static str, expected: &'static str) -> LineError {
+    pub(crate) fn unexpected(&self, what: &'static str, expected: &'static str) -> LineError {
         let problem = match self.text[self.at..].chars().next() {
             None => ReadProblem::Unfinished(what),
             Some(found) => ReadProblem::Expected {

@@ -1,57 +1,16 @@
 //! Times as people write them: numbers in one unit for the whole file, or dates.
 
+use crate::account::ledger::Ledger;
+use crate::account::{Concern, Doubt};
 use crate::events::place::{Place, excerpt};
 use crate::events::recording::Warning;
 use crate::reading::date;
+use crate::reading::definition::Entry;
 use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::Unit;
 use crate::value::Value;
 
-/// What a number counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unit {
-    Nanoseconds,
-    Microseconds,
-    Milliseconds,
-    Seconds,
-}
-
 impl Unit {
-    const ALL: [Unit; 4] = [
-        Unit::Nanoseconds,
-        Unit::Microseconds,
-        Unit::Milliseconds,
-        Unit::Seconds,
-    ];
-
-    /// The unit that a word at the end of a name tells.
-    pub(super) fn named(word: &str) -> Option<Self> {
-        Some(match word {
-            "ns" | "nanos" | "nanoseconds" | "nsec" => Unit::Nanoseconds,
-            "us" | "µs" | "μs" | "micros" | "microseconds" | "usec" => Unit::Microseconds,
-            "ms" | "millis" | "milliseconds" | "msec" => Unit::Milliseconds,
-            "s" | "sec" | "secs" | "seconds" => Unit::Seconds,
-            _ => return None,
-        })
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Unit::Nanoseconds => "nanoseconds",
-            Unit::Microseconds => "microseconds",
-            Unit::Milliseconds => "milliseconds",
-            Unit::Seconds => "seconds",
-        }
-    }
-
-    fn nanoseconds(self) -> i128 {
-        match self {
-            Unit::Nanoseconds => 1,
-            Unit::Microseconds => 1_000,
-            Unit::Milliseconds => 1_000_000,
-            Unit::Seconds => 1_000_000_000,
-        }
-    }
-
     /// The unit in which a number is a date of our days; none if it is no date.
     fn of_date(number: Fine) -> Option<Self> {
         // From 2015 to 2040, so that what counts from a machine's start is seldom taken for one.
@@ -84,6 +43,11 @@ impl Moment {
             Value::Null => return Ok(None),
             // What some programs write for the end of a call that never returned.
             Value::Int(i64::MAX) => return Ok(None),
+            Value::Int(number) if let Some(unit) = unit => {
+                return Ok(Some(Moment::Known(
+                    i128::from(*number) * unit.nanoseconds(),
+                )));
+            }
             Value::Int(number) => Some(Fine::from(*number) * FINE),
             Value::Number(digits) => fine(digits),
             Value::Str(text) if text.trim().is_empty() => return Ok(None),
@@ -125,6 +89,10 @@ impl Moment {
                 Some(Moment::Known(start.saturating_add(took)))
             }
             (Moment::Counted(start), Moment::Counted(took)) => {
+                Some(Moment::Counted(start.saturating_add(took)))
+            }
+            (Moment::Counted(start), Moment::Known(took)) => {
+                let took = took.saturating_mul(FINE) / Unit::of_date(start)?.nanoseconds();
                 Some(Moment::Counted(start.saturating_add(took)))
             }
             _ => None,
@@ -193,16 +161,10 @@ pub(super) struct Clock {
     /// The earliest time whose unit is known.
     known: Option<(i128, Place)>,
     has_fractions: bool,
-}
-
-/// How the numbers of a file become nanoseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Scale {
-    unit: Unit,
-    /// From which time on they are counted.
-    start: i128,
-    /// Whether nothing tells the unit, so that it is a guess.
-    is_guessed: bool,
+    /// What numbers count that are no dates, where the format suggests it.
+    pub(super) usual: Option<Unit>,
+    /// The unit of numbers, once the first records have shown it.
+    unit: Option<Unit>,
 }
 
 impl Clock {
@@ -226,72 +188,95 @@ impl Clock {
         }
     }
 
-    /// The one unit of all times. Where they are neither dates nor named for their unit, `usual`
-    /// says what is meant.
-    pub(super) fn scale(&self, usual: Option<Unit>) -> Result<Scale, ReadError> {
-        let Some([least, most]) = self.counted else {
-            let start = self.known.map_or(0, |(earliest, _)| earliest);
-            return Ok(Scale {
-                unit: Unit::Nanoseconds,
-                start: if Unit::of_date(start.saturating_mul(FINE)).is_some() {
-                    start
-                } else {
-                    0
-                },
-                is_guessed: false,
-            });
-        };
-        let units = [least, most].map(|(number, _)| Unit::of_date(number));
-        if units[0] != units[1] || self.known.is_some() {
-            let other = self.known.map_or(least.1, |(_, place)| place);
-            return Err(ReadError {
-                place: most.1,
-                problem: ReadProblem::TimesOfTwoUnits { line: other.line },
-            });
-        }
-        let told = units[0].or(usual);
-        let guessed = match self.has_fractions {
+    /// The unit that the numbers so far suggest.
+    fn suggested(&self) -> Unit {
+        let date = self.counted.and_then(|[least, _]| Unit::of_date(least.0));
+        date.or(self.usual).unwrap_or(match self.has_fractions {
             true => Unit::Seconds,
             false => Unit::Nanoseconds,
-        };
-        let unit = told.unwrap_or(guessed);
-        Ok(Scale {
-            unit,
-            start: units[0].map_or(0, |unit| least.0.saturating_mul(unit.nanoseconds()) / FINE),
-            is_guessed: told.is_none(),
         })
     }
-}
 
-impl Scale {
-    /// What to say if the unit is a guess: no verdict depends on it, unless clocks are wrong by so
-    /// many nanoseconds.
-    pub(super) fn doubt(
-        self,
-        first: Place,
-        clock_error: u64,
-    ) -> Result<Option<Warning>, ReadError> {
-        if self.is_guessed && clock_error > 0 {
-            let problem = ReadProblem::TimesWithoutUnit;
-            return Err(ReadError {
-                place: first,
-                problem,
-            });
-        }
-        let line = first.line;
-        let unit = self.unit.name();
-        Ok(self
-            .is_guessed
-            .then_some(Warning::TimesWithoutUnit { line, unit }))
-    }
-
-    /// Nanoseconds since the first time of a file of dates, or on the clock of any other.
-    pub(super) fn nanoseconds(self, moment: Moment) -> u64 {
+    /// Takes note of a time, and returns it in nanoseconds. The times seen before the first call
+    /// decide the unit.
+    pub(super) fn nanoseconds(&mut self, moment: Moment, place: Place) -> u64 {
+        self.see(moment, place);
         let time = match moment {
             Moment::Known(time) => time,
-            Moment::Counted(number) => number.saturating_mul(self.unit.nanoseconds()) / FINE,
+            Moment::Counted(number) => {
+                let unit = self.unit.unwrap_or_else(|| self.suggested());
+                self.unit = Some(unit);
+                number.saturating_mul(unit.nanoseconds()) / FINE
+            }
         };
-        u64::try_from(time.saturating_sub(self.start).max(0)).unwrap_or(u64::MAX)
+        u64::try_from(time.max(0)).unwrap_or(u64::MAX)
+    }
+
+    /// Checks that all times have one unit, and returns the first if they are dates, else 0.
+    pub(super) fn zero(&self) -> Result<u64, ReadError> {
+        let start = match self.counted {
+            None => {
+                let start = self.known.map_or(0, |(earliest, _)| earliest);
+                Unit::of_date(start.saturating_mul(FINE)).map_or(0, |_| start)
+            }
+            Some([least, most]) => {
+                let units = [least, most].map(|(number, _)| Unit::of_date(number));
+                // Nanoseconds since a start pass through the range of dates in seconds.
+                let are_counted = units[0].is_none() && self.usual.is_some();
+                if (units[0] != units[1] && !are_counted) || self.known.is_some() {
+                    let line = self.known.map_or(least.1, |(_, place)| place).line;
+                    let (place, problem) = (most.1, ReadProblem::TimesOfTwoUnits { line });
+                    return Err(ReadError { place, problem });
+                }
+                if self.unit.is_some_and(|unit| unit != self.suggested()) {
+                    let (place, problem) = (most.1, ReadProblem::TimesWithoutUnit);
+                    return Err(ReadError { place, problem });
+                }
+                units[0].map_or(0, |unit| least.0.saturating_mul(unit.nanoseconds()) / FINE)
+            }
+        };
+        Ok(u64::try_from(start).unwrap_or(0))
+    }
+
+    /// Doubts a unit that nothing tells, and returns the warning about it. Only a promise that
+    /// names a duration depends on the unit, and an error of the clocks.
+    pub(super) fn doubt(
+        &self,
+        first: Place,
+        clock_error: u64,
+        ledger: &mut Ledger,
+    ) -> Result<Option<Warning>, ReadError> {
+        let Some([least, most]) = self.counted else {
+            return Ok(None);
+        };
+        let (unit, line) = (self.suggested(), first.line);
+        let span = most.0.saturating_sub(least.0) / FINE;
+        // Our own events count nanoseconds, but no test is over within a millisecond.
+        let is_usual = self.usual.is_some() && span >= 1_000_000;
+        if Unit::of_date(least.0).is_some() || is_usual {
+            return Ok(None);
+        }
+        if clock_error > 0 && self.usual.is_none() {
+            let (place, problem) = (first, ReadProblem::TimesWithoutUnit);
+            return Err(ReadError { place, problem });
+        }
+        let month = 30 * 86_400 * 1_000_000_000;
+        let is_plausible = |other: &Unit| {
+            let is_whole = *other == Unit::Nanoseconds && self.has_fractions;
+            *other != unit && !is_whole && span.saturating_mul(other.nanoseconds()) < month
+        };
+        use Unit::{Microseconds, Milliseconds, Nanoseconds, Seconds};
+        let others = [Milliseconds, Seconds, Microseconds, Nanoseconds];
+        for other in others.into_iter().filter(is_plausible) {
+            let question = format!("the times have no unit, and were read as {}", unit.name());
+            let doubt = Doubt::new(Concern::Durations, line, question, Entry::Unit(other));
+            ledger.doubt(doubt.confirmed_by(Entry::Unit(unit)));
+        }
+        let unit = unit.name();
+        Ok(self
+            .usual
+            .is_none()
+            .then_some(Warning::TimesWithoutUnit { line, unit }))
     }
 }
 
@@ -331,11 +316,9 @@ mod tests {
         moments
             .iter()
             .for_each(|moment| clock.see(*moment, Place::default()));
-        let scale = clock.scale(None).map_err(|_| ())?;
-        Ok(moments
-            .into_iter()
-            .map(|moment| scale.nanoseconds(moment))
-            .collect())
+        let zero = clock.zero().map_err(|_| ())?;
+        let time = |moment| clock.nanoseconds(moment, Place::default()) - zero;
+        Ok(moments.into_iter().map(time).collect())
     }
 
     #[test]

@@ -1,24 +1,17 @@
 //! Records of events: calls, and what became of them.
 
-use std::sync::Arc;
-
-use rustc_hash::{FxHashMap, FxHashSet};
-
-use super::clock::{Clock, Moment, Unit};
-use super::coarse;
-use super::outcome::{self, Outcomes, Told};
-use super::part::Part;
-use super::record::{Record, is_read};
-use super::sequences::{Sequences, Span};
-use crate::conventions::{Conventions, is_transaction, unnamed_process};
+use super::Collector;
+use super::record::Record;
+use crate::account::ledger::Why;
+use crate::conventions::{Said, is_read, unnamed_process};
 use crate::events::event::{Event, Kind};
-use crate::events::place::{Place, excerpt};
-use crate::events::recording::{Columns, Header, Order, Recording, Warning};
-use crate::format::jsonl::is_field;
+use crate::events::place::excerpt;
 use crate::models::function::Function;
+use crate::packed::Placed;
+use crate::reading::definition::is_same_word;
 use crate::reading::errors::{ReadError, ReadProblem};
-use crate::reading::gather::Gather;
-use crate::reading::options::ReadOptions;
+use crate::reading::fields::Part;
+use crate::reading::outcomes::{Meaning, word_of};
 use crate::value::Value;
 
 /// What the word for the type of an event says.
@@ -35,6 +28,13 @@ enum Word {
 impl Word {
     fn of(value: &Value) -> Option<Self> {
         let Value::Str(word) = value else { return None };
+        if let Some(kind) = Kind::from_name(word) {
+            return Some(if kind == Kind::Invoke {
+                Word::Call
+            } else {
+                Word::Told(kind)
+            });
+        }
         let word: String = word.chars().filter(|next| next.is_alphanumeric()).collect();
         Some(match &*word.to_lowercase() {
             "invoke" | "invocation" | "invoked" | "inv" | "call" | "called" | "start"
@@ -53,130 +53,137 @@ impl Word {
     }
 }
 
-/// Whether a record is one of an event.
+/// Whether a record is one of an event. One with a start and an end is a whole operation, whose
+/// type is its outcome.
 pub(super) fn is_event(record: &Record) -> bool {
+    let word = record.value(Part::Type).and_then(Word::of);
+    let is_whole = record.value(Part::Start).is_some() && record.value(Part::End).is_some();
+    let is_typed = word.is_some_and(|word| word == Word::Call || !is_whole);
+    is_typed && (record.cell(Part::F).is_some() || record.has_micros())
+}
+
+/// Whether a record is a call, and if so, whether it is called `invoke`, as Jepsen and we do. Then
+/// `fail` is certain, and times are in nanoseconds.
+pub(super) fn invokes(record: &Record) -> Option<bool> {
     let word = record
-        .cell(Part::Type)
-        .and_then(|cell| Word::of(&cell.value));
-    word.is_some() && (record.cell(Part::F).is_some() || has_micros(record))
+        .value(Part::Type)
+        .filter(|it| Word::of(it) == Some(Word::Call))?;
+    Some(is_same_word(&word_of(word), "invoke"))
 }
 
-/// elle-cli's examples leave out the function and the process of a transaction.
-fn has_micros(record: &Record) -> bool {
-    record
-        .cell(Part::Value)
-        .is_some_and(|cell| is_transaction(&cell.value))
+/// Whether a record is a completion whose other fields say how it went.
+pub(super) fn returns(record: &Record) -> bool {
+    record.value(Part::Type).and_then(Word::of) == Some(Word::Return)
 }
 
-struct Taken {
-    event: Event,
-    told: Option<Told>,
-    time: Option<Moment>,
-    line: u32,
-    columns: Columns,
-}
-
-/// The events of a file.
-#[derive(Default)]
-pub(super) struct Events {
-    list: Vec<Taken>,
-    clock: Clock,
-    outcomes: Outcomes,
-    /// Whether calls are called `invoke`, as Jepsen and we do. Then `fail` is certain, and times
-    /// are in nanoseconds.
-    are_invoked: bool,
-    has_calls: bool,
-}
-
-impl Events {
-    pub(super) fn take(&mut self, mut record: Record) -> Result<(), ReadError> {
-        let (kind, mut told) = self.kind(&record)?;
-        let time = match record.cell(Part::Time).or(record.cell(Part::Start)) {
-            None => None,
-            Some(cell) => Moment::of(&cell.value, cell.named.unit)
-                .map_err(|problem| record.error(Part::Time, problem))?,
+impl Collector<'_, '_> {
+    pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
+        let is_txn = record.has_micros();
+        let time = match record.cell(Part::Time) {
+            Some(_) => self.moment(record, Part::Time)?,
+            None => self.moment(record, Part::Start)?,
         };
         // Jepsen's word for "unknown" is -1.
         let time = time.filter(|time| !time.is_negative());
-        if let Some(time) = time {
-            self.clock.see(time, record.place(Part::Time));
-        }
+        let time = time.map(|time| self.clock.nanoseconds(time, record.place(Part::Time)));
         let columns = record.columns();
-        let is_txn = has_micros(&record);
         let f = match record.cell(Part::F) {
             None if is_txn => Function::Txn,
-            _ => record.function()?,
+            None => return Err(record.error(Part::F, ReadProblem::MissingPart("f"))),
+            Some(_) => record.function()?,
         };
-        record.spread(&f);
+        let (kind, mut said) = self.kind(record, &f)?;
+        record.spread(&f, &self.layout);
         let process = record.process().or_else(|| is_txn.then(unnamed_process));
         let process = process
             .ok_or_else(|| record.error(Part::Process, ReadProblem::MissingPart("process")))?;
         let mut event = Event::new(process, kind, f);
-        event.key = record.take(Part::Key).map(|cell| cell.value);
+        event.time = time;
+        event.key = record.key(self.key_fields);
         event.node = record.node();
         event.error = record.told(Part::Error);
-        event.actual = record.take(Part::Actual).map(|cell| cell.value);
-        let answer = record.take(Part::Output).map(|cell| cell.value);
+        event.actual = record.take(Part::Actual);
+        let answer = record.take(Part::Output);
         event.value = record.argument(&event.f);
-        if told.is_some() && event.f == Function::Cas {
-            event.swapped = record.swapped(answer.as_ref());
-            told = told
-                .filter(|_| event.swapped.is_some())
-                .or(Some(Told::Otherwise));
+        if said.is_some() && event.f == Function::Cas {
+            self.compare(record, &mut event, answer.as_ref(), &mut said);
         } else {
-            event.swapped = match record.told(Part::Swapped) {
-                Some(Value::Bool(swapped)) => Some(swapped),
-                _ => None,
-            };
             self.answer(&mut event, answer);
+            match (record.told(Part::Swapped), &event.f) {
+                (Some(got @ Value::Bool(_)), Function::Acquire) if kind != Kind::Invoke => {
+                    if got == Value::Bool(false) || event.value.is_none() {
+                        event.value = Some(got);
+                    }
+                }
+                (Some(Value::Bool(swapped)), _) if said.is_none() => event.swapped = Some(swapped),
+                _ => {}
+            }
         }
-        if let Some(told) = &mut told {
-            outcome::conclude_truth(&mut record, &mut event, told);
-        }
-        let extra = record.extra.list;
-        let extra: Vec<(Arc<str>, Value)> = extra
-            .into_iter()
-            .filter(|(name, _)| !is_field(name))
-            .collect();
-        event.extra = (!extra.is_empty()).then(|| extra.into());
-        self.list.push(Taken {
+        event.extra = record.rest(&self.layout, true);
+        let placed = Placed {
             event,
-            told,
-            time,
             line: record.line,
             columns,
-        });
-        Ok(())
+            is_indexed: false,
+        };
+        self.raw.event(placed, said)
     }
 
-    /// What kind of event it is, if that is known already; or else what it says of its success.
-    fn kind(&mut self, record: &Record) -> Result<(Kind, Option<Told>), ReadError> {
-        let cell = record.cell(Part::Type);
-        let word = cell.and_then(|cell| Word::of(&cell.value));
-        if word == Some(Word::Call) && !self.has_calls {
-            self.has_calls = true;
-            self.are_invoked = cell.is_some_and(|cell| cell.value == Value::str("invoke"));
-        }
+    /// What kind of event it is, if its type states that; or else what it says of its outcome.
+    fn kind(&mut self, record: &Record, f: &Function) -> Result<(Kind, Said), ReadError> {
+        let value = record.cell(Part::Type).map(|cell| &cell.value);
+        let ledger = &mut self.raw.ledger;
+        let is_told = |value: &Value| ledger.told.meaning(&word_of(value)).is_some();
+        let word = value.and_then(|it| Word::of(it).or(is_told(it).then_some(Word::Otherwise)));
+        let (Some(word), Some(value)) = (word, value) else {
+            let found = value.map_or("nothing".into(), |value| excerpt(&value.to_string()));
+            let (key, expected) = ("type", "invoke, ok, fail or info");
+            let problem = ReadProblem::WrongType {
+                key,
+                expected,
+                found,
+            };
+            return Err(record.error(Part::Type, problem));
+        };
         Ok(match word {
-            Some(Word::Call) => (Kind::Invoke, None),
-            Some(Word::Told(Kind::Fail)) if !self.are_invoked => {
-                (Kind::Info, Some(Told::Otherwise))
+            Word::Call => (Kind::Invoke, None),
+            Word::Told(kind) if kind != Kind::Fail || self.are_invoked => (kind, None),
+            Word::Told(_) | Word::Otherwise => {
+                // The type stands for the status, and an error may say more.
+                let mut record = record.clone();
+                record.state(value.clone());
+                let said = self.outcomes.of(&record, f, &self.layout, ledger);
+                (Kind::Info, Some(said))
             }
-            Some(Word::Told(kind)) => (kind, None),
-            Some(Word::Otherwise) => (Kind::Info, Some(Told::Otherwise)),
-            Some(Word::Return) => (Kind::Info, Some(self.outcomes.of(record))),
-            None => {
-                let found = cell.map_or("nothing".into(), |cell| excerpt(&cell.value.to_string()));
-                let expected = "invoke, ok, fail or info";
-                let key = "type";
-                let problem = ReadProblem::WrongType {
-                    key,
-                    expected,
-                    found,
-                };
-                return Err(record.error(Part::Type, problem));
+            Word::Return => {
+                let said = self.outcomes.of(record, f, &self.layout, ledger);
+                (Kind::Info, Some(said))
             }
         })
+    }
+
+    /// Says whether a compare-and-set that succeeded has matched. An answer that tells neither is
+    /// an outcome that is not understood.
+    pub(super) fn compare(
+        &mut self,
+        record: &mut Record,
+        end: &mut Event,
+        answer: Option<&Value>,
+        said: &mut Said,
+    ) {
+        end.swapped = record.swapped(answer);
+        let (None, Some((Meaning::Completed, _)), Some(answer)) = (end.swapped, &said, answer)
+        else {
+            return;
+        };
+        let (word, ledger) = (word_of(answer), &mut self.raw.ledger);
+        let familiar = Meaning::of_familiar(&word).filter(|_| matches!(answer, Value::Str(_)));
+        let meant = match familiar.filter(|_| ledger.told.meaning(&word).is_none()) {
+            Some(meaning) => (meaning, Why::Word(word)),
+            None => ledger.unfamiliar(word),
+        };
+        end.swapped = (meant.0 == Meaning::Completed).then_some(true);
+        *said = Some(meant);
     }
 
     /// An answer under a name of its own stands where others write it: in the value of a
@@ -192,123 +199,6 @@ impl Events {
         match has_value || (self.are_invoked && !is_read(&event.f)) {
             true => event.result = Some(answer),
             false => event.value = Some(answer),
-        }
-    }
-
-    /// The events in the order of their times, which is that of the file where there are none.
-    pub(super) fn finish(
-        mut self,
-        header: Header,
-        options: &ReadOptions,
-        conventions: &Conventions,
-    ) -> Result<Recording, ReadError> {
-        let mut gather = Gather::new(header, Order::Time, options.sort_by_time);
-        gather.warn_of(self.tell_times(conventions)?);
-        for taken in &mut self.list {
-            if let Some(told) = taken.told {
-                let (event, line) = (&mut taken.event, taken.line);
-                self.outcomes.conclude(told, event, true, line);
-            }
-        }
-        gather.warn_of(self.outcomes.warnings());
-        let clients = self.clients();
-        if conventions.clock_error > 0 {
-            gather.warn_of(self.widen(conventions)?);
-        }
-        // A client that takes the time and then waits for its turn to write is late by a little.
-        if self.list.iter().all(|taken| taken.event.time.is_some()) && self.are_sequential() {
-            self.list.sort_by_key(|taken| taken.event.time);
-        }
-        gather.reserve(self.list.len());
-        for taken in self.list {
-            let (line, columns, place) = (taken.line, taken.columns, taken.place());
-            gather.push(taken.event, false, line, columns, place)?;
-        }
-        let mut recording = gather.finish()?;
-        let coarse = coarse::warning(&recording.events, clients);
-        recording.warnings.extend(coarse);
-        Ok(recording)
-    }
-
-    /// Gives the events their times in nanoseconds.
-    fn tell_times(&mut self, conventions: &Conventions) -> Result<Option<Warning>, ReadError> {
-        let usual = self.are_invoked.then_some(Unit::Nanoseconds);
-        let scale = self.clock.scale(usual)?;
-        for taken in &mut self.list {
-            taken.event.time = taken.time.map(|time| scale.nanoseconds(time));
-        }
-        let first = self.list.first().map(Taken::place);
-        scale.doubt(first.unwrap_or_default(), conventions.clock_error)
-    }
-
-    /// How many clients there are.
-    fn clients(&self) -> usize {
-        let processes = self.list.iter().map(|taken| &taken.event.process);
-        processes.collect::<FxHashSet<_>>().len()
-    }
-
-    /// Whether no process goes back in time.
-    fn are_sequential(&self) -> bool {
-        let mut latest = FxHashMap::default();
-        self.list.iter().all(|Taken { event, .. }| {
-            let before = latest.insert(&event.process, event.time);
-            before.is_none_or(|before| before <= event.time)
-        })
-    }
-
-    /// Lets each operation last longer at both ends, since the clocks of others may have shown
-    /// another time.
-    fn widen(&mut self, conventions: &Conventions) -> Result<Vec<Warning>, ReadError> {
-        let pairs = self.pairs();
-        let mut sequences = Sequences::of(conventions);
-        for &(call, end) in &pairs {
-            let time = |index: usize| {
-                let taken = &self.list[index];
-                taken.event.time.ok_or_else(|| ReadError {
-                    place: taken.place(),
-                    problem: ReadProblem::MissingPart("time"),
-                })
-            };
-            let span = Span {
-                start: time(call)?,
-                end: end.map(time).transpose()?,
-                line: self.list[call].line,
-            };
-            sequences.push(&self.list[call].event, span);
-        }
-        let ordered = sequences.order()?;
-        for step in ordered.steps {
-            let (call, end) = pairs[step.operation as usize];
-            if let Some(index) = if step.is_end { end } else { Some(call) } {
-                let event = &mut self.list[index].event;
-                (event.process, event.time) = (step.process, step.time);
-            }
-        }
-        Ok(ordered.warnings)
-    }
-
-    /// Each call with its completion.
-    fn pairs(&self) -> Vec<(usize, Option<usize>)> {
-        let mut open = FxHashMap::default();
-        let mut pairs = Vec::new();
-        for (index, taken) in self.list.iter().enumerate() {
-            let process = &taken.event.process;
-            if taken.event.kind == Kind::Invoke {
-                open.insert(process, pairs.len());
-                pairs.push((index, None));
-            } else if let Some(pair) = open.remove(process) {
-                pairs[pair].1 = Some(index);
-            }
-        }
-        pairs
-    }
-}
-
-impl Taken {
-    fn place(&self) -> Place {
-        Place {
-            line: self.line,
-            column: self.columns.event,
         }
     }
 }

@@ -1,16 +1,15 @@
 //! Records in JSON: a list of objects, alone or somewhere in an object, or one object after the
 //! other.
 
-use std::sync::Arc;
-
 use super::Collector;
-use super::part::Part;
-use super::record::Record;
-use crate::events::place::{Place, excerpt, ordinal};
+use super::record::{Cell, Record};
+use crate::events::place::excerpt;
 use crate::events::recording::Warning;
 use crate::format::jsonl::{LineError, Syntax, duplicate};
 use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::Part;
 use crate::reading::strings::Strings;
+use crate::reading::window::Window;
 
 /// Under which names an object keeps the records of a run.
 const LISTS: [&str; 8] = [
@@ -25,150 +24,195 @@ const LISTS: [&str; 8] = [
 ];
 
 /// Hands the records of a text to a collector. O(n) in its length.
-pub(super) fn read(text: &str, collector: &mut Collector<'_>) -> Result<(), ReadError> {
-    let mut strings = Strings::default();
-    let mut syntax = Syntax::new(text, &mut strings);
+pub(super) fn read(
+    text: &mut Window<'_>,
+    collector: &mut Collector<'_, '_>,
+) -> Result<(), ReadError> {
     let mut objects = Objects {
+        text,
         collector,
-        places: Places::of(text),
-        refused: None,
+        strings: Strings::default(),
+        at: 0,
+        record: Record::default(),
+        expected: Vec::new(),
+        has_records: false,
     };
-    while let Some(next) = syntax.next() {
-        let start = syntax.at;
-        let read = match next {
-            b'[' => objects.list(&mut syntax),
-            _ => objects.object(&mut syntax),
-        };
-        let Err(error) = read else { continue };
-        if let Some(refused) = objects.refused {
-            return Err(refused);
+    while let Some(next) = objects.next()? {
+        if next == b'[' {
+            objects.list()?;
+            continue;
         }
-        let place = Place::of(text.as_bytes(), error.at);
-        // The recorder was killed while it wrote the last of several lines.
-        let is_line = text[..start].ends_with('\n') && !text[start..].contains('\n');
-        if is_line && matches!(error.problem, ReadProblem::Unfinished(_)) {
-            let line = place.line;
-            collector.warnings.push(Warning::TornLastLine { line });
-            return Ok(());
+        // The recorder may have been killed while it wrote the last of several lines.
+        let (before, rest) = objects.text.text().split_at(objects.at);
+        let is_last_line =
+            before.ends_with('\n') && memchr::memchr(b'\n', rest.as_bytes()).is_none();
+        match objects.object() {
+            Err(ReadError {
+                place,
+                problem: ReadProblem::Unfinished(_),
+            }) if is_last_line => {
+                objects.text.confirm(usize::MAX)?;
+                let line = place.line;
+                objects
+                    .collector
+                    .raw
+                    .warnings
+                    .push(Warning::TornLastLine { line });
+                return Ok(());
+            }
+            read => read?,
         }
-        let problem = error.problem;
-        return Err(ReadError { place, problem });
     }
     Ok(())
 }
 
 /// The objects of a text.
-struct Objects<'a, 'c, 'o> {
-    collector: &'a mut Collector<'c>,
-    places: Places<'o>,
-    /// Why a record is none, which is no matter of syntax.
-    refused: Option<ReadError>,
+struct Objects<'a, 'w, 'c, 'r> {
+    text: &'a mut Window<'w>,
+    collector: &'a mut Collector<'c, 'r>,
+    strings: Strings,
+    at: usize,
+    record: Record,
+    /// The fields of the record before, in order. Most records have the same.
+    expected: Vec<u32>,
+    has_records: bool,
 }
 
-impl Objects<'_, '_, '_> {
-    fn list(&mut self, syntax: &mut Syntax<'_, '_>) -> Result<(), LineError> {
-        syntax.items(|syntax| self.object(syntax))
+impl Objects<'_, '_, '_, '_> {
+    /// The next byte that is no white space.
+    fn next(&mut self) -> Result<Option<u8>, ReadError> {
+        self.at = self.text.advance(self.at)?;
+        let next = self.parse(|syntax| Ok(syntax.next()))?;
+        self.text.confirm(self.at).map(|()| next)
+    }
+
+    fn parse<T>(
+        &mut self,
+        parse: impl FnOnce(&mut Syntax<'_, '_>) -> Result<T, LineError>,
+    ) -> Result<T, ReadError> {
+        let mut syntax = Syntax::new(self.text.text(), &mut self.strings);
+        syntax.at = self.at;
+        let parsed = parse(&mut syntax);
+        self.at = syntax.at;
+        parsed.map_err(|error| self.placed(error))
+    }
+
+    fn placed(&mut self, LineError { at, problem }: LineError) -> ReadError {
+        let place = self.text.place(at);
+        ReadError { place, problem }
+    }
+
+    /// Passes over a comma or the closing byte, and returns whether that was the comma.
+    fn goes_on(
+        &mut self,
+        close: u8,
+        what: &'static str,
+        expected: &'static str,
+    ) -> Result<bool, ReadError> {
+        match self.next()? {
+            Some(next) if next == b',' || next == close => {
+                self.at += 1;
+                Ok(next == b',')
+            }
+            _ => self.parse(|syntax| Err(syntax.unexpected(what, expected))),
+        }
+    }
+
+    fn list(&mut self) -> Result<(), ReadError> {
+        self.at += 1;
+        if self.next()? == Some(b']') {
+            self.at += 1;
+            return Ok(());
+        }
+        loop {
+            self.next()?;
+            self.object()?;
+            if !self.goes_on(b']', "a list", "a comma or ]")? {
+                return Ok(());
+            }
+        }
     }
 
     /// An object is a record, or has a list of them.
-    fn object(&mut self, syntax: &mut Syntax<'_, '_>) -> Result<(), LineError> {
-        let start = syntax.at_next();
-        if syntax.next() != Some(b'{') {
-            let found = excerpt(&syntax.value()?.to_string());
+    fn object(&mut self) -> Result<(), ReadError> {
+        let start = self.at;
+        if self.text.text().as_bytes().get(start) != Some(&b'{') {
+            let found = excerpt(&self.parse(|syntax| syntax.value())?.to_string());
             let expected = "an object";
             let problem = ReadProblem::Expected { expected, found };
-            return Err(LineError { at: start, problem });
+            return Err(self.placed(LineError { at: start, problem }));
         }
-        let (line, column) = self.places.place(start);
-        let mut record = Record::at(line, column);
-        let mut has_list = false;
-        syntax.object(|syntax, at, key| {
-            let is_first = !self.collector.has_records();
-            let names_list = || LISTS.iter().any(|list| list.eq_ignore_ascii_case(key));
-            if is_first && names_list() && syntax.next() == Some(b'[') {
-                has_list = true;
-                return self.list(syntax);
-            }
-            self.field(&mut record, syntax, at, key)
-        })?;
-        if has_list {
-            self.collector.tell(&record);
-            return Ok(());
+        let place = self.text.place(start);
+        self.record.begin(place);
+        if self.fields().map_err(|error| self.placed(error))? {
+            self.collector.tell(&self.record);
+            self.has_records = true;
+            self.list()?;
+            return self.rest_of_the_run();
         }
-        self.collector.take(record).map_err(|error| {
-            self.refused = Some(error);
-            let problem = ReadProblem::NoRecord;
-            LineError { at: start, problem }
-        })
+        let column = self.text.columns(place, start, self.at);
+        for cell in &mut self.record.cells {
+            cell.column = column(start + cell.column as usize);
+        }
+        self.collector.take(&mut self.record)
     }
 
-    fn field(
-        &mut self,
-        record: &mut Record,
-        syntax: &mut Syntax<'_, '_>,
-        at: usize,
-        key: &str,
-    ) -> Result<(), LineError> {
-        let column = self.places.column(syntax.at);
-        let Some(named) = self.collector.names.of(key) else {
-            let key = syntax.shared(key);
-            let value = syntax.value()?;
-            return match record.extra.push(Arc::clone(&key), value) {
-                true => Ok(()),
-                false => Err(duplicate(at, &key)),
+    /// Reads the fields of an object, each with its distance from the start in place of its
+    /// column. Returns whether it stopped at a list of records.
+    fn fields(&mut self) -> Result<bool, LineError> {
+        let (record, layout) = (&mut self.record, &mut self.collector.layout);
+        let (start, may_list) = (self.at, !self.has_records);
+        let mut syntax = Syntax::new(self.text.text(), &mut self.strings);
+        syntax.at = start;
+        let mut has_list = false;
+        let read = syntax.object(|syntax, at, key| {
+            let names_list = || LISTS.iter().any(|list| list.eq_ignore_ascii_case(key));
+            if may_list && names_list() && syntax.next() == Some(b'[') {
+                has_list = true;
+                return Err(syntax.error(ReadProblem::NoRecord));
+            }
+            let position = record.cells.len();
+            let expected = self.expected.get(position).copied();
+            let expected = expected.filter(|it| *layout.fields[*it as usize].name == *key);
+            let field = expected.unwrap_or_else(|| {
+                self.expected.truncate(position);
+                self.expected.push(layout.field(key));
+                self.expected[position]
+            });
+            let distance = u32::try_from(syntax.at - start).unwrap_or(u32::MAX);
+            let value = match layout.fields[field as usize].part() {
+                None | Some(Part::Value | Part::Output) => syntax.value()?,
+                Some(part) => {
+                    self.has_records |= matches!(part, Part::F | Part::Type | Part::Process);
+                    syntax.recurring()?
+                }
             };
-        };
-        let value = match named.part {
-            Part::Value | Part::Output => syntax.value()?,
-            _ => syntax.recurring()?,
-        };
-        let known = record.cell(named.part);
-        if known.is_some_and(|cell| cell.named == named) {
-            return Err(duplicate(at, key));
+            if layout.meet(field, (record.line, record.column)) {
+                return Err(duplicate(at, key));
+            }
+            record.cells.push(Cell::new(field, value, distance));
+            Ok(())
+        });
+        self.at = syntax.at;
+        if has_list {
+            Ok(true)
+        } else {
+            read.map(|()| false)
         }
-        record.set(named, value, column);
+    }
+
+    /// Reads the fields behind the list of records.
+    fn rest_of_the_run(&mut self) -> Result<(), ReadError> {
+        while self.goes_on(b'}', "an object", "a comma or }")? {
+            let (key, value) = self.parse(|syntax| {
+                let key = syntax.string("a key")?.into_owned();
+                syntax.expect(b':', "a colon")?;
+                Ok((key, syntax.value()?))
+            })?;
+            let field = self.collector.layout.field(&key);
+            self.record.cells = vec![Cell::new(field, value, 0)];
+            self.collector.tell(&self.record);
+        }
         Ok(())
     }
-}
-
-/// The places of bytes that grow, each looked at once.
-struct Places<'a> {
-    text: &'a [u8],
-    line: usize,
-    /// Where the line starts, and where it ends.
-    start: usize,
-    end: usize,
-}
-
-impl<'a> Places<'a> {
-    fn of(text: &'a str) -> Self {
-        let text = text.as_bytes();
-        Places {
-            text,
-            line: 0,
-            start: 0,
-            end: line_end(text, 0),
-        }
-    }
-
-    fn place(&mut self, offset: usize) -> (u32, u32) {
-        while self.end < offset {
-            self.line += 1;
-            self.start = self.end + 1;
-            self.end = line_end(self.text, self.start);
-        }
-        (ordinal(self.line), ordinal(offset - self.start))
-    }
-
-    /// The column of a byte behind the last place; 0 on a later line, where it has none.
-    fn column(&self, offset: usize) -> u32 {
-        match offset < self.end {
-            true => ordinal(offset - self.start),
-            false => 0,
-        }
-    }
-}
-
-fn line_end(text: &[u8], start: usize) -> usize {
-    memchr::memchr(b'\n', &text[start..]).map_or(text.len(), |end| start + end)
 }

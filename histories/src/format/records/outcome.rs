@@ -1,262 +1,192 @@
-//! What became of an operation, as its recorder says it. Only an explicit success completes one:
+//! What a record says of the outcome of its operation. Only an explicit success completes one:
 //! what others call failed is often a time-out, behind which a write may still take effect.
 
-use super::part::Part;
-use super::record::{Record, is_read};
-use crate::events::event::{Event, Kind};
+use std::sync::Arc;
+
+use super::layout::Layout;
+use super::record::Record;
+use crate::account::ledger::{Ledger, Why};
+use crate::account::{Concern, Doubt};
+use crate::conventions::{finds, is_read};
 use crate::events::recording::Warning;
 use crate::models::function::Function;
+use crate::reading::definition::Entry;
+use crate::reading::fields::Part;
+use crate::reading::outcomes::{
+    Meaning, is_no_error, is_trouble, is_vague, looks_like_failure, says_aborted, word_of,
+};
 use crate::value::Value;
 
-/// What a record says of its operation's success.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Told {
-    /// It succeeded.
-    Success,
-    /// It failed in our own words, which say for certain that it did not happen.
-    Failure,
-    /// Nothing but what was asked for, which says as much of this one.
-    Answer,
-    /// There is nothing under that key.
-    Absent,
-    /// Anything else: it timed out, or nobody knows.
-    Otherwise,
-    /// Nothing at all.
-    Nothing,
-}
-
-/// What a record says of its success.
-fn told(record: &Record) -> Told {
-    let error = record.cell(Part::Error).map(|cell| is_nothing(&cell.value));
-    let status = record.cell(Part::Status).map(|cell| &cell.value);
-    if record.reads()
-        && (status.is_some_and(says_absent) || error_of(record).is_some_and(says_absent))
-    {
-        return Told::Absent;
-    }
-    match (status.filter(|status| **status != Value::Null), error) {
-        (_, Some(false)) => Told::Otherwise,
-        (Some(status), _) if is_success(status) => Told::Success,
-        (Some(_), _) => Told::Otherwise,
-        // As Go writes it: an error that is nil.
-        (None, Some(true)) => Told::Success,
-        (None, None) => told_by_answer(record),
-    }
-}
-
-/// What an answer says where nothing else does: `"result":"timeout"` is none, and an update that was
-/// answered has succeeded.
-fn told_by_answer(record: &Record) -> Told {
-    let troubles = [
-        "timeout",
-        "timed out",
-        "timed-out",
-        "time out",
-        "deadline",
-        "error",
-        "fail",
-        "refused",
-        "reset",
-        "unavailable",
-        "abort",
-        "cancel",
-        "unknown",
-    ];
-    let answer = record.cell(Part::Output).map(|cell| &cell.value);
-    let is_trouble = |answer: &str| {
-        let answer = answer.to_lowercase();
-        troubles.iter().any(|trouble| answer.contains(trouble))
-    };
-    match answer {
-        None | Some(Value::Null) => Told::Nothing,
-        Some(Value::Str(answer)) if is_trouble(answer) => Told::Otherwise,
-        Some(_) if record.asks() => Told::Answer,
-        Some(_) => Told::Success,
-    }
-}
-
-fn error_of(record: &Record) -> Option<&Value> {
-    record.cell(Part::Error).map(|cell| &cell.value)
-}
-
-/// Whether a read found nothing, in the words of HTTP and of some stores.
-fn says_absent(told: &Value) -> bool {
-    match told {
-        Value::Str(text) => {
-            let letters = text.chars().filter(|next| next.is_alphanumeric());
-            let word = letters.collect::<String>().to_lowercase();
-            let words = ["notfound", "nosuchkey", "errnokey", "redisnil", "nokey"];
-            words.iter().any(|known| word.contains(known)) || word == "404"
-        }
-        number => number.to_u64() == Some(404),
-    }
-}
-
-/// What a field that is true or false says: whether a comparison or a lock was refused, or an
-/// update was not done after all. An absent key was read as null.
-pub(super) fn conclude_truth(record: &mut Record, end: &mut Event, told: &mut Told) {
-    if *told == Told::Absent {
-        end.value = Some(Value::Null);
-        *told = Told::Success;
-    }
-    match (record.told(Part::Swapped), &end.f) {
-        (Some(Value::Bool(got)), Function::Acquire) => end.value = Some(Value::Bool(got)),
-        (Some(Value::Bool(false)), _) => *told = Told::Otherwise,
-        _ => {}
-    }
-}
-
-/// The same of a table that we wrote.
-fn told_by_us(record: &Record) -> Told {
-    match record.cell(Part::Status).map(|cell| &cell.value) {
-        Some(Value::Str(word)) if &**word == "completed" => Told::Success,
-        Some(Value::Str(word)) if &**word == "failed" => Told::Failure,
-        _ => Told::Otherwise,
-    }
-}
-
-/// Whether an error is none.
-fn is_nothing(error: &Value) -> bool {
-    match error {
-        Value::Null | Value::Bool(false) | Value::Int(0) => true,
-        Value::Str(text) => {
-            let word = text.trim().to_lowercase();
-            let words = [
-                "", "-", "none", "nil", "null", "<nil>", "ok", "no error", "noerror", "n/a",
-            ];
-            words.contains(&&*word)
-        }
-        Value::List(items) => items.is_empty(),
-        Value::Map(entries) => entries.is_empty(),
-        _ => false,
-    }
-}
-
-fn is_success(status: &Value) -> bool {
-    match status {
-        Value::Bool(success) => *success,
-        Value::Str(words) => {
-            // `200 OK`, `HTTP 201`, `OK (0.2ms)`.
-            let words = words.trim().to_lowercase();
-            let mut words = words.split([' ', '(']).filter(|word| *word != "http");
-            let first = words.next().unwrap_or_default();
-            is_success_word(first) || first.parse().is_ok_and(is_success_code)
-        }
-        number => number.to_u64().is_some_and(is_success_code),
-    }
-}
-
-/// `ok: 1`, and the codes of HTTP but for 202: what is accepted is still to be done.
-fn is_success_code(code: u64) -> bool {
-    matches!(code, 1 | 200 | 201 | 203..=299)
-}
-
-fn is_success_word(word: &str) -> bool {
-    let words = [
-        "created",
-        "updated",
-        "stored",
-        "applied",
-        "written",
-        "passed",
-        "y",
-        "✓",
-        // What spreadsheets write for "true".
-        "wahr",
-        "vrai",
-        "verdadero",
-        "vero",
-        "ok",
-        "success",
-        "succeeded",
-        "successful",
-        "true",
-        "yes",
-        "done",
-        "complete",
-        "completed",
-        "committed",
-        "acknowledged",
-        "acked",
-        "value",
-    ];
-    words.contains(&word)
-}
-
-/// What the records of a file say of success.
+/// What the records of a file say of outcomes.
 #[derive(Default)]
 pub(super) struct Outcomes {
     /// Whether we wrote them.
-    are_ours: bool,
+    pub(super) are_ours: bool,
+    /// Whether an answer that looks like an error may be a value.
+    pub(super) writes_troubles: bool,
     /// Whether any record says that its operation succeeded. Many programs write errors only.
     has_successes: bool,
     /// Whether any says that it did not.
     has_failures: bool,
-    /// The first operation without an explicit success, and how many there are.
-    open: Option<(u32, u64)>,
-    /// The first that counts as completed since it ended.
+    /// The first that counts as completed only because it ended.
     ended: Option<u32>,
+    /// The first read with neither an outcome nor an answer other than null.
+    null_read: Option<u32>,
 }
 
 impl Outcomes {
-    /// Those of what we wrote ourselves.
-    pub(super) fn ours() -> Self {
-        Outcomes {
-            are_ours: true,
-            ..Outcomes::default()
+    /// Takes note of a record of the sample, before any is read.
+    pub(super) fn foresee(&mut self, record: &Record, f: &Function, ledger: &mut Ledger) {
+        let said = self.words(record, f, ledger);
+        self.has_successes |= matches!(said, Some((Meaning::Completed, Why::Word(_))));
+    }
+
+    /// What a record says of the outcome of a call of `f`.
+    pub(super) fn of(
+        &mut self,
+        record: &Record,
+        f: &Function,
+        layout: &Layout,
+        ledger: &mut Ledger,
+    ) -> (Meaning, Why) {
+        if self.are_ours {
+            let meaning = match record.value(Part::Status) {
+                Some(Value::Str(word)) => Meaning::from_name(word),
+                _ => None,
+            };
+            return (meaning.unwrap_or(Meaning::Unknown), Why::Stated);
         }
-    }
-
-    /// What a record says of its success.
-    pub(super) fn of(&mut self, record: &Record) -> Told {
-        let told = match self.are_ours {
-            true => told_by_us(record),
-            false => told(record),
-        };
-        self.has_successes |= told == Told::Success;
-        self.has_failures |= told == Told::Otherwise;
-        told
-    }
-
-    /// Gives the end of an operation its kind, once all records are known: where none of them
-    /// speaks of success, a call that returned without an error has succeeded.
-    pub(super) fn conclude(&mut self, told: Told, end: &mut Event, has_ended: bool, line: u32) {
-        let succeeded = match told {
-            Told::Success | Told::Answer | Told::Absent => has_ended,
-            Told::Nothing if !self.has_successes && has_ended => {
-                self.ended.get_or_insert(line);
-                !is_read(&end.f)
-                    || end
-                        .value
-                        .as_ref()
-                        .is_some_and(|value| *value != Value::Null)
+        let said = self.words(record, f, ledger);
+        self.has_failures |= matches!(said, Some((Meaning::Unknown | Meaning::Failed, _)));
+        let said = said.unwrap_or_else(|| self.of_silence(record, f, ledger));
+        // Where one struct serves all operations, a write also says that it did not swap.
+        let flag = record
+            .cell(Part::Swapped)
+            .filter(|it| it.value == Value::Bool(false));
+        let flag = flag.map(|cell| &layout.fields[cell.field as usize]);
+        match flag.filter(|_| !is_read(f) && !matches!(f, Function::Cas | Function::Acquire)) {
+            Some(field)
+                if said.0 == Meaning::Completed
+                    && !field.is_called(&["swapped", "matched", "acquired", "granted"]) =>
+            {
+                ledger.unfamiliar(format!("{}=false", field.name).into())
             }
-            _ => false,
-        };
-        let needs_answer = is_read(&end.f) || end.f == Function::Dequeue;
-        let is_answered = !needs_answer || end.value.is_some();
-        if succeeded && is_answered {
-            end.kind = Kind::Ok;
-            return;
-        }
-        end.kind = match told == Told::Failure || is_read(&end.f) {
-            // Without its answer a read says nothing.
-            true => Kind::Fail,
-            false => Kind::Info,
-        };
-        end.value = None;
-        if !self.are_ours {
-            self.open.get_or_insert((line, 0)).1 += 1;
+            _ => said,
         }
     }
 
-    /// What to say about it.
-    pub(super) fn warnings(&self) -> impl Iterator<Item = Warning> {
-        let open = self
-            .open
-            .map(|(line, times)| Warning::NoSuccess { line, times });
-        let ended = self.ended.filter(|_| !self.has_failures);
-        let ended = ended.map(|line| Warning::SuccessUntold { line });
-        open.into_iter().chain(ended)
+    /// What it means that a record says nothing of its outcome.
+    fn of_silence(&mut self, record: &Record, f: &Function, ledger: &Ledger) -> (Meaning, Why) {
+        let none: Arc<str> = Arc::default();
+        if let Some(meaning) = ledger.told.meaning("") {
+            return (meaning, Why::Word(none));
+        }
+        if self.has_successes {
+            return ledger.unfamiliar(none);
+        }
+        self.ended.get_or_insert(record.line);
+        // A null that nothing vouches for may be what a failed read leaves.
+        match is_read(f) && record.value(Part::Value).is_none() && record.answers_null() {
+            true => {
+                self.null_read.get_or_insert(record.line);
+                (Meaning::Unknown, Why::Word(none))
+            }
+            false => (Meaning::Completed, Why::Stated),
+        }
     }
+
+    /// What its status, its error or else its answer says, if any of them says something.
+    fn words(&self, record: &Record, f: &Function, ledger: &mut Ledger) -> Option<(Meaning, Why)> {
+        let error = record.cell(Part::Error).map(|cell| &cell.value);
+        let trouble = error.filter(|error| !is_no_error(error)).map(word_of);
+        let status = record.value(Part::Status).map(word_of);
+        let status = status.filter(|word| !word.is_empty());
+        if trouble.is_none() && status.is_none() {
+            return match error {
+                // As Go writes it: an error that is nil.
+                Some(_) => Some((Meaning::Completed, Why::Word(Arc::default()))),
+                None => self.of_answer(record, f, ledger),
+            };
+        }
+        let is_troubled = trouble.is_some();
+        let mut meant = |word: Arc<str>| (meaning(&word, f, record, ledger), word);
+        let first = match (trouble.map(&mut meant), status.map(&mut meant)) {
+            (_, Some(absent @ (Some(Meaning::Absent), _))) => absent,
+            (Some((None, _)), Some((Some(meaning), word)))
+                if meaning != Meaning::Completed && !is_vague(&word) =>
+            {
+                (Some(meaning), word)
+            }
+            (Some((Some(Meaning::Completed), _)), Some(status)) => status,
+            (trouble, status) => trouble.or(status)?,
+        };
+        // A second status says more than `false`, and a time-out in it outweighs a success.
+        let mut others = record.outranked(Part::Status).map(word_of).map(&mut meant);
+        let second = others.find(|(meaning, _)| match first.0 {
+            None => !is_troubled && *meaning != Some(Meaning::Completed),
+            Some(first) => first == Meaning::Completed && *meaning == Some(Meaning::Unknown),
+        });
+        Some(match second.unwrap_or(first) {
+            (Some(Meaning::Absent), word) if !finds(f) => {
+                ledger.unfamiliar(format!("{f} {word}").into())
+            }
+            (Some(meaning), word) => (meaning, Why::Word(word)),
+            (None, word) => ledger.unfamiliar(word),
+        })
+    }
+
+    /// What an answer says where nothing else does: `"result":"timeout"` is none, and an update
+    /// that was answered has succeeded.
+    fn of_answer(
+        &self,
+        record: &Record,
+        f: &Function,
+        ledger: &mut Ledger,
+    ) -> Option<(Meaning, Why)> {
+        let answer = record.value(Part::Output)?;
+        let success = match record.asks() {
+            true => (Meaning::Completed, Why::Stated),
+            false => (Meaning::Completed, Why::Word(Arc::default())),
+        };
+        let Value::Str(text) = answer else {
+            return Some(success);
+        };
+        let fails = match record.asks() {
+            true => !self.writes_troubles && *f != Function::Acquire && is_trouble(text),
+            false => is_trouble(text) || looks_like_failure(text),
+        };
+        if !fails || record.value(Part::Value) == Some(answer) {
+            return Some(success);
+        }
+        let word = word_of(answer);
+        Some(match meaning(&word, f, record, ledger) {
+            Some(meaning) if meaning != Meaning::Absent || finds(f) => (meaning, Why::Word(word)),
+            // To doubt that an error's text is a value would doubt every such file.
+            _ if is_read(f) => (Meaning::Unknown, Why::Word(word)),
+            _ => ledger.unfamiliar(word),
+        })
+    }
+
+    /// Doubts the reads that were left out for want of a success, and returns the warning about
+    /// operations that count as completed although nothing says so.
+    pub(super) fn doubt(&self, ledger: &mut Ledger) -> Option<Warning> {
+        if let Some(line) = self.null_read {
+            let question = "nothing says whether this read failed or found nothing".to_owned();
+            let entry = |meaning| Entry::Outcome(Arc::default(), meaning);
+            ledger.doubt(Doubt::new(
+                Concern::Pass,
+                line,
+                question,
+                entry(Meaning::Completed),
+            ));
+        }
+        let line = self.ended.filter(|_| !self.has_failures)?;
+        Some(Warning::SuccessUntold { line })
+    }
+}
+
+fn meaning(word: &Arc<str>, f: &Function, record: &Record, ledger: &mut Ledger) -> Option<Meaning> {
+    let meaning = ledger.meaning(word);
+    let is_txn = || *f == Function::Txn || record.has_micros();
+    meaning.or_else(|| (is_txn() && says_aborted(word)).then_some(Meaning::Failed))
 }

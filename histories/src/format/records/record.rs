@@ -2,80 +2,166 @@
 
 use std::sync::Arc;
 
-use super::part::{Named, PARTS, Part};
-use crate::conventions::known;
-use crate::events::event::Process;
+use super::layout::Layout;
+use crate::conventions::{is_read, is_transaction, known};
+use crate::events::event::{Extra, Process};
 use crate::events::place::{Place, excerpt};
 use crate::events::recording::Columns;
+use crate::format::jsonl::is_field;
 use crate::models::function::Function;
-use crate::reading::entries::Entries;
 use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::{Named, PARTS, Part};
 use crate::value::Value;
 
-/// What stands under one name.
+/// What stands in one field.
 #[derive(Clone, Debug)]
 pub(super) struct Cell {
     pub(super) value: Value,
-    pub(super) named: Named,
+    pub(super) field: u32,
     pub(super) column: u32,
+    pub(super) named: Option<Named>,
+    /// Whether its value was taken, or taken apart.
+    is_taken: bool,
 }
 
-/// The parts of a record.
-#[derive(Default)]
+impl Cell {
+    pub(super) fn new(field: u32, value: Value, column: u32) -> Self {
+        Cell {
+            value,
+            field,
+            column,
+            named: None,
+            is_taken: false,
+        }
+    }
+}
+
+/// The cells of a record, and which of them has each part.
+#[derive(Clone, Default)]
 pub(super) struct Record {
-    cells: [Option<Cell>; PARTS],
-    /// What stands under names that are no parts.
-    pub(super) extra: Entries,
+    pub(super) cells: Vec<Cell>,
+    places: [Option<u32>; PARTS],
+    /// The function that it calls, once that is known.
+    pub(super) f: Option<Function>,
     pub(super) line: u32,
     /// Where it starts in its line.
     pub(super) column: u32,
 }
 
 impl Record {
-    pub(super) fn at(line: u32, column: u32) -> Self {
-        Record {
-            line,
-            column,
-            ..Record::default()
+    /// Makes it the empty record at a place.
+    pub(super) fn begin(&mut self, place: Place) {
+        self.cells.clear();
+        (self.places, self.f) = ([None; PARTS], None);
+        (self.line, self.column) = (place.line, place.column);
+    }
+
+    /// Gives a cell its part. Of two cells for one part that counts which has a value, or else
+    /// whose name says more.
+    pub(super) fn place_cell(&mut self, at: usize, named: Option<Named>) {
+        self.cells[at].named = named;
+        let Some(named) = named else { return };
+        let merit = |cell: &Cell| (cell.value == Value::Null, cell.named.map(|it| it.rank));
+        let other = self.cell(named.part);
+        if other.is_none_or(|other| merit(&self.cells[at]) < merit(other)) {
+            self.places[named.part as usize] = u32::try_from(at).ok();
         }
     }
 
-    /// Puts a value where its name belongs. Of two names for one part that counts which has a
-    /// value, or else which says more.
-    pub(super) fn set(&mut self, named: Named, value: Value, column: u32) {
-        let cell = Cell {
-            value,
-            named,
-            column,
-        };
-        let place = &mut self.cells[named.part as usize];
-        let better = place.as_ref().is_none_or(|other| {
-            (cell.value == Value::Null, named.rank) < (other.value == Value::Null, other.named.rank)
-        });
-        let other = if better {
-            place.replace(cell)
-        } else {
-            Some(cell)
-        };
-        // `"end":20,"return":7` returned 7.
-        let output = &mut self.cells[Part::Output as usize];
-        if named.part == Part::End && output.is_none() {
-            *output = other;
-        }
+    /// Gives it a status that outranks any other.
+    pub(super) fn state(&mut self, status: Value) {
+        let (part, rank, unit) = (Part::Status, 0, None);
+        self.cells.push(Cell::new(u32::MAX, status, 0));
+        self.place_cell(self.cells.len() - 1, Some(Named { part, rank, unit }));
     }
 
     pub(super) fn cell(&self, part: Part) -> Option<&Cell> {
-        self.cells[part as usize].as_ref()
+        self.places[part as usize].map(|at| &self.cells[at as usize])
     }
 
-    pub(super) fn take(&mut self, part: Part) -> Option<Cell> {
-        self.cells[part as usize].take()
+    /// The cells that have a part.
+    pub(super) fn placed(&self) -> impl Iterator<Item = &Cell> {
+        self.places
+            .iter()
+            .flatten()
+            .map(|at| &self.cells[*at as usize])
     }
 
-    /// A part that has a value.
+    /// The value of a part, unless that is null.
+    pub(super) fn value(&self, part: Part) -> Option<&Value> {
+        let value = self.cell(part).map(|cell| &cell.value);
+        value.filter(|value| **value != Value::Null)
+    }
+
+    /// The values of further fields for a part.
+    pub(super) fn outranked(&self, part: Part) -> impl Iterator<Item = &Value> {
+        let first = self.cell(part).map(|cell| cell.field);
+        let cells = self.cells.iter().filter(move |cell| {
+            let is_of_part = cell.named.is_some_and(|named| named.part == part);
+            is_of_part && Some(cell.field) != first && cell.value != Value::Null
+        });
+        cells.map(|cell| &cell.value)
+    }
+
+    pub(super) fn remove(&mut self, at: usize) -> Value {
+        let cell = &mut self.cells[at];
+        cell.is_taken = true;
+        if let Some(named) = cell.named {
+            self.places[named.part as usize].take_if(|place| *place as usize == at);
+        }
+        std::mem::take(&mut cell.value)
+    }
+
+    pub(super) fn take(&mut self, part: Part) -> Option<Value> {
+        self.places[part as usize].map(|at| self.remove(at as usize))
+    }
+
+    /// Takes a part that has a value.
     pub(super) fn told(&mut self, part: Part) -> Option<Value> {
-        let value = self.take(part).map(|cell| cell.value);
-        value.filter(|value| *value != Value::Null)
+        self.take(part).filter(|value| *value != Value::Null)
+    }
+
+    /// The key. Several fields that a person named form it together.
+    pub(super) fn key(&mut self, fields: usize) -> Option<Value> {
+        if fields < 2 {
+            return self.take(Part::Key);
+        }
+        let mut parts = vec![Value::Null; fields];
+        for at in 0..self.cells.len() {
+            if let Some(named) = self.cells[at].named.filter(|it| it.part == Part::Key)
+                && let Some(part) = parts.get_mut(named.rank)
+            {
+                *part = self.remove(at);
+            }
+        }
+        let has_any = parts.iter().any(|part| *part != Value::Null);
+        has_any.then(|| Value::list(parts))
+    }
+
+    /// The fields that no part was read from, and the one that names a transaction.
+    pub(super) fn rest(&mut self, layout: &Layout, are_events: bool) -> Option<Extra> {
+        let places = self.places;
+        let cells = (0..)
+            .zip(&mut self.cells)
+            .filter(|(at, cell)| match cell.named {
+                _ if cell.is_taken => false,
+                None => true,
+                Some(named) if named.part == Part::Transaction => true,
+                Some(named) => {
+                    let may_matter = matches!(named.part, Part::Key | Part::Value | Part::Output);
+                    may_matter
+                        && places[named.part as usize] != Some(*at)
+                        && cell.value != Value::Null
+                }
+            });
+        let mut rest = Vec::new();
+        for (_, cell) in cells {
+            let name = &layout.fields[cell.field as usize].name;
+            if !(are_events && is_field(name)) {
+                rest.push((Arc::clone(name), std::mem::take(&mut cell.value)));
+            }
+        }
+        (!rest.is_empty()).then(|| rest.into())
     }
 
     pub(super) fn column(&self, part: Part) -> u32 {
@@ -91,6 +177,11 @@ impl Record {
             value: self.column(Part::Value),
             result: self.column(Part::Output),
         }
+    }
+
+    pub(super) fn start(&self) -> Place {
+        let (line, column) = (self.line, self.column);
+        Place { line, column }
     }
 
     /// The place of a part, or of the record where that is absent.
@@ -110,60 +201,63 @@ impl Record {
         ReadError { place, problem }
     }
 
-    /// The function called. Where `type` does not say what kind of event it is, it says that.
-    pub(super) fn function(&mut self) -> Result<Function, ReadError> {
-        let part = match self.cell(Part::F) {
-            Some(_) => Part::F,
-            None => Part::Type,
-        };
-        let place = self.place(part);
-        match self.told(part) {
-            Some(Value::Str(word)) => Ok(function(&word)),
-            None => Err(self.error(part, ReadProblem::MissingPart("f"))),
-            Some(other) => Err(ReadError {
-                place,
-                problem: ReadProblem::WrongType {
-                    key: "f",
-                    expected: "the name of an operation, such as \"read\"",
-                    found: excerpt(&other.to_string()),
-                },
-            }),
-        }
+    /// The name of what it calls. Where `type` does not say what kind of event it is, it says that.
+    pub(super) fn called(&self) -> Option<&Value> {
+        let cell = self.cell(Part::F).or_else(|| self.cell(Part::Type));
+        cell.map(|cell| &cell.value)
     }
 
-    /// What it calls, as far as that is known before its parts are taken.
-    fn called(&self) -> Option<Function> {
-        let f = self.cell(Part::F).or_else(|| self.cell(Part::Type));
-        match f.map(|cell| &cell.value) {
-            Some(Value::Str(word)) => Some(function(word)),
-            _ => self.numbered().map(Function::from_name),
+    /// The function called.
+    pub(super) fn function(&mut self) -> Result<Function, ReadError> {
+        if let Some(f) = &self.f {
+            return Ok(f.clone());
         }
+        let part = self.cell(Part::F).map_or(Part::Type, |_| Part::F);
+        let problem = match self.value(part) {
+            None => ReadProblem::MissingPart("f"),
+            Some(other) => ReadProblem::WrongType {
+                key: "f",
+                expected: "the name of an operation, such as \"read\"",
+                found: excerpt(&other.to_string()),
+            },
+        };
+        Err(self.error(part, problem))
+    }
+
+    /// Whether its value is a transaction. elle-cli's examples then leave out function and process.
+    pub(super) fn has_micros(&self) -> bool {
+        self.value(Part::Value).is_some_and(is_transaction)
     }
 
     /// Whether it reads a value.
     pub(super) fn reads(&self) -> bool {
-        match self.called() {
-            Some(Function::Other(word)) => &*word == "get",
-            f => f == Some(Function::Read),
-        }
+        self.f
+            .as_ref()
+            .is_some_and(|f| matches!(f.name(), "read" | "get"))
     }
 
     /// Whether it asks for something, so that its answer is a value.
     pub(super) fn asks(&self) -> bool {
         let takes = |f: &Function| matches!(f, Function::Dequeue | Function::Acquire);
-        self.called().is_some_and(|f| is_read(&f) || takes(&f))
+        self.f.as_ref().is_some_and(|f| is_read(f) || takes(f))
+    }
+
+    /// Whether it has a field for the answer, and null in it.
+    pub(super) fn answers_null(&self) -> bool {
+        let cell = self.cell(Part::Output).or_else(|| self.cell(Part::Value));
+        cell.is_some_and(|cell| cell.value == Value::Null)
     }
 
     /// Tells the key from the rest where a call's arguments are one list: `["x", 1]`.
-    pub(super) fn spread(&mut self, f: &Function) {
-        let key = &self.cells[Part::Key as usize];
-        let Some(cell) = self.cell(Part::Value).cloned() else {
+    pub(super) fn spread(&mut self, f: &Function, layout: &Layout) {
+        let (Some(cell), None) = (self.cell(Part::Value), self.cell(Part::Key)) else {
             return;
         };
         let Value::List(parts) = &cell.value else {
             return;
         };
-        if key.is_some() || !cell.named.lists_arguments() {
+        let field = &layout.fields[cell.field as usize];
+        if !field.is_called(&["args", "arguments", "params"]) || *f == Function::Txn {
             return;
         }
         let (key, value) = match (&parts[..], *f == Function::Cas) {
@@ -173,13 +267,16 @@ impl Record {
             ([key, old, new], true) => (Some(key), Some(Value::list([old.clone(), new.clone()]))),
             _ => return,
         };
-        let cell_of = |part, value| Cell {
-            value,
-            named: Named { part, ..cell.named },
-            column: cell.column,
-        };
-        self.cells[Part::Key as usize] = key.map(|key| cell_of(Part::Key, key.clone()));
-        self.cells[Part::Value as usize] = value.map(|value| cell_of(Part::Value, value));
+        let (key, cell) = (key.cloned(), cell.clone());
+        self.take(Part::Value);
+        for (part, value) in [(Part::Key, key), (Part::Value, value)] {
+            let Some(value) = value else { continue };
+            self.cells.push(Cell::new(cell.field, value, cell.column));
+            self.place_cell(
+                self.cells.len() - 1,
+                cell.named.map(|it| Named { part, ..it }),
+            );
+        }
     }
 
     /// The function that a number means to Porcupine's map and to the courses that teach with it: 0
@@ -219,6 +316,7 @@ impl Record {
         });
         Some(match (number, client) {
             (Some(number), _) => Process::Client(number),
+            (None, Value::Str(name)) if &*name == ":nemesis" => Process::Named("nemesis".into()),
             (None, Value::Str(name)) => Process::Named(name),
             (None, other) => Process::Named(Arc::from(other.to_string())),
         })
@@ -234,11 +332,11 @@ impl Record {
 
     /// The argument of a call: `old` and `new` are those of a compare-and-set.
     pub(super) fn argument(&mut self, f: &Function) -> Option<Value> {
-        let value = self.take(Part::Value).map(|cell| cell.value);
+        let value = self.take(Part::Value);
         if *f != Function::Cas || matches!(value, Some(Value::List(_))) {
             return value;
         }
-        let old = self.take(Part::Old).map(|cell| cell.value);
+        let old = self.take(Part::Old);
         match (old, self.told(Part::New).or(value)) {
             (None, value) => value,
             (Some(old), new) => Some(Value::list([old, new.unwrap_or_default()])),
@@ -247,8 +345,8 @@ impl Record {
 }
 
 /// The function that a word means, in whatever letters.
-fn function(word: &str) -> Function {
-    let word = word.trim();
+pub(super) fn function(word: &str) -> Function {
+    let word = word.trim().trim_start_matches(':');
     let joined: String = word.chars().filter(|next| next.is_alphanumeric()).collect();
     let joined = joined.to_lowercase();
     if let Some(known) = known(&joined) {
@@ -258,32 +356,5 @@ fn function(word: &str) -> Function {
         "compareandswap" | "compareandset" => Function::Cas,
         _ if word.chars().any(char::is_uppercase) => Function::from_name(&word.to_lowercase()),
         _ => Function::from_name(word),
-    }
-}
-
-/// Whether a function only looks, so that without its answer nothing is known, and nothing changed.
-pub(super) fn is_read(f: &Function) -> bool {
-    match f {
-        Function::Read | Function::Contains => true,
-        Function::Other(word) => matches!(
-            &**word,
-            "get"
-                | "exists"
-                | "has"
-                | "size"
-                | "len"
-                | "length"
-                | "count"
-                | "list"
-                | "peek"
-                | "scan"
-                | "range"
-                | "lookup"
-                | "find"
-                | "load"
-                | "fetch"
-                | "query"
-        ),
-        _ => false,
     }
 }

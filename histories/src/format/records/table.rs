@@ -7,20 +7,21 @@
 pub(crate) mod writer;
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
-use super::operation::Operations;
-use super::part::{Named, Names, Part};
-use super::record::Record;
-use super::{Collector, Shape};
+use super::Collector;
+use super::layout::Layout;
+use super::record::{self, Record};
 use crate::conventions::Conventions;
 use crate::events::place::{Place, excerpt, ordinal};
 use crate::events::recording::Warning;
 use crate::format::records::table::writer::{COLUMNS, unmarked};
 use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::{Named, Part};
+use crate::reading::strings::Strings;
+use crate::reading::window::Window;
 use crate::value::Value;
 
-const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
+const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// How many lines may stand above the names of the columns.
 const TITLES_MAX: usize = 20;
@@ -28,12 +29,19 @@ const TITLES_MAX: usize = 20;
 /// Whether a text begins with a table of events or operations.
 pub(crate) fn has_columns(text: &str, conventions: &Conventions) -> bool {
     // What is wrong with a person's names is said when the table is read.
-    Names::new(conventions).map_or(true, |mut names| Heading::find(text, &mut names).is_some())
+    let told = conventions.told();
+    told.map_or(true, |told| {
+        Heading::find(text, &Layout::new(told)).is_some()
+    })
 }
 
 /// Hands the rows of a text to a collector. O(n) in its length.
-pub(super) fn read(text: &str, collector: &mut Collector<'_>) -> Result<(), ReadError> {
-    let Some(heading) = Heading::find(text, &mut collector.names) else {
+pub(super) fn read(
+    window: &mut Window<'_>,
+    collector: &mut Collector<'_, '_>,
+) -> Result<(), ReadError> {
+    let text = window.text();
+    let Some(heading) = Heading::find(text, &collector.layout) else {
         let line = text.lines().find(|line| !line.trim().is_empty());
         return Err(ReadError {
             place: Place { line: 1, column: 1 },
@@ -43,32 +51,43 @@ pub(super) fn read(text: &str, collector: &mut Collector<'_>) -> Result<(), Read
             },
         });
     };
-    if heading.is_ours {
-        collector.shape = Shape::Operations(Operations::ours());
-    }
-    let mut cells = heading.cells(text);
-    while let Some(row) = cells.row()? {
-        if row.iter().all(|cell| cell.text.trim().is_empty()) {
-            continue;
+    collector.outcomes.are_ours = heading.is_ours;
+    let fields = heading.fields(&mut collector.layout);
+    let (mut record, mut strings) = (Record::default(), Strings::default());
+    let (mut at, mut line) = (heading.end, heading.lines);
+    loop {
+        at = window.advance(at)?;
+        let text = window.text();
+        let (mut cells, mut row) = (Cells::of(text, heading.separator, at, line), Vec::new());
+        // The window is moved after some rows, before little of it is left.
+        while cells.at < at + (1 << 16) {
+            let has_row = cells.row(&mut row)?;
+            window.confirm(cells.at)?;
+            if !has_row {
+                return Ok(());
+            }
+            if row.iter().all(|cell| cell.text.trim().is_empty()) {
+                continue;
+            }
+            let is_torn = cells.at == text.len() && !text.ends_with('\n');
+            if is_torn && row.len() < fields.len() {
+                let line = ordinal(cells.line);
+                collector.raw.warnings.push(Warning::TornLastLine { line });
+                return Ok(());
+            }
+            heading.fill(&mut record, &row, &fields, &mut strings)?;
+            collector.take(&mut record)?;
         }
-        let is_torn = cells.at == text.len() && !text.ends_with('\n');
-        if is_torn && row.len() < heading.columns.len() {
-            let line = ordinal(cells.line);
-            collector.warnings.push(Warning::TornLastLine { line });
-            break;
-        }
-        let record = heading.record(&row)?;
-        collector.take(record)?;
+        (at, line) = (cells.at, cells.line);
     }
-    Ok(())
 }
 
 /// The names of the columns, and how cells are told apart.
 struct Heading {
-    columns: Vec<Option<Named>>,
-    /// What stands above them.
-    titles: Vec<Arc<str>>,
-    separator: char,
+    titles: Vec<String>,
+    /// How many of them have a part.
+    known: usize,
+    separator: u8,
     /// Where the rows begin, and after how many lines.
     end: usize,
     lines: usize,
@@ -77,28 +96,26 @@ struct Heading {
 
 impl Heading {
     /// The first line that names the parts of an event or an operation.
-    fn find(text: &str, names: &mut Names) -> Option<Self> {
+    fn find(text: &str, layout: &Layout) -> Option<Self> {
         let mut end = 0;
         for (index, line) in text.split_inclusive('\n').take(TITLES_MAX).enumerate() {
             end += line.len();
             let headings = SEPARATORS.map(|separator| {
-                let cells = Cells::of(line, separator, 0, 0).row().ok().flatten()?;
-                let named = cells.iter().map(|cell| names.of(cell.text.trim()));
+                let mut cells = Vec::new();
+                Cells::of(line, separator, 0, 0).row(&mut cells).ok()?;
+                let titles = cells.iter().map(|cell| cell.text.trim());
+                let named = titles.clone().map(|it| layout.part_of(it, Named::of(it)));
                 let columns: Vec<Option<Named>> = named.collect();
                 is_heading(&columns).then(|| Heading {
-                    columns,
-                    titles: cells
-                        .iter()
-                        .map(|cell| Arc::from(cell.text.trim()))
-                        .collect(),
+                    titles: titles.map(str::to_owned).collect(),
+                    known: columns.iter().flatten().count(),
                     separator,
                     end,
                     lines: index + 1,
                     is_ours: line.trim_end() == COLUMNS.trim_end(),
                 })
             });
-            let known = |heading: &Heading| heading.columns.iter().flatten().count();
-            let best = headings.into_iter().flatten().max_by_key(known);
+            let best = headings.into_iter().flatten().max_by_key(|it| it.known);
             if best.is_some() {
                 return best;
             }
@@ -106,37 +123,63 @@ impl Heading {
         None
     }
 
-    fn cells<'a>(&self, text: &'a str) -> Cells<'a> {
-        Cells::of(text, self.separator, self.end, self.lines)
+    /// The field of each column that is read. Of two columns with one name, the first is.
+    fn fields(&self, layout: &mut Layout) -> Vec<Option<u32>> {
+        let field = |title: &String| {
+            let field = (!title.is_empty()).then(|| layout.field(title))?;
+            (!layout.meet(field, (0, 1))).then_some(field)
+        };
+        self.titles.iter().map(field).collect()
     }
 
-    fn record(&self, row: &[Cell<'_>]) -> Result<Record, ReadError> {
-        let first = row.first().map_or(Place::default(), |cell| cell.place);
-        let mut record = Record::at(first.line, first.column);
+    fn fill(
+        &self,
+        record: &mut Record,
+        row: &[Cell<'_>],
+        fields: &[Option<u32>],
+        strings: &mut Strings,
+    ) -> Result<(), ReadError> {
+        record.begin(row.first().map_or(Place::default(), |cell| cell.place));
         for (number, cell) in row.iter().enumerate() {
-            let Some(named) = self.columns.get(number) else {
+            let Some(field) = fields.get(number) else {
                 if cell.text.trim().is_empty() {
                     continue;
                 }
-                let (cells, columns) = (row.len(), self.columns.len());
+                let (cells, columns) = (row.len(), fields.len());
                 let problem = ReadProblem::RowTooLong { cells, columns };
                 return Err(ReadError {
                     place: cell.place,
                     problem,
                 });
             };
-            if let Some(named) = named {
-                record.set(*named, self.value(cell), cell.place.column);
-            } else if !self.is_ours && !self.titles[number].is_empty() {
+            if let Some(field) = field {
+                let value = self.value(cell, strings);
                 record
-                    .extra
-                    .push(Arc::clone(&self.titles[number]), self.value(cell));
+                    .cells
+                    .push(record::Cell::new(*field, value, cell.place.column));
             }
         }
-        Ok(record)
+        Ok(())
     }
 
-    fn value(&self, cell: &Cell<'_>) -> Value {
+    fn value(&self, cell: &Cell<'_>, strings: &mut Strings) -> Value {
+        // Nearly all cells are a whole number, or a word that begins like no other value.
+        match cell.text.as_bytes() {
+            [b'1'..=b'9', ..] | [b'0']
+                if !cell.is_quoted
+                    && let Ok(number) = cell.text.parse() =>
+            {
+                return Value::Int(number);
+            }
+            [
+                b'a'..=b'e' | b'g'..=b'm' | b'o'..=b's' | b'u'..=b'z',
+                ..,
+                b'!'..=b'~',
+            ] => {
+                return Value::Str(strings.shared(&cell.text));
+            }
+            _ => {}
+        }
         match (self.is_ours, cell.is_quoted) {
             (true, true) => match is_nested(&cell.text).then(|| Value::parse(&cell.text)) {
                 Some(Ok(nested)) => nested,
@@ -146,7 +189,7 @@ impl Heading {
                 marked if marked.len() < cell.text.len() => Value::str(marked),
                 _ => value(&cell.text, false),
             },
-            (false, _) => value(cell.text.trim_matches(is_blank), self.separator == ';'),
+            (false, _) => value(cell.text.trim_matches(is_blank), self.separator == b';'),
         }
     }
 }
@@ -218,7 +261,7 @@ struct Cell<'a> {
 /// The cells of a text, row by row (RFC 4180).
 struct Cells<'a> {
     text: &'a str,
-    separator: char,
+    separator: u8,
     at: usize,
     /// How many lines have ended, and where the last one did.
     line: usize,
@@ -226,7 +269,7 @@ struct Cells<'a> {
 }
 
 impl<'a> Cells<'a> {
-    fn of(text: &'a str, separator: char, at: usize, line: usize) -> Self {
+    fn of(text: &'a str, separator: u8, at: usize, line: usize) -> Self {
         Cells {
             text,
             separator,
@@ -236,24 +279,23 @@ impl<'a> Cells<'a> {
         }
     }
 
-    /// The next row; one may be empty.
-    fn row(&mut self) -> Result<Option<Vec<Cell<'a>>>, ReadError> {
+    /// Reads the next row, which may be empty. Returns whether there is one.
+    fn row(&mut self, row: &mut Vec<Cell<'a>>) -> Result<bool, ReadError> {
+        row.clear();
         if self.at == self.text.len() {
-            return Ok(None);
+            return Ok(false);
         }
-        let mut row = Vec::new();
         loop {
             row.push(self.cell()?);
-            let rest = &self.text[self.at..];
-            match rest.chars().next() {
-                Some(next) if next == self.separator => self.at += next.len_utf8(),
+            match self.text.as_bytes().get(self.at) {
+                Some(next) if *next == self.separator => self.at += 1,
                 Some(_) => {
                     self.at += 1;
                     self.line += 1;
                     self.start = self.at;
-                    return Ok(Some(row));
+                    return Ok(true);
                 }
-                None => return Ok(Some(row)),
+                None => return Ok(true),
             }
         }
     }
@@ -265,7 +307,7 @@ impl<'a> Cells<'a> {
             column: ordinal(self.at - self.start),
         };
         let rest = &self.text[self.at..];
-        let blank = rest.len() - rest.trim_start_matches(' ').len();
+        let blank = rest.bytes().take_while(|next| *next == b' ').count();
         if !rest[blank..].starts_with('"') {
             let end = self.end(self.at);
             let text = self.text[self.at..end].trim_end_matches('\r').into();
@@ -290,10 +332,9 @@ impl<'a> Cells<'a> {
 
     /// Where the next separator or end of a line is.
     fn end(&self, at: usize) -> usize {
-        let ends = |next: char| next == self.separator || next == '\n';
-        self.text[at..]
-            .find(ends)
-            .map_or(self.text.len(), |end| at + end)
+        let rest = &self.text.as_bytes()[at..];
+        let ends = |next: &u8| *next == self.separator || *next == b'\n';
+        at + rest.iter().position(ends).unwrap_or(rest.len())
     }
 
     /// A text in quotes, from behind the first one on.

@@ -4,8 +4,9 @@ use std::fs;
 use std::io::Write;
 use std::path::Path;
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use testimony_checker::Verdict;
+use testimony_history::intake::read_account;
 use testimony_report::junit::Case;
 use testimony_report::text::Layout;
 use testimony_report::{RunOutcome, evidence, html, junit};
@@ -13,7 +14,10 @@ use testimony_report::{RunOutcome, evidence, html, junit};
 use crate::commands::histories::elle;
 use crate::files::browser;
 use crate::files::disk::write_to;
+use crate::files::history_file::{self, history_in};
+use crate::files::reading::{Understood, toml_file};
 use crate::files::run_folder::RunFolder;
+use crate::files::source::Source;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::JudgedRun;
 use crate::judge::transactions;
@@ -25,6 +29,10 @@ use crate::shell::terminal;
 /// said of the others, and hides no violation.
 pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let arguments = &elle::translated(arguments);
+    if arguments.print_reading {
+        return print_reading(arguments);
+    }
+    refuse_to_overwrite(arguments)?;
     let mut answers = Answers::default();
     let mut unread = None;
     for path in &arguments.files {
@@ -34,7 +42,8 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
             arguments.key.as_deref(),
             &arguments.limits,
         ) {
-            Ok(checked) => {
+            Ok(mut checked) => {
+                checked.require_completed(arguments.min_completed);
                 answers.take(&checked, arguments);
                 answers.heed_the_run(path, checked, &arguments.limits);
             }
@@ -46,6 +55,40 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     unread.map_or(Ok(outcome), |failure| {
         terminal::unless_violation(failure, outcome)
     })
+}
+
+fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
+    let [path] = &arguments.files[..] else {
+        return Err(Failure::usage(anyhow!("--print-reading takes one file")));
+    };
+    let (path, reading) = (history_in(path), arguments.reading.with_its_file()?);
+    let name = path.display().to_string();
+    let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
+    let (source, told) = (
+        source.map_err(Failure::usage)?,
+        Understood::of(&reading, false)?,
+    );
+    let read = read_account(|| source.open(), &told.options, &told.conventions);
+    let read = read.map_err(|error| history_file::unread(&name, error))?;
+    terminal::verdict(&toml_file::write(&name, &reading, read));
+    Ok(RunOutcome::Pass)
+}
+
+/// A report must not take the place of a history that it is about.
+fn refuse_to_overwrite(arguments: &CheckArguments) -> Result<(), Failure> {
+    for (option, output) in [("--html", &arguments.html), ("--junit", &arguments.junit)] {
+        let Some(output) = output.as_ref().and_then(|path| path.canonicalize().ok()) else {
+            continue;
+        };
+        let mut inputs = arguments.files.iter().map(|path| history_in(path));
+        if inputs.any(|path| path.is_file() && path.canonicalize().is_ok_and(|it| it == output)) {
+            let output = output.display();
+            return Err(Failure::usage(anyhow!(
+                "{option} would overwrite the history {output}; name another file"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// What is said of the files that were judged.
@@ -62,7 +105,7 @@ impl Answers {
         let report = checked.report();
         self.count(report.outcome());
         let mut case = Case::of_check(&report);
-        if checked.judged.levels.is_some() {
+        if checked.judged.levels.is_some() || checked.details().losses.is_some() {
             case.text = checked.text_in(Layout::new(false));
         }
         match (arguments.json, arguments.reading.is_elle_cli) {
@@ -143,7 +186,7 @@ fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {
     if let Some(path) = &arguments.html {
         let (path, page) = (
             numbered(path, checked, many),
-            html::check_with_levels(&checked.report(), checked.judged.levels.as_ref()),
+            html::check_with(&checked.report(), &checked.details()),
         );
         if terminal::survive(write_to(&path, |out| out.write_all(page.as_bytes()))) {
             terminal::progress(&format!("  report     {}", path.display()));

@@ -11,7 +11,7 @@ use crate::files::compression;
 use crate::files::disk::write_to;
 use crate::files::history_file::read_recording;
 use crate::files::reading::{format_named, initial};
-use crate::shell::args::ConvertArguments;
+use crate::shell::args::{ConvertArguments, Reading};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -25,13 +25,12 @@ enum Output {
 
 /// Reads, converts, writes. Nothing is judged.
 pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
-    let output = Output::of(arguments)?;
-    let (name, mut recording) =
-        read_recording(&arguments.input, &arguments.reading, arguments.sort_by_time)?;
+    let (output, reading) = (Output::of(arguments)?, arguments.reading.with_its_file()?);
+    let (name, mut recording) = read_recording(&arguments.input, &reading, arguments.sort_by_time)?;
     for warning in &recording.warnings {
         terminal::tell(&format!("warning: {name}: {warning}"));
     }
-    complete_header(&mut recording, arguments)?;
+    complete_header(&mut recording, &reading)?;
     if arguments.output.as_os_str() == "-" {
         terminal::answer_with(|mut out| output.write(&recording, &mut out))?;
     } else {
@@ -49,8 +48,7 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
 }
 
 /// What the person said about the history belongs into its header.
-fn complete_header(recording: &mut Recording, arguments: &ConvertArguments) -> Result<(), Failure> {
-    let reading = &arguments.reading;
+fn complete_header(recording: &mut Recording, reading: &Reading) -> Result<(), Failure> {
     if let Some(model) = reading.model()? {
         recording.header.model = Some(model);
     }

@@ -10,11 +10,11 @@ use serde_json::{Value as Json, json};
 use testimony_checker::{StreamVerdict, Verdict, Violation};
 use testimony_history::Model;
 use testimony_report::RunOutcome;
-use testimony_report::check_report::tests_nothing;
+use testimony_report::check_report::completes_too_few;
 
 use crate::commands::histories::check::Answers;
 use crate::commands::histories::elle;
-use crate::files::history_file::{HistoryFile, history_in};
+use crate::files::history_file::{HistoryFile, history_in, misspelt};
 use crate::files::piped::Piped;
 use crate::files::reading::format_named;
 use crate::files::source::Source;
@@ -58,6 +58,12 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
 }
 
 fn only_json_lines(arguments: &CheckArguments) -> Result<(), Failure> {
+    let clocks = arguments.reading.clock_error.map(|_| "--clock-error");
+    if let Some(option) = arguments.reading.rereading().or(clocks) {
+        return Err(Failure::usage(anyhow!(
+            "--follow cannot obey {option}; check the history when it is complete"
+        )));
+    }
     let Some(word) = &arguments.reading.format else {
         return Ok(());
     };
@@ -118,6 +124,10 @@ struct Followed {
     /// So many lines were read.
     lines: u64,
     ended: Ended,
+    /// Whether a key of its header may be misspelt, which only the full check weighs.
+    is_misspelt: bool,
+    /// The share of the operations that has to complete, in millionths.
+    least_completed: Option<u32>,
 }
 
 /// How following it ended.
@@ -156,19 +166,41 @@ impl Followed {
             live.catch_up(silence >= QUIET)?;
             if let Some(violation) = live.violation() {
                 let ended = Ended::Illegal(violation.clone());
-                return Ok(Followed { name, lines, ended });
+                return Ok(Followed::of(name, lines, ended, arguments));
             }
             let is_quiet = arguments.until_quiet.is_some_and(|limit| silence >= limit);
             if is_last || is_quiet || input.is_over() {
                 // The last line may have no end.
-                return Followed::over(name, lines + 1, live);
+                return Followed::over(name, lines + 1, live, arguments);
             }
             // Who writes into a pipe hears the same Ctrl-C, and may have some last words.
             is_last = interrupted(&interrupts, input.pause());
         }
     }
 
-    fn over(name: String, lines: u64, live: Live) -> Result<Self, Failure> {
+    fn of(name: String, lines: u64, ended: Ended, arguments: &CheckArguments) -> Self {
+        Followed {
+            name,
+            lines,
+            ended,
+            is_misspelt: false,
+            least_completed: arguments.min_completed,
+        }
+    }
+
+    fn completes_too_few(&self, end: &LiveEnd) -> bool {
+        completes_too_few(end.completed, end.operations, self.least_completed)
+    }
+
+    fn over(
+        name: String,
+        lines: u64,
+        live: Live,
+        arguments: &CheckArguments,
+    ) -> Result<Self, Failure> {
+        let is_misspelt = live
+            .header()
+            .is_some_and(|it| misspelt::keys(it).next().is_some());
         let end = live.finish()?;
         if let Some(warning) = &end.warning {
             terminal::tell(&format!("warning: {warning}"));
@@ -177,13 +209,17 @@ impl Followed {
             StreamVerdict::Illegal(violation) => Ended::Illegal(violation.clone()),
             StreamVerdict::Linearizable | StreamVerdict::Undecided(_) => Ended::Over(Box::new(end)),
         };
-        Ok(Followed { name, lines, ended })
+        Ok(Followed {
+            is_misspelt,
+            ..Followed::of(name, lines, ended, arguments)
+        })
     }
 
     /// Whether there is nothing that the full check could add. Following has to keep up, and gives
     /// up where that one may take its time.
     fn is_decided(&self) -> bool {
-        matches!(&self.ended, Ended::Over(end) if end.verdict == StreamVerdict::Linearizable)
+        !self.is_misspelt
+            && matches!(&self.ended, Ended::Over(end) if end.verdict == StreamVerdict::Linearizable)
     }
 
     /// The full check of what was read, until a violation if there was one, for the evidence and
@@ -203,6 +239,7 @@ impl Followed {
             checked.judged.judgement.verdict =
                 crate::judge::judging::disagrees(violation.key.clone(), &described(violation));
         }
+        checked.require_completed(arguments.min_completed);
         let mut answers = Answers::default();
         answers.take(&checked, arguments);
         Ok(answers.close(arguments))
@@ -226,9 +263,7 @@ impl Followed {
             Ended::Over(end) => match &end.verdict {
                 StreamVerdict::Illegal(_) => RunOutcome::Violation,
                 StreamVerdict::Undecided(_) => RunOutcome::Undecided,
-                StreamVerdict::Linearizable if tests_nothing(end.completed, end.operations) => {
-                    RunOutcome::Broken
-                }
+                StreamVerdict::Linearizable if self.completes_too_few(end) => RunOutcome::Broken,
                 StreamVerdict::Linearizable => RunOutcome::Pass,
             },
         }
@@ -251,8 +286,14 @@ impl Followed {
                             why.reason
                         )
                     }
-                    _ if tests_nothing(end.completed, end.operations) => format!(
-                        "{} of {} operations completed: nothing to check",
+                    _ if end.completed == 0 => {
+                        format!(
+                            "0 of {} operations completed: nothing to check",
+                            end.operations
+                        )
+                    }
+                    _ if self.completes_too_few(end) => format!(
+                        "linearizable, but only {} of {} completed",
                         end.completed, end.operations
                     ),
                     _ if end.model == Model::Txn => {

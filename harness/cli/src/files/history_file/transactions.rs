@@ -27,9 +27,6 @@ impl HistoryFile {
         if self.model() != Model::Txn {
             return reading.refuse_level(self.model()).map_err(wrong);
         }
-        if reading.initial.is_some() && self.initial.is_none() {
-            return Err(wrong("transactions need a known initial value".to_owned()));
-        }
         let transactions = scanned
             .map_or_else(|| self.transactions(), Ok)
             .map_err(wrong)?;
@@ -105,9 +102,18 @@ impl Reading {
         Ok(levels)
     }
 
-    /// A level must not be ignored in silence.
+    /// What is typed about transactions must not be ignored in silence.
     pub(crate) fn refuse_level(&self, model: Model) -> Result<(), String> {
-        if self.level.is_empty() || self.is_elle_cli {
+        if self.is_elle_cli {
+            return Ok(());
+        }
+        if self.total_amount.is_some() || self.allow_negative_balances {
+            return Err(format!(
+                "--total-amount and --allow-negative-balances are for a bank, and this is a \
+                 history of the model {model}"
+            ));
+        }
+        if self.level.is_empty() {
             return Ok(());
         }
         Err(format!(

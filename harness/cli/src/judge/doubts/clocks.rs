@@ -27,8 +27,9 @@ pub(super) fn explain(file: &HistoryFile, limits: &Limits) -> Option<String> {
         return None;
     }
     let excuses = |error: u64| {
-        let history = file.read_by(|conventions| conventions.clock_error(error));
-        history.is_some_and(|history| is_linearizable(file, &history, limits))
+        let error = Some(std::time::Duration::from_nanos(error));
+        let other = file.read_otherwise(|reading| reading.clock_error = error);
+        other.is_ok_and(|other| is_linearizable(file, &other.history.expand(), limits))
     };
     if !excuses(MOST) {
         return None;

@@ -8,7 +8,7 @@ use crate::reading::date;
 use crate::value::Value;
 
 /// A number: `12`, `-1.5E-3`, `12N`, `1.5M`, `1/3`, `0xff`.
-pub(super) fn number(token: &str) -> Option<What> {
+pub(super) fn number(token: &str) -> Option<What<'static>> {
     let token = token.strip_prefix('+').unwrap_or(token);
     if let Some((over, under)) = token.split_once('/') {
         return ratio(over, under);
@@ -34,7 +34,7 @@ pub(super) fn number(token: &str) -> Option<What> {
 }
 
 /// A ratio in lowest terms, which is a number if nothing is left to divide by.
-fn ratio(over: &str, under: &str) -> Option<What> {
+fn ratio(over: &str, under: &str) -> Option<What<'static>> {
     let whole = |part: &str| matches!(Value::parse(part), Ok(Value::Int(_) | Value::Number(_)));
     if !whole(over) || !whole(under) {
         return None;
@@ -89,7 +89,7 @@ pub(super) fn character(token: &str) -> Arc<str> {
 }
 
 /// What follows `#inst`: a date, of which Clojure lets everything behind the year be left out.
-pub(super) fn instant(form: Form) -> Form {
+pub(super) fn instant(form: Form<'_>) -> Form<'_> {
     const WHOLE: &str = "0000-01-01T00:00:00";
     let What::Str(text) = &form.what else {
         return form;

@@ -5,48 +5,30 @@
 //! with `precondition-failed` though the value be the same again. So such a word is a mismatch only
 //! where the value that was found is told.
 
-use super::calls::Calls;
 use crate::events::event::{Event, Kind};
-use crate::events::recording::{Recording, Warning};
-use crate::models::function::Function;
 use crate::reading::mismatch;
 use crate::reading::options::FailedCas;
 use crate::value::Value;
 
-/// Makes answers of failed comparisons, where they are some. O(n).
-pub(super) fn read(recording: &mut Recording, calls: &Calls, failed_cas: FailedCas) {
-    let mut silent: Option<(u32, u64)> = None;
-    for index in 0..recording.events.len() {
-        let event = &recording.events[index];
-        if event.f != Function::Cas || !event.is_of_client() {
-            continue;
+/// Makes an answer of a failed comparison, if it is one. Returns whether it was read as silent
+/// although its error has the look of a mismatch.
+pub(super) fn read(call: &Event, end: &mut Event, failed_cas: FailedCas) -> bool {
+    let Some(expected) = expected(call) else {
+        return false;
+    };
+    match end.kind {
+        Kind::Ok if end.swapped == Some(false) && failed_cas == FailedCas::Silent => {
+            end.kind = Kind::Fail;
+            end.swapped = None;
         }
-        let Some(call) = calls.partner(index) else {
-            continue;
-        };
-        let Some(expected) = expected(&recording.events[call]) else {
-            continue;
-        };
-        let line = recording.line(index);
-        let event = &mut recording.events[index];
-        match event.kind {
-            Kind::Ok if event.swapped == Some(false) && failed_cas == FailedCas::Silent => {
-                event.kind = Kind::Fail;
-                event.swapped = None;
-            }
-            Kind::Ok => {
-                event.swapped.get_or_insert(true);
-            }
-            Kind::Fail if says_mismatch(event, &expected, failed_cas) => refuse(event),
-            Kind::Fail if failed_cas == FailedCas::Detect && names_comparison(event) => {
-                silent.get_or_insert((line, 0)).1 += 1;
-            }
-            Kind::Fail | Kind::Info | Kind::Invoke => {}
+        Kind::Ok => {
+            end.swapped.get_or_insert(true);
         }
+        Kind::Fail if says_mismatch(end, &expected, failed_cas) => refuse(end),
+        Kind::Fail => return failed_cas == FailedCas::Detect && names_comparison(end),
+        Kind::Info | Kind::Invoke => {}
     }
-    if let Some((line, times)) = silent {
-        recording.warnings.push(Warning::SilentCas { line, times });
-    }
+    false
 }
 
 /// The value that a comparison looks for. Nobody knows it where the client chose it and failed.

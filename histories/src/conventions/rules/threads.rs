@@ -3,33 +3,19 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::events::event::{Kind, Process};
-use crate::events::recording::Recording;
+use crate::events::event::Kind;
 
 /// More processes than these are left as they are.
 const MOST: usize = 10_000;
 
-/// Gives each thread of a lock's history one number, if the numbers are Jepsen's. O(n).
-pub(super) fn join(recording: &mut Recording) {
-    let Some(threads) = threads(recording) else {
-        return;
-    };
-    for event in &mut recording.events {
-        if let Process::Client(process) = &mut event.process {
-            *process %= threads;
-        }
-    }
-}
-
-/// How many threads there are, if any process is one that goes on after a crash.
-fn threads(recording: &Recording) -> Option<u64> {
+/// How many threads there are, if any process is one that goes on after a crash. It takes the
+/// process and the kind of each event of a client. O(n).
+pub(super) fn count(events: impl Iterator<Item = (u64, Kind)>) -> Option<u64> {
     // When each process came first, and where it crashed.
     let mut lives: FxHashMap<u64, (usize, Option<usize>)> = FxHashMap::default();
-    for (index, event) in recording.events.iter().enumerate() {
-        if let Process::Client(process) = event.process {
-            let life = lives.entry(process).or_insert((index, None));
-            life.1 = (event.kind == Kind::Info).then_some(index);
-        }
+    for (index, (process, kind)) in events.enumerate() {
+        let life = lives.entry(process).or_insert((index, None));
+        life.1 = (kind == Kind::Info).then_some(index);
     }
     if lives.len() > MOST || lives.values().all(|(_, crash)| crash.is_none()) {
         return None;

@@ -2,53 +2,75 @@
 
 use std::sync::Arc;
 
-use super::calls::Calls;
 use crate::events::event::{Event, Kind};
-use crate::events::recording::Recording;
+use crate::events::place::Place;
 use crate::models::function::Function;
 use crate::models::row::{Contents, Shape, Tells};
 use crate::models::table::Model;
+use crate::packed::Pair;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
 
-/// Puts every answer where our format has it. O(n).
-///
-/// # Errors
-/// Where an answer may mean two things of which only one is right.
-pub(super) fn tell(
-    recording: &mut Recording,
-    calls: &Calls,
-    model: Option<Model>,
-) -> Result<(), ReadError> {
-    let balances = tell_balances(recording, calls, model);
-    refuse_numbers_for_truth(recording, calls)?;
-    let told = Told {
-        balances,
-        locks: tell_locks(recording, calls),
-    };
-    for index in 0..recording.events.len() {
-        let event = &recording.events[index];
-        let is_completed = event.kind == Kind::Ok && event.is_of_client();
-        let Some(call) = calls.partner(index).filter(|_| is_completed) else {
-            continue;
-        };
-        let (before, rest) = recording.events.split_at_mut(index);
-        one(&mut rest[0], &before[call], model, &told);
-    }
-    Ok(())
-}
-
 /// What completions tell throughout the file.
-struct Told {
-    /// The new balance of an addition.
+#[derive(Default)]
+pub(super) struct Told {
+    /// The new balance of an addition: any is answered with another number than the one added.
+    /// Then all are, for one that is equal may well be so by chance.
     balances: bool,
     /// Something of an `acquire` that got the lock, so that nothing means that it did not: Redis
     /// answers `OK` or nil.
     locks: bool,
+    /// How many locks were answered with 0 or 1, and the place and the number of the last.
+    bits: Option<(u64, Place, i64)>,
+    has_tokens: bool,
+}
+
+impl Told {
+    /// Whether answers to this function say anything about the others.
+    pub(super) fn depends_on(f: &Function, model: Option<Model>) -> bool {
+        let tells_number =
+            |model: Model| model.tells(&Function::Add, true) == Tells::Result(Shape::Int);
+        let adds = matches!(f, Function::Add | Function::Increment | Function::Decrement);
+        *f == Function::Acquire || (adds && model.is_none_or(tells_number))
+    }
+
+    pub(super) fn see(&mut self, pair: &Pair, model: Option<Model>) {
+        let (Some((call, Some(end))), Some(placed)) = (pair.of_client(), &pair.end) else {
+            return;
+        };
+        if end.kind != Kind::Ok || !Told::depends_on(&call.f, model) {
+            return;
+        }
+        if call.f != Function::Acquire {
+            self.balances |= matches!(end.value, Some(Value::Int(told)) if differs(told, call));
+        } else if end.value != call.value {
+            self.locks |= !matches!(end.value, None | Some(Value::Null | Value::Bool(false)));
+            match end.value {
+                Some(Value::Int(bit @ (0 | 1))) => {
+                    let before = self.bits.map_or(0, |(count, ..)| count);
+                    self.bits = Some((before + 1, placed.place(|it| it.value), bit));
+                }
+                Some(Value::Int(_) | Value::Number(_)) => self.has_tokens = true,
+                _ => {}
+            }
+        }
+    }
+
+    /// 1 after `acquire` is the first fencing token, or it is how C and Redis write true. Where all
+    /// answers are 0 or 1, and there are more than the first token, a person has to say which.
+    pub(super) fn refuse_numbers_for_truth(&self) -> Result<(), ReadError> {
+        match self.bits.filter(|_| !self.has_tokens) {
+            None | Some((1, _, 1)) => Ok(()),
+            Some((_, place, _)) => Err(ReadError {
+                place,
+                problem: ReadProblem::TruthOrToken,
+            }),
+        }
+    }
 }
 
 /// Puts the answer of one completion right.
-fn one(event: &mut Event, call: &Event, model: Option<Model>, told: &Told) {
+pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: &Told) {
     let f = model.unwrap_or(Model::Set).function(&event.f);
     let f = f.unwrap_or_else(|| event.f.clone());
     match (&f, &event.value) {
@@ -132,34 +154,6 @@ fn nothing_yet(model: Model, call: &Event) -> Value {
     }
 }
 
-/// Whether any `acquire` is answered with more than what it was called with.
-fn tell_locks(recording: &Recording, calls: &Calls) -> bool {
-    let mut events = recording.events.iter().enumerate();
-    events.any(|(index, event)| {
-        let is_told = event.f == Function::Acquire
-            && event.kind == Kind::Ok
-            && !matches!(event.value, None | Some(Value::Null));
-        let call = calls.partner(index).filter(|_| is_told);
-        call.is_some_and(|call| recording.events[call].value != event.value)
-    })
-}
-
-/// Whether additions were answered with the new balance: with any number that is not the one added.
-/// Then all are, for one that is equal may well be so by chance.
-fn tell_balances(recording: &Recording, calls: &Calls, model: Option<Model>) -> bool {
-    if model.is_some_and(|model| model.tells(&Function::Add, true) != Tells::Result(Shape::Int)) {
-        return false;
-    }
-    let mut events = recording.events.iter().enumerate();
-    events.any(|(index, event)| {
-        let Some(Value::Int(told)) = event.value else {
-            return false;
-        };
-        let call = calls.partner(index).filter(|_| event.kind == Kind::Ok);
-        call.is_some_and(|call| differs(told, &recording.events[call]))
-    })
-}
-
 /// Whether a completion has another number than its call, or one where that has none.
 fn differs(told: i64, call: &Event) -> bool {
     match (&call.f, &call.value) {
@@ -168,31 +162,5 @@ fn differs(told: i64, call: &Event) -> bool {
         }
         (Function::Increment | Function::Decrement, _) => true,
         _ => false,
-    }
-}
-
-/// 1 after `acquire` is the first fencing token, or it is how C and Redis write true. Where all
-/// answers are 0 or 1, and there are more than the first token, somebody has to say which they are.
-fn refuse_numbers_for_truth(recording: &Recording, calls: &Calls) -> Result<(), ReadError> {
-    let mut told = Vec::new();
-    for (index, event) in recording.events.iter().enumerate() {
-        let Some(call) = calls.partner(index) else {
-            continue;
-        };
-        let is_answer = event.f == Function::Acquire
-            && event.kind == Kind::Ok
-            && event.value != recording.events[call].value;
-        match event.value {
-            Some(Value::Int(number @ (0 | 1))) if is_answer => told.push((index, number)),
-            Some(Value::Int(_) | Value::Number(_)) if is_answer => return Ok(()),
-            _ => {}
-        }
-    }
-    match told[..] {
-        [] | [(_, 1)] => Ok(()),
-        [.., (last, _)] => Err(ReadError {
-            place: recording.place(last, |columns| columns.value),
-            problem: ReadProblem::TruthOrToken,
-        }),
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use crate::events::event::{Event, Kind, Process};
-use crate::events::recording::{Recording, Warning};
+use crate::events::event::{Event, Process};
+use crate::events::recording::Warning;
 use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::value::Value;
@@ -14,53 +14,59 @@ use crate::value::Value;
 const PROCESS_RECORDED: &str = "process_recorded";
 
 /// What Jepsen calls the process that breaks things; it is never a client.
-pub(super) const NEMESIS: &str = "nemesis";
+pub(crate) const NEMESIS: &str = "nemesis";
 
-/// Gives numbers to everything with a name that calls what the model knows. O(n).
-pub(super) fn number(recording: &mut Recording, model: Option<Model>, not_clients: &[Arc<str>]) {
-    let names = names(recording, model, not_clients);
-    if names.is_empty() {
-        return;
+/// The number of each client with a name.
+#[derive(Default)]
+pub(crate) struct Numbers(FxHashMap<Arc<str>, u64>);
+
+impl Numbers {
+    /// Numbers these names, which are in the order of their first calls, among all processes. The
+    /// warning says which is which.
+    pub(crate) fn of<'a>(
+        names: Vec<Arc<str>>,
+        processes: impl Iterator<Item = &'a Process>,
+    ) -> (Self, Option<Warning>) {
+        if names.is_empty() {
+            return (Numbers::default(), None);
+        }
+        let numbers = numbers(processes, &names);
+        let named = names.into_iter().map(|name| {
+            let number = numbers[&name];
+            (name, number)
+        });
+        let clients = named.collect();
+        (Numbers(numbers), Some(Warning::NamedClients { clients }))
     }
-    let numbers = numbers(&recording.events, &names);
-    for event in &mut recording.events {
-        let Process::Named(name) = &event.process else {
-            continue;
-        };
-        if let Some(&number) = numbers.get(name) {
+
+    /// The number of a process, if it is a client.
+    pub(crate) fn get(&self, process: &Process) -> Option<u64> {
+        match process {
+            Process::Client(number) => Some(*number),
+            Process::Named(name) => self.0.get(name).copied(),
+        }
+    }
+
+    pub(crate) fn apply(&self, event: &mut Event) {
+        if let (Process::Named(_), Some(number)) = (&event.process, self.get(&event.process)) {
             keep_name(event);
             event.process = Process::Client(number);
         }
     }
-    let named = names.into_iter().map(|name| {
-        let number = numbers[&name];
-        (name, number)
-    });
-    let clients = named.collect();
-    recording.warnings.push(Warning::NamedClients { clients });
 }
 
-/// The names of clients, in the order of their first calls.
-fn names(recording: &Recording, model: Option<Model>, not_clients: &[Arc<str>]) -> Vec<Arc<str>> {
-    let mut seen: FxHashSet<&Arc<str>> = not_clients.iter().collect();
-    let mut names = Vec::new();
-    for event in recording
-        .events
-        .iter()
-        .filter(|event| event.kind == Kind::Invoke)
-    {
-        let Process::Named(name) = &event.process else {
-            continue;
-        };
-        if &**name != NEMESIS && is_known(model, &event.f) && seen.insert(name) {
-            names.push(Arc::clone(name));
+/// Whether a call is a client's: it has a number, or a name and calls what the model knows.
+pub(crate) fn is_client(call: &Event, model: Option<Model>, not_clients: &[Arc<str>]) -> bool {
+    match &call.process {
+        Process::Client(_) => true,
+        Process::Named(name) => {
+            &**name != NEMESIS && !not_clients.contains(name) && is_known(model, &call.f)
         }
     }
-    names
 }
 
 /// Whether clients of the model, or of any where none is told, call that.
-fn is_known(model: Option<Model>, f: &Function) -> bool {
+pub(crate) fn is_known(model: Option<Model>, f: &Function) -> bool {
     let knows = |model: Model| model.function(f).is_some();
     let mut bundled = Model::all()
         .iter()
@@ -70,9 +76,12 @@ fn is_known(model: Option<Model>, f: &Function) -> bool {
 }
 
 /// `client-3` is 3 if nobody else is; `writer` takes the next number that is free.
-fn numbers(events: &[Event], names: &[Arc<str>]) -> FxHashMap<Arc<str>, u64> {
-    let numbered = events.iter().filter_map(|event| match event.process {
-        Process::Client(process) => Some(process),
+fn numbers<'a>(
+    processes: impl Iterator<Item = &'a Process>,
+    names: &[Arc<str>],
+) -> FxHashMap<Arc<str>, u64> {
+    let numbered = processes.filter_map(|process| match process {
+        Process::Client(number) => Some(*number),
         Process::Named(_) => None,
     });
     let mut used: FxHashSet<u64> = numbered.collect();

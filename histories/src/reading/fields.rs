@@ -1,44 +1,120 @@
-//! What people call the parts of an operation.
-
-use std::sync::Arc;
-
-use rustc_hash::FxHashMap;
-
-use super::clock::Unit;
-use crate::conventions::Conventions;
+//! The parts of an operation, and the names that people give their fields.
 
 /// A part of a record: of an event, or of a whole operation.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Part {
     /// The client that called.
     Process,
-    /// Whether it is a call or what became of it; of a whole operation, what was called.
+    /// Whether an event is a call or its completion.
     Type,
+    /// The name of the operation.
     F,
+    /// The key.
     Key,
+    /// The argument.
     Value,
-    /// What a compare-and-set expects, and what it writes.
+    /// What a compare-and-set expects.
     Old,
+    /// What a compare-and-set writes.
     New,
-    /// What was answered.
+    /// The answer.
     Output,
+    /// Whether a comparison matched, or a lock was granted.
     Swapped,
+    /// The value that a comparison found.
     Actual,
+    /// When the operation was called.
     Start,
+    /// When it returned.
     End,
     /// How long it took.
     Duration,
     /// When an event happened, or an operation began.
     Time,
-    /// Whether it succeeded.
+    /// The outcome.
     Status,
+    /// The error.
     Error,
+    /// The node that was asked.
     Node,
+    /// The transaction that the operation is a step of.
+    Transaction,
+    /// The number of the record.
     Index,
 }
 
 /// How many parts there are.
-pub(super) const PARTS: usize = Part::Index as usize + 1;
+pub(crate) const PARTS: usize = Part::Index as usize + 1;
+
+impl Part {
+    /// Its name in a reading.
+    pub fn name(self) -> &'static str {
+        match self {
+            Part::Process => "client",
+            Part::F => "operation",
+            Part::Value => "argument",
+            Part::Output => "answer",
+            Part::Status => "outcome",
+            other => NAMES[other as usize].1[0],
+        }
+    }
+}
+
+/// What a number that tells a time counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Unit {
+    /// `ns`.
+    Nanoseconds,
+    /// `us`.
+    Microseconds,
+    /// `ms`.
+    Milliseconds,
+    /// `s`.
+    Seconds,
+}
+
+impl Unit {
+    pub(crate) const ALL: [Unit; 4] = [
+        Unit::Nanoseconds,
+        Unit::Microseconds,
+        Unit::Milliseconds,
+        Unit::Seconds,
+    ];
+
+    /// The unit that a word such as `ms` or `seconds` names.
+    pub fn from_name(word: &str) -> Option<Self> {
+        Some(match word {
+            "ns" | "nanos" | "nanoseconds" | "nsec" => Unit::Nanoseconds,
+            "us" | "µs" | "μs" | "micros" | "microseconds" | "usec" => Unit::Microseconds,
+            "ms" | "millis" | "milliseconds" | "msec" => Unit::Milliseconds,
+            "s" | "sec" | "secs" | "seconds" => Unit::Seconds,
+            _ => return None,
+        })
+    }
+
+    /// Its symbol, such as `ms`.
+    pub fn symbol(self) -> &'static str {
+        ["ns", "us", "ms", "s"][self as usize]
+    }
+
+    pub(crate) fn name(self) -> &'static str {
+        ["nanoseconds", "microseconds", "milliseconds", "seconds"][self as usize]
+    }
+
+    pub(crate) fn nanoseconds(self) -> i128 {
+        [1, 1_000, 1_000_000, 1_000_000_000][self as usize]
+    }
+
+    /// The unit at the end of a field's name, as in `start_ms`.
+    pub(crate) fn of_field(name: &str) -> Option<Self> {
+        match &words(name)[..] {
+            [_, .., last] => Unit::from_name(last),
+            _ => None,
+        }
+    }
+}
 
 /// The names of each part without their separators, those that say most first.
 const NAMES: [(Part, &[&str]); PARTS] = [
@@ -229,42 +305,46 @@ const NAMES: [(Part, &[&str]); PARTS] = [
             "node", "server", "host", "replica", "endpoint", "address", "addr",
         ],
     ),
+    (
+        Part::Transaction,
+        &[
+            "transaction",
+            "transactionid",
+            "txn",
+            "txnid",
+            "tx",
+            "txid",
+            "xid",
+            "trx",
+            "trxid",
+        ],
+    ),
     (Part::Index, &["index"]),
 ];
 
 /// What a name in a file stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Named {
-    pub(super) part: Part,
-    /// Of two names for one part the lower counts; 0 is what a person said.
-    pub(super) rank: usize,
+pub(crate) struct Named {
+    pub(crate) part: Part,
+    /// Of two names for one part, the lower rank counts. What a person said ranks below
+    /// [`Named::USUAL`].
+    pub(crate) rank: usize,
     /// The unit that the name tells, as `start_ms` does.
-    pub(super) unit: Option<Unit>,
+    pub(crate) unit: Option<Unit>,
 }
 
 impl Named {
-    /// Whether a list under that name holds all that a call was given, its key first.
-    pub(super) fn lists_arguments(self) -> bool {
-        const NAMES_OF_LISTS: [&str; 4] = ["args", "arguments", "params", "parameters"];
-        let values = NAMES.iter().find(|(part, _)| *part == Part::Value);
-        let name = values.and_then(|(_, names)| names.get(self.rank.checked_sub(1)?));
-        self.part == Part::Value && name.is_some_and(|name| NAMES_OF_LISTS.contains(name))
-    }
+    /// The rank of the most usual name of a part.
+    pub(crate) const USUAL: usize = 1 << 16;
 
     /// What people mean by a name.
-    pub(super) fn of(name: &str) -> Option<Self> {
+    pub(crate) fn of(name: &str) -> Option<Self> {
+        let unit = Unit::of_field(name);
         let words = words(name);
-        let (unit, words) = match words.split_last() {
-            Some((last, rest)) if !rest.is_empty() => match Unit::named(last) {
-                Some(unit) => (Some(unit), rest),
-                None => (None, &words[..]),
-            },
-            _ => (None, &words[..]),
-        };
-        let joined = words.concat();
+        let joined = words[..words.len() - usize::from(unit.is_some())].concat();
         NAMES.iter().find_map(|(part, names)| {
-            let rank = names.iter().position(|name| *name == joined)?;
-            let (part, rank) = (*part, rank + 1);
+            let rank = Named::USUAL + names.iter().position(|name| *name == joined)?;
+            let part = *part;
             Some(Named { part, rank, unit })
         })
     }
@@ -272,7 +352,7 @@ impl Named {
 
 /// The words of a name in small letters: `startTimeMs`, `start_time_ms` and `Start time (ms)` have
 /// the same.
-fn words(name: &str) -> Vec<String> {
+pub(crate) fn words(name: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut before = ' ';
     for letter in name.chars() {
@@ -289,58 +369,6 @@ fn words(name: &str) -> Vec<String> {
     }
     words.retain(|word| !word.is_empty());
     words
-}
-
-/// The names of a file, each looked up once.
-pub(super) struct Names {
-    known: FxHashMap<Arc<str>, Option<Named>>,
-    /// What a person said, and whether the file has it.
-    told: Vec<(Arc<str>, bool)>,
-}
-
-/// Beyond so many different names none are kept any more: they are keys of the user's data.
-const KEPT_MAX: usize = 1 << 10;
-
-impl Names {
-    /// The names as a person told them; `Err` is one that stands for no part.
-    pub(super) fn new(conventions: &Conventions) -> Result<Self, Arc<str>> {
-        let mut names = Names {
-            known: FxHashMap::default(),
-            told: Vec::new(),
-        };
-        for (part, name) in &conventions.columns {
-            let named = Named::of(part).ok_or_else(|| Arc::clone(part))?;
-            let named = Named { rank: 0, ..named };
-            names.known.insert(Arc::clone(name), Some(named));
-            names.told.push((Arc::clone(name), false));
-        }
-        Ok(names)
-    }
-
-    /// What a name stands for.
-    pub(super) fn of(&mut self, name: &str) -> Option<Named> {
-        let named = match self.known.get(name) {
-            Some(named) => *named,
-            None => {
-                let named = Named::of(name);
-                if self.known.len() < KEPT_MAX {
-                    self.known.insert(Arc::from(name), named);
-                }
-                named
-            }
-        };
-        if named.is_some_and(|named| named.rank == 0) {
-            let told = self.told.iter_mut().filter(|(told, _)| **told == *name);
-            told.for_each(|(_, met)| *met = true);
-        }
-        named
-    }
-
-    /// A name that a person told, and that the file does not have.
-    pub(super) fn missing(&self) -> Option<&Arc<str>> {
-        let missing = self.told.iter().find(|(_, met)| !met);
-        missing.map(|(name, _)| name)
-    }
 }
 
 #[cfg(test)]

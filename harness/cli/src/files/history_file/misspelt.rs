@@ -1,0 +1,102 @@
+//! Keys of our own header that mean nothing, and are close to one that does.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use testimony_history::{Header, Value};
+
+use crate::shell::args::Reading;
+
+const KNOWN: [&str; 11] = [
+    "model",
+    "initial",
+    "promise",
+    "level",
+    "total",
+    "negative-balances",
+    "real-time",
+    "clock-error",
+    "started",
+    "seed",
+    "nodes",
+];
+
+/// Each such key of a header, and the known one.
+pub(crate) fn keys(header: &Header) -> impl Iterator<Item = (Arc<str>, &'static str)> {
+    let names = header.extra.iter().map(|(name, _)| name);
+    let unknown = names.filter(|name| name.len() < 64 && !KNOWN.contains(&&***name));
+    unknown.filter_map(|name| {
+        let known = KNOWN.into_iter().find(|known| is_close(name, known))?;
+        Some((Arc::clone(name), known))
+    })
+}
+
+/// Says in a reading what a key would say if it were spelt as the known one. Returns whether that
+/// is anything new.
+pub(crate) fn correct(
+    header: &Header,
+    found: &str,
+    known: &'static str,
+    reading: &mut Reading,
+) -> bool {
+    let (Some(value), None) = (header.get(found), header.get(known)) else {
+        return false;
+    };
+    match (known, value) {
+        ("initial", _) if header.initial.is_none() && reading.initial.is_none() => {
+            reading.initial = Some(value.to_string());
+        }
+        ("model", Value::Str(name)) if header.model.is_none() && reading.model.is_none() => {
+            reading.model = Some(name.to_string());
+        }
+        ("clock-error", _) => reading.clock_error = value.to_u64().map(Duration::from_nanos),
+        ("initial" | "model" | "started" | "seed" | "nodes", _) => return false,
+        _ => reading.header_key = Some((known, value.clone())),
+    }
+    true
+}
+
+/// Whether a key is a known one with a slip of the keyboard, or with a word more, as in
+/// `total-amount` and `initialValue`.
+fn is_close(name: &str, known: &str) -> bool {
+    let letters = |text: &str| -> Vec<u8> {
+        let letters = text.bytes().filter(u8::is_ascii_alphanumeric);
+        letters.map(|letter| letter.to_ascii_lowercase()).collect()
+    };
+    let (name, known) = (letters(name), letters(known));
+    let more = [
+        "",
+        "amount",
+        "value",
+        "state",
+        "name",
+        "balance",
+        "allow",
+        "isolation",
+        "ns",
+        "s",
+    ];
+    let rest = name
+        .strip_prefix(&known[..])
+        .or_else(|| name.strip_suffix(&known[..]));
+    let has_a_word_more = rest.is_some_and(|rest| more.iter().any(|it| it.as_bytes() == rest));
+    let is_cut_short = name.len() >= 4 && known.starts_with(&name);
+    has_a_word_more || is_cut_short || slips(&name, &known, 1 + usize::from(known.len() > 6))
+}
+
+/// Whether at most so many letters are missing, too many, wrong, or swapped with the next.
+fn slips(one: &[u8], other: &[u8], most: usize) -> bool {
+    let same = one.iter().zip(other).take_while(|(a, b)| a == b).count();
+    match (&one[same..], &other[same..]) {
+        ([], rest) | (rest, []) => rest.len() <= most,
+        _ if most == 0 => false,
+        ([a, b, one @ ..], [c, d, other @ ..])
+            if (a, b) == (d, c) && slips(one, other, most - 1) =>
+        {
+            true
+        }
+        (one, other) => [(1, 0), (0, 1), (1, 1)]
+            .iter()
+            .any(|&(a, b)| slips(&one[a..], &other[b..], most - 1)),
+    }
+}

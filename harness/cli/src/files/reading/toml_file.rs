@@ -1,0 +1,199 @@
+//! A reading as a file of TOML: `--reading` reads one, and `--print-reading` writes one.
+
+use std::fmt::Write;
+
+use anyhow::{Context, anyhow};
+use clap::ValueEnum;
+use testimony_history::account::{Account, Doubt};
+use testimony_history::{Entry, Model, Value};
+
+use crate::shell::args::{Answer, FailedCas, Reading};
+use crate::shell::failure::Failure;
+
+impl Reading {
+    /// The same with what the file of `--reading` says. An option that was typed goes first.
+    pub(crate) fn with_its_file(&self) -> Result<Reading, Failure> {
+        let mut reading = self.clone();
+        let Some(path) = &self.reading_file else {
+            return Ok(reading);
+        };
+        let mut read = || {
+            let text = std::fs::read_to_string(path).context("it cannot be read")?;
+            let text = text.trim_start_matches('\u{feff}');
+            let table: toml::Table = text.parse().map_err(|error: toml::de::Error| {
+                let before = error.span().and_then(|span| text.get(..span.start));
+                let line = before.unwrap_or_default().matches('\n').count() + 1;
+                anyhow!("line {line}: {}", error.message())
+            })?;
+            table
+                .iter()
+                .try_for_each(|(key, value)| reading.take(key, value))
+        };
+        read()
+            .with_context(|| path.display().to_string())
+            .map_err(Failure::usage)?;
+        let is_typed = |entry: &Entry| {
+            let typed =
+                |(part, _): &(String, String)| Entry::parse(&["fields", part], &Value::list([]));
+            let typed: testimony_history::Reading = self.columns.iter().flat_map(typed).collect();
+            typed.settles(entry)
+        };
+        reading.entries.retain(|entry| !is_typed(entry));
+        Ok(reading)
+    }
+
+    fn take(&mut self, key: &str, told: &toml::Value) -> anyhow::Result<()> {
+        let value = value_of(told)?;
+        let wrong = |expected: &str| anyhow!("{key} must be {expected}, not {value}");
+        let word = told.as_str().ok_or_else(|| wrong("a text"));
+        let truth = told.as_bool().ok_or_else(|| wrong("true or false"));
+        match key {
+            "model" => self.model = self.model.take().or(Some(word?.to_owned())),
+            "format" => self.format = self.format.take().or(Some(word?.to_owned())),
+            "initial" => self.initial = self.initial.take().or(Some(word?.to_owned())),
+            "keyed" => {
+                let answer = if truth? { Answer::Yes } else { Answer::No };
+                self.keyed = self.keyed.or(Some(answer));
+            }
+            "as-text" => self.as_text |= truth?,
+            "failed-cas" => {
+                let meaning = FailedCas::from_str(word?, true);
+                let meaning = meaning.map_err(|_| wrong("detect, silent or mismatch"))?;
+                if let FailedCas::Detect = self.failed_cas {
+                    self.failed_cas = meaning;
+                }
+            }
+            "clock-error" => {
+                let error =
+                    humantime::parse_duration(word?).map_err(|_| wrong("such as \"2ms\""))?;
+                self.clock_error = self.clock_error.or(Some(error));
+            }
+            "not-clients" => {
+                let names = told.as_array().ok_or_else(|| wrong("a list of names"))?;
+                let name =
+                    |it: &toml::Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
+                self.not_client.extend(names.iter().map(name));
+            }
+            "fields" | "outcomes" | "operations" => {
+                for (name, value) in told.as_table().ok_or_else(|| wrong("a table"))? {
+                    let entry = Entry::parse(&[key, name], &value_of(value)?);
+                    self.entries.push(entry.map_err(anyhow::Error::msg)?);
+                }
+            }
+            _ => self
+                .entries
+                .push(Entry::parse(&[key], &value).map_err(anyhow::Error::msg)?),
+        }
+        Ok(())
+    }
+}
+
+fn value_of(value: &toml::Value) -> anyhow::Result<Value> {
+    Ok(Value::parse(&serde_json::to_string(value)?)?)
+}
+
+/// A comment, whatever the text has in it.
+fn comment(text: &str) -> String {
+    format!("# {}\n", text.replace(char::is_control, " "))
+}
+
+/// The reading of a file as commented TOML. What is in doubt stands in comments, so that the
+/// reading gives the same verdict until a person has chosen.
+pub(crate) fn write(name: &str, typed: &Reading, read: Option<(Account, Option<Model>)>) -> String {
+    let mut text = comment(&format!("How Testimony reads {name}."));
+    text += "# Correct it, and give it to `testimony check --reading FILE`. An entry that is left\n\
+             # out is inferred. `testimony manual history-format` lists all entries.\n\n";
+    let Some((account, model)) = read else {
+        return text
+            + "# The format of this file states what each part is, so nothing is inferred.\n";
+    };
+    text += &options(typed, model);
+    let sections: [(&str, fn(&Entry) -> bool); 4] = [
+        (
+            "The field that holds each part. Several fields of the key form it together.",
+            |it| matches!(it, Entry::Fields(..)),
+        ),
+        (
+            "What each outcome means: completed, failed, unknown, absent or refused.",
+            |it| matches!(it, Entry::Outcome(..)),
+        ),
+        (
+            "The function that each operation means, or \"skip\" to leave it out.",
+            |it| matches!(it, Entry::Operation(..)),
+        ),
+        ("Units, order, answers and ignored fields.", |it| {
+            !matches!(
+                it,
+                Entry::Fields(..) | Entry::Outcome(..) | Entry::Operation(..)
+            )
+        }),
+    ];
+    for (title, belongs) in sections {
+        let entries = account.reading.entries().iter().filter(|it| belongs(it));
+        let lines: Vec<String> = entries.map(ToString::to_string).collect();
+        if !lines.is_empty() {
+            let _ = writeln!(text, "\n# {title}\n{}", lines.join("\n"));
+        }
+    }
+    if !account.unread.is_empty() {
+        text += "\n# These fields are not read. Give each a part above, or list it as ignored.\n";
+        text += &comment(&Entry::Ignore(account.unread.clone()).to_string());
+    }
+    for doubt in &account.doubts {
+        match &doubt.narrower[..] {
+            [] => text += &choice(doubt),
+            narrower => text.extend(narrower.iter().map(choice)),
+        }
+    }
+    text += &format!("\n# The file has {} records.\n", account.records);
+    text.extend(account.groups.iter().map(|it| comment(&it.to_string())));
+    text
+}
+
+fn choice(doubt: &Doubt) -> String {
+    let entries = doubt.as_read.iter().chain([&doubt.otherwise]);
+    let entries: String = entries.map(|it| comment(&it.to_string())).collect();
+    let question = format!("Line {}: {}. To settle it:", doubt.line, doubt.question);
+    format!("\n{}{entries}", comment(&question))
+}
+
+/// The options that are no entries of the library's reading.
+fn options(typed: &Reading, model: Option<Model>) -> String {
+    let quoted = |text: &str| toml::Value::from(text).to_string();
+    let mut lines = vec![match model {
+        Some(model) => format!("model = \"{model}\""),
+        None => format!("# model = one of {}", Model::choices()),
+    }];
+    lines.extend(
+        typed
+            .format
+            .iter()
+            .map(|it| format!("format = {}", quoted(it))),
+    );
+    lines.extend(
+        typed
+            .initial
+            .iter()
+            .map(|it| format!("initial = {}", quoted(it))),
+    );
+    lines.extend(
+        typed
+            .keyed
+            .map(|it| format!("keyed = {}", matches!(it, Answer::Yes))),
+    );
+    lines.extend(typed.as_text.then(|| "as-text = true".to_owned()));
+    match typed.failed_cas {
+        FailedCas::Detect => {}
+        FailedCas::Silent => lines.push("failed-cas = \"silent\"".to_owned()),
+        FailedCas::Mismatch => lines.push("failed-cas = \"mismatch\"".to_owned()),
+    }
+    let error = typed.clock_error.map(humantime::format_duration);
+    lines.extend(error.map(|it| format!("clock-error = \"{it}\"")));
+    if !typed.not_client.is_empty() {
+        lines.push(format!(
+            "not-clients = {}",
+            toml::Value::from(typed.not_client.clone())
+        ));
+    }
+    lines.join("\n") + "\n"
+}

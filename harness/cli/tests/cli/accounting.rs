@@ -1,0 +1,368 @@
+//! No verdict rests on what was dropped or guessed while a foreign file was read.
+
+use crate::program::{file, testimony, typed};
+
+/// Checks a text with these options, and expects an exit code and some words.
+#[track_caller]
+fn check(text: &str, options: &str, code: i32, said: &[&str]) {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    file(folder.path(), "h", text);
+    let options = options
+        .split_whitespace()
+        .map(|word| word.replace('~', " "));
+    let options: Vec<String> = options.collect();
+    let words = ["check", "h"]
+        .into_iter()
+        .chain(options.iter().map(String::as_str));
+    let answer = testimony(folder.path(), &Vec::from_iter(words)).exits_with(code);
+    let all = answer.stdout + &answer.stderr;
+    let flat = all.split_whitespace().collect::<Vec<_>>().join(" ");
+    for said in said {
+        assert!(flat.contains(said), "{said}\n{all}");
+    }
+}
+
+/// A table of rows, one after the other in time, under these columns.
+fn table(columns: &str, rows: &[&str]) -> String {
+    let row = |(at, row): (usize, &&str)| format!("{},{},{row}\n", 10 * at + 10, 10 * at + 15);
+    format!("start_ms,end_ms,{columns}\n") + &rows.iter().enumerate().map(row).collect::<String>()
+}
+
+/// Events such as `0 invoke write 1`, as EDN. Further entries may follow the value.
+fn edn(events: &[&str]) -> String {
+    let event = |event: &&str| {
+        let [process, kind, f, rest] = Vec::from_iter(event.splitn(4, ' '))[..] else {
+            panic!("{event}");
+        };
+        format!("{{:process {process} :type :{kind} :f :{f} :value {rest}}}\n")
+    };
+    events.iter().map(event).collect()
+}
+
+const USUAL: &str = "client,op,key,value,status";
+
+#[test]
+fn a_pass_holds_under_every_meaning_of_an_unfamiliar_outcome() {
+    let history = |outcome: &str, read: u8| {
+        let rows = [
+            "0,put,a,5,ok",
+            &format!("0,put,a,6,{outcome}"),
+            &format!("1,get,a,{read},ok"),
+        ];
+        table(USUAL, &rows)
+    };
+    let said = [
+        "Line 3: the outcome \"bounced\"",
+        "`outcomes.bounced = \"failed\"`",
+    ];
+    check(&history("bounced", 6), "", 3, &said);
+    check(
+        &history("bounced", 5),
+        "",
+        0,
+        &["1 unknown: the outcome \"bounced\" is not"],
+    );
+    check(&history("bounced", 6), "--outcomes bounced=failed", 1, &[]);
+    check(&history("bounced", 6), "--outcomes bounced=unknown", 0, &[]);
+    check(
+        &history("DEADLINE_EXCEEDED", 6),
+        "",
+        0,
+        &["(first on line 3)"],
+    );
+    let stale = table(USUAL, &["0,put,a,5,ok", "0,put,a,6,ok", "1,get,a,5,served"]);
+    check(&stale, "", 3, &["`outcomes.served = \"completed\"`"]);
+}
+
+#[test]
+fn reads_without_an_answer_allow_no_pass() {
+    let history = |answer: &str| {
+        [
+            r#""op":"put","value":5"#,
+            r#""op":"put","value":6"#,
+            &format!(r#""op":"get",{answer}"#),
+        ]
+        .iter()
+        .zip([1, 3, 5])
+        .map(|(it, at)| format!("{{{it},\"start\":{at},\"end\":{},\"ok\":true}}\n", at + 1))
+        .collect::<String>()
+    };
+    check(&history(r#""body":5"#), "", 1, &["read 5"]);
+    check(
+        &history(r#""body":7"#),
+        "",
+        3,
+        &["Line 3", "--columns answer=body"],
+    );
+    check(
+        &history(r#""node":"n1""#),
+        "",
+        3,
+        &["no field holds its answer", "1 left out"],
+    );
+    check(&history(r#""value":5,"applied":false"#), "", 1, &["read 5"]);
+    check(
+        &history(r#""value":0,"exists":false"#),
+        "",
+        1,
+        &["read null"],
+    );
+}
+
+#[test]
+fn an_error_that_is_an_answer_counts() {
+    let gone = ["0 invoke write 2", "0 ok write 2", "1 invoke read nil"];
+    let gone = |error: &str| edn(&gone) + &edn(&[&format!("1 fail read nil :error {error}")]);
+    check(&gone("[:key-does-not-exist \"k\"]"), "", 1, &["read null"]);
+    check(&gone(":leader-not-found"), "", 0, &[]);
+    let lost = [
+        "0 invoke enqueue 7",
+        "0 ok enqueue 7",
+        "1 invoke dequeue nil",
+    ];
+    let lost = edn(&lost) + &edn(&["1 fail dequeue nil :error :empty"]);
+    check(&lost, "--promise at-least-once", 1, &["never delivered"]);
+}
+
+#[test]
+fn a_violation_rests_on_no_unread_field() {
+    let history = |name: &str, [one, other]: [&str; 2]| {
+        let rows = [("0,put,a,5", one), ("0,put,a,6", other), ("1,get,a,5", one)];
+        let rows = rows.map(|(row, field)| format!("{row},ok,{field}"));
+        table(
+            &format!("{USUAL},{name}"),
+            &rows.each_ref().map(String::as_str),
+        )
+    };
+    let shelves = history("shelf", ["top", "bottom"]);
+    check(&shelves, "", 3, &["`fields.key = [\"shelf\", \"key\"]`"]);
+    check(&shelves, "--columns key=shelf,key=key", 0, &["2 keys"]);
+    check(
+        &history("lost", ["false", "true"]),
+        "",
+        3,
+        &["\"lost=true\""],
+    );
+    check(
+        &history("indeterminate", ["false", "true"]),
+        "",
+        0,
+        &["1 unknown"],
+    );
+    for harmless in [
+        "served_by",
+        "attempt",
+        "revision",
+        "request_id",
+        "logged_at",
+    ] {
+        check(&history(harmless, ["1", "2"]), "", 1, &[harmless]);
+    }
+    check(&history("where", ["n1", "n2"]), "", 1, &[]);
+}
+
+#[test]
+fn what_stands_around_an_answer_is_no_part_of_it() {
+    let read = |answer: &str| {
+        edn(&[
+            "0 invoke write 8",
+            "0 ok write 8",
+            "1 invoke read nil",
+            &format!("1 ok read {answer}"),
+        ])
+    };
+    check(&read("{:rev 2 :value 8}"), "", 0, &[]);
+    check(&read("{:rev 2 :data 8}"), "", 3, &["`unwrap = \"data\"`"]);
+    check(&read("{:rev 2 :value 9}"), "", 1, &["read 9"]);
+    let statuses = table("client,op,value,response", &["0,write,4,OK", "1,read,4,OK"]);
+    check(&statuses, "", 0, &["2 completed"]);
+    let lock = |word: &str| {
+        table(
+            "client,op,result,ok",
+            &["0,lock,ok,1", &format!("1,lock,{word},1"), "0,unlock,,1"],
+        )
+    };
+    check(&lock("denied"), "", 0, &[]);
+    check(&lock("nope"), "", 3, &["`outcomes.nope = \"refused\"`"]);
+}
+
+#[test]
+fn no_verdict_rests_on_an_invented_unit_or_client() {
+    let rows = "0,put,a,5,ok,1,2\n0,put,a,6,ok,3,4\n1,get,a,5,ok,9000,9001\n";
+    let stale = format!("{USUAL},start,end\n{rows}");
+    check(&stale, "--promise stale~2s", 3, &["--time-unit ms"]);
+    check(&stale, "--promise stale~2s --time-unit ms", 1, &[]);
+    check(&stale, "--promise stale~2s --time-unit us", 0, &[]);
+    check(
+        &stale.replace("get,a,5", "get,a,6"),
+        "--promise stale~2s",
+        0,
+        &[],
+    );
+    let unnamed = stale.replace("client", "caller") + "0,get,a,6,ok,9002,9003\n";
+    check(
+        &unnamed,
+        "--promise read-your-writes",
+        3,
+        &["--columns client=caller"],
+    );
+    check(
+        &unnamed,
+        "--promise read-your-writes --columns client=caller",
+        0,
+        &[],
+    );
+    let own = table(USUAL, &["0,put,a,5,ok", "0,get,a,,ok"]);
+    check(
+        &own,
+        "--promise sequential --clock-error 1s",
+        1,
+        &["wrong by 1s"],
+    );
+}
+
+#[test]
+fn ends_and_orders_are_found_or_asked_for() {
+    let rows = "put,5,1770000000000,2,1\nput,6,1770000000010,2,1\nget,5,1770000000020,2,1\n";
+    check(
+        &format!("op,value,start,took_ms,ok\n{rows}"),
+        "",
+        1,
+        &["read 5"],
+    );
+    check(
+        &format!("op,value,start,over,ok\n{rows}"),
+        "",
+        2,
+        &["--columns end=over"],
+    );
+    let late = edn(&[
+        "1 invoke read nil :time 20",
+        "1 ok read 3 :time 30",
+        "0 invoke write 3 :time 10",
+        "0 ok write 3 :time 40",
+    ]);
+    check(&late, "--initial null", 3, &["`order = \"time\"`"]);
+}
+
+#[test]
+fn transactions_are_read_in_other_shapes() {
+    let columns = "tx,client,op,key,value,status";
+    let skew = [
+        "7,0,get,p,,ok",
+        "8,1,get,q,,ok",
+        "7,0,put,q,1,ok",
+        "8,1,put,p,1,ok",
+    ];
+    check(
+        &table(columns, &skew),
+        "--level serializable",
+        1,
+        &["Write skew"],
+    );
+    let aborted = ["7,0,put,p,1,ok", "7,0,rollback,,,ok", "8,1,get,p,1,ok"];
+    check(
+        &table(columns, &aborted),
+        "--level read-committed",
+        1,
+        &["G1a"],
+    );
+    let whole = r#"{"op":"txn","value":[["w","p",1]],"start":1,"end":2,"status":"ROLLED_BACK"}
+                   {"op":"txn","value":[["r","p",1]],"start":3,"end":4,"status":"committed"}"#;
+    check(whole, "--level read-committed", 1, &["G1a"]);
+    let set = edn(&["0 invoke txn [[:r 1]]", "0 ok txn [[:r 1 #{4 5}]]"]);
+    check(&set, "", 2, &["line 2", "answers with a set"]);
+    let seeded = edn(&["0 invoke txn [[:r 1]]", "0 ok txn [[:r 1 40]]"]);
+    check(&seeded, "--level serializable", 3, &["`--initial unknown`"]);
+    check(&seeded, "--level serializable --initial unknown", 0, &[]);
+}
+
+#[test]
+fn operations_are_renamed_and_skipped_or_refused_by_name() {
+    let history = table(USUAL, &["0,store,a,5,ok", "0,noop,a,,ok", "1,get,a,5,ok"]);
+    check(
+        &history,
+        "",
+        2,
+        &["line 2", "\"store\"", "--operations store=skip"],
+    );
+    let said = ["1 left out: the operation \"noop\" is skipped (first on line 3)"];
+    check(&history, "--operations store=write,noop=skip", 0, &said);
+    check(
+        &history,
+        "--model set-full",
+        2,
+        &["\"set-full\"", "--model-program"],
+    );
+}
+
+#[test]
+fn a_misspelt_key_of_the_header_is_named() {
+    let history = |key: &str, read: u8| {
+        format!(
+            "{{\"testimony\":1,\"model\":\"counter\",{key:?}:3}}\n\
+             {{\"process\":0,\"type\":\"invoke\",\"f\":\"read\"}}\n\
+             {{\"process\":0,\"type\":\"ok\",\"f\":\"read\",\"value\":{read}}}\n"
+        )
+    };
+    check(&history("intial", 3), "", 3, &["\"intial\"", "\"initial\""]);
+    check(&history("initial_value", 0), "", 3, &["\"initial_value\""]);
+    check(&history("intial", 0), "--follow --until-quiet 50ms", 3, &[]);
+    check(
+        &history("intial", 9),
+        "",
+        1,
+        &["is it meant to be \"initial\""],
+    );
+    check(&history("author", 0), "", 0, &[]);
+}
+
+#[test]
+fn a_typed_option_is_obeyed_or_refused() {
+    let events = [
+        "0 invoke cas [nil 1]",
+        "0 fail cas [nil 1]",
+        "0 invoke read nil",
+        "0 ok read nil",
+    ];
+    let ours = ";; testimony {\"testimony\":1}\n".to_owned() + &edn(&events);
+    check(&ours, "", 0, &[]);
+    check(&ours, "--failed-cas mismatch", 1, &[]);
+    check(&ours, "--clock-error 1ms", 2, &["a time on every event"]);
+    check(&ours, "--columns client=thread", 2, &["\"thread\""]);
+    check(&ours, "--total-amount 5", 2, &["are for a bank"]);
+    check(
+        &ours,
+        "--min-completed 60%",
+        4,
+        &["linearizable, but only 1 of 2 completed"],
+    );
+    check(&ours, "--html h", 2, &["would overwrite the history"]);
+}
+
+#[test]
+fn a_printed_reading_gives_the_same_verdict_until_it_is_corrected() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let rows = [
+        "0,put,a,5,ok",
+        "0,put,a,6,\"sent \"\"back\"\"\"",
+        "1,get,a,6,ok",
+    ];
+    file(folder.path(), "h", table(USUAL, &rows));
+    let printed = typed(folder.path(), "check --print-reading h").exits_with(0);
+    let printed = printed.says(&["fields.key = \"key\"", "Line 3"]).stdout;
+    let checks = |reading: &str| {
+        file(folder.path(), "r.toml", reading);
+        typed(folder.path(), "check --reading r.toml h")
+    };
+    checks(&printed).exits_with(3);
+    let entry = r#"outcomes."sent \"back\"" = "failed""#;
+    let corrected = checks(&printed.replace(&format!("# {entry}"), entry));
+    corrected.exits_with(1).says(&["--reading r.toml"]);
+    checks("[fields]\ncolour = \"op\"")
+        .exits_with(2)
+        .complains(&["r.toml", "\"colour\""]);
+    checks("\nunit = ")
+        .exits_with(2)
+        .complains(&["r.toml: line 2"]);
+}

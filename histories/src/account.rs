@@ -1,0 +1,78 @@
+//! What became of each record of a foreign file, and what was not understood.
+
+pub(crate) mod ledger;
+pub(crate) mod unread;
+
+use std::sync::Arc;
+
+use crate::events::recording::Warning;
+use crate::reading::definition::{Entry, Reading};
+
+/// How a foreign file was read.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Account {
+    /// The reading that was applied: what a person said, and what was inferred beyond doubt.
+    pub reading: Reading,
+    /// How many records the file has: operations, or events.
+    pub records: u64,
+    /// The records that did not complete, unless their format states why: one
+    /// [`Warning::Records`] for each reason.
+    pub groups: Vec<Warning>,
+    /// The fields that hold values and were not read.
+    pub unread: Vec<Arc<str>>,
+    /// The other ways to read the file that are plausible.
+    pub doubts: Vec<Doubt>,
+}
+
+/// Something in a file that may mean another thing than it was taken for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Doubt {
+    /// The verdicts that it may change.
+    pub concern: Concern,
+    /// The first line that has it.
+    pub line: u32,
+    /// What is open, in a sentence without its full stop.
+    pub question: String,
+    /// The entry that reads it the other way.
+    pub otherwise: Entry,
+    /// The entry that confirms the way in which it was read.
+    pub as_read: Option<Entry>,
+    /// Doubts that this one stands for, to be tried only if this one changes the verdict.
+    pub narrower: Vec<Doubt>,
+}
+
+/// The verdicts that a [`Doubt`] may change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Concern {
+    /// A pass.
+    Pass,
+    /// Every pass, whatever the other reading shows: reads were left out.
+    MissingAnswers,
+    /// A violation.
+    Violation,
+    /// Any verdict about a promise that names a duration.
+    Durations,
+    /// Any verdict about a promise or level that follows each client.
+    Sessions,
+}
+
+impl Doubt {
+    pub(crate) fn new(concern: Concern, line: u32, question: String, otherwise: Entry) -> Self {
+        Doubt {
+            concern,
+            line,
+            question,
+            otherwise,
+            as_read: None,
+            narrower: Vec::new(),
+        }
+    }
+
+    pub(crate) fn confirmed_by(self, entry: Entry) -> Self {
+        let as_read = Some(entry);
+        Doubt { as_read, ..self }
+    }
+}

@@ -1,0 +1,203 @@
+//! Keeps the account while a file is read, and knows what each word for an outcome means.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::{Account, Concern, Doubt};
+use crate::events::place::excerpt;
+use crate::events::recording::{Counted, Warning};
+use crate::models::function::Function;
+use crate::reading::definition::{Entry, Reading, UNFAMILIAR};
+use crate::reading::outcomes::{Meaning, looks_like_failure};
+
+/// So many different words are told apart. Errors with an id in them are all different.
+const WORDS_MAX: usize = 256;
+
+/// So many words are listed, and tried one by one.
+const LISTED_MAX: usize = 8;
+
+/// Why a record counts as it does.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Why {
+    /// Its format states it, as `:fail` does.
+    Stated,
+    /// It has this word, which is understood.
+    Word(Arc<str>),
+    /// It has this word, which is not.
+    Unfamiliar(Arc<str>),
+    NoEnd,
+    NoAnswer,
+    Skipped(Arc<str>),
+    NoClient(Arc<str>),
+    NoOperation,
+    Other,
+}
+
+impl Why {
+    fn reason(&self) -> String {
+        match self {
+            Why::Word(word) | Why::Unfamiliar(word) if word.is_empty() => {
+                "no outcome is recorded".to_owned()
+            }
+            Why::Word(word) => format!("the outcome is {:?}", excerpt(word)),
+            Why::Unfamiliar(word) => format!("the outcome {:?} is not understood", excerpt(word)),
+            Why::NoEnd => "no end is recorded".to_owned(),
+            Why::NoAnswer => "the read succeeded, but no field holds its answer".to_owned(),
+            Why::Skipped(word) => format!("the operation {:?} is skipped", excerpt(word)),
+            Why::NoClient(name) => format!("{:?} is no client", excerpt(name)),
+            Why::NoOperation => "the record is no operation".to_owned(),
+            Why::Stated | Why::Other => "further outcomes".to_owned(),
+        }
+    }
+}
+
+/// Where a word that is not understood stands.
+#[derive(Default)]
+struct Uses {
+    line: u32,
+    /// The functions of the updates that have it, and how many those are.
+    functions: FxHashSet<Function>,
+    updates: u64,
+    /// Whether a read has it beside an answer.
+    is_answered: bool,
+}
+
+/// An account in the making.
+pub(crate) struct Ledger {
+    /// What a person said.
+    pub(crate) told: Reading,
+    pub(crate) account: Account,
+    meanings: FxHashMap<Arc<str>, Option<Meaning>>,
+    groups: FxHashMap<(Counted, Why), (u32, u64)>,
+    unfamiliar: FxHashMap<Arc<str>, Uses>,
+}
+
+impl Ledger {
+    pub(crate) fn new(told: Reading) -> Self {
+        Ledger {
+            account: Account {
+                reading: told.clone(),
+                ..Account::default()
+            },
+            told,
+            meanings: FxHashMap::default(),
+            groups: FxHashMap::default(),
+            unfamiliar: FxHashMap::default(),
+        }
+    }
+
+    pub(crate) fn infer(&mut self, entry: Entry) {
+        self.account.reading.infer(entry);
+    }
+
+    /// Notes a doubt, unless a person has settled it.
+    pub(crate) fn doubt(&mut self, doubt: Doubt) {
+        let entry = doubt.as_read.as_ref().unwrap_or(&doubt.otherwise);
+        if matches!(entry, Entry::Ignore(_)) || !self.told.settles(entry) {
+            self.account.doubts.push(doubt);
+        }
+    }
+
+    /// What a status or an error means, if a person said so or it is familiar.
+    pub(crate) fn meaning(&mut self, word: &Arc<str>) -> Option<Meaning> {
+        if let Some(meaning) = self.meanings.get(word) {
+            return *meaning;
+        }
+        let meaning = self.told.meaning(word);
+        let meaning = meaning.or_else(|| Meaning::of_familiar(word));
+        if self.meanings.len() < WORDS_MAX {
+            self.meanings.insert(Arc::clone(word), meaning);
+            if let Some(meaning) = meaning {
+                self.infer(Entry::Outcome(Arc::clone(word), meaning));
+            }
+        }
+        meaning
+    }
+
+    /// How to read a word that is not familiar where it stands.
+    pub(crate) fn unfamiliar(&self, word: Arc<str>) -> (Meaning, Why) {
+        let told = self.told.meaning(&word);
+        match told.or_else(|| self.told.meaning(UNFAMILIAR)) {
+            Some(meaning) => (meaning, Why::Word(word)),
+            None => (Meaning::Unknown, Why::Unfamiliar(word)),
+        }
+    }
+
+    /// Counts a record that did not complete.
+    pub(crate) fn count(&mut self, counted: Counted, why: Why, line: u32) {
+        let mut key = (counted, why);
+        if self.groups.len() >= 4 * LISTED_MAX && !self.groups.contains_key(&key) {
+            key.1 = Why::Other;
+        }
+        let (first, records) = self.groups.entry(key).or_insert((line, 0));
+        (*first, *records) = (line.min(*first), *records + 1);
+    }
+
+    /// Notes an unfamiliar word on an update of this function, or else on a read with an answer.
+    pub(crate) fn note_use(&mut self, word: &Arc<str>, update: Option<&Function>, line: u32) {
+        let is_told_apart = self.unfamiliar.len() < WORDS_MAX || self.unfamiliar.contains_key(word);
+        let word = if is_told_apart {
+            word
+        } else {
+            &UNFAMILIAR.into()
+        };
+        let uses = self.unfamiliar.entry(Arc::clone(word));
+        let uses = uses.or_insert_with(|| Uses {
+            line,
+            ..Uses::default()
+        });
+        uses.functions.extend(update.cloned());
+        uses.updates += u64::from(update.is_some());
+        uses.is_answered |= update.is_none();
+    }
+
+    /// Closes the account. `has_completed` says whether any call of a function did.
+    pub(crate) fn close(mut self, has_completed: impl Fn(&Function) -> bool) -> Account {
+        let mut words: Vec<(Arc<str>, Uses)> = self.unfamiliar.into_iter().collect();
+        words.sort_by(|one, other| (one.1.line, &one.0).cmp(&(other.1.line, &other.0)));
+        let doubt = |(word, uses): &(Arc<str>, Uses), meaning| {
+            let question = Why::Unfamiliar(Arc::clone(word)).reason();
+            let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
+            Doubt::new(Concern::Pass, uses.line, question, entry(meaning))
+                .confirmed_by(entry(Meaning::Unknown))
+        };
+        // A history that passes with all of these updates failed passes with any of them failed.
+        let of_updates = words.iter().filter(|(_, uses)| uses.updates > 0);
+        let mut failed: Vec<Doubt> = of_updates.map(|it| doubt(it, Meaning::Failed)).collect();
+        if let [first, _, ..] = &failed[..] {
+            let question = "this and other outcomes are not understood".to_owned();
+            let entry = |meaning| Entry::Outcome(UNFAMILIAR.into(), meaning);
+            let all = Doubt::new(Concern::Pass, first.line, question, entry(Meaning::Failed));
+            failed.truncate(LISTED_MAX);
+            failed = vec![Doubt {
+                narrower: failed,
+                ..all.confirmed_by(entry(Meaning::Unknown))
+            }];
+        }
+        // A word may mean success if it comes with answers, or is all that a function is told.
+        let may_complete = words.iter().filter(|(word, uses)| {
+            let is_all = uses.updates > 1 && !uses.functions.iter().any(&has_completed);
+            (uses.is_answered || is_all) && !looks_like_failure(word)
+        });
+        let completed = may_complete.take(LISTED_MAX);
+        let doubts = &mut self.account.doubts;
+        doubts.extend(completed.map(|it| doubt(it, Meaning::Completed)));
+        doubts.extend(failed);
+        let groups = self.groups.into_iter();
+        let groups =
+            groups.map(|((counted, why), (line, times))| (line, why.reason(), counted, times));
+        let mut groups: Vec<_> = groups.collect();
+        groups.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
+        let groups = groups
+            .into_iter()
+            .map(|(line, reason, counted, times)| Warning::Records {
+                counted,
+                reason: reason.into(),
+                line,
+                times,
+            });
+        self.account.groups = groups.collect();
+        self.account
+    }
+}

@@ -1,0 +1,259 @@
+//! The fields that a reading gives no part, and which of them may plausibly have one.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::ledger::Ledger;
+use super::{Concern, Doubt};
+use crate::events::event::Process;
+use crate::reading::definition::Entry;
+use crate::reading::fields::{Named, Part, Unit, words};
+use crate::reading::outcomes::{Meaning, lists, looks_like_failure, word_of};
+use crate::value::Value;
+
+/// A field with more values than these does not mark outcomes.
+const VALUES_MAX: usize = 8;
+
+/// So many calls show what a field is like.
+const LOOKED_AT: u64 = 10_000;
+
+/// Words in the names of fields that tell a node, a client, a request or a time, or that describe
+/// a value. As a part of the key, such a field would explain stale reads away.
+const NO_KEY: &str = "node server host hostname replica leader follower primary peer member \
+    coordinator endpoint address addr ip port url target via by dc datacenter az zone region rack \
+    site pod instance machine backend role client process proc pid thread worker session conn \
+    connection caller actor agent goroutine request req trace span correlation uuid seq sequence \
+    attempt attempts try retry retries op opid msg message index idx line row step round \
+    iteration time timestamp ts at date clock elapsed latency duration took rtt epoch term \
+    ballot view version ver revision rev etag lsn offset zxid size bytes len length crc hash \
+    checksum note notes comment remark phase stage consistency mode level cached status code";
+
+/// Words in the names of fields that tell where a key lives.
+const OF_KEYS: &str = "key table bucket namespace ns collection db database schema keyspace \
+    tenant column family cf field prefix";
+
+/// Words in the names of fields that tell either a client or what it acts on.
+const OF_PEOPLE: &str = "user username account owner";
+
+/// What kind of operation a record with some value is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Bearer {
+    Update,
+    /// A read with an answer that no program would write in place of none.
+    Answered,
+    /// A read with no answer, or with null, 0 or the empty text.
+    Unanswered,
+    /// An operation that did not complete.
+    Incomplete,
+}
+
+/// What the values of an unread field are like.
+#[derive(Default)]
+pub(crate) struct Profile {
+    /// Its values while they are few, each with its first line and its bearers.
+    values: Vec<(Value, u32, [u64; 4])>,
+    has_many: bool,
+    /// How many records have it, by bearer.
+    bearers: [u64; 4],
+    line: u32,
+    calls: u64,
+    seen: FxHashSet<Value>,
+    written: FxHashSet<Value>,
+    updates: u64,
+    of_clients: FxHashMap<Process, Value>,
+    varies_in_a_client: bool,
+}
+
+/// What is known of the file that has an unread field.
+pub(crate) struct Surroundings {
+    pub(crate) calls: u64,
+    pub(crate) completed: u64,
+    /// The fields of the key; `None` if the file has no keys.
+    pub(crate) key: Option<Vec<Arc<str>>>,
+    pub(crate) has_clients: bool,
+    /// Whether any read has an answer other than null.
+    pub(crate) has_answers: bool,
+    /// Whether fields can be named as the answer.
+    pub(crate) is_of_records: bool,
+}
+
+impl Profile {
+    /// Notes its value on a call.
+    pub(crate) fn note_call(&mut self, value: &Value, client: &Process, is_update: bool) {
+        self.calls += 1;
+        if self.calls > LOOKED_AT {
+            return;
+        }
+        self.seen.insert(value.clone());
+        if is_update {
+            self.updates += 1;
+            self.written.insert(value.clone());
+        }
+        let first = self.of_clients.entry(client.clone());
+        self.varies_in_a_client |= first.or_insert_with(|| value.clone()) != value;
+    }
+
+    /// Notes its value on a completion.
+    pub(crate) fn note_end(&mut self, value: &Value, bearer: Bearer, line: u32) {
+        self.bearers[bearer as usize] += 1;
+        let known = self.values.iter().position(|it| it.0 == *value);
+        if known.is_none() && self.values.len() == VALUES_MAX {
+            self.has_many = true;
+            return;
+        }
+        let at = known.unwrap_or_else(|| {
+            self.values.push((value.clone(), line, [0; 4]));
+            self.values.len() - 1
+        });
+        self.values[at].2[bearer as usize] += 1;
+    }
+
+    pub(crate) fn at(line: u32) -> Self {
+        Profile {
+            line,
+            ..Profile::default()
+        }
+    }
+
+    pub(crate) fn has_values(&self) -> bool {
+        self.calls > 0 || !self.values.is_empty()
+    }
+
+    fn may_be_key(&self, name: &str, around: &Surroundings) -> bool {
+        let words = words(name);
+        let has = |list| words.iter().any(|word| lists(list, word));
+        let calls = self.calls.min(LOOKED_AT);
+        // A key that some calls lack, or that never varies, tells nothing apart.
+        if 2 * self.calls <= around.calls || (self.seen.len() < 2 && self.calls == around.calls) {
+            return false;
+        }
+        if has(OF_KEYS) && Unit::of_field(name).is_none() {
+            return true;
+        }
+        let is_of_client = around.has_clients && !self.varies_in_a_client;
+        let is_number = |value: &Value| matches!(value, Value::Int(_) | Value::Number(_));
+        let counts_updates = around.key.is_some()
+            && self.written.len() as u64 == self.updates
+            && self.seen.iter().all(is_number);
+        !(has(NO_KEY)
+            || Unit::of_field(name).is_some()
+            || (has(OF_PEOPLE) && (is_of_client || !around.has_clients))
+            || (is_of_client && around.key.is_some() && calls >= 3 * self.of_clients.len() as u64)
+            || self.seen.len() as u64 == calls
+            || self.seen.iter().all(names_no_object)
+            || counts_updates)
+    }
+
+    /// Whether it holds values on reads that lack an answer, and on hardly anything else.
+    pub(crate) fn may_be_answer(&self, name: &str) -> bool {
+        let is_flag = |it: &(Value, u32, [u64; 4])| matches!(it.0, Value::Bool(_));
+        self.bearers[Bearer::Unanswered as usize] > 0
+            && self.bearers[Bearer::Answered as usize] == 0
+            && may_name_answer(name)
+            && !self.values.iter().all(is_flag)
+    }
+
+    /// The doubts about values that may mark an outcome.
+    fn marks(&self, name: &Arc<str>, around: &Surroundings, ledger: &mut Ledger) {
+        let is_code = words(name).iter().any(|it| lists("status code", it));
+        let is_harmless = !is_code && words(name).iter().any(|word| lists(NO_KEY, word));
+        for (value, line, bearers) in self.values.iter().filter(|_| !self.has_many) {
+            let [updates, answered, unanswered, _] = *bearers;
+            let word = word_of(value);
+            let is_flag = matches!(value, Value::Bool(_) | Value::Int(-1..=1)) && !is_harmless;
+            let familiar = Meaning::of_familiar(&word);
+            let is_word = matches!(value, Value::Str(_)) || (is_code && word != "1".into());
+            let fails = is_word && looks_like_failure(&word);
+            let says = |meaning| is_flag || (is_word && familiar == Some(meaning));
+            // What stands beside a real answer, or on everything, marks no trouble.
+            if answered > 0 || updates + unanswered == around.completed {
+                continue;
+            }
+            let mark: Arc<str> = format!("{name}={word}").into();
+            let mut doubt = |concern, meaning| {
+                let question = format!("the field {name:?} is not read, and here it is {value}");
+                let otherwise = Entry::Outcome(Arc::clone(&mark), meaning);
+                let ignore = Entry::Ignore(vec![Arc::clone(name)]);
+                ledger.doubt(Doubt::new(concern, *line, question, otherwise).confirmed_by(ignore));
+            };
+            // A flag that all updates share is a default of the recorder.
+            let is_default = is_flag && updates == self.bearers[Bearer::Update as usize];
+            let is_default = is_default && updates > 1 && self.bearers[0] * 2 > around.completed;
+            if (updates > 0 && !is_default && says(Meaning::Unknown)) || fails {
+                doubt(Concern::Violation, Meaning::Unknown);
+            }
+            if unanswered > 0 && says(Meaning::Absent) {
+                doubt(Concern::Violation, Meaning::Absent);
+            }
+            let denies = match value {
+                Value::Bool(true) => looks_like_failure(name),
+                Value::Bool(false) => Meaning::of_familiar(name) == Some(Meaning::Completed),
+                _ => fails && familiar.is_none(),
+            };
+            if updates > 0 && denies {
+                doubt(Concern::Pass, Meaning::Failed);
+            }
+        }
+    }
+}
+
+/// Whether a name leaves it possible that its field holds answers.
+pub(crate) fn may_name_answer(name: &str) -> bool {
+    Unit::of_field(name).is_none() && !words(name).iter().any(|word| lists(NO_KEY, word))
+}
+
+/// Whether a value is a flag, a measure, or the name or address of a node.
+fn names_no_object(value: &Value) -> bool {
+    match value {
+        Value::Bool(_) | Value::Number(_) | Value::List(_) | Value::Map(_) => true,
+        Value::Str(text) => {
+            let stem = text.trim_end_matches(|it: char| it.is_ascii_digit() || "-_ ".contains(it));
+            let is_address = text.parse::<std::net::SocketAddr>().is_ok()
+                || text.parse::<std::net::IpAddr>().is_ok()
+                || text.contains("://");
+            let nodes = "n node server replica host client worker thread";
+            is_address || (stem.len() < text.len() && lists(nodes, &stem.to_lowercase()))
+        }
+        Value::Null | Value::Int(_) => false,
+    }
+}
+
+/// Notes each plausible part of the unread fields as a doubt.
+pub(crate) fn doubt_all(
+    fields: &[(&Arc<str>, &Profile)],
+    around: &Surroundings,
+    ledger: &mut Ledger,
+) {
+    let keys = fields
+        .iter()
+        .filter(|(name, it)| it.may_be_key(name, around));
+    let keys: Vec<(&Arc<str>, &Profile)> = keys.copied().take(VALUES_MAX).collect();
+    let together = (keys.len() > 1).then_some(&keys[..]);
+    for some in keys.chunks(1).chain(together) {
+        let names: Vec<Arc<str>> = some.iter().map(|it| Arc::clone(it.0)).collect();
+        let key = names.iter().chain(around.key.iter().flatten()).cloned();
+        let question = format!("{} may be a part of the key", quoted(&names));
+        let otherwise = Entry::Fields(Part::Key, key.collect(), None);
+        let doubt = Doubt::new(Concern::Violation, some[0].1.line, question, otherwise);
+        ledger.doubt(doubt.confirmed_by(Entry::Ignore(names)));
+    }
+    for (name, profile) in fields {
+        profile.marks(name, around, ledger);
+        let is_of_a_part = Named::of(name).is_some_and(|it| it.part != Part::Output);
+        let may_be_answer = profile.may_be_answer(name) && profile.bearers[0] == 0;
+        if around.is_of_records && !around.has_answers && may_be_answer && !is_of_a_part {
+            for concern in [Concern::Pass, Concern::Violation] {
+                let question = format!("no read has an answer, and {name:?} is not read");
+                let otherwise = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
+                let doubt = Doubt::new(concern, profile.line, question, otherwise);
+                ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
+            }
+        }
+    }
+}
+
+fn quoted(names: &[Arc<str>]) -> String {
+    let names: Vec<String> = names.iter().map(|name| format!("{name:?}")).collect();
+    format!("the unread field {}", names.join(" with "))
+}

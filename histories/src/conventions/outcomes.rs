@@ -1,0 +1,204 @@
+//! What became of an operation: what its record says, and what errors, marks and answers add.
+
+use std::sync::Arc;
+
+use super::rules::synonyms::{finds, is_read};
+use crate::account::ledger::{Ledger, Why};
+use crate::account::{Concern, Doubt};
+use crate::events::event::{Event, Kind};
+use crate::events::recording::Counted;
+use crate::models::function::Function;
+use crate::reading::definition::Entry;
+use crate::reading::outcomes::{Meaning, is_zero, of_lock, word_of};
+use crate::value::Value;
+
+/// What a record says of its outcome, where its format does not state it. Its completion then has
+/// no kind yet.
+pub(crate) type Said = Option<(Meaning, Why)>;
+
+/// So many unfamiliar answers of a lock are doubted. More are tokens.
+const LOCK_WORDS_MAX: usize = 4;
+
+#[derive(Default)]
+pub(super) struct Outcomes {
+    /// Whether the format is ours, in which only what a person says changes an outcome.
+    pub(super) are_ours: bool,
+    /// The first line of a read that succeeded without an answer.
+    pub(super) unanswered: Option<u32>,
+    /// The first operation without an explicit success, and how many there are.
+    pub(super) open: Option<(u32, u64)>,
+    lock_words: Vec<(Arc<str>, u32)>,
+}
+
+/// The answer of a completion, behind its key if it has one.
+fn answer(end: &Event) -> Option<&Value> {
+    match end.result.as_ref().or(end.value.as_ref())? {
+        Value::List(pair) if pair.len() == 2 && end.key.is_none() => Some(&pair[1]),
+        value => Some(value),
+    }
+}
+
+/// Whether a completion has an answer that no program would write in place of none.
+pub(super) fn is_answered(end: &Event) -> bool {
+    answer(end).is_some_and(|answer| !is_zero(answer))
+}
+
+/// Gives a completion another answer, behind the key of its call if that has one in its value.
+fn answer_with(call: &Event, end: &mut Event, answer: Value) {
+    (end.kind, end.result) = (Kind::Ok, None);
+    end.value = Some(match &call.value {
+        Some(Value::List(pair)) if pair.len() == 2 && pair[0] != Value::Null => {
+            Value::list([pair[0].clone(), answer])
+        }
+        _ => answer,
+    });
+}
+
+impl Outcomes {
+    /// Gives a completion its kind. `mark` is what another field of its record says.
+    pub(super) fn conclude(
+        &mut self,
+        (call, end, line): (&Event, &mut Event, u32),
+        said: Said,
+        mark: Option<(Arc<str>, Meaning)>,
+        ledger: &mut Ledger,
+    ) {
+        let is_record = said.is_some();
+        let has_succeeded = said.as_ref().map_or(end.kind == Kind::Ok, |(meaning, _)| {
+            *meaning == Meaning::Completed
+        });
+        let mark = mark.filter(|(_, meaning)| match meaning {
+            Meaning::Absent => has_succeeded && finds(&end.f) && !is_answered(end),
+            _ => true,
+        });
+        let added = match mark {
+            Some((mark, meaning)) => Some((meaning, Why::Word(mark))),
+            None if has_succeeded => self.of_lock(call, end, line, ledger),
+            None if !is_record => self.of_error(end, ledger),
+            None => None,
+        };
+        let Some((meaning, why)) = added.or(said) else {
+            return;
+        };
+        let lacks_answer = (is_read(&end.f) || end.f == Function::Dequeue) && end.value.is_none();
+        let (counted, why) = match meaning {
+            Meaning::Completed if lacks_answer && end.result.is_none() => {
+                match self.of_missing_answer(line, ledger) {
+                    true => return answer_with(call, end, Value::Null),
+                    false => (Counted::Unknown, Why::NoAnswer),
+                }
+            }
+            Meaning::Completed => return end.kind = Kind::Ok,
+            Meaning::Absent if finds(&end.f) => return answer_with(call, end, Value::Null),
+            Meaning::Refused if end.f == Function::Acquire => {
+                return answer_with(call, end, Value::Bool(false));
+            }
+            Meaning::Refused if end.f == Function::Cas => {
+                return (end.kind, end.swapped) = (Kind::Ok, Some(false));
+            }
+            Meaning::Unknown => (Counted::Unknown, why),
+            Meaning::Failed | Meaning::Absent | Meaning::Refused => (Counted::Failed, why),
+        };
+        self.leave_incomplete(end, line, (counted, why), ledger);
+        if is_record {
+            end.value = None;
+        }
+    }
+
+    fn leave_incomplete(
+        &mut self,
+        end: &mut Event,
+        line: u32,
+        (counted, why): (Counted, Why),
+        ledger: &mut Ledger,
+    ) {
+        let reads = is_read(&end.f);
+        if let Why::Unfamiliar(word) = &why
+            && (!reads || is_answered(end))
+        {
+            ledger.note_use(word, (!reads).then_some(&end.f), line);
+        }
+        // Without its answer a read says nothing.
+        end.kind = match reads || counted == Counted::Failed {
+            true => Kind::Fail,
+            false => Kind::Info,
+        };
+        if why != Why::Stated {
+            let is_left_out = reads && counted != Counted::Failed;
+            let counted = if is_left_out {
+                Counted::Unanswered
+            } else {
+                counted
+            };
+            ledger.count(counted, why, line);
+            self.open.get_or_insert((line, 0)).1 += 1;
+        }
+    }
+
+    /// Whether a read that succeeded without an answer found nothing.
+    fn of_missing_answer(&mut self, line: u32, ledger: &Ledger) -> bool {
+        let told = ledger.told.find(|entry| match entry {
+            Entry::MissingAnswerIsNull(is_null) => Some(*is_null),
+            _ => None,
+        });
+        if told.is_none() {
+            self.unanswered.get_or_insert(line);
+        }
+        told == Some(true)
+    }
+
+    /// What the error of a `:fail` or an `:info` adds. "No such key" and "empty" are answers.
+    fn of_error(&self, end: &Event, ledger: &mut Ledger) -> Said {
+        let in_value = end
+            .value
+            .as_ref()
+            .filter(|it| finds(&end.f) && matches!(it, Value::Str(_)));
+        let error = end.error.as_ref().or(in_value)?;
+        let word = word_of(error);
+        if let Some(meaning) = ledger.told.meaning(&word) {
+            let fits = meaning != Meaning::Absent || finds(&end.f);
+            return fits.then_some((meaning, Why::Word(word)));
+        }
+        let may_be_answer = !self.are_ours && end.kind == Kind::Fail && finds(&end.f);
+        if !may_be_answer || Meaning::of_familiar(&word) != Some(Meaning::Absent) {
+            return None;
+        }
+        Some((ledger.meaning(&word)?, Why::Word(word)))
+    }
+
+    /// What a lock's answer in words adds to a success.
+    fn of_lock(&mut self, call: &Event, end: &Event, line: u32, ledger: &mut Ledger) -> Said {
+        if end.f != Function::Acquire
+            || self.are_ours
+            || (end.value == call.value && end.result.is_none())
+        {
+            return None;
+        }
+        let word = word_of(answer(end).filter(|it| matches!(it, Value::Str(_)))?);
+        let Some(meaning) = ledger.told.meaning(&word).or_else(|| of_lock(&word)) else {
+            let is_new = self.lock_words.iter().all(|it| it.0 != word);
+            if is_new && self.lock_words.len() <= LOCK_WORDS_MAX {
+                self.lock_words.push((word, line));
+            }
+            return None;
+        };
+        (meaning != Meaning::Completed).then(|| {
+            if meaning == Meaning::Refused {
+                ledger.infer(Entry::Outcome(Arc::clone(&word), meaning));
+            }
+            (meaning, Why::Word(word))
+        })
+    }
+
+    /// Doubts the words of a lock that were taken for grants.
+    pub(super) fn doubt_locks(&self, ledger: &mut Ledger) {
+        let are_few = self.lock_words.len() <= LOCK_WORDS_MAX;
+        let is_word = |it: &&(Arc<str>, u32)| !it.0.contains(|next: char| next.is_ascii_digit());
+        for (word, line) in self.lock_words.iter().filter(|it| are_few && is_word(it)) {
+            let question = format!("the lock's answer {word:?} is not understood");
+            let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
+            let doubt = Doubt::new(Concern::Violation, *line, question, entry(Meaning::Refused));
+            ledger.doubt(doubt.confirmed_by(entry(Meaning::Completed)));
+        }
+    }
+}

@@ -1,0 +1,322 @@
+//! A recording as it stands in a file, while it is read.
+
+use std::sync::Arc;
+
+use super::Conventions;
+use super::extras::Extras;
+use super::glance::Glance;
+use super::outcomes::{Outcomes, Said, is_answered};
+use super::rules::clients::is_client;
+use super::rules::keys::Pairs;
+use super::rules::synonyms::{is_read, known};
+use crate::account::ledger::{Ledger, Why};
+use crate::account::unread::Bearer;
+use crate::events::event::{Event, Kind, Process};
+use crate::events::recording::{Counted, Header, Order, Recording, Warning};
+use crate::models::function::Function;
+use crate::models::table::Model;
+use crate::packed::{Packed, Pair, Placed, Step};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::Part;
+use crate::reading::options::{Format, ReadOptions};
+
+/// What an operation takes in columns, beside what it takes while it is packed.
+const COLUMNS_BYTES: u64 = 80;
+
+/// What the records of a file are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Shape {
+    /// Events in a format that says what each part is, so that only what a person says applies.
+    Settled,
+    /// Events of Jepsen's.
+    Jepsen,
+    /// Events under names of their recorder's choice.
+    Events,
+    /// Whole operations under such names.
+    Operations,
+}
+
+/// Takes what a reader finds, pairs calls with completions, and packs them.
+pub(crate) struct Raw<'a> {
+    pub(super) conventions: &'a Conventions,
+    pub(super) options: &'a ReadOptions,
+    pub(super) format: Format,
+    pub(crate) shape: Shape,
+    pub(crate) header: Header,
+    pub(crate) order: Order,
+    pub(crate) warnings: Vec<Warning>,
+    pub(crate) ledger: Ledger,
+    pub(crate) packed: Packed,
+    /// Whether the records say which client called.
+    pub(crate) has_clients: bool,
+    pub(super) glance: Glance,
+    pub(super) extras: Extras,
+    pub(super) outcomes: Outcomes,
+    /// By the code of its process: the call that waits for its completion, and its pair.
+    open: Vec<Option<(u32, Box<Placed>)>>,
+    /// Events that wait to be sorted by time.
+    unsorted: Vec<(Placed, Said)>,
+    /// The latest index, and whether each was above the one before.
+    pub(super) indices: (Option<u64>, bool),
+    skips: bool,
+}
+
+impl<'a> Raw<'a> {
+    pub(crate) fn new(
+        format: Format,
+        options: &'a ReadOptions,
+        conventions: &'a Conventions,
+    ) -> Result<Self, ReadError> {
+        let told = conventions.told()?;
+        let mut extras = Extras::default();
+        extras.key = told.fields(Part::Key).unwrap_or_default().to_vec();
+        extras.transaction = told
+            .fields(Part::Transaction)
+            .and_then(|it| it.first().cloned());
+        Ok(Raw {
+            skips: conventions.rereads(),
+            conventions,
+            options,
+            format,
+            shape: Shape::Jepsen,
+            header: Header::default(),
+            order: Order::Lines,
+            warnings: Vec::new(),
+            ledger: Ledger::new(told),
+            packed: Packed::default(),
+            has_clients: true,
+            glance: Glance::default(),
+            extras,
+            outcomes: Outcomes::default(),
+            open: Vec::new(),
+            unsorted: Vec::new(),
+            indices: (None, true),
+        })
+    }
+
+    /// Takes a whole recording of a format that says what each part is.
+    pub(crate) fn take_settled(&mut self, recording: Recording) -> Result<(), ReadError> {
+        (self.shape, self.order) = (Shape::Settled, recording.order);
+        (self.header, self.warnings) = (recording.header, recording.warnings);
+        for (at, event) in recording.events.into_iter().enumerate() {
+            let placed = Placed {
+                event,
+                line: recording.lines.get(at).copied().unwrap_or(0),
+                columns: recording.columns.get(at).copied().unwrap_or_default(),
+                is_indexed: true,
+            };
+            self.event(placed, None)?;
+        }
+        Ok(())
+    }
+
+    /// The reader has put the key into the events, so that no field is left to form it.
+    pub(crate) fn has_read_the_key(&mut self) {
+        self.extras.key.clear();
+    }
+
+    pub(crate) fn clock_error(&self) -> u64 {
+        self.conventions.clock_error
+    }
+
+    /// Takes `zero` off every time so far.
+    pub(crate) fn count_time_from(&mut self, zero: u64) {
+        self.packed.count_time_from(zero);
+        let open = self.open.iter_mut().flatten().map(|(_, call)| &mut **call);
+        for placed in open.chain(self.unsorted.iter_mut().map(|it| &mut it.0)) {
+            placed.event.time = placed.event.time.map(|time| time.saturating_sub(zero));
+        }
+    }
+
+    /// Notes what the syntax of a value says about pairs.
+    pub(crate) fn note_pairs(&mut self, pairs: Pairs) {
+        self.glance.keys.pairs = self.glance.keys.pairs.max(pairs);
+    }
+
+    /// Takes the next event.
+    pub(crate) fn event(&mut self, mut placed: Placed, said: Said) -> Result<(), ReadError> {
+        self.ledger.account.records += 1;
+        if !self.renames(&mut placed.event, placed.line) {
+            return Ok(());
+        }
+        if !self.options.sort_by_time {
+            return self.pair(placed, said);
+        }
+        if !placed.is_indexed {
+            (placed.event.index, placed.is_indexed) = (self.unsorted.len() as u64, true);
+        }
+        self.unsorted.push((placed, said));
+        Ok(())
+    }
+
+    /// Takes the next whole operation. Its further fields stand on the completion.
+    pub(crate) fn operation(
+        &mut self,
+        mut call: Placed,
+        mut end: Placed,
+        said: Said,
+    ) -> Result<(), ReadError> {
+        self.ledger.account.records += 1;
+        if self.renames(&mut call.event, call.line) {
+            end.event.f.clone_from(&call.event.f);
+            let code = self.packed.code(&call.event.process);
+            let number = self.packed.reserve(code);
+            return self.store(number, Some(call), Some(end), said);
+        }
+        Ok(())
+    }
+
+    /// Calls an event by the name that the models know. Returns whether it is kept.
+    fn renames(&mut self, event: &mut Event, line: u32) -> bool {
+        if self.skips {
+            let is_named =
+                |name: &&Arc<str>| name.parse().map(Process::Client).as_ref() == Ok(&event.process);
+            let why = match self.conventions.not_clients.iter().find(is_named) {
+                Some(name) => Some(Why::NoClient(Arc::clone(name))),
+                None => match self.ledger.told.function(event.f.name()) {
+                    Some(None) => Some(Why::Skipped(event.f.name().into())),
+                    // A reader of records has renamed them, since the name tells it their parts.
+                    Some(Some(f)) if matches!(self.shape, Shape::Settled | Shape::Jepsen) => {
+                        event.f = f.clone();
+                        None
+                    }
+                    _ => None,
+                },
+            };
+            if let Some(why) = why {
+                self.ledger.count(Counted::LeftOut, why, line);
+                return false;
+            }
+        }
+        if let Function::Other(word) = &event.f
+            && self.shape == Shape::Jepsen
+            && self.model() != Some(Model::Own)
+            && let Some(known) = known(word)
+        {
+            event.f = known;
+        }
+        true
+    }
+
+    pub(super) fn model(&self) -> Option<Model> {
+        self.conventions.model.or(self.header.model)
+    }
+
+    fn pair(&mut self, placed: Placed, said: Said) -> Result<(), ReadError> {
+        let index = match placed.is_indexed {
+            true => placed.event.index,
+            false => self.packed.steps.len() as u64,
+        };
+        self.indices.1 &= self.indices.0.replace(index) < Some(index);
+        let code = self.packed.code(&placed.event.process);
+        if self.open.len() <= code as usize {
+            self.open.resize_with(code as usize + 1, || None);
+        }
+        let open = self.open[code as usize].take();
+        if placed.event.kind != Kind::Invoke {
+            let (number, call) = open.unzip();
+            let number = number.unwrap_or_else(|| self.packed.reserve(code));
+            self.packed.steps.push(Step::new(number, true));
+            return self.store(number, call.map(|call| *call), Some(placed), said);
+        }
+        // Two open calls of one process are an error where events are paired into operations.
+        if let Some((number, call)) = open {
+            self.store(number, Some(*call), None, None)?;
+        }
+        let number = self.packed.reserve(code);
+        self.packed.steps.push(Step::new(number, false));
+        self.open[code as usize] = Some((number, Box::new(placed)));
+        Ok(())
+    }
+
+    /// Stores what still waits when the file has ended.
+    pub(super) fn flush(&mut self) -> Result<(), ReadError> {
+        let mut latest = 0;
+        let unsorted = std::mem::take(&mut self.unsorted).into_iter();
+        let timed = unsorted.map(|it| {
+            latest = it.0.event.time.unwrap_or(latest);
+            (latest, it)
+        });
+        let mut sorted: Vec<_> = timed.collect();
+        sorted.sort_by_key(|(time, _)| *time);
+        for (_, (placed, said)) in sorted {
+            self.pair(placed, said)?;
+        }
+        for (number, call) in std::mem::take(&mut self.open).into_iter().flatten() {
+            self.store(number, Some(*call), None, None)?;
+        }
+        Ok(())
+    }
+
+    fn store(
+        &mut self,
+        number: u32,
+        call: Option<Placed>,
+        end: Option<Placed>,
+        said: Said,
+    ) -> Result<(), ReadError> {
+        let mut pair = Pair { call, end };
+        let not_clients = &self.conventions.not_clients;
+        let is_of_client = pair.events().next().is_some_and(|first| {
+            let may_call = self.shape != Shape::Settled && first.event.kind == Kind::Invoke;
+            let event = &first.event;
+            event.is_of_client() || (may_call && is_client(event, self.model(), not_clients))
+        });
+        if is_of_client || said.is_some() {
+            self.conclude(&mut pair, said);
+        }
+        self.glance.see(number, &pair, is_of_client);
+        self.packed.store(number, &pair);
+        if number.is_multiple_of(1 << 12) {
+            self.reserve(COLUMNS_BYTES)?;
+        }
+        Ok(())
+    }
+
+    /// Gives the completion its kind, and looks at the fields that have no part.
+    fn conclude(&mut self, pair: &mut Pair, said: Said) {
+        let (ledger, is_whole) = (&mut self.ledger, self.shape == Shape::Operations);
+        self.outcomes.are_ours = self.shape == Shape::Settled;
+        if let Some(end) = &mut pair.end {
+            let is_marked = self.shape != Shape::Settled;
+            let mark = is_marked.then(|| self.extras.mark(&end.event, end.line, ledger));
+            let uncalled = pair.call.is_none().then(|| end.event.clone());
+            if let Some(call) = pair.call.as_ref().map(|it| &it.event).or(uncalled.as_ref()) {
+                let events = (call, &mut end.event, end.line);
+                self.outcomes.conclude(events, said, mark.flatten(), ledger);
+            }
+        }
+        for placed in pair.events().filter(|it| it.event.extra.is_some()) {
+            let event = &placed.event;
+            let is_update = !is_read(&event.f);
+            let bearer = match event.kind {
+                Kind::Invoke => None,
+                Kind::Ok if is_update => Some(Bearer::Update),
+                Kind::Ok if is_answered(event) => Some(Bearer::Answered),
+                _ if !is_update => Some(Bearer::Unanswered),
+                _ => Some(Bearer::Incomplete),
+            };
+            let as_call = (is_whole || bearer.is_none()).then_some(is_update);
+            self.extras
+                .see(event, placed.line, (as_call, bearer), ledger);
+        }
+        if is_whole && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
+            call.event.extra = end.event.extra.take();
+        }
+        if is_whole || self.conventions.drops_extras {
+            pair.events_mut()
+                .for_each(|it| self.extras.drop_unneeded(it));
+        }
+    }
+
+    /// An error unless the limit has room for so many more bytes for each operation.
+    pub(super) fn reserve(&self, bytes: u64) -> Result<(), ReadError> {
+        let more = bytes * u64::from(self.packed.len());
+        let limit = self.conventions.memory_limit.unwrap_or(u64::MAX);
+        // A short file is always read: the limit is meant for what grows.
+        match self.packed.bytes() {
+            Some(taken) if taken + more <= limit.max(1 << 22) => Ok(()),
+            _ => Err(ReadError::of_file(ReadProblem::OutOfMemory)),
+        }
+    }
+}

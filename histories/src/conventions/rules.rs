@@ -1,0 +1,190 @@
+//! The rules by which the events of a file become as our format has them. They are inferred from
+//! the whole file, one after the other, and then applied to one operation at a time.
+
+mod answers;
+mod arguments;
+pub(super) mod clients;
+mod comparisons;
+pub(super) mod keys;
+pub(super) mod synonyms;
+mod threads;
+mod versions;
+pub(super) mod wrappers;
+
+use std::sync::Arc;
+
+use crate::account::ledger::Ledger;
+use crate::events::event::{Kind, Process};
+use crate::models::function::Function;
+use crate::models::row::Contents;
+use crate::models::table::Model;
+use crate::packed::{Packed, Pair};
+use crate::reading::definition::Entry;
+use crate::reading::errors::ReadError;
+use crate::reading::options::{FailedCas, Keyed};
+use crate::value::Value;
+use answers::Told;
+use arguments::{Chosen, Seen};
+use clients::Numbers;
+use keys::{Signs, Split};
+use wrappers::Shapes;
+
+/// A rule that has not been inferred does nothing.
+#[derive(Default)]
+pub(super) struct Rules {
+    pub(super) numbers: Numbers,
+    split: Split,
+    /// The fields that form the key.
+    pub(super) key: Vec<Arc<str>>,
+    has_versions: bool,
+    member: Option<Arc<str>>,
+    absent: Option<Value>,
+    model: Option<Model>,
+    threads: Option<u64>,
+    chosen: Option<Chosen>,
+    answers: Option<Told>,
+    pub(super) failed_cas: Option<FailedCas>,
+}
+
+impl Rules {
+    pub(super) fn infer_keys(
+        &mut self,
+        signs: &Signs,
+        keyed: Keyed,
+        packed: &Packed,
+    ) -> Result<bool, ReadError> {
+        self.split = signs.split(keyed, packed)?;
+        Ok(self.split.is_keyed)
+    }
+
+    /// Infers whether values stand behind versions, and how answers are wrapped.
+    pub(super) fn infer_values(
+        &mut self,
+        shapes: &[Shapes; 2],
+        model: Option<Model>,
+        packed: &Packed,
+        ledger: &mut Ledger,
+    ) -> Result<(), ReadError> {
+        let mut has_versions = false;
+        for pair in self.pairs(packed) {
+            let (_, pair) = pair?;
+            let Some((call, _)) = pair.of_client() else {
+                continue;
+            };
+            has_versions =
+                versions::has_no_version(call) && (has_versions || versions::shows_one(call));
+            if !versions::has_no_version(call) {
+                break;
+            }
+        }
+        self.has_versions = has_versions;
+        if !has_versions {
+            let holds_one = model.is_some_and(|model| model.contents() == Contents::Value);
+            shapes[usize::from(self.split.is_keyed)].conclude(holds_one, ledger);
+        }
+        Ok(())
+    }
+
+    /// Takes over what the reading says of answers.
+    pub(super) fn open_answers(&mut self, ledger: &Ledger) {
+        for entry in ledger.account.reading.entries() {
+            match entry {
+                Entry::Unwrap(member) => self.member = Some(Arc::clone(member)),
+                Entry::Absent(value) => self.absent = Some(value.clone()),
+                _ => {}
+            }
+        }
+    }
+
+    /// Infers threads, arguments and answers. `functions` are those that are called, each with
+    /// whether a call lacks an argument. Returns the pairs whose argument was never learnt.
+    pub(super) fn infer_operations(
+        &mut self,
+        model: Option<Model>,
+        functions: &[(&Function, bool)],
+        packed: &Packed,
+    ) -> Result<Vec<u32>, ReadError> {
+        self.model = model;
+        if model.map(Model::contents) == Some(Contents::Holder) {
+            let number = |code: u32| self.numbers.get(&packed.processes[code as usize]);
+            let events = packed.kinds();
+            self.threads = threads::count(events.filter_map(|it| Some((number(it.0)?, it.1))));
+        }
+        // Where nothing says what it is, a set has the most words that take anything.
+        let taking = model.unwrap_or(Model::Set);
+        let mut unlearnt = Vec::new();
+        let lacks = |(f, lacks): &(&Function, bool)| *lacks && arguments::needs_argument(f, taking);
+        if functions.iter().any(lacks) {
+            let mut chosen = Chosen::new(taking);
+            self.look(packed, |number, pair| chosen.see(number, pair))?;
+            unlearnt = chosen.unlearnt();
+            self.chosen = Some(chosen);
+        }
+        if !unlearnt.is_empty() {
+            let mut seen = Seen::default();
+            self.look(packed, |_, pair| seen.see(pair))?;
+            if let Some(chosen) = &mut self.chosen {
+                chosen.guess(seen);
+            }
+        }
+        let mut told = Told::default();
+        if functions.iter().any(|(f, _)| Told::depends_on(f, model)) {
+            self.look(packed, |_, pair| told.see(pair, model))?;
+            told.refuse_numbers_for_truth()?;
+        }
+        self.answers = Some(told);
+        Ok(unlearnt)
+    }
+
+    /// Every pair, as the rules so far leave it.
+    fn pairs(&self, packed: &Packed) -> impl Iterator<Item = Result<(u32, Pair), ReadError>> {
+        (0..packed.len()).map(move |number| {
+            let mut pair = packed.pair(number);
+            self.apply(number, &mut pair).map(|_| (number, pair))
+        })
+    }
+
+    fn look(&self, packed: &Packed, mut see: impl FnMut(u32, &Pair)) -> Result<(), ReadError> {
+        let mut pairs = self.pairs(packed);
+        pairs.try_for_each(|pair| pair.map(|(number, pair)| see(number, &pair)))
+    }
+
+    /// Tells which part of a pair is what. Returns whether it is a failed comparison that was read
+    /// as silent, and may be a mismatch.
+    pub(super) fn apply(&self, number: u32, pair: &mut Pair) -> Result<bool, ReadError> {
+        for event in pair.events_mut() {
+            self.numbers.apply(event);
+            if let (Some(threads), Process::Client(process)) = (self.threads, &mut event.process) {
+                *process %= threads;
+            }
+        }
+        let Some(placed) = pair.call.as_mut().filter(|it| it.event.is_of_client()) else {
+            return Ok(false);
+        };
+        let mut end = pair.end.as_mut().map(|end| &mut end.event);
+        self.split.apply(placed, end.as_deref_mut())?;
+        let call = &mut placed.event;
+        if !self.key.is_empty() {
+            keys::compose(&self.key, call, end.as_deref_mut());
+        }
+        if self.has_versions {
+            versions::drop(call);
+            end.as_deref_mut().map(versions::drop);
+        }
+        if self.model.map(Model::contents) == Some(Contents::Number) {
+            synonyms::add_steps(call, end.as_deref_mut());
+        }
+        if let Some(chosen) = &self.chosen {
+            chosen.complete(number, call, end.as_deref());
+        }
+        let Some(end) = end else { return Ok(false) };
+        if self.member.is_some() || self.absent.is_some() {
+            wrappers::open(end, self.member.as_deref(), self.absent.as_ref());
+        }
+        if let Some(told) = self.answers.as_ref().filter(|_| end.kind == Kind::Ok) {
+            answers::tell(end, call, self.model, told);
+        }
+        let failed_cas = self.failed_cas.filter(|_| end.f == Function::Cas);
+        Ok(failed_cas.is_some_and(|failed_cas| comparisons::read(call, end, failed_cas)))
+    }
+}

@@ -1,0 +1,166 @@
+//! Arguments that the client chose: the call has none, and its completion tells it.
+
+use std::collections::VecDeque;
+
+use rustc_hash::FxHashMap;
+
+use crate::events::event::{Event, Kind};
+use crate::models::function::Function;
+use crate::models::row::{Contents, Shape, Takes};
+use crate::models::table::Model;
+use crate::packed::Pair;
+use crate::value::Value;
+
+/// Stands for a value that was never learnt and never seen.
+const NOT_TOLD: &str = "(not told)";
+
+/// The functions whose calls leave their argument to the client.
+///
+/// A call that timed out may have taken effect with any value. It is given one that was seen and
+/// that no other call explains, if there is one. So an order that explains everything is one;
+/// where none does, another value might, and a warning names those calls.
+pub(super) struct Chosen {
+    model: Model,
+    /// By function: how many calls it has, how many lack an argument, and whether a completion
+    /// tells one.
+    functions: FxHashMap<Function, (u64, u64, bool)>,
+    /// The calls that lack an argument and may have taken effect: their pair, function, key and
+    /// line.
+    open: Vec<(u32, Function, Option<Value>, u32)>,
+    guesses: FxHashMap<u32, Value>,
+}
+
+impl Chosen {
+    pub(super) fn new(model: Model) -> Self {
+        Chosen {
+            model,
+            functions: FxHashMap::default(),
+            open: Vec::new(),
+            guesses: FxHashMap::default(),
+        }
+    }
+
+    pub(super) fn see(&mut self, number: u32, pair: &Pair) {
+        let (Some((call, end)), Some(placed)) = (pair.of_client(), &pair.call) else {
+            return;
+        };
+        let (all, lacking, is_told) = self.functions.entry(call.f.clone()).or_default();
+        *all += 1;
+        if !lacks_argument(call, self.model) {
+            return;
+        }
+        *lacking += 1;
+        if learnt(end).is_some() {
+            *is_told = true;
+        } else if end.is_none_or(|end| end.kind == Kind::Info) {
+            let (f, key) = (call.f.clone(), call.key.clone());
+            self.open.push((number, f, key, placed.line));
+        }
+    }
+
+    /// A null beside other values is a value.
+    fn is_chosen(&self, f: &Function) -> bool {
+        let counts = self.functions.get(f);
+        counts.is_some_and(|(all, lacking, is_told)| *is_told || all == lacking)
+    }
+
+    /// The pairs whose argument was never learnt.
+    pub(super) fn unlearnt(&self) -> Vec<u32> {
+        let open = self.open.iter().filter(|it| self.is_chosen(&it.1));
+        open.map(|it| it.0).collect()
+    }
+
+    /// Gives those calls values that were seen after them and that no other call explains.
+    pub(super) fn guess(&mut self, seen: Seen) {
+        let mut orphans: FxHashMap<Option<Value>, Vec<(u32, Value)>> = FxHashMap::default();
+        for ((key, _), first) in seen.0 {
+            orphans.entry(key).or_default().extend(first);
+        }
+        let in_order = |(key, mut values): (_, Vec<_>)| {
+            values.sort();
+            (key, VecDeque::from(values))
+        };
+        let mut orphans: FxHashMap<_, _> = orphans.into_iter().map(in_order).collect();
+        for (number, f, key, line) in &self.open {
+            let Some(of_key) = orphans.get_mut(key).filter(|_| self.is_chosen(f)) else {
+                continue;
+            };
+            while of_key.pop_front_if(|(seen, _)| *seen < *line).is_some() {}
+            let guess = of_key.pop_front().map(|(_, value)| (*number, value));
+            self.guesses.extend(guess);
+        }
+    }
+
+    /// Gives a call without an argument that of its completion, or else the guess.
+    pub(super) fn complete(&self, number: u32, call: &mut Event, end: Option<&Event>) {
+        if !lacks_argument(call, self.model) || !self.is_chosen(&call.f) {
+            return;
+        }
+        if let Some(value) = learnt(end) {
+            call.value = Some(value);
+        } else if end.is_none_or(|end| end.kind != Kind::Ok) {
+            let guess = self.guesses.get(&number).cloned();
+            let value = guess.unwrap_or_else(|| Value::str(NOT_TOLD));
+            call.value = Some(any_argument(self.model, &call.f, value));
+        }
+    }
+}
+
+/// The values of each key: where each was first seen, unless a call has it.
+#[derive(Default)]
+pub(super) struct Seen(FxHashMap<(Option<Value>, Value), Option<(u32, Value)>>);
+
+impl Seen {
+    pub(super) fn see(&mut self, pair: &Pair) {
+        let Some((call, _)) = pair.of_client() else {
+            return;
+        };
+        for value in parts(call) {
+            self.0.insert((call.key.clone(), value.canonical()), None);
+        }
+        let Some(end) = pair.end.as_ref().filter(|it| it.event.kind == Kind::Ok) else {
+            return;
+        };
+        for value in parts(&end.event) {
+            let first = self.0.entry((call.key.clone(), value.canonical()));
+            if let Some((line, _)) = first.or_insert(Some((end.line, value))) {
+                *line = end.line.min(*line);
+            }
+        }
+    }
+}
+
+pub(super) fn needs_argument(f: &Function, model: Model) -> bool {
+    let f = model.function(f);
+    f.is_some_and(|f| matches!(model.takes(&f), Takes::Needed(_)))
+}
+
+fn lacks_argument(call: &Event, model: Model) -> bool {
+    matches!(call.value, None | Some(Value::Null)) && needs_argument(&call.f, model)
+}
+
+/// What the completion of a call says that its argument was.
+fn learnt(end: Option<&Event>) -> Option<Value> {
+    let value = end?.value.clone();
+    value.filter(|value| !matches!(value, Value::Null | Value::Bool(_)))
+}
+
+/// What an event names: a value, and what is in it.
+fn parts(event: &Event) -> Vec<Value> {
+    match &event.value {
+        None | Some(Value::Null) => Vec::new(),
+        Some(Value::List(parts)) => parts.to_vec(),
+        Some(value) => vec![value.clone()],
+    }
+}
+
+/// An argument of the shape that a function takes, with this value if that has it.
+fn any_argument(model: Model, f: &Function, value: Value) -> Value {
+    match (model.contents(), model.takes(f)) {
+        (_, Takes::Needed(Shape::Pair)) => Value::list([Value::str(NOT_TOLD), value]),
+        (contents, Takes::Needed(shape)) if contents.has_elements() => shape.like(value),
+        (Contents::Number, _) => Value::Int(0),
+        (_, Takes::Needed(Shape::Text)) => Value::str(""),
+        _ => value,
+    }
+}

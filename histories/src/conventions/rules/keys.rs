@@ -1,0 +1,251 @@
+//! Keys that stand before their values: `[k v]`, as Jepsen's independent tests record them.
+//!
+//! Nothing tells `[3 1]`, the value 1 of key 3, from the pair `[3 1]` in a register. So it is
+//! decided for the whole file, by its calls: a read asks for `[3 nil]` or for `nil`. A completion
+//! has the key of its call, whether it repeats it or not.
+
+use std::sync::Arc;
+
+use crate::events::event::{Event, Kind};
+use crate::events::place::excerpt;
+use crate::models::function::Function;
+use crate::packed::{Packed, Placed};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::options::Keyed;
+use crate::value::Value;
+
+/// What a file says of its values that is lost in them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Pairs {
+    /// Nothing.
+    #[default]
+    Possible,
+    /// A call has a set, which is never a pair.
+    None,
+    /// One is tagged as a pair of a key and a value.
+    Tagged,
+}
+
+/// What the calls of a file show of keys. Numbers are those of the first such pair.
+#[derive(Default)]
+pub(crate) struct Signs {
+    pub(crate) pairs: Pairs,
+    /// Whether any event has a key apart from its value.
+    pub(crate) has_keys: bool,
+    keyed: Option<u32>,
+    /// Of calls that take no argument: one that asks for `[k nil]`, and one that has no key.
+    keyed_read: Option<u32>,
+    plain_read: Option<u32>,
+    read: Option<u32>,
+    has_others: bool,
+    has_plain_calls: bool,
+    /// Whether a read has more or less than a key, or another call has no key.
+    cannot_be_spelled: bool,
+    /// Whether a completion names the key of its call, so that one that names another is a mistake
+    /// and not a pair that was read; and the same once reads are spelled out.
+    repeats: [bool; 2],
+}
+
+/// How keys are taken out of the values of a file.
+#[derive(Default)]
+pub(super) struct Split {
+    /// Whether reads that have nothing but their key, `:x` where writes have `[:x 1]`, ask for
+    /// `[:x nil]`.
+    spells_out: bool,
+    pub(super) is_keyed: bool,
+    /// The line of a call that shows it, unless a person said so.
+    witness: Option<u32>,
+    repeats: bool,
+}
+
+impl Signs {
+    pub(crate) fn see(&mut self, number: u32, call: &Event, end: Option<&Event>) {
+        let note = |first: &mut Option<u32>, is: bool| {
+            *first = is.then_some(number).into_iter().chain(*first).min();
+        };
+        let key = parts(call).map(|(key, _)| key);
+        note(&mut self.keyed, key.is_some());
+        self.has_plain_calls |= key.is_none();
+        if asks_for_nothing(&call.f) {
+            note(&mut self.keyed_read, is_keyed_read(call));
+            note(&mut self.plain_read, key.is_none());
+        }
+        let is_read = call.f == Function::Read;
+        let named = call.value.as_ref();
+        let named = named.filter(|it| is_read && !matches!(it, Value::Null | Value::List(_)));
+        note(&mut self.read, is_read);
+        self.has_others |= !is_read;
+        self.cannot_be_spelled |= if is_read { named } else { key }.is_none();
+        if !self.repeats[0]
+            && let Some((told, _)) = end.filter(|end| end.kind == Kind::Ok).and_then(parts)
+        {
+            self.repeats[0] |= key.is_some_and(|key| is_same(key, told));
+            self.repeats[1] |= key.or(named).is_some_and(|key| is_same(key, told));
+        }
+    }
+
+    /// Decides for the whole file.
+    pub(super) fn split(&self, keyed: Keyed, packed: &Packed) -> Result<Split, ReadError> {
+        let can_be_spelled = self.read.is_some() && self.has_others && !self.cannot_be_spelled;
+        let spells_out = keyed != Keyed::No && can_be_spelled;
+        let witness = match (self.pairs, self.keyed_read, self.plain_read) {
+            // Where a key has a place of its own, nothing stands for one.
+            _ if keyed != Keyed::Detect || self.has_keys => None,
+            (Pairs::None, ..) => None,
+            _ if spells_out => self.read,
+            (Pairs::Tagged, ..) => self.keyed,
+            (_, Some(keyed), Some(plain)) => match packed.pair(plain).call {
+                Some(call) => return Err(without_key(&call, Some(packed.line(keyed)))),
+                None => None,
+            },
+            (_, Some(keyed), None) => Some(keyed),
+            (_, None, Some(_)) => None,
+            (_, None, None) => self.keyed.filter(|_| !self.has_plain_calls),
+        };
+        Ok(Split {
+            spells_out,
+            is_keyed: keyed == Keyed::Yes || witness.is_some(),
+            witness: witness.map(|number| packed.line(number)),
+            repeats: self.repeats[usize::from(spells_out)],
+        })
+    }
+}
+
+impl Split {
+    /// Takes the key out of the values of a client's call and its completion.
+    pub(super) fn apply(
+        &self,
+        placed: &mut Placed,
+        end: Option<&mut Event>,
+    ) -> Result<(), ReadError> {
+        let call = &mut placed.event;
+        if self.spells_out && call.f == Function::Read {
+            call.value = call.value.take().map(|key| Value::list([key, Value::Null]));
+        }
+        if !self.is_keyed {
+            return Ok(());
+        }
+        if call.key.is_none() {
+            let Some((key, value)) = parted(call) else {
+                return Err(without_key(placed, self.witness));
+            };
+            (call.key, call.value) = (Some(key), Some(value));
+        }
+        if let Some(end) = end.filter(|end| end.key.is_none()) {
+            complete(end, call, self.repeats);
+        }
+        Ok(())
+    }
+}
+
+/// Gives a call the key that these fields form together; `key` is the one that it has already.
+pub(super) fn compose(fields: &[Arc<str>], call: &mut Event, end: Option<&mut Event>) {
+    let part = |field: &Arc<str>| {
+        let mut extra = call.extra.iter().flatten();
+        match extra.find(|(name, _)| name == field) {
+            Some((_, value)) => value.clone(),
+            None if &**field == "key" => call.key.clone().unwrap_or_default(),
+            None => Value::Null,
+        }
+    };
+    call.key = Some(match fields {
+        [one] => part(one),
+        several => Value::list(several.iter().map(part)),
+    });
+    if let Some(end) = end {
+        end.key.clone_from(&call.key);
+    }
+}
+
+/// What a completion says without its key. One that names another key than its call keeps that, so
+/// that the two are found to contradict each other.
+fn complete(event: &mut Event, call: &Event, repeats: bool) {
+    if event.value == call.value {
+        return;
+    }
+    let Some((key, value)) = parted(event) else {
+        return;
+    };
+    let called = call.key.as_ref();
+    let is_same = called.is_some_and(|called| is_same(called, &key));
+    if is_same || (repeats && event.kind == Kind::Ok) {
+        (event.key, event.value) = (Some(key), Some(value));
+    }
+}
+
+fn is_same(one: &Value, other: &Value) -> bool {
+    one == other || one.canonical() == other.canonical()
+}
+
+/// Whether a call of it has no argument, so that only a key can stand there.
+fn asks_for_nothing(f: &Function) -> bool {
+    match f {
+        Function::Read | Function::Dequeue | Function::Acquire | Function::Release => true,
+        Function::Other(word) => matches!(&**word, "get" | "drain"),
+        _ => false,
+    }
+}
+
+fn is_keyed_read(event: &Event) -> bool {
+    matches!(parts(event), Some((_, Rest::One(Value::Null))))
+}
+
+/// What stands behind a key.
+enum Rest<'a> {
+    One(&'a Value),
+    /// The old value and the new one.
+    Two(&'a Value, &'a Value),
+}
+
+/// The key and the rest of a value, if it has that shape: `[k v]`, and of a comparison
+/// `[k [old new]]` or `[k old new]`.
+fn parts(event: &Event) -> Option<(&Value, Rest<'_>)> {
+    let Some(Value::List(parts)) = &event.value else {
+        return None;
+    };
+    let is_cas = event.f == Function::Cas;
+    // A refused comparison has its answer there.
+    let is_answer = |value: &Value| event.kind != Kind::Invoke && matches!(value, Value::Bool(_));
+    match &parts[..] {
+        [Value::Null, ..] => None,
+        [key, old, new] if is_cas => Some((key, Rest::Two(old, new))),
+        [key, value] if !is_cas || is_pair(value) || is_answer(value) => {
+            Some((key, Rest::One(value)))
+        }
+        _ => None,
+    }
+}
+
+/// The same as values of their own.
+fn parted(event: &Event) -> Option<(Value, Value)> {
+    let (key, rest) = parts(event)?;
+    let rest = match rest {
+        Rest::One(value) => value.clone(),
+        Rest::Two(old, new) => Value::list([old.clone(), new.clone()]),
+    };
+    Some((key.clone(), rest))
+}
+
+/// A comparison whose argument the client chooses has none yet.
+fn is_pair(value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        Value::List(parts) => parts.len() == 2,
+        _ => false,
+    }
+}
+
+/// The call that has no key where others have one: both readings are told.
+fn without_key(call: &Placed, keyed: Option<u32>) -> ReadError {
+    let found = call.event.value.as_ref().unwrap_or(&Value::Null);
+    let found = excerpt(&found.to_string());
+    let problem = match keyed {
+        None => ReadProblem::NotKeyed(found),
+        Some(line) => {
+            let f = call.event.f.clone();
+            ReadProblem::KeyMissing { f, found, line }
+        }
+    };
+    let place = call.place(|columns| columns.value);
+    ReadError { place, problem }
+}

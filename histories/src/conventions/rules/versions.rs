@@ -1,0 +1,33 @@
+//! Values behind their versions, as Jepsen's test of etcd records them: a write of 5 is `[nil 5]`,
+//! and `[3 5]` when it has become version 3.
+
+use crate::events::event::Event;
+use crate::models::function::Function;
+use crate::value::Value;
+
+/// Whether a call shows that values stand behind versions: a read asks for `[nil nil]`, or an
+/// update has `[nil v]`. To compare with nil is to create, and shows nothing.
+pub(super) fn shows_one(call: &Event) -> bool {
+    match call.f {
+        Function::Read => is_open(call),
+        Function::Cas => false,
+        _ => has_no_version(call),
+    }
+}
+
+/// Takes the version away. No model knows it.
+pub(super) fn drop(event: &mut Event) {
+    if let Some(Value::List(parts)) = &event.value
+        && let [_, value] = &parts[..]
+    {
+        event.value = Some(value.clone());
+    }
+}
+
+fn is_open(event: &Event) -> bool {
+    matches!(&event.value, Some(Value::List(parts)) if **parts == [Value::Null, Value::Null])
+}
+
+pub(super) fn has_no_version(event: &Event) -> bool {
+    matches!(&event.value, Some(Value::List(parts)) if parts.len() == 2 && parts[0] == Value::Null)
+}

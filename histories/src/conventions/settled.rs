@@ -1,0 +1,458 @@
+//! A file that has been read to its end: its events get their order, its rules are inferred, and
+//! its account is closed.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::raw::{Raw, Shape};
+use super::rules::Rules;
+use super::rules::clients::{Numbers, is_known};
+use super::transactions::{self, rows};
+use crate::account::unread::{self, Surroundings};
+use crate::account::{Account, Concern, Doubt};
+use crate::events::event::Process;
+use crate::events::place::Place;
+use crate::events::recording::{Header, Order, Recording, Warning};
+use crate::events::words::Words;
+use crate::models::function::Function;
+use crate::models::table::Model;
+use crate::packed::{Packed, Placed};
+use crate::reading::definition::Entry;
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::Part;
+use crate::reading::options::{FailedCas, Format, Keyed};
+use crate::value::Value;
+
+/// What a transaction takes while its events and then its operation are in memory.
+const TRANSACTION_BYTES: u64 = 1_500;
+
+/// A foreign file, ready to give its events as our format has them.
+pub(crate) struct Settled {
+    /// Its header, order and warnings; and its events, if they are transactions.
+    pub(crate) recording: Recording,
+    pub(crate) account: Account,
+    /// The model that its functions suggest.
+    pub(crate) suggested: Option<Model>,
+    /// The first function that no model knows, and where it is called.
+    pub(crate) stranger: Option<(Function, Place)>,
+    /// Whether the format has a place for what objects start as.
+    pub(crate) tells_initial: bool,
+    /// Whether its events are in the order of clocks.
+    pub(crate) is_by_clocks: bool,
+    events: Events,
+}
+
+#[derive(Default)]
+struct Events {
+    packed: Packed,
+    rules: Rules,
+    /// Whether indices repeat, so that every event gets its position instead.
+    renumbers: bool,
+}
+
+impl Events {
+    /// Hands on each event in order. Returns the warning about silent comparisons.
+    fn each(
+        &self,
+        mut take: impl FnMut(Placed) -> Result<(), ReadError>,
+    ) -> Result<Option<Warning>, ReadError> {
+        let mut silent: Option<(u32, u64)> = None;
+        let mut ends: FxHashMap<u32, Placed> = FxHashMap::default();
+        let mut steps = (0..).zip(&self.packed.steps).peekable();
+        let mut give = |mut placed: Placed, position: u64| {
+            if self.renumbers || !placed.is_indexed {
+                placed.event.index = position;
+            }
+            take(placed)
+        };
+        while let Some((position, step)) = steps.next() {
+            if let Some(end) = step.is_end().then(|| ends.remove(&step.pair())).flatten() {
+                give(end, position)?;
+                continue;
+            }
+            let mut pair = self.packed.pair(step.pair());
+            if self.rules.apply(step.pair(), &mut pair)? {
+                let line = pair.end.as_ref().map_or(0, |end| end.line);
+                let (first, times) = silent.get_or_insert((line, 0));
+                (*first, *times) = (line.min(*first), *times + 1);
+            }
+            match (pair.call, pair.end) {
+                (Some(call), Some(end)) => {
+                    give(call, position)?;
+                    match steps.next_if(|(_, next)| next.pair() == step.pair()) {
+                        Some((position, _)) => give(end, position)?,
+                        None => drop(ends.insert(step.pair(), end)),
+                    }
+                }
+                (Some(only), None) | (None, Some(only)) => give(only, position)?,
+                (None, None) => {}
+            }
+        }
+        Ok(silent.map(|(line, times)| Warning::SilentCas { line, times }))
+    }
+
+    fn unpack(
+        self,
+        into: &mut Recording,
+        keeps: &dyn Fn(&Placed) -> bool,
+    ) -> Result<(), ReadError> {
+        let silent = self.each(|placed| {
+            if keeps(&placed) {
+                into.events.push(placed.event);
+                into.lines.push(placed.line);
+                into.columns.push(placed.columns);
+            }
+            Ok(())
+        })?;
+        into.warnings.extend(silent);
+        Ok(())
+    }
+
+    /// The index and the line of each event, in order.
+    fn indices(&self) -> impl Iterator<Item = (u64, u32)> {
+        (0..)
+            .zip(&self.packed.steps)
+            .filter_map(|(position, step)| {
+                let placed = self.packed.event(*step)?;
+                let is_own = placed.is_indexed && !self.renumbers;
+                Some((
+                    if is_own { placed.event.index } else { position },
+                    placed.line,
+                ))
+            })
+    }
+}
+
+impl Settled {
+    /// Whether its events are in [`Settled::recording`] already.
+    pub(crate) fn is_unpacked(&self) -> bool {
+        self.events.packed.len() == 0
+    }
+
+    /// Hands on each event in order, and lets go of them.
+    pub(crate) fn each(
+        &mut self,
+        take: impl FnMut(Placed) -> Result<(), ReadError>,
+    ) -> Result<(), ReadError> {
+        let silent = std::mem::take(&mut self.events).each(take)?;
+        self.recording.warnings.extend(silent);
+        Ok(())
+    }
+
+    /// Puts those events into [`Settled::recording`] that `keeps` asks for.
+    pub(crate) fn unpack(&mut self, keeps: &dyn Fn(&Placed) -> bool) -> Result<(), ReadError> {
+        std::mem::take(&mut self.events).unpack(&mut self.recording, keeps)
+    }
+}
+
+fn cannot_obey(why: &str) -> ReadError {
+    ReadError::of_file(ReadProblem::CannotObey(why.into()))
+}
+
+impl Raw<'_> {
+    /// The file has ended. O(n log n).
+    pub(crate) fn settle(mut self) -> Result<Settled, ReadError> {
+        self.flush()?;
+        self.order_events()?;
+        self.complete_header();
+        let transaction = self.transaction_field();
+        let has_transactions = self.glance.transaction.is_some() || self.glance.audits.are_all();
+        let has_transactions = has_transactions || transaction.is_some();
+        let is_txn = self.model().map_or(has_transactions, |it| it == Model::Txn);
+        if is_txn || self.model() == Some(Model::Own) {
+            self.reserve(TRANSACTION_BYTES)?;
+        }
+        let mut events = Events {
+            packed: std::mem::take(&mut self.packed),
+            ..Events::default()
+        };
+        self.renumber_repeated(&mut events);
+        let is_foreign = self.shape != Shape::Settled;
+        let is_keyed = match is_txn {
+            true => false,
+            false => self.infer(&mut events)?,
+        };
+        self.doubt_fields(is_keyed, is_txn)?;
+        self.infer_functions();
+        let functions = &self.glance.functions;
+        let strangers = functions.iter().filter(|(f, _)| !is_known(None, f));
+        let strangers = strangers.map(|(f, calls)| (f.clone(), calls.place));
+        let has_completed = |f: &Function| functions.get(f).is_some_and(|it| it.has_completed);
+        let mut settled = Settled {
+            suggested: Words::of_functions(functions.keys()).suggested_model(),
+            stranger: strangers.min_by_key(|(_, place)| *place),
+            tells_initial: !is_foreign || self.header.initial.is_some(),
+            is_by_clocks: matches!(self.shape, Shape::Events | Shape::Operations),
+            recording: Recording {
+                header: self.header,
+                order: self.order,
+                warnings: self.warnings,
+                ..Recording::default()
+            },
+            account: self.ledger.close(has_completed),
+            events,
+        };
+        if is_txn {
+            settled.events.rules.key = self.extras.key;
+            settled.unpack(&|_| true)?;
+            if let Some(field) = &transaction {
+                rows::join(&mut settled.recording, field, self.has_clients)?;
+            }
+            if is_foreign {
+                transactions::settle(&mut settled.recording, &self.conventions.not_clients);
+            }
+        }
+        Ok(settled)
+    }
+
+    /// Puts the events into the order that counts, and doubts that of lines where times differ.
+    fn order_events(&mut self) -> Result<(), ReadError> {
+        let (told, is_whole) = (self.ledger.told.order(), self.shape == Shape::Operations);
+        let needs_times = self.conventions.clock_error > 0 || told == Some(Order::Time);
+        let clients = self.packed.processes.len();
+        if told == Some(Order::Lines) && (is_whole || needs_times) {
+            return Err(cannot_obey(
+                "times order these records, so their lines cannot",
+            ));
+        }
+        if is_whole {
+            let locks = [Function::Acquire, Function::Release];
+            let has_holders = locks.iter().any(|f| self.glance.functions.contains_key(f));
+            let overlap = self
+                .packed
+                .sequence(&self.conventions.not_clients, has_holders)?;
+            self.warnings.extend(overlap);
+        } else if needs_times || (self.shape == Shape::Events && told.is_none()) {
+            // A client that takes the time and then waits for its turn to write is late by a little.
+            match self.packed.can_be_sorted() {
+                true => self.packed.sort_by_time(),
+                false if needs_times => {
+                    return Err(cannot_obey(
+                        "--clock-error and the order of times need a time on every event, and no \
+                         process that goes back in time",
+                    ));
+                }
+                false => {}
+            }
+            self.order = Order::Time;
+        } else if let Some(order) = told {
+            self.order = order;
+        } else if self.shape == Shape::Jepsen {
+            self.doubt_lines();
+        }
+        if self.order == Order::Time && !is_whole && !self.options.sort_by_time {
+            self.packed.refuse_backwards()?;
+        }
+        if let Some((line, times)) = self.outcomes.open.filter(|_| self.shape != Shape::Jepsen) {
+            self.warnings.push(Warning::NoSuccess { line, times });
+        }
+        if matches!(self.shape, Shape::Events | Shape::Operations) {
+            self.warnings.extend(self.packed.coarseness(clients));
+        }
+        Ok(())
+    }
+
+    fn doubt_lines(&mut self) {
+        let lines = self.packed.disagreements();
+        if lines == [None, None] || !self.packed.can_be_sorted() {
+            return;
+        }
+        for (concern, line) in [Concern::Violation, Concern::Pass].into_iter().zip(lines) {
+            let Some(line) = line else { continue };
+            let question = "the times give another order than the lines".to_owned();
+            let doubt = Doubt::new(concern, line, question, Entry::Order(Order::Time));
+            self.ledger
+                .doubt(doubt.confirmed_by(Entry::Order(Order::Lines)));
+        }
+    }
+
+    fn complete_header(&mut self) {
+        let header: &mut Header = &mut self.header;
+        if self.conventions.clock_error > 0 {
+            header.set_clock_error(self.conventions.clock_error);
+        }
+        if self.format == Format::PorcupineKv {
+            header.model.get_or_insert(Model::Kv);
+            // Where an absent key reads as nil, it is some other system's history.
+            if !self.glance.gets_no_text && header.initial.is_none() {
+                header.initial = Some(Value::str(""));
+                self.warnings.push(Warning::StartsAsEmptyString);
+            }
+        }
+    }
+
+    /// The field that joins several records into one transaction, if any does.
+    fn transaction_field(&mut self) -> Option<Arc<str>> {
+        let field = self.extras.transaction.clone()?;
+        let is_told = self.ledger.told.fields(Part::Transaction).is_some();
+        let mut seen = FxHashSet::default();
+        let calls = (0..self.packed.len()).filter_map(|number| self.packed.pair(number).call);
+        let mut names = calls.filter_map(|it| rows::name(&it.event, &field, self.has_clients));
+        let may_join = self.glance.transaction.is_none()
+            && self.shape != Shape::Settled
+            && self
+                .conventions
+                .model
+                .is_none_or(|model| model == Model::Txn);
+        if !may_join || !(is_told || names.any(|name| !seen.insert(name))) {
+            self.ledger.account.unread.push(field);
+            return None;
+        }
+        let names = vec![Arc::clone(&field)];
+        self.ledger
+            .infer(Entry::Fields(Part::Transaction, names, None));
+        Some(field)
+    }
+
+    /// Adds the operations that the models know to the reading, each under the name that it has.
+    fn infer_functions(&mut self) {
+        let mut functions: Vec<_> = self.glance.functions.iter().collect();
+        functions.sort_by_key(|(_, calls)| calls.place);
+        for (f, _) in functions.into_iter().filter(|(f, _)| is_known(None, f)) {
+            self.ledger
+                .infer(Entry::Operation(f.name().into(), Some(f.clone())));
+        }
+    }
+
+    /// Evidence names events by their index, so no two may share one.
+    fn renumber_repeated(&mut self, events: &mut Events) {
+        if self.indices.1 {
+            return;
+        }
+        let mut seen = FxHashSet::default();
+        let repeated = events.indices().find(|(index, _)| !seen.insert(*index));
+        events.renumbers = repeated.is_some();
+        let warning = repeated.map(|(_, line)| Warning::IndicesRepeat { line });
+        self.warnings.extend(warning);
+    }
+
+    /// Infers the rules of a history of objects. Returns whether its values have keys.
+    fn infer(&mut self, events: &mut Events) -> Result<bool, ReadError> {
+        let (rules, packed) = (&mut events.rules, &events.packed);
+        // In our own formats, and for the user's model, nothing is guessed from the words.
+        let guesses = self.shape != Shape::Settled && self.model() != Some(Model::Own);
+        if let Some(place) = self.glance.transaction.filter(|_| guesses) {
+            let problem = ReadProblem::Transactions;
+            return Err(ReadError { place, problem });
+        }
+        if matches!(self.shape, Shape::Events | Shape::Operations) && self.header.model.is_none() {
+            self.header.model = self.glance.store(!self.extras.key.is_empty());
+        }
+        let mut names: Vec<(&Arc<str>, &u32)> = self.glance.named.iter().collect();
+        names.sort_by_key(|(_, first)| **first);
+        let names = self.with_further_processes(names.into_iter().map(|it| it.0), packed);
+        let (numbers, warning) = Numbers::of(names, packed.processes.iter());
+        rules.numbers = numbers;
+        self.warnings.extend(warning);
+        let keyed = match self.options.keyed {
+            Keyed::Detect if !guesses => Keyed::No,
+            keyed => keyed,
+        };
+        let is_keyed = rules.infer_keys(&self.glance.keys, keyed, packed)?;
+        self.warnings
+            .extend(is_keyed.then_some(Warning::KeyedValues));
+        rules.key.clone_from(&self.extras.key);
+        let suggested = || Words::of_functions(self.glance.functions.keys()).suggested_model();
+        let model = self.model().or_else(suggested);
+        if guesses {
+            rules.infer_values(&self.glance.shapes, model, packed, &mut self.ledger)?;
+        }
+        rules.open_answers(&self.ledger);
+        let functions = self.glance.functions.iter();
+        let functions: Vec<_> = functions.map(|(f, it)| (f, it.lacks_argument)).collect();
+        let unlearnt = match guesses {
+            true => rules.infer_operations(model, &functions, packed)?,
+            false => Vec::new(),
+        };
+        let failed_cas = self.options.failed_cas;
+        rules.failed_cas = (guesses || failed_cas != FailedCas::Detect).then_some(failed_cas);
+        if let Some(first) = unlearnt.first() {
+            let steps = packed.steps.iter().zip(events.indices());
+            let calls = steps
+                .filter(|(step, _)| !step.is_end() && unlearnt.binary_search(&step.pair()).is_ok());
+            self.warnings.push(Warning::UnlearntArguments {
+                line: events.packed.line(*first),
+                calls: calls.map(|(_, (index, _))| index).collect(),
+            });
+        }
+        Ok(is_keyed)
+    }
+
+    /// The names of clients. Whole operations have been given processes since, in the order of
+    /// their calls: `a`, and `a/2` where the operations of `a` overlap.
+    fn with_further_processes<'n>(
+        &self,
+        names: impl Iterator<Item = &'n Arc<str>>,
+        packed: &Packed,
+    ) -> Vec<Arc<str>> {
+        if self.shape != Shape::Operations {
+            return names.cloned().collect();
+        }
+        let is_client = |name: &str| self.glance.named.contains_key(name);
+        let processes = packed.processes.iter().filter_map(|process| match process {
+            Process::Named(name) => Some(name),
+            Process::Client(_) => None,
+        });
+        let of_client = |name: &&Arc<str>| {
+            is_client(name) || name.rsplit_once('/').is_some_and(|it| is_client(it.0))
+        };
+        processes.filter(of_client).cloned().collect()
+    }
+
+    /// Doubts what was left unread, and refuses fields that a person named and the file lacks.
+    fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
+        let is_of_records = matches!(self.shape, Shape::Events | Shape::Operations);
+        let mut named = self.extras.key.iter().chain(&self.extras.transaction);
+        let is_there = |name: &str| self.extras.has(name) || (name == "key" && !is_of_records);
+        if let Some(name) = named.find(|name| !is_there(name)) {
+            return Err(ReadError::of_file(ReadProblem::MissingColumn(
+                name.as_ref().into(),
+            )));
+        }
+        if self.shape == Shape::Settled {
+            return Ok(());
+        }
+        let has_keys = is_keyed || self.glance.has_keyed_calls() || !self.extras.key.is_empty();
+        let key = self.ledger.account.reading.fields(Part::Key);
+        let around = Surroundings {
+            calls: if is_txn { u64::MAX } else { self.glance.calls },
+            completed: self.glance.completed,
+            key: has_keys.then(|| key.map_or_else(|| vec!["key".into()], <[_]>::to_vec)),
+            has_clients: self.has_clients,
+            has_answers: self.glance.has_answers,
+            is_of_records,
+        };
+        let fields = self.extras.unread();
+        unread::doubt_all(&fields, &around, &mut self.ledger);
+        self.outcomes.doubt_locks(&mut self.ledger);
+        if let Some(line) = self.outcomes.unanswered {
+            let field = fields.iter().find(|(name, it)| it.may_be_answer(name));
+            let doubt = missing_answers(line, field.map(|it| it.0), around.has_answers);
+            self.ledger.doubt(doubt);
+        }
+        let unread = &mut self.ledger.account.unread;
+        unread.extend(fields.iter().map(|it| Arc::clone(it.0)));
+        if is_of_records && !unread.is_empty() {
+            let names = unread.iter().take(8).cloned().collect();
+            self.warnings.push(Warning::NamesUnread { names });
+        }
+        Ok(())
+    }
+}
+
+/// The doubt about reads that succeeded without an answer. Where other reads have one and these
+/// have no unread field, their recorder may leave out what is null.
+fn missing_answers(line: u32, field: Option<&Arc<str>>, has_answers: bool) -> Doubt {
+    let mut question = "this read succeeded, but no field holds its answer".to_owned();
+    let (concern, otherwise) = match field {
+        Some(name) => {
+            question += &format!("; {name:?} is not read");
+            let entry = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
+            (Concern::MissingAnswers, entry)
+        }
+        None if has_answers => (Concern::Pass, Entry::MissingAnswerIsNull(true)),
+        None => (Concern::MissingAnswers, Entry::MissingAnswerIsNull(true)),
+    };
+    Doubt::new(concern, line, question, otherwise).confirmed_by(Entry::MissingAnswerIsNull(false))
+}

@@ -1,0 +1,139 @@
+//! Transactions of which each step is a record of its own, with a field that names the transaction.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+
+use super::is_nemesis;
+use crate::events::event::{Event, Kind, Process};
+use crate::events::recording::Recording;
+use crate::models::function::Function;
+use crate::models::micro::{Micro, Verb};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::value::Value;
+
+/// The steps of one transaction.
+#[derive(Default)]
+struct Rows {
+    /// Its first call and its last completion among the events.
+    first: usize,
+    last: Option<usize>,
+    micros: Vec<Micro>,
+    /// What its commit or abort says.
+    closed: Option<Kind>,
+    /// Whether any step is open, or did not complete.
+    open: u64,
+    is_troubled: bool,
+}
+
+/// What a transaction is known by. Clients may count their transactions each for itself.
+pub(crate) fn name(
+    call: &Event,
+    field: &str,
+    has_clients: bool,
+) -> Option<(Option<Process>, Value)> {
+    let mut extra = call.extra.iter().flatten();
+    let (_, id) = extra.find(|(name, id)| **name == *field && *id != Value::Null)?;
+    Some((has_clients.then(|| call.process.clone()), id.clone()))
+}
+
+/// Joins the steps of each transaction into one operation. O(n).
+pub(crate) fn join(
+    recording: &mut Recording,
+    field: &Arc<str>,
+    has_clients: bool,
+) -> Result<(), ReadError> {
+    let all = gather(recording, field, has_clients)?;
+    let has_commits = all.iter().any(|rows| rows.closed == Some(Kind::Ok));
+    let mut is_kept: Vec<bool> = recording.events.iter().map(is_nemesis).collect();
+    for (number, rows) in (0..).zip(all) {
+        let is_whole = !has_commits && !rows.is_troubled && rows.open == 0;
+        let unclosed = if is_whole { Kind::Ok } else { Kind::Info };
+        let process = match has_clients {
+            true => recording.events[rows.first].process.clone(),
+            false => Process::Client(number),
+        };
+        let call = (rows.first, Kind::Invoke, Micro::encode_call(&rows.micros));
+        let kind = rows.closed.unwrap_or(unclosed);
+        let end = rows.last.map(|at| (at, kind, Micro::encode(&rows.micros)));
+        for (at, kind, value) in [call].into_iter().chain(end) {
+            let event = &mut recording.events[at];
+            (event.process, event.kind, event.f) = (process.clone(), kind, Function::Txn);
+            (event.key, event.value, event.result) = (None, Some(value), None);
+            is_kept[at] = !rows.micros.is_empty();
+        }
+    }
+    keep(&mut recording.events, &is_kept);
+    keep(&mut recording.lines, &is_kept);
+    keep(&mut recording.columns, &is_kept);
+    Ok(())
+}
+
+fn keep<T>(items: &mut Vec<T>, is_kept: &[bool]) {
+    let mut is_kept = is_kept.iter();
+    items.retain(|_| is_kept.next() == Some(&true));
+}
+
+fn gather(recording: &Recording, field: &str, has_clients: bool) -> Result<Vec<Rows>, ReadError> {
+    let (mut all, mut numbers) = (Vec::<Rows>::new(), FxHashMap::default());
+    let mut open: FxHashMap<&Process, (usize, &Event)> = FxHashMap::default();
+    let events = recording.events.iter().enumerate();
+    for (at, event) in events.filter(|(_, event)| !is_nemesis(event)) {
+        if event.kind == Kind::Invoke {
+            // A step outside of any transaction is one by itself.
+            let name = name(event, field, has_clients);
+            let number = name.map_or(all.len(), |name| *numbers.entry(name).or_insert(all.len()));
+            if number == all.len() {
+                all.push(Rows::default());
+                all[number].first = at;
+            }
+            all[number].open += 1;
+            open.insert(&event.process, (number, event));
+        } else if let Some((number, call)) = open.remove(&event.process) {
+            all[number]
+                .take(call, Some(event))
+                .ok_or_else(|| ReadError {
+                    place: recording.place(at, |columns| columns.f),
+                    problem: ReadProblem::NoStep(call.f.name().into()),
+                })?;
+            (all[number].last, all[number].open) = (Some(at), all[number].open - 1);
+        }
+    }
+    for (number, call) in open.into_values() {
+        all[number].take(call, None);
+    }
+    Ok(all)
+}
+
+impl Rows {
+    /// Takes a step; `None` if it is none.
+    fn take(&mut self, call: &Event, end: Option<&Event>) -> Option<()> {
+        let kind = end.map_or(Kind::Info, |end| end.kind);
+        let verb = match call.f.name() {
+            "begin" | "start" => return Some(()),
+            "commit" => {
+                self.closed = Some(kind);
+                return Some(());
+            }
+            "abort" | "rollback" => {
+                self.closed = Some(Kind::Fail);
+                return Some(());
+            }
+            "get" => Verb::Read,
+            "put" | "set" => Verb::Write,
+            word => Verb::from_name(word).filter(|verb| *verb != Verb::Select)?,
+        };
+        self.is_troubled |= kind != Kind::Ok;
+        let value = match (verb.reads(), end) {
+            (true, Some(end)) if kind == Kind::Ok => end.value.as_ref().or(end.result.as_ref()),
+            (true, _) => return Some(()),
+            (false, _) => call.value.as_ref(),
+        };
+        if kind == Kind::Fail {
+            self.closed.get_or_insert(Kind::Fail);
+        }
+        let [key, value] = [call.key.as_ref(), value].map(|it| it.cloned().unwrap_or_default());
+        self.micros.push(Micro::new(verb, key, value));
+        Some(())
+    }
+}

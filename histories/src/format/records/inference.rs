@@ -1,0 +1,135 @@
+//! Infers from the first records of a file what the names of its fields do not tell.
+
+use rustc_hash::FxHashSet;
+
+use super::layout::Layout;
+use super::record::Record;
+use crate::account::unread::may_name_answer;
+use crate::reading::fields::{Named, Part};
+use crate::reading::outcomes::{Meaning, is_trouble, looks_like_failure, names_success};
+use crate::value::Value;
+
+/// So many records are looked at.
+pub(super) const SAMPLE: usize = 2_000;
+
+/// The first records, with the parts that the names of their fields give them.
+pub(super) struct Sample<'a> {
+    records: &'a [Record],
+    /// What updates were called with.
+    written: FxHashSet<&'a Value>,
+}
+
+impl<'a> Sample<'a> {
+    pub(super) fn of(records: &'a [Record]) -> Self {
+        let updates = records.iter().filter(|record| !record.asks());
+        let arguments =
+            updates.flat_map(|record| [Part::Value, Part::New].map(|it| record.value(it)));
+        let written = arguments.flatten().flat_map(|value| match value {
+            Value::List(parts) => parts.iter().chain([value]).collect(),
+            value => vec![value],
+        });
+        Sample {
+            records,
+            written: written.collect(),
+        }
+    }
+
+    /// Whether values that look like errors are written, so that a read may answer with one.
+    pub(super) fn writes_troubles(&self) -> bool {
+        let mut written = self.written.iter();
+        written.any(|value| matches!(value, Value::Str(text) if is_trouble(text)))
+    }
+
+    /// The values of a field, but for null, in the records that `keeps` asks for.
+    fn values(&self, field: usize, keeps: impl Fn(&Record) -> bool) -> Vec<&'a Value> {
+        let cells = self
+            .records
+            .iter()
+            .filter(|it| keeps(it))
+            .flat_map(|it| &it.cells);
+        let cells = cells.filter(|cell| cell.field as usize == field && cell.value != Value::Null);
+        cells.map(|cell| &cell.value).collect()
+    }
+
+    fn has(&self, part: Part) -> bool {
+        self.records
+            .iter()
+            .any(|record| record.cell(part).is_some())
+    }
+
+    /// Whether values are words for outcomes that nothing wrote, and one of them tells of success.
+    fn are_outcomes(&self, values: &[&Value]) -> bool {
+        let is_outcome = |value: &&Value| {
+            let is_word = |word| Meaning::of_familiar(word).is_some() || looks_like_failure(word);
+            !self.written.contains(value) && matches!(value, Value::Str(word) if is_word(word))
+        };
+        let succeeds = |value: &&Value| matches!(value, Value::Str(word) if names_success(word));
+        values.iter().any(succeeds) && values.iter().all(is_outcome)
+    }
+
+    /// Whether a field holds the answers that reads lack: it stands on reads alone, and has values
+    /// that were written.
+    fn holds_answers(&self, field: usize) -> bool {
+        let answered = |it: &Record| {
+            [Part::Output, Part::Value]
+                .iter()
+                .any(|p| it.value(*p).is_some())
+        };
+        let values = self.values(field, Record::reads);
+        !self
+            .records
+            .iter()
+            .any(|record| record.reads() && answered(record))
+            && self.values(field, |record| !record.reads()).is_empty()
+            && !values.is_empty()
+            && values.iter().all(|value| self.written.contains(value))
+    }
+
+    /// Corrects the parts of fields that a person did not name.
+    pub(super) fn correct(&self, layout: &mut Layout, are_events: bool) {
+        let has_outcomes = self.has(Part::Status) || self.has(Part::Error);
+        let has_two_ends = |field: usize| {
+            let ends = |it: &Record| {
+                it.cell(Part::End)
+                    .is_some_and(|end| end.field as usize != field)
+            };
+            !self.values(field, ends).is_empty()
+        };
+        let mut answers = Vec::new();
+        for number in 0..layout.fields.len().min(256) {
+            let field = &layout.fields[number];
+            let all = || self.values(number, |_| true);
+            let part = match field.part() {
+                _ if field.is_told => continue,
+                // `"end":20,"return":7` returned 7.
+                Some(Part::End) if field.is_called(&["return"]) && has_two_ends(number) => {
+                    Some(Part::Output)
+                }
+                Some(Part::Type) if !are_events && self.has(Part::F) => {
+                    self.are_outcomes(&all()).then_some(Part::Status)
+                }
+                Some(Part::Output) if self.are_outcomes(&self.values(number, Record::reads)) => {
+                    Some(Part::Status)
+                }
+                None if !are_events && !has_outcomes && self.are_outcomes(&all()) => {
+                    Some(Part::Status)
+                }
+                None if may_name_answer(&field.name) && self.holds_answers(number) => {
+                    answers.push(number);
+                    continue;
+                }
+                _ => continue,
+            };
+            give(layout, number, part);
+        }
+        if let [only] = answers[..] {
+            give(layout, only, Some(Part::Output));
+        }
+    }
+}
+
+fn give(layout: &mut Layout, number: usize, part: Option<Part>) {
+    let (rank, unit) = (2 * Named::USUAL, None);
+    let usual = part.map(|part| Named { part, rank, unit });
+    layout.fields[number].named = layout.part_of(&layout.fields[number].name, usual);
+}

@@ -1,0 +1,248 @@
+//! The fields of a file and the part that each has. It turns a row of fields into a record of parts.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+
+use super::record::{Cell, Record};
+use crate::events::place::index32;
+use crate::reading::definition::{Entry, Reading};
+use crate::reading::fields::{Named, Part};
+use crate::value::Value;
+
+/// A field of a file. `a.b` is the member `b` of the field `a`.
+pub(super) struct Field {
+    pub(super) name: Arc<str>,
+    pub(super) named: Option<Named>,
+    /// Whether a person named it or one of its members, and whether its members are named.
+    pub(super) is_told: bool,
+    is_opened: bool,
+    /// Whether any record has it, and whether any was read from it.
+    is_met: bool,
+    is_read: bool,
+    /// The line and the column of the record that had it last.
+    latest: (u32, u32),
+}
+
+pub(super) struct Layout {
+    told: Reading,
+    pub(super) fields: Vec<Field>,
+    numbers: FxHashMap<Arc<str>, u32>,
+    members: FxHashMap<(u32, Arc<str>), u32>,
+    /// Whether clients write maps; then one that was read may be a value as it is.
+    writes_maps: bool,
+    /// Whether one of them has the look of an answer.
+    writes_answers: bool,
+}
+
+/// What a name means in `{"op":"put","key":"x","value":1}`.
+fn in_call(named: Named) -> Option<Named> {
+    let part = match named.part {
+        Part::Type | Part::F => Part::F,
+        Part::Key | Part::Value | Part::Old | Part::New => named.part,
+        _ => return None,
+    };
+    Some(Named { part, ..named })
+}
+
+/// What a name means in `{"type":"ok","value":1,"error":null}`.
+fn in_answer(named: Named) -> Option<Named> {
+    let part = match named.part {
+        Part::Type | Part::Status => Part::Status,
+        Part::Value | Part::Output => Part::Output,
+        Part::Error | Part::Swapped | Part::Actual => named.part,
+        _ => return None,
+    };
+    Some(Named { part, ..named })
+}
+
+impl Field {
+    /// Whether the last part of its name is one of these, in any case.
+    pub(super) fn is_called(&self, names: &[&str]) -> bool {
+        let last = self.name.rsplit('.').next().unwrap_or(&self.name);
+        names.iter().any(|name| name.eq_ignore_ascii_case(last))
+    }
+
+    pub(super) fn part(&self) -> Option<Part> {
+        self.named.map(|named| named.part)
+    }
+}
+
+impl Layout {
+    pub(super) fn new(told: Reading) -> Self {
+        Layout {
+            told,
+            fields: Vec::new(),
+            numbers: FxHashMap::default(),
+            members: FxHashMap::default(),
+            writes_maps: false,
+            writes_answers: false,
+        }
+    }
+
+    /// The part of a field: what a person said, or else what `usual` says unless a person ruled
+    /// that out.
+    pub(super) fn part_of(&self, name: &str, usual: Option<Named>) -> Option<Named> {
+        let is_allowed = |named: &Named| match self.told.fields(named.part) {
+            Some(names) => !names.is_empty() && named.part != Part::Key,
+            None => true,
+        };
+        let usual = usual.filter(|named| is_allowed(named) && !self.told.ignores(name));
+        self.told.part_of(name).or(usual)
+    }
+
+    /// The number of a field.
+    pub(super) fn field(&mut self, name: &str) -> u32 {
+        match self.numbers.get(name) {
+            Some(number) => *number,
+            None => self.add(name.into(), Named::of(name)),
+        }
+    }
+
+    fn add(&mut self, name: Arc<str>, usual: Option<Named>) -> u32 {
+        let prefix = format!("{name}.");
+        let is_opened = self.told.entries().iter().any(|entry| match entry {
+            Entry::Fields(_, names, _) => names.iter().any(|it| it.starts_with(&prefix)),
+            Entry::Outcome(mark, _) => mark.starts_with(&prefix) && usual.is_none(),
+            _ => false,
+        });
+        let number = index32(self.fields.len());
+        self.fields.push(Field {
+            named: self.part_of(&name, usual),
+            is_told: self.told.part_of(&name).is_some(),
+            is_opened,
+            is_met: false,
+            is_read: false,
+            latest: (0, 0),
+            name: Arc::clone(&name),
+        });
+        self.numbers.insert(name, number);
+        number
+    }
+
+    /// Notes that the record at a place has a field. Returns whether it has it twice.
+    pub(super) fn meet(&mut self, field: u32, place: (u32, u32)) -> bool {
+        let field = &mut self.fields[field as usize];
+        field.is_met = true;
+        std::mem::replace(&mut field.latest, place) == place
+    }
+
+    fn member(&mut self, parent: u32, name: &Arc<str>, inside: fn(Named) -> Option<Named>) -> u32 {
+        let key = (parent, Arc::clone(name));
+        if let Some(number) = self.members.get(&key) {
+            return *number;
+        }
+        let path = format!("{}.{name}", self.fields[parent as usize].name);
+        // A person may name a member without its parent.
+        let number = self.add(path.into(), Named::of(name).and_then(inside));
+        if let Some(named) = self.told.part_of(name).and_then(inside) {
+            self.fields[number as usize].named = Some(named);
+            let alone = self.field(name);
+            self.fields[alone as usize].is_met = true;
+        }
+        self.members.insert(key, number);
+        number
+    }
+
+    /// Gives each cell of a row its part, and takes apart the maps that are no values.
+    pub(super) fn arrange(&mut self, record: &mut Record) {
+        let mut has_maps = false;
+        for at in 0..record.cells.len() {
+            has_maps |= matches!(record.cells[at].value, Value::Map(_));
+            record.place_cell(at, self.fields[record.cells[at].field as usize].named);
+        }
+        if !has_maps {
+            return;
+        }
+        // Members are appended, and may be opened in their turn.
+        let mut at = 0;
+        while at < record.cells.len() {
+            self.open(record, at);
+            at += 1;
+        }
+    }
+
+    fn open(&mut self, record: &mut Record, at: usize) {
+        let cell = &record.cells[at];
+        let Value::Map(entries) = &cell.value else {
+            return;
+        };
+        let (entries, parent, column) = (Arc::clone(entries), cell.field, cell.column);
+        let field = &self.fields[parent as usize];
+        let is_answer = field.part() == Some(Part::Output);
+        let inside = if is_answer { in_answer } else { in_call };
+        let known = |inside: fn(Named) -> Option<Named>| {
+            let names = entries.iter().map(|(name, _)| Named::of(name));
+            names
+                .filter(|named| named.and_then(inside).is_some())
+                .count()
+        };
+        let is_nested = field.name.contains('.');
+        let opens = match field.part() {
+            _ if field.is_opened => true,
+            Some(Part::F) => known(in_call) > 0,
+            // Under this very name a map is what was written.
+            Some(Part::Value) => !is_nested && !field.is_called(&["value"]) && known(in_call) > 0,
+            Some(Part::Output) if is_nested => false,
+            Some(Part::Output) if self.writes_maps => {
+                !self.writes_answers && !entries.is_empty() && known(in_answer) == entries.len()
+            }
+            Some(Part::Output) => known(in_answer) > 0,
+            _ => false,
+        };
+        if !opens {
+            if field.part() == Some(Part::Value) {
+                self.writes_maps = true;
+                self.writes_answers |= known(in_answer) == entries.len();
+            }
+            return;
+        }
+        let inside = if field.named.is_some() {
+            inside
+        } else {
+            |_| None
+        };
+        record.remove(at);
+        for (name, value) in entries.iter() {
+            let field = self.member(parent, name, inside);
+            self.fields[field as usize].is_met = true;
+            record.cells.push(Cell::new(field, value.clone(), column));
+            record.place_cell(record.cells.len() - 1, self.fields[field as usize].named);
+        }
+    }
+
+    /// Notes the fields that a record is read from.
+    pub(super) fn note_read(&mut self, record: &Record) {
+        for cell in record.placed() {
+            self.fields[cell.field as usize].is_read = true;
+        }
+    }
+
+    /// A field that a person named, and that the file does not have.
+    pub(super) fn missing(&self) -> Option<&Arc<str>> {
+        let told = self.told.entries().iter().flat_map(|entry| match entry {
+            Entry::Fields(_, names, _) => &names[..],
+            _ => &[],
+        });
+        let is_met = |name: &Arc<str>| {
+            let number = self.numbers.get(name);
+            number.is_some_and(|number| self.fields[*number as usize].is_met)
+        };
+        told.into_iter().find(|name| !is_met(name))
+    }
+
+    /// The fields that parts were read from, as entries of a reading.
+    pub(super) fn entries(&self) -> Reading {
+        let read = self.fields.iter().filter(|field| field.is_read);
+        let mut read: Vec<_> = read.filter_map(|it| Some((it.named?, &it.name))).collect();
+        read.sort_by_key(|(named, _)| (named.part, named.rank));
+        let parts = read.chunk_by(|one, other| one.0.part == other.0.part);
+        let entry = |fields: &[(Named, &Arc<str>)]| {
+            let names = fields.iter().map(|it| Arc::clone(it.1));
+            Entry::Fields(fields[0].0.part, names.collect(), None)
+        };
+        // Several fields of the key would form it together, and these stand in for each other.
+        let is_plain = |it: &&[(Named, &Arc<str>)]| it.len() == 1 || it[0].0.part != Part::Key;
+        parts.filter(is_plain).map(entry).collect()
+    }
+}

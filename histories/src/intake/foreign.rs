@@ -1,0 +1,215 @@
+//! A file of a foreign format, read in parts and paired straight into columns.
+
+use std::io::{self, Read};
+
+use super::pairing::Pairing;
+use super::scanner::Scanner;
+use super::{
+    CompactError, CompactOptions, CompactRecording, Intake, ModelFrom, beginning, told_model,
+};
+use crate::account::Account;
+use crate::compact::CompactHistory;
+use crate::conventions::{Conventions, Settled};
+use crate::events::event::{Event, Process};
+use crate::events::place::excerpt;
+use crate::events::recording::Recording;
+use crate::events::words::Words;
+use crate::format::{self, Told, detection};
+use crate::models::table::Model;
+use crate::reading::encoding::Saved;
+use crate::reading::errors::ReadProblem;
+use crate::reading::options::ReadOptions;
+use crate::reading::window::{AHEAD, Window};
+
+/// So many events are paired at a time. They still fit a processor's own cache.
+const BATCH: usize = 512;
+
+type Source<'a> = Box<dyn Read + Send + 'a>;
+
+/// Reads a file that begins with `start` and goes on in `source`.
+pub(super) fn read<'a>(
+    mut start: Vec<u8>,
+    mut source: Source<'a>,
+    open: &mut dyn FnMut() -> io::Result<Source<'a>>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<Told, CompactError> {
+    let format = options
+        .format
+        .or_else(|| detection::detect(&start, conventions));
+    let is_long = (&mut source).take(AHEAD as u64).read_to_end(&mut start)? == AHEAD;
+    if let Some(format) = format.filter(|format| format::is_read_in_parts(*format))
+        && is_long
+        && Saved::of(&start[..AHEAD]) == Saved::Plainly
+    {
+        let read = Window::over(&start, &mut source)
+            .and_then(|mut text| format::read_window(format, &mut text, options, conventions));
+        match read {
+            Ok(settled) => return Ok(Told::Settled(Box::new(settled))),
+            Err(error) if error.problem == ReadProblem::OutOfMemory => return Err(error.into()),
+            // The whole text shows whether it is an error, and has the right words for it.
+            Err(_) => (start, source) = (Vec::new(), open()?),
+        }
+    }
+    source.read_to_end(&mut start)?;
+    Ok(format::read_told(&start, options, conventions)?)
+}
+
+fn read_from<'a, R: Read + Send + 'a>(
+    mut open: impl FnMut() -> io::Result<R>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<Told, CompactError> {
+    let mut open = || Ok(Box::new(open()?) as Source<'a>);
+    let mut source = open()?;
+    read(
+        beginning(&mut source)?,
+        source,
+        &mut open,
+        options,
+        conventions,
+    )
+}
+
+/// Reads a file in any format, and returns the events that `keeps` asks for, each with its line.
+/// JSON, CSV and EDN of objects take little memory for the other events.
+///
+/// # Errors
+/// As [`read_compact`](super::read_compact), but for those of pairing.
+pub fn read_events<R: Read + Send>(
+    open: impl FnMut() -> io::Result<R>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+    keeps: &dyn Fn(&Event, u32) -> bool,
+) -> Result<Vec<(Event, u32)>, CompactError> {
+    let recording = match read_from(open, options, conventions)? {
+        Told::Stated(recording) => recording,
+        Told::Settled(mut settled) => {
+            settled.unpack(&|placed| keeps(&placed.event, placed.line))?;
+            settled.recording
+        }
+    };
+    let events = recording.events.into_iter().zip(recording.lines);
+    Ok(events.filter(|(event, line)| keeps(event, *line)).collect())
+}
+
+/// How a file is read, and the model that it is then a history of. It pairs nothing, so it also
+/// answers for a file that fits no model. `None` if the format states what each part is.
+///
+/// # Errors
+/// As [`read_compact`](super::read_compact), but for those of pairing.
+pub fn read_account<R: Read + Send>(
+    open: impl FnMut() -> io::Result<R>,
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<Option<(Account, Option<Model>)>, CompactError> {
+    let mut conventions = conventions.clone();
+    conventions.drops_extras = true;
+    let Told::Settled(settled) = read_from(open, options, &conventions)? else {
+        return Ok(None);
+    };
+    let model = conventions.model.or(settled.recording.header.model);
+    Ok(Some((settled.account, model.or(settled.suggested))))
+}
+
+/// Pairs the events of a file that has been read.
+pub(super) fn pair(told: Told, options: &CompactOptions) -> Result<Intake, CompactError> {
+    let mut settled = match told {
+        Told::Settled(settled) => *settled,
+        Told::Stated(recording) => {
+            let suggested = Words::of(&recording.events).suggested_model();
+            let model = model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
+            return Ok(Intake {
+                recording: of_recording(recording, model)?,
+                tells_initial: true,
+                is_by_clocks: false,
+                account: None,
+            });
+        }
+    };
+    let model = model_of(&settled.recording, options, settled.suggested);
+    let model = model.ok_or_else(|| match &settled.stranger {
+        Some((f, place)) => CompactError::UnknownOperation {
+            place: *place,
+            name: excerpt(f.name()),
+        },
+        None => CompactError::NoModel,
+    })?;
+    // The rows of a batch know only the words of the bundled objects.
+    let recording = if settled.is_unpacked() || matches!(model.0, Model::Own | Model::Txn) {
+        settled.unpack(&|_| true)?;
+        of_recording(std::mem::take(&mut settled.recording), model)?
+    } else {
+        in_batches(&mut settled, model)?
+    };
+    Ok(Intake {
+        recording,
+        tells_initial: settled.tells_initial,
+        is_by_clocks: settled.is_by_clocks,
+        account: Some(settled.account),
+    })
+}
+
+fn model_of(
+    recording: &Recording,
+    options: &CompactOptions,
+    suggested: Option<Model>,
+) -> Option<(Model, ModelFrom)> {
+    let suggested = suggested.map(|model| (model, ModelFrom::Functions));
+    told_model(&recording.header, options).or(suggested)
+}
+
+fn in_batches(
+    settled: &mut Settled,
+    (model, model_from): (Model, ModelFrom),
+) -> Result<CompactRecording, CompactError> {
+    let Recording { header, order, .. } = &settled.recording;
+    let mut pairing = Pairing::new(model, header.initial.clone(), 0)
+        .with_order(*order)
+        .with_clock_error(header.clock_error());
+    let (mut scanner, mut events) = (Scanner::default(), Vec::new());
+    settled.each(|placed| {
+        events.push(placed);
+        match events.len() {
+            BATCH => pairing
+                .take(scanner.take(std::mem::replace(&mut events, Vec::with_capacity(BATCH)))),
+            _ => Ok(()),
+        }
+    })?;
+    pairing.take(scanner.take(events))?;
+    let closed = pairing.close();
+    let mut recording = std::mem::take(&mut settled.recording);
+    recording.warnings.extend(closed.warnings);
+    Ok(CompactRecording {
+        header: recording.header,
+        history: closed.history?,
+        model_from,
+        nemesis: closed.nemesis,
+        events: closed.events.into(),
+        completed: closed.completed,
+        warnings: recording.warnings,
+    })
+}
+
+fn of_recording(
+    recording: Recording,
+    (model, model_from): (Model, ModelFrom),
+) -> Result<CompactRecording, CompactError> {
+    let (history, oddities) = recording.history(model)?;
+    let history = CompactHistory::of(model, &history);
+    let named = |event: &Event| matches!(event.process, Process::Named(_));
+    let events = recording.events.len() as u64;
+    let nemesis = recording.lines.into_iter().zip(recording.events);
+    let mut warnings = recording.warnings;
+    warnings.extend(oddities);
+    let happened = history.rows().iter().filter(|row| row.fate.happened());
+    Ok(CompactRecording {
+        header: recording.header,
+        completed: happened.count() as u64,
+        history,
+        model_from,
+        nemesis: nemesis.filter(|(_, event)| named(event)).collect(),
+        events,
+        warnings,
+    })
+}

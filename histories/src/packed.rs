@@ -1,0 +1,270 @@
+//! The operations of a foreign file, packed while the rest of it is read.
+//!
+//! What an event of such a file means may depend on its last line. An [`Event`] takes some three
+//! hundred bytes, so until then operations wait here, at some sixty bytes each.
+
+mod coarse;
+mod sequences;
+mod tape;
+
+use rustc_hash::FxHashMap;
+
+use crate::events::event::{Event, Kind, Process};
+use crate::events::place::{Place, index32};
+use crate::events::recording::Columns;
+use crate::reading::errors::ReadError;
+use crate::reading::gather::Latest;
+pub(crate) use sequences::NAMELESS;
+use tape::Tape;
+
+/// An event, and where it stands.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Placed {
+    pub(crate) event: Event,
+    pub(crate) line: u32,
+    pub(crate) columns: Columns,
+    /// Whether the file gives it an index.
+    pub(crate) is_indexed: bool,
+}
+
+impl Placed {
+    /// The place of a part, or of the event where that part is absent.
+    pub(crate) fn place(&self, part: impl Fn(&Columns) -> u32) -> Place {
+        let column = match part(&self.columns) {
+            0 => self.columns.event,
+            column => column,
+        };
+        let line = self.line;
+        Place { line, column }
+    }
+}
+
+/// A call and its completion. A nemesis's note has no call, and a call may never complete.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Pair {
+    pub(crate) call: Option<Placed>,
+    pub(crate) end: Option<Placed>,
+}
+
+impl Pair {
+    pub(crate) fn events(&self) -> impl Iterator<Item = &Placed> {
+        self.call.iter().chain(&self.end)
+    }
+
+    pub(crate) fn events_mut(&mut self) -> impl Iterator<Item = &mut Event> {
+        let both = self.call.iter_mut().chain(&mut self.end);
+        both.map(|placed| &mut placed.event)
+    }
+
+    /// The call and the completion, if a client made the call.
+    pub(crate) fn of_client(&self) -> Option<(&Event, Option<&Event>)> {
+        let call = &self.call.as_ref()?.event;
+        let end = self.end.as_ref().map(|end| &end.event);
+        call.is_of_client().then_some((call, end))
+    }
+}
+
+/// The call or the completion of a pair.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Step(u32);
+
+impl Step {
+    pub(crate) fn new(pair: u32, is_end: bool) -> Self {
+        Step(pair << 1 | u32::from(is_end))
+    }
+
+    pub(crate) fn pair(self) -> u32 {
+        self.0 >> 1
+    }
+
+    pub(crate) fn is_end(self) -> bool {
+        self.0 & 1 == 1
+    }
+}
+
+/// What ordering a pair needs to know of it. The rest is on the tape.
+#[derive(Clone, Copy, Debug, Default)]
+struct Slot {
+    times: [u64; 2],
+    is_timed: [bool; 2],
+    kinds: [Option<Kind>; 2],
+    line: u32,
+    process: u32,
+    at: u32,
+}
+
+impl Slot {
+    fn time(&self, is_end: bool) -> Option<u64> {
+        let half = usize::from(is_end);
+        self.is_timed[half].then_some(self.times[half])
+    }
+}
+
+/// Pairs by number, and the order of their events.
+#[derive(Default)]
+pub(crate) struct Packed {
+    slots: Vec<Slot>,
+    pub(crate) steps: Vec<Step>,
+    tape: Tape,
+    /// Every process, by its code.
+    pub(crate) processes: Vec<Process>,
+    codes: FxHashMap<Process, u32>,
+}
+
+impl Packed {
+    /// How many pairs there are.
+    pub(crate) fn len(&self) -> u32 {
+        index32(self.slots.len())
+    }
+
+    /// How many bytes it takes; `None` if it cannot grow any further.
+    pub(crate) fn bytes(&self) -> Option<u64> {
+        let slot = size_of::<Slot>() + 2 * size_of::<Step>();
+        let has_room = self.tape.len() < 3 << 30 && self.slots.len() < 1 << 30;
+        has_room.then(|| (self.slots.len() * slot + self.tape.len()) as u64)
+    }
+
+    /// The code of a process.
+    pub(crate) fn code(&mut self, process: &Process) -> u32 {
+        if let Some(code) = self.codes.get(process) {
+            return *code;
+        }
+        let code = index32(self.processes.len());
+        self.processes.push(process.clone());
+        self.codes.insert(process.clone(), code);
+        code
+    }
+
+    /// Gives the next pair its number, by the code of its process. It is [stored](Self::store)
+    /// once it is complete.
+    pub(crate) fn reserve(&mut self, process: u32) -> u32 {
+        let slot = Slot::default();
+        self.slots.push(Slot { process, ..slot });
+        self.len() - 1
+    }
+
+    pub(crate) fn store(&mut self, number: u32, pair: &Pair) {
+        let slot = &mut self.slots[number as usize];
+        slot.at = index32(self.tape.len());
+        slot.line = pair.events().next().map_or(0, |placed| placed.line);
+        for (half, placed) in [&pair.call, &pair.end].into_iter().enumerate() {
+            let Some(placed) = placed else { continue };
+            slot.kinds[half] = Some(placed.event.kind);
+            slot.is_timed[half] = placed.event.time.is_some();
+            slot.times[half] = placed.event.time.unwrap_or(0);
+            self.tape.write(placed, slot.line);
+        }
+    }
+
+    /// The pair of that number.
+    pub(crate) fn pair(&self, number: u32) -> Pair {
+        let slot = &self.slots[number as usize];
+        let mut cursor = self.tape.cursor(slot.at as usize);
+        let process = &self.processes[slot.process as usize];
+        let mut half = |is_end: bool| {
+            let kind = slot.kinds[usize::from(is_end)]?;
+            Some(cursor.read(process.clone(), kind, slot.time(is_end), slot.line))
+        };
+        Pair {
+            call: half(false),
+            end: half(true),
+        }
+    }
+
+    pub(crate) fn event(&self, step: Step) -> Option<Placed> {
+        let Pair { call, end } = self.pair(step.pair());
+        if step.is_end() { end } else { call }
+    }
+
+    fn slot(&self, step: Step) -> &Slot {
+        &self.slots[step.pair() as usize]
+    }
+
+    /// The line on which a pair begins.
+    pub(crate) fn line(&self, number: u32) -> u32 {
+        self.slots[number as usize].line
+    }
+
+    pub(crate) fn time(&self, step: Step) -> Option<u64> {
+        self.slot(step).time(step.is_end())
+    }
+
+    /// The code of the process and the kind of each event, in order.
+    pub(crate) fn kinds(&self) -> impl Iterator<Item = (u32, Kind)> {
+        self.steps.iter().filter_map(|step| {
+            let slot = self.slot(*step);
+            Some((slot.process, slot.kinds[usize::from(step.is_end())]?))
+        })
+    }
+
+    /// Takes `zero` off every time.
+    pub(crate) fn count_time_from(&mut self, zero: u64) {
+        for time in self.slots.iter_mut().flat_map(|slot| &mut slot.times) {
+            *time = time.saturating_sub(zero);
+        }
+    }
+
+    /// Whether every event has a time and no process goes back in it, so that times can order the
+    /// events. O(n).
+    pub(crate) fn can_be_sorted(&self) -> bool {
+        let mut latest = vec![0; self.processes.len()];
+        self.steps.iter().all(|step| {
+            let latest = &mut latest[self.slot(*step).process as usize];
+            let time = self.time(*step);
+            time.is_some_and(|time| std::mem::replace(latest, time) <= time)
+        })
+    }
+
+    /// Orders the events by their times; equal times keep their order. O(n log n).
+    pub(crate) fn sort_by_time(&mut self) {
+        let mut steps = std::mem::take(&mut self.steps);
+        steps.sort_by_key(|step| self.time(*step));
+        self.steps = steps;
+    }
+
+    /// An error at the first time that is before an earlier one. O(n).
+    pub(crate) fn refuse_backwards(&self) -> Result<(), ReadError> {
+        let times = self.steps.iter().filter_map(|step| self.time(*step));
+        if times.is_sorted() {
+            return Ok(());
+        }
+        let mut latest = Latest::default();
+        for placed in self.steps.iter().filter_map(|step| self.event(*step)) {
+            let Some(time) = placed.event.time else {
+                continue;
+            };
+            let watched = latest.watch(time, placed.line);
+            watched.map_err(|backwards| backwards.at(placed.place(|it| it.event)))?;
+        }
+        Ok(())
+    }
+
+    /// The lines of the first two operations of which the lines and the times give different
+    /// orders: of one that the times do not put behind an operation that the lines end before it,
+    /// and of one that the times put wholly before such an operation. O(n).
+    pub(crate) fn disagreements(&self) -> [Option<u32>; 2] {
+        let (mut returned, mut called) = (0, 0);
+        let (mut overlaps, mut precedes) = (None, None);
+        for step in &self.steps {
+            let slot = self.slot(*step);
+            let is_client = matches!(self.processes[slot.process as usize], Process::Client(_));
+            let (true, Some(call)) = (is_client, slot.time(false)) else {
+                continue;
+            };
+            let end = slot.time(true).filter(|_| slot.kinds[1] == Some(Kind::Ok));
+            if step.is_end() {
+                if let Some(end) = end {
+                    (returned, called) = (returned.max(end), called.max(call));
+                }
+                continue;
+            }
+            if call < returned {
+                overlaps.get_or_insert(slot.line);
+            }
+            if end.is_some_and(|end| end < called) {
+                precedes.get_or_insert(slot.line);
+            }
+        }
+        [overlaps, precedes]
+    }
+}

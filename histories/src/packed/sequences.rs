@@ -1,0 +1,207 @@
+//! From operations with two times to events in order, in which each process does one thing at a
+//! time.
+//!
+//! What a recorder calls a client may be a pool of threads or goroutines. Its operations overlap,
+//! and those that do get processes of their own.
+
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::sync::Arc;
+
+use super::{Packed, Slot, Step};
+use crate::events::event::Process;
+use crate::events::place::Place;
+use crate::events::recording::Warning;
+use crate::reading::errors::{ReadError, ReadProblem};
+
+/// The client of operations that name none: it is as many processes as they need.
+pub(crate) const NAMELESS: u64 = u64::MAX;
+
+impl Slot {
+    fn start(&self) -> u64 {
+        self.times[0]
+    }
+
+    /// When its process is free for the next.
+    fn free(&self) -> u64 {
+        self.time(true).unwrap_or(self.start())
+    }
+
+    fn is_instant(&self) -> bool {
+        self.time(true) == Some(self.start())
+    }
+}
+
+/// A client, as the file names it.
+struct Client {
+    name: Process,
+    /// Whether its operations overlap.
+    is_pool: bool,
+    /// Whether its operations stand in the file in another order than they took place in.
+    is_disordered: bool,
+    /// Its latest operation so far: the number in the file, and until when it took.
+    latest: Option<(u32, u64)>,
+    /// When each of its processes is free again, the first one first.
+    free: BinaryHeap<Reverse<(u64, u32, bool)>>,
+    processes: u32,
+}
+
+impl Packed {
+    /// Gives whole operations their processes, and puts calls and ends in the order of their times.
+    /// `has_holders` says that it matters which process did what, since it may hold a lock.
+    /// O(n log n).
+    pub(crate) fn sequence(
+        &mut self,
+        not_clients: &[Arc<str>],
+        has_holders: bool,
+    ) -> Result<Option<Warning>, ReadError> {
+        let mut order: Vec<u32> = (0..self.len()).collect();
+        order.sort_by_key(|&number| {
+            let slot = &self.slots[number as usize];
+            (slot.start(), slot.free())
+        });
+        let mut clients: Vec<Client> = self.processes.drain(..).map(Client::new).collect();
+        self.codes.clear();
+        let warning = self.find_pools(&mut clients, &order);
+        let numbers = Numbers::of(&clients);
+        for &number in &order {
+            let slot = &self.slots[number as usize];
+            let client = &mut clients[slot.process as usize];
+            let is_client = match &client.name {
+                Process::Named(name) => !not_clients.contains(name),
+                Process::Client(_) => true,
+            };
+            let process = if is_client { client.process(slot) } else { 0 };
+            if process > 0 && has_holders {
+                let (line, column) = (slot.line, 1);
+                let (place, problem) = (Place { line, column }, ReadProblem::HoldersOverlap);
+                return Err(ReadError { place, problem });
+            }
+            self.slots[number as usize].process =
+                self.code(&numbers.process(&client.name, process));
+        }
+        self.steps = self.interleave(&order);
+        Ok(warning)
+    }
+
+    /// The calls of operations in this order, and each end before the first later call.
+    fn interleave(&self, order: &[u32]) -> Vec<Step> {
+        let mut steps = Vec::with_capacity(2 * order.len());
+        let mut open = BinaryHeap::new();
+        let end = |place: usize| Step::new(order[place], true);
+        for (place, &number) in order.iter().enumerate() {
+            let slot = &self.slots[number as usize];
+            while let Some(&Reverse((free, earlier))) = open.peek()
+                && free <= slot.start()
+            {
+                steps.push(end(earlier));
+                open.pop();
+            }
+            steps.push(Step::new(number, false));
+            open.push(Reverse((slot.free(), place)));
+        }
+        while let Some(Reverse((_, place))) = open.pop() {
+            steps.push(end(place));
+        }
+        steps
+    }
+
+    /// Finds clients that do several things at a time.
+    fn find_pools(&self, clients: &mut [Client], order: &[u32]) -> Option<Warning> {
+        let mut first = None;
+        let mut times = 0;
+        for &operation in order {
+            let span = &self.slots[operation as usize];
+            let client = &mut clients[span.process as usize];
+            let until = match client.latest {
+                Some((_, until)) if span.start() < until => {
+                    client.is_pool = true;
+                    if client.name != Process::Client(NAMELESS) {
+                        first.get_or_insert_with(|| (client.name.clone(), span.line));
+                        times += 1;
+                    }
+                    until
+                }
+                _ => span.start(),
+            };
+            client.is_disordered |= client.latest.is_some_and(|(before, _)| before > operation);
+            client.latest = Some((operation, until.max(span.free())));
+        }
+        first.map(|(client, line)| Warning::CallsOverlap {
+            client: client.to_string().into(),
+            line,
+            times,
+        })
+    }
+}
+
+impl Client {
+    fn new(name: Process) -> Self {
+        Client {
+            is_pool: name == Process::Client(NAMELESS),
+            name,
+            is_disordered: false,
+            latest: None,
+            free: BinaryHeap::new(),
+            processes: 0,
+        }
+    }
+
+    /// Which of its processes does an operation: one that is free, or a new one. What ends when the
+    /// next begins is before it, unless another thread may have done that.
+    fn process(&mut self, span: &Slot) -> u32 {
+        let free = self.free.peek().map(|Reverse(free)| *free);
+        let follows = free.filter(|(until, _, was_instant)| {
+            let unclear = self.is_disordered && (*was_instant || span.is_instant());
+            *until < span.start() || (*until == span.start() && !self.is_pool && !unclear)
+        });
+        let process = match follows {
+            Some((_, process, _)) => {
+                self.free.pop();
+                process
+            }
+            None => {
+                self.processes += 1;
+                self.processes - 1
+            }
+        };
+        self.free
+            .push(Reverse((span.free(), process, span.is_instant())));
+        process
+    }
+}
+
+/// How the processes of a client are called: the first one like itself, and further ones of client
+/// 7 17 and 27, or 107 and 207 where there are more than ten clients.
+struct Numbers {
+    round: u64,
+    /// The first process of operations that name no client.
+    nameless: u64,
+}
+
+impl Numbers {
+    fn of(clients: &[Client]) -> Self {
+        let numbers = clients.iter().filter_map(|client| match client.name {
+            Process::Client(number) if number != NAMELESS => Some(number),
+            _ => None,
+        });
+        let highest = numbers.max().unwrap_or(0);
+        let mut rounds = (1..=19).map(|digits| 10_u64.pow(digits));
+        Numbers {
+            round: rounds.find(|round| *round > highest).unwrap_or(u64::MAX),
+            nameless: if clients.len() > 1 { 10_u64.pow(18) } else { 0 },
+        }
+    }
+
+    fn process(&self, client: &Process, process: u32) -> Process {
+        match client {
+            Process::Client(NAMELESS) => Process::Client(self.nameless + u64::from(process)),
+            Process::Client(number) => {
+                let further = self.round.saturating_mul(process.into());
+                Process::Client(number.saturating_add(further))
+            }
+            named if process == 0 => named.clone(),
+            Process::Named(name) => Process::Named(format!("{name}/{}", process + 1).into()),
+        }
+    }
+}

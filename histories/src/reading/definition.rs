@@ -1,0 +1,290 @@
+//! A reading: which field of a foreign file is which part of an operation, and what its words mean.
+
+use std::fmt;
+use std::sync::Arc;
+
+use crate::events::recording::Order;
+use crate::models::function::Function;
+use crate::reading::fields::{Named, Part, Unit};
+use crate::reading::outcomes::Meaning;
+use crate::value::Value;
+
+/// How a file of a foreign format is read. A reader infers the entries that a person leaves out.
+///
+/// ```
+/// use testimony_history::{Conventions, Entry, Reading, Value};
+///
+/// let entry = Entry::parse(&["operations", "ping"], &Value::str("skip"))?;
+/// assert_eq!(entry.to_string(), r#"operations.ping = "skip""#);
+/// let conventions = Conventions::new().reading(&Reading::from_iter([entry]));
+/// # Ok::<(), String>(())
+/// ```
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reading {
+    entries: Vec<Entry>,
+}
+
+/// One statement of a [`Reading`]. It is displayed as its line of TOML.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Entry {
+    /// The fields that hold a part. Several fields of the key form it together; of other parts,
+    /// the first with a value counts. No field means that the file lacks the part. `a.b` is the
+    /// member `b` of the field `a`.
+    Fields(Part, Vec<Arc<str>>, Option<Unit>),
+    /// The unit of the times whose fields do not name one.
+    Unit(Unit),
+    /// What a status, an error or an answer in words means. `FIELD=VALUE` stands for the records
+    /// that have this value, the empty word for those without an outcome, and `*` for every
+    /// unfamiliar word.
+    Outcome(Arc<str>, Meaning),
+    /// The function that the name of an operation means; none leaves the operation out.
+    Operation(Arc<str>, Option<Function>),
+    /// Fields that say nothing about the verdict.
+    Ignore(Vec<Arc<str>>),
+    /// The member of a record around an answer, by name or by position, that holds the value.
+    Unwrap(Arc<str>),
+    /// The answer with which a read says that it found nothing.
+    Absent(Value),
+    /// Whether a read that succeeded without an answer found nothing. Otherwise it is left out.
+    MissingAnswerIsNull(bool),
+    /// Whether times or lines order the events.
+    Order(Order),
+}
+
+/// The word that stands for all unfamiliar ones.
+pub(crate) const UNFAMILIAR: &str = "*";
+
+/// What an operation means that is left out.
+const SKIP: &str = "skip";
+
+impl Reading {
+    /// Its entries, in the order in which they were set.
+    pub fn entries(&self) -> &[Entry] {
+        &self.entries
+    }
+
+    /// Adds an entry, in place of an earlier one about the same thing.
+    pub fn set(&mut self, entry: Entry) {
+        match self.entries.iter_mut().find(|it| it.is_about_same(&entry)) {
+            Some(earlier) => *earlier = entry,
+            None => self.entries.push(entry),
+        }
+    }
+
+    /// Adds an entry unless there is one about the same thing.
+    pub(crate) fn infer(&mut self, entry: Entry) {
+        if !self.settles(&entry) {
+            self.entries.push(entry);
+        }
+    }
+
+    /// Whether it has an entry about the same thing as this one.
+    pub fn settles(&self, entry: &Entry) -> bool {
+        self.entries.iter().any(|it| it.is_about_same(entry))
+    }
+
+    /// The first answer that `ask` gives for an entry.
+    pub(crate) fn find<'a, T>(&'a self, ask: impl Fn(&'a Entry) -> Option<T>) -> Option<T> {
+        self.entries.iter().find_map(ask)
+    }
+
+    /// The fields of a part, if it says which they are.
+    pub(crate) fn fields(&self, wanted: Part) -> Option<&[Arc<str>]> {
+        self.find(|entry| match entry {
+            Entry::Fields(part, names, _) if *part == wanted => Some(&names[..]),
+            _ => None,
+        })
+    }
+
+    /// The part that it gives a field.
+    pub(crate) fn part_of(&self, field: &str) -> Option<Named> {
+        self.find(|entry| {
+            let Entry::Fields(part, names, unit) = entry else {
+                return None;
+            };
+            Some(Named {
+                part: *part,
+                rank: names.iter().position(|name| **name == *field)?,
+                unit: unit.or_else(|| Unit::of_field(field)),
+            })
+        })
+    }
+
+    pub(crate) fn ignores(&self, field: &str) -> bool {
+        let lists = |names: &[Arc<str>]| names.iter().any(|name| **name == *field);
+        let mut entries = self.entries.iter();
+        entries.any(|entry| matches!(entry, Entry::Ignore(names) if lists(names)))
+    }
+
+    pub(crate) fn unit(&self) -> Option<Unit> {
+        self.find(|entry| match entry {
+            Entry::Unit(unit) => Some(*unit),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn order(&self) -> Option<Order> {
+        self.find(|entry| match entry {
+            Entry::Order(order) => Some(*order),
+            _ => None,
+        })
+    }
+
+    pub(crate) fn meaning(&self, wanted: &str) -> Option<Meaning> {
+        self.find(|entry| match entry {
+            Entry::Outcome(word, meaning) if is_same_word(word, wanted) => Some(*meaning),
+            _ => None,
+        })
+    }
+
+    /// What it says of the name of an operation: a function, or that it is left out.
+    pub(crate) fn function(&self, wanted: &str) -> Option<Option<&Function>> {
+        self.find(|entry| match entry {
+            Entry::Operation(word, f) if is_same_word(word, wanted) => Some(f.as_ref()),
+            _ => None,
+        })
+    }
+}
+
+impl FromIterator<Entry> for Reading {
+    fn from_iter<I: IntoIterator<Item = Entry>>(entries: I) -> Self {
+        let mut reading = Reading::default();
+        entries.into_iter().for_each(|entry| reading.set(entry));
+        reading
+    }
+}
+
+/// Words are the same in any case, and with or without the colon of a keyword.
+pub(crate) fn is_same_word(one: &str, other: &str) -> bool {
+    let [one, other] = [one, other].map(|word| word.trim().trim_start_matches(':'));
+    one.eq_ignore_ascii_case(other)
+}
+
+impl Entry {
+    /// The entry that a key of TOML, split at its dots, and its value say.
+    ///
+    /// # Errors
+    /// Says which keys or values there are.
+    pub fn parse(key: &[&str], value: &Value) -> Result<Self, String> {
+        let wrong = |expected: &str| format!("{} must be {expected}, not {value}", key.join("."));
+        let word = match value {
+            Value::Str(word) => &**word,
+            _ => "",
+        };
+        let names = || names(value).ok_or_else(|| wrong("a name or a list of names"));
+        Ok(match (key, word) {
+            (["fields", part], _) => {
+                let named = Named::of(part).ok_or_else(|| {
+                    super::errors::ReadProblem::UnknownPart((*part).into()).to_string()
+                })?;
+                Entry::Fields(named.part, names()?, named.unit)
+            }
+            (["unit"], _) => {
+                Entry::Unit(Unit::from_name(word).ok_or_else(|| wrong("ns, us, ms or s"))?)
+            }
+            (["outcomes", outcome], _) => {
+                let choices = "completed, failed, unknown, absent or refused";
+                let meaning = Meaning::from_name(word).ok_or_else(|| wrong(choices))?;
+                Entry::Outcome((*outcome).into(), meaning)
+            }
+            (["operations", _], "") => return Err(wrong("the name of a function, or skip")),
+            (["operations", name], _) => {
+                let f = (word != SKIP).then(|| Function::from_name(word));
+                Entry::Operation((*name).into(), f)
+            }
+            (["ignore"], _) => Entry::Ignore(names()?),
+            (["unwrap"], "") => {
+                let position = value
+                    .to_u64()
+                    .ok_or_else(|| wrong("a name or a position"))?;
+                Entry::Unwrap(position.to_string().into())
+            }
+            (["unwrap"], _) => Entry::Unwrap(word.into()),
+            (["absent"], _) => Entry::Absent(value.clone()),
+            (["missing-answer"], "null" | SKIP) => Entry::MissingAnswerIsNull(word != SKIP),
+            (["missing-answer"], _) => return Err(wrong("\"null\" or \"skip\"")),
+            (["order"], "time") => Entry::Order(Order::Time),
+            (["order"], "lines") => Entry::Order(Order::Lines),
+            (["order"], _) => return Err(wrong("\"time\" or \"lines\"")),
+            _ => {
+                return Err(format!(
+                    "a reading has no key {}; it has fields.PART, outcomes.WORD, operations.NAME, \
+                     unit, ignore, unwrap, absent, missing-answer and order",
+                    key.join(".")
+                ));
+            }
+        })
+    }
+
+    fn is_about_same(&self, other: &Entry) -> bool {
+        match (self, other) {
+            (Entry::Fields(one, ..), Entry::Fields(other, ..)) => one == other,
+            (Entry::Outcome(one, _), Entry::Outcome(other, _))
+            | (Entry::Operation(one, _), Entry::Operation(other, _)) => is_same_word(one, other),
+            _ => std::mem::discriminant(self) == std::mem::discriminant(other),
+        }
+    }
+}
+
+fn names(value: &Value) -> Option<Vec<Arc<str>>> {
+    let name = |value: &Value| match value {
+        Value::Str(name) => Some(Arc::clone(name)),
+        _ => None,
+    };
+    match value {
+        Value::List(items) => items.iter().map(name).collect(),
+        one => Some(vec![name(one)?]),
+    }
+}
+
+/// A string of JSON is one of TOML too, once the character DEL is escaped.
+fn quoted(text: &str) -> String {
+    Value::str(text).to_string().replace('\u{7f}', "\\u007f")
+}
+
+/// A part of a key of TOML, in quotes where it needs them.
+fn key(text: &str) -> String {
+    let is_bare = |next: char| next.is_ascii_alphanumeric() || matches!(next, '-' | '_');
+    match !text.is_empty() && text.chars().all(is_bare) {
+        true => text.to_owned(),
+        false => quoted(text),
+    }
+}
+
+fn list(names: &[Arc<str>]) -> String {
+    let names: Vec<String> = names.iter().map(|name| quoted(name)).collect();
+    format!("[{}]", names.join(", "))
+}
+
+impl fmt::Display for Entry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Entry::Fields(part, names, unit) => {
+                write!(f, "fields.{}", part.name())?;
+                if let Some(unit) = unit {
+                    write!(f, "_{}", unit.symbol())?;
+                }
+                match &names[..] {
+                    [name] => write!(f, " = {}", quoted(name)),
+                    names => write!(f, " = {}", list(names)),
+                }
+            }
+            Entry::Unit(unit) => write!(f, "unit = \"{}\"", unit.symbol()),
+            Entry::Outcome(word, meaning) => {
+                write!(f, "outcomes.{} = \"{}\"", key(word), meaning.name())
+            }
+            Entry::Operation(word, function) => {
+                let meant = function.as_ref().map_or(SKIP, Function::name);
+                write!(f, "operations.{} = {}", key(word), quoted(meant))
+            }
+            Entry::Ignore(names) => write!(f, "ignore = {}", list(names)),
+            Entry::Unwrap(member) => write!(f, "unwrap = {}", quoted(member)),
+            Entry::Absent(value) => write!(f, "absent = {value}"),
+            Entry::MissingAnswerIsNull(true) => f.write_str("missing-answer = \"null\""),
+            Entry::MissingAnswerIsNull(false) => f.write_str("missing-answer = \"skip\""),
+            Entry::Order(Order::Time) => f.write_str("order = \"time\""),
+            Entry::Order(Order::Lines) => f.write_str("order = \"lines\""),
+        }
+    }
+}

@@ -1,0 +1,229 @@
+//! The familiar words for the outcome of an operation.
+//!
+//! These lists need not be complete. A word that they lack is read as an unknown outcome, and a
+//! verdict stands only if it is the same under the word's other plausible meanings.
+
+use std::sync::Arc;
+
+use crate::reading::fields::words;
+use crate::value::Value;
+
+/// What a status, an error or an answer in words says of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Meaning {
+    /// It happened.
+    Completed,
+    /// It did not happen and never will.
+    Failed,
+    /// It may take effect at any later time, or never.
+    Unknown,
+    /// A read found no such key, or a dequeue an empty queue.
+    Absent,
+    /// A lock was held, or a comparison did not match.
+    Refused,
+}
+
+impl Meaning {
+    /// Its word in a reading.
+    pub fn name(self) -> &'static str {
+        ["completed", "failed", "unknown", "absent", "refused"][self as usize]
+    }
+
+    pub(crate) fn from_name(word: &str) -> Option<Self> {
+        use Meaning::{Absent, Completed, Failed, Refused, Unknown};
+        let all = [Completed, Failed, Unknown, Absent, Refused];
+        all.into_iter().find(|meaning| meaning.name() == word)
+    }
+
+    /// The meaning of a familiar status or error.
+    pub(crate) fn of_familiar(word: &str) -> Option<Self> {
+        match letters(word) {
+            _ if is_success(word) => Some(Meaning::Completed),
+            letters if says_unknown(&letters) => Some(Meaning::Unknown),
+            letters if says_absent(word, &letters) => Some(Meaning::Absent),
+            _ if is_vague(word) => Some(Meaning::Unknown),
+            _ => None,
+        }
+    }
+}
+
+/// The word of a status or an error: the text itself, or what a list or a map says first.
+pub(crate) fn word_of(value: &Value) -> Arc<str> {
+    match value {
+        Value::Str(text) => match text.trim().trim_start_matches(':') {
+            word if word.len() == text.len() => Arc::clone(text),
+            word => word.into(),
+        },
+        Value::List(items) if !items.is_empty() => word_of(&items[0]),
+        Value::Map(entries) => {
+            let text = entries.iter().find(|it| matches!(it.1, Value::Str(_)));
+            text.map_or_else(|| value.to_string().into(), |it| word_of(&it.1))
+        }
+        other => other.canonical().to_string().into(),
+    }
+}
+
+/// A word in small letters, without what separates its parts.
+fn letters(word: &str) -> String {
+    let letters = word.chars().filter(|next| next.is_alphanumeric());
+    letters.flat_map(char::to_lowercase).collect()
+}
+
+/// Whether a list of words with spaces between them has this one.
+pub(crate) fn lists(list: &str, word: &str) -> bool {
+    list.split(' ').any(|listed| listed == word)
+}
+
+fn has_any(letters: &str, list: &str) -> bool {
+    list.split(' ').any(|listed| letters.contains(listed))
+}
+
+/// The status code that a word is or begins with: `503`, `HTTP 503`, `503 Service Unavailable`.
+fn code(word: &str) -> Option<u64> {
+    first(word).parse().ok()
+}
+
+fn first(word: &str) -> String {
+    let word = word.trim().to_lowercase();
+    let mut words = word.split([' ', '(']).filter(|word| *word != "http");
+    words.next().unwrap_or_default().to_owned()
+}
+
+/// Whether a word can only be a status that tells of success; `yes` and `1` can be anything.
+pub(crate) fn names_success(word: &str) -> bool {
+    let list = "ok success succeeded successful done complete completed committed acknowledged";
+    lists(list, &first(word))
+}
+
+fn is_success(word: &str) -> bool {
+    // The last four are what spreadsheets write for "true".
+    let others = "created updated stored applied written passed acked value true yes y ✓ wahr \
+                  vrai verdadero vero";
+    // 202 is no success: what is accepted is still to be done.
+    let is_code = matches!(code(word), Some(1 | 200 | 201 | 203..=299));
+    is_code || names_success(word) || lists(others, &first(word))
+}
+
+/// Whether the answer was lost or is still to come.
+fn says_unknown(letters: &str) -> bool {
+    let parts = "timeout timedout deadline unavailable unreachable connection connreset \
+                 connrefused disconnect network brokenpipe epipe cancel interrupt crash unknown \
+                 indeterminate ambiguous uncertain indoubt noresponse noreply noanswer";
+    let whole = "info maybe pending incomplete accepted reset eof unexpectedeof 202 408 499 504";
+    has_any(letters, parts) || lists(whole, letters)
+}
+
+/// Whether a word says that something went wrong, and not what. An error's text says more.
+pub(crate) fn is_vague(word: &str) -> bool {
+    matches!(code(word), Some(500..=599)) || lists("error err exception", &letters(word))
+}
+
+/// Whether the key or the element was not there, and not some part of the system.
+fn says_absent(word: &str, letters: &str) -> bool {
+    let parts = "notfound nosuchkey nokey redisnil doesnotexist nonode nosuchelement emptyqueue \
+                 queueempty queueisempty";
+    let whole = "404 absent missing miss enoent empty exhausted norows";
+    let systems = "host leader master primary server peer member replica shard region route \
+                   service endpoint method command handler session lease table database bucket \
+                   topic collection keyspace namespace";
+    let names_system = || words(word).iter().any(|word| lists(systems, word));
+    lists(whole, letters) || (has_any(letters, parts) && !names_system())
+}
+
+/// Whether an answer is an error's text in the place of a value.
+pub(crate) fn is_trouble(answer: &str) -> bool {
+    let parts =
+        "timeout timedout deadline error fail refused reset unavailable abort cancel unknown";
+    answer.len() >= "fail".len() && has_any(&letters(answer), parts)
+}
+
+/// Whether a word has the look of a failure, which may or may not be certain.
+pub(crate) fn looks_like_failure(word: &str) -> bool {
+    let parts = "fail error abort reject denied conflict rollback rolledback invalid refuse";
+    let negates = words(word).iter().any(|it| lists("no not false nack", it));
+    negates || has_any(&letters(word), parts) || matches!(code(word), Some(400..=599))
+}
+
+/// Whether a word says that a transaction certainly did not commit.
+pub(crate) fn says_aborted(word: &str) -> bool {
+    lists("abort aborted rollback rolledback", &letters(word))
+}
+
+/// What a lock means by an answer in words, if they are familiar.
+pub(crate) fn of_lock(word: &str) -> Option<Meaning> {
+    let letters = letters(word);
+    let refusals = "busy denied refused rejected contended unavailable wouldblock notacquired \
+                    notgranted alreadylocked alreadyheld false no";
+    match () {
+        () if is_success(word) || lists("granted acquired", &letters) => Some(Meaning::Completed),
+        () if lists(refusals, &letters) => Some(Meaning::Refused),
+        () => (says_unknown(&letters) || is_vague(word)).then_some(Meaning::Unknown),
+    }
+}
+
+/// Whether an error is none.
+pub(crate) fn is_no_error(error: &Value) -> bool {
+    match error {
+        Value::Null | Value::Bool(false) | Value::Int(0) => true,
+        Value::Str(text) => {
+            let words = [
+                "", "-", "none", "nil", "null", "<nil>", "ok", "no error", "noerror", "n/a",
+            ];
+            let text = text.trim();
+            words.iter().any(|word| word.eq_ignore_ascii_case(text))
+        }
+        Value::List(items) => items.is_empty(),
+        Value::Map(entries) => entries.is_empty(),
+        _ => false,
+    }
+}
+
+/// Whether an answer is what programs write where they have none.
+pub(crate) fn is_zero(answer: &Value) -> bool {
+    match answer {
+        Value::Null | Value::Int(0 | -1) => true,
+        Value::Str(text) => text.is_empty(),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn familiar_words_have_their_meaning_in_any_spelling() {
+        let rows: [(Option<Meaning>, &[&str]); 4] = [
+            (Some(Meaning::Completed), &["OK", "HTTP 201", "committed"]),
+            (
+                Some(Meaning::Unknown),
+                &[
+                    "DEADLINE_EXCEEDED",
+                    "i/o timeout",
+                    "ECONNRESET",
+                    "503",
+                    "202",
+                ],
+            ),
+            (
+                Some(Meaning::Absent),
+                &[
+                    "key-does-not-exist",
+                    "404",
+                    "NotFound",
+                    "etcd: key not found",
+                ],
+            ),
+            (
+                None,
+                &["leader not found", "aborted", "false", "not ok", "0"],
+            ),
+        ];
+        for (meaning, words) in rows {
+            for word in words {
+                assert_eq!(Meaning::of_familiar(word), meaning, "{word}");
+            }
+        }
+    }
+}
