@@ -55,7 +55,7 @@ pub fn read_by(
     conventions: &Conventions,
 ) -> Result<Recording, ReadError> {
     match read_told(bytes, options, conventions)? {
-        Told::Stated(recording) => Ok(recording),
+        Told::Stated(recording) => Ok(*recording),
         Told::Settled(mut settled) => {
             settled.unpack(&|_| true)?;
             Ok(settled.recording)
@@ -66,7 +66,7 @@ pub fn read_by(
 /// A file that has been read.
 pub(crate) enum Told {
     /// Its format states what each part is, and a person has added nothing.
-    Stated(Recording),
+    Stated(Box<Recording>),
     Settled(Box<Settled>),
 }
 
@@ -134,7 +134,11 @@ fn read_foreign(
         return read_window(format, text, options, conventions).map(|it| Told::Settled(it.into()));
     }
     let mut raw = Raw::new(format, options, conventions)?;
-    let names_fields = |entry: &Entry| matches!(entry, Entry::Fields(part, ..) if !matches!(part, Part::Key | Part::Transaction));
+    // The conventions form keys and transactions, for every format.
+    let names_fields = |entry: &Entry| match entry {
+        Entry::Fields(part, ..) => !matches!(part, Part::Key | Part::Transaction),
+        _ => false,
+    };
     if raw.ledger.told.entries().iter().any(names_fields) {
         let why = format!(
             "the format {} has fixed fields, so --columns cannot name others",
@@ -151,7 +155,7 @@ fn read_foreign(
     };
     match stated {
         Some(recording) if !rereads(options, conventions) && conventions.clock_error == 0 => {
-            return Ok(Told::Stated(recording));
+            return Ok(Told::Stated(recording.into()));
         }
         Some(recording) => raw.take_settled(recording)?,
         None => {}

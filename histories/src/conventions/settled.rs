@@ -224,7 +224,7 @@ impl Raw<'_> {
                 .sequence(&self.conventions.not_clients, has_holders)?;
             self.warnings.extend(overlap);
         } else if needs_times || (self.shape == Shape::Events && told.is_none()) {
-            // A client that takes the time and then waits for its turn to write is late by a little.
+            // A client that takes the time and then waits for its turn to write is a little late.
             match self.packed.can_be_sorted() {
                 true => self.packed.sort_by_time(),
                 false if needs_times => {

@@ -357,20 +357,7 @@ impl fmt::Display for Warning {
             Warning::KeyedValues => f.write_str(
                 "values were read as pairs [key value] (--keyed no reads them as they are)",
             ),
-            Warning::StartsAsEmptyString
-            | Warning::LinesSkipped { .. }
-            | Warning::CodePage { .. }
-            | Warning::NoSuccess { .. }
-            | Warning::SuccessUntold { .. }
-            | Warning::NamesUnread { .. }
-            | Warning::NothingTold
-            | Warning::TimesCountedFrom { .. }
-            | Warning::TimesWithoutUnit { .. }
-            | Warning::CallsOverlap { .. }
-            | Warning::MisspeltKey { .. }
-            | Warning::LeastCompleted { .. }
-            | Warning::Records { .. }
-            | Warning::MostlyConcurrent { .. } => self.tell_of_records(f),
+            other => other.tell_of_records(f),
         }
     }
 }

@@ -16,6 +16,7 @@
 //! the error `:no-match` is a comparison that did not match.
 
 mod events;
+mod plain;
 mod reader;
 mod syntax;
 mod writer;

@@ -83,7 +83,7 @@ pub fn read_events<R: Read + Send>(
     keeps: &dyn Fn(&Event, u32) -> bool,
 ) -> Result<Vec<(Event, u32)>, CompactError> {
     let recording = match read_from(open, options, conventions)? {
-        Told::Stated(recording) => recording,
+        Told::Stated(recording) => *recording,
         Told::Settled(mut settled) => {
             settled.unpack(&|placed| keeps(&placed.event, placed.line))?;
             settled.recording
@@ -120,7 +120,7 @@ pub(super) fn pair(told: Told, options: &CompactOptions) -> Result<Intake, Compa
             let suggested = Words::of(&recording.events).suggested_model();
             let model = model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
             return Ok(Intake {
-                recording: of_recording(recording, model)?,
+                recording: of_recording(*recording, model)?,
                 tells_initial: true,
                 is_by_clocks: false,
                 account: None,

@@ -1,7 +1,5 @@
 //! A long file of a foreign format is read in parts, and means what it means as a whole.
 
-use std::fmt::Write;
-
 use testimony_history::{
     CompactError, CompactOptions, Conventions, Model, ReadOptions, ReadProblem, read, read_compact,
     read_compact_by,
@@ -15,7 +13,7 @@ fn file(head: &str, tail: &str, record: impl Fn(u64, &str, &str) -> String) -> S
     for number in 0..OPERATIONS {
         let f = ["write", "read"][usize::from(number % 3 > 0)];
         let value = "é€".repeat(130 + usize::from(number % 7 == 0)) + &number.to_string();
-        write!(text, "{}", record(number, f, &value)).unwrap();
+        text += &record(number, f, &value);
     }
     text + tail
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, Read, Seek, SeekFrom};
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -109,11 +110,11 @@ impl Source {
         let mut bytes = Vec::new();
         match path.as_os_str() == "-" {
             true => io::stdin().lock().read_to_end(&mut bytes)?,
-            false if path.is_file() || !path.exists() => {
-                return Ok(Source::File(path.to_path_buf()));
-            }
             // A pipe gives its bytes once, and another reading of them may have to be tried.
-            false => File::open(path)?.read_to_end(&mut bytes)?,
+            false if path.metadata().is_ok_and(|it| it.file_type().is_fifo()) => {
+                File::open(path)?.read_to_end(&mut bytes)?
+            }
+            false => return Ok(Source::File(path.to_path_buf())),
         };
         Ok(Source::Kept(Kept(Arc::new(bytes))))
     }

@@ -108,7 +108,10 @@ impl Chosen {
 
 /// The values of each key: where each was first seen, unless a call has it.
 #[derive(Default)]
-pub(super) struct Seen(FxHashMap<(Option<Value>, Value), Option<(u32, Value)>>);
+pub(super) struct Seen(FxHashMap<(Option<Value>, Value), Option<Sighting>>);
+
+/// A line, and a value as it is spelt there.
+type Sighting = (u32, Value);
 
 impl Seen {
     pub(super) fn see(&mut self, pair: &Pair) {

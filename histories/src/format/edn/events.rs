@@ -87,7 +87,7 @@ pub(crate) struct Keys {
     told: Vec<(Arc<str>, &'static str, bool)>,
     /// The words for outcomes that a person explained.
     outcomes: Reading,
-    strings: Strings,
+    pub(super) strings: Strings,
 }
 
 impl Keys {
@@ -114,6 +114,11 @@ impl Keys {
             outcomes: reading.clone(),
             strings: Strings::default(),
         })
+    }
+
+    /// Whether every key has its usual meaning.
+    pub(super) fn are_usual(&self) -> bool {
+        self.told.is_empty()
     }
 
     /// A key that a person named, and that no event has.

@@ -1,6 +1,7 @@
 //! A whole file of EDN: maps, bare or in a vector or list.
 
 use super::events::{self, Draft, Keys};
+use super::plain;
 use super::syntax::{Form, Parsed, Syntax, SyntaxError};
 use super::{EQUAL_TIMES, HEADER};
 use crate::conventions::{Pairs, Raw, Shape};
@@ -141,7 +142,15 @@ impl Maps<'_, '_> {
     }
 
     fn event(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
-        let draft = self.parse(events::event)?;
+        let are_usual = self.keys.are_usual();
+        let read_plain = || plain::event(self.text.text(), self.at, &mut self.keys.strings);
+        let draft = match are_usual.then(read_plain).flatten() {
+            Some((draft, end)) => {
+                self.at = end;
+                draft
+            }
+            None => self.parse(events::event)?,
+        };
         let at = draft.offsets;
         let place = self.text.place(at.event);
         let column = self.text.columns(place, at.event, self.at);

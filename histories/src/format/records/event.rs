@@ -110,10 +110,10 @@ impl Collector<'_, '_> {
         } else {
             self.answer(&mut event, answer);
             match (record.told(Part::Swapped), &event.f) {
-                (Some(got @ Value::Bool(_)), Function::Acquire) if kind != Kind::Invoke => {
-                    if got == Value::Bool(false) || event.value.is_none() {
-                        event.value = Some(got);
-                    }
+                (Some(Value::Bool(got)), Function::Acquire)
+                    if kind != Kind::Invoke && (!got || event.value.is_none()) =>
+                {
+                    event.value = Some(Value::Bool(got));
                 }
                 (Some(Value::Bool(swapped)), _) if said.is_none() => event.swapped = Some(swapped),
                 _ => {}

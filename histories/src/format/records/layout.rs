@@ -1,4 +1,4 @@
-//! The fields of a file and the part that each has. It turns a row of fields into a record of parts.
+//! The fields of a file and the part that each has, by which a row becomes a record of parts.
 
 use std::sync::Arc;
 

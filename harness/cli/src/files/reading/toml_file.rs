@@ -108,7 +108,8 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<(Account, Option<M
             + "# The format of this file states what each part is, so nothing is inferred.\n";
     };
     text += &options(typed, model);
-    let sections: [(&str, fn(&Entry) -> bool); 4] = [
+    type Belongs = fn(&Entry) -> bool;
+    let sections: [(&str, Belongs); 4] = [
         (
             "The field that holds each part. Several fields of the key form it together.",
             |it| matches!(it, Entry::Fields(..)),
