@@ -4,7 +4,7 @@
 //! answered stands in the `value` of its completion, a key stands before its value in a pair,
 //! clients have names. These conventions have their one home here. A reader of somebody else's
 //! format hands over its events as they stand in the file, to a [`Raw`] recording. When the file
-//! has ended, [`rules`] are inferred from it, and then applied to one operation at a time, so that
+//! has ended, rules are inferred from it, and then applied to one operation at a time, so that
 //! afterwards the events are as our format has them.
 //!
 //! **The shape of a file decides how it is read, never the verdict**: each rule looks at all events

@@ -24,7 +24,7 @@ const NO_KEY: &str = "node server host hostname replica leader follower primary 
     coordinator endpoint address addr ip port url target via by dc datacenter az zone region rack \
     site pod instance machine backend role client process proc pid thread worker session conn \
     connection caller actor agent goroutine request req trace span correlation uuid seq sequence \
-    attempt attempts try retry retries op opid msg message index idx line row step round \
+    attempt attempts try retry retries retried op opid msg message index idx line row step round \
     iteration time timestamp ts at date clock elapsed latency duration took rtt epoch term \
     ballot view version ver revision rev etag lsn offset zxid size bytes len length crc hash \
     checksum note notes comment remark phase stage consistency mode level cached status code";
@@ -74,8 +74,6 @@ pub(crate) struct Surroundings {
     pub(crate) has_clients: bool,
     /// Whether any read has an answer other than null.
     pub(crate) has_answers: bool,
-    /// Whether fields can be named as the answer.
-    pub(crate) is_of_records: bool,
 }
 
 impl Profile {
@@ -157,11 +155,13 @@ impl Profile {
     /// The doubts about values that may mark an outcome.
     fn marks(&self, name: &Arc<str>, around: &Surroundings, ledger: &mut Ledger) {
         let is_code = words(name).iter().any(|it| lists("status code", it));
-        let is_harmless = !is_code && words(name).iter().any(|word| lists(NO_KEY, word));
+        let is_harmless = |word: &String| word == "id" || lists(NO_KEY, word);
+        let is_bit = |value: &Value| matches!(value, Value::Bool(_) | Value::Int(-1..=1));
+        let is_flag = self.values.iter().all(|it| is_bit(&it.0))
+            && (is_code || !words(name).iter().any(is_harmless));
         for (value, line, bearers) in self.values.iter().filter(|_| !self.has_many) {
             let [updates, answered, unanswered, _] = *bearers;
             let word = word_of(value);
-            let is_flag = matches!(value, Value::Bool(_) | Value::Int(-1..=1)) && !is_harmless;
             let familiar = Meaning::of_familiar(&word);
             let is_word = matches!(value, Value::Str(_)) || (is_code && word != "1".into());
             let fails = is_word && looks_like_failure(&word);
@@ -179,7 +179,7 @@ impl Profile {
             };
             // A flag that all updates share is a default of the recorder.
             let is_default = is_flag && updates == self.bearers[Bearer::Update as usize];
-            let is_default = is_default && updates > 1 && self.bearers[0] * 2 > around.completed;
+            let is_default = is_default && updates > 1 && updates * 2 > around.completed;
             if (updates > 0 && !is_default && says(Meaning::Unknown)) || fails {
                 doubt(Concern::Violation, Meaning::Unknown);
             }
@@ -241,8 +241,9 @@ pub(crate) fn doubt_all(
     for (name, profile) in fields {
         profile.marks(name, around, ledger);
         let is_of_a_part = Named::of(name).is_some_and(|it| it.part != Part::Output);
-        let may_be_answer = profile.may_be_answer(name) && profile.bearers[0] == 0;
-        if around.is_of_records && !around.has_answers && may_be_answer && !is_of_a_part {
+        let may_be_answer =
+            profile.may_be_answer(name) && profile.bearers[Bearer::Update as usize] == 0;
+        if !around.has_answers && may_be_answer && !is_of_a_part {
             for concern in [Concern::Pass, Concern::Violation] {
                 let question = format!("no read has an answer, and {name:?} is not read");
                 let otherwise = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);

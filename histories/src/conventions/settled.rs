@@ -421,7 +421,6 @@ impl Raw<'_> {
             key: has_keys.then(|| key.map_or_else(|| vec!["key".into()], <[_]>::to_vec)),
             has_clients: self.has_clients,
             has_answers: self.glance.has_answers,
-            is_of_records,
         };
         let fields = self.extras.unread();
         unread::doubt_all(&fields, &around, &mut self.ledger);

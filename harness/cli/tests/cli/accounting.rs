@@ -159,6 +159,14 @@ fn a_violation_rests_on_no_unread_field() {
         check(&history(harmless, ["1", "2"]), "", 1, &[harmless]);
     }
     check(&history("where", ["n1", "n2"]), "", 1, &[]);
+    check(&history("retried", ["false", "true"]), "", 1, &[]);
+    let beside = [
+        "0 invoke write 2",
+        "0 ok write 2",
+        "1 invoke read nil",
+        "1 ok read nil :body 2",
+    ];
+    check(&edn(&beside), "", 3, &["--columns answer=body"]);
 }
 
 #[test]
