@@ -7,26 +7,26 @@ mod options;
 mod output_sizes;
 mod processes;
 mod progress;
-mod stage;
+mod run_loop;
 
 use futures_util::future::LocalBoxFuture;
 use testimony_engine::Plan;
 
-use crate::venue::error::LabError;
+use crate::lab::error::LabError;
 
-pub(crate) use options::BuildVenue;
+pub(crate) use options::BuildLab;
 pub use options::{Ended, LabOptions};
 pub use progress::Progress;
-use stage::Stage;
+use run_loop::RunLoop;
 
-/// Carries a plan out in the venue of a lab. The future is boxed here so that it is compiled
+/// Carries a plan out in a lab. The future is boxed here so that it is compiled
 /// here, and not with the program that awaits it.
 pub(crate) fn perform(
     plan: &Plan,
-    build: BuildVenue,
+    build: BuildLab,
     options: LabOptions,
 ) -> LocalBoxFuture<'_, Result<Ended, LabError>> {
-    Box::pin(async { Stage::set(plan, build, options).await?.perform().await })
+    Box::pin(async { RunLoop::set(plan, build, options).await?.perform().await })
 }
 
 #[cfg(test)]

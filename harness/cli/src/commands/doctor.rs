@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use anyhow::Context;
 use testimony_engine::plan::boxed::VIRTUAL;
 use testimony_engine::{FaultKind, TargetInfo};
-use testimony_lab::netns::{self, Faculty};
+use testimony_lab::netns::{self, Support};
 use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, own, target, targets};
 
@@ -109,24 +109,24 @@ fn virtual_lab() -> Examined {
 /// It is there if a network can be made; what else is missing takes kinds of faults away.
 fn netns_lab() -> Examined {
     let tried = netns::try_from_outside();
-    let faculties = tried.unwrap_or_else(|missing| {
-        vec![Faculty {
+    let supports = tried.unwrap_or_else(|missing| {
+        vec![Support {
             what: "namespaces".to_owned(),
             faults: BTreeSet::new(),
             missing: Some(missing),
         }]
     });
-    let works = faculties
+    let works = supports
         .first()
-        .is_some_and(|faculty| faculty.missing.is_none());
-    let lost: BTreeSet<FaultKind> = faculties
+        .is_some_and(|support| support.missing.is_none());
+    let lost: BTreeSet<FaultKind> = supports
         .iter()
-        .filter(|faculty| faculty.missing.is_some())
-        .flat_map(|faculty| faculty.faults.iter().copied())
+        .filter(|support| support.missing.is_some())
+        .flat_map(|support| support.faults.iter().copied())
         .collect();
-    let findings = faculties.into_iter().map(|faculty| Finding {
-        what: faculty.what,
-        missing: faculty.missing,
+    let findings = supports.into_iter().map(|support| Finding {
+        what: support.what,
+        missing: support.missing,
     });
     Examined {
         name: netns::LAB,

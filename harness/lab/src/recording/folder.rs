@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use testimony_engine::NodeName;
 
-use crate::venue::error::LabError;
+use crate::lab::error::LabError;
 
 /// The folder of a run.
 #[derive(Clone, Debug)]

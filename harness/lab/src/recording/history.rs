@@ -12,8 +12,8 @@ use testimony_engine::Plan;
 use testimony_history::{Header, Recorder};
 
 use super::folder::Folder;
+use crate::lab::error::LabError;
 use crate::os::clock::Clock;
-use crate::venue::error::LabError;
 
 /// A `kill -9` of the harness loses at most what came in this time, and what it takes to write it.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(50);

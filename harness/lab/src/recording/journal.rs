@@ -8,7 +8,7 @@ use testimony_consensus::SmallMap;
 use testimony_engine::{Action, FaultKind, InjectionRecord, Nanos};
 use testimony_history::{InjectionState, Recorder, Value};
 
-use crate::venue::verification::Seen;
+use crate::lab::verification::Seen;
 
 /// The injections that are not over yet, and the file of those that are.
 pub(crate) struct Journal<W: Write + Send> {

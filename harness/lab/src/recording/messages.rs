@@ -8,8 +8,8 @@ use testimony_engine::{Happening, Link, Moment};
 use tokio::time::Instant;
 
 use super::folder::Folder;
+use crate::lab::error::LabError;
 use crate::os::clock::Clock;
-use crate::venue::error::LabError;
 
 /// Makes `story.jsonl`. Returns what notes that bytes, sent at an instant, have crossed a link.
 pub(crate) fn note_in(

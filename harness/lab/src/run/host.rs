@@ -11,10 +11,10 @@ use testimony_engine::target::host::{Conversation, Host};
 use testimony_engine::{BoxFuture, NodeName, Plan, Target};
 use tokio::sync::mpsc;
 
+use crate::lab::error::LabError;
 use crate::namespaces::netns;
 use crate::os::process::{Launcher, ReservedPort, Spawner};
 use crate::recording::folder::Folder;
-use crate::venue::error::LabError;
 use command::Shell;
 use conversation::ClientProcess;
 

@@ -13,9 +13,9 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::output_sizes::OutputWatch;
+use crate::lab::Lab;
+use crate::lab::error::LabError;
 use crate::recording::folder::Folder;
-use crate::venue::Venue;
-use crate::venue::error::LabError;
 
 /// How often each node is asked, and a sample is taken.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
@@ -36,7 +36,7 @@ impl Observer {
     pub(crate) fn create(
         folder: &Folder,
         nodes: &[NodeName],
-        venue: &Arc<dyn Venue>,
+        lab: &Arc<dyn Lab>,
     ) -> Result<Self, LabError> {
         let path = folder.file("status.jsonl");
         let file = File::create(&path).map_err(LabError::write(&path))?;
@@ -45,7 +45,7 @@ impl Observer {
         for node in nodes {
             let (answers, answer) = watch::channel(NodeStatus::default());
             latest.insert(node.clone(), answer);
-            askers.spawn(ask(Arc::clone(venue), node.clone(), answers));
+            askers.spawn(ask(Arc::clone(lab), node.clone(), answers));
         }
         Ok(Observer {
             path,
@@ -76,12 +76,12 @@ impl Observer {
     }
 }
 
-async fn ask(venue: Arc<dyn Venue>, node: NodeName, answers: watch::Sender<NodeStatus>) {
+async fn ask(lab: Arc<dyn Lab>, node: NodeName, answers: watch::Sender<NodeStatus>) {
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let answer = timeout(ANSWER_DEADLINE, venue.status(&node)).await;
+        let answer = timeout(ANSWER_DEADLINE, lab.status(&node)).await;
         answers.send_replace(answer.ok().flatten().unwrap_or_default());
     }
 }

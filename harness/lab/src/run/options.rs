@@ -9,11 +9,11 @@ use testimony_engine::{Plan, RunSummary};
 use tokio::sync::mpsc;
 
 use super::progress::Progress;
+use crate::lab::death::Death;
+use crate::lab::error::LabError;
+use crate::lab::{Lab, Notes};
 use crate::os::process::Launcher;
 use crate::recording::folder::Folder;
-use crate::venue::death::Death;
-use crate::venue::error::LabError;
-use crate::venue::{Notes, Venue};
 
 /// What a run needs from its caller besides the plan.
 pub struct LabOptions {
@@ -32,11 +32,11 @@ pub struct LabOptions {
     pub keep_data: bool,
 }
 
-/// Builds a lab's venue in the folder of the run. It starts no node.
-pub(crate) type BuildVenue =
+/// Builds a lab's lab in the folder of the run. It starts no node.
+pub(crate) type BuildLab =
     Box<dyn for<'a> FnOnce(&'a Plan, Launcher, &'a Folder, Notes) -> Building<'a>>;
 
-type Building<'a> = LocalBoxFuture<'a, Result<Arc<dyn Venue>, LabError>>;
+type Building<'a> = LocalBoxFuture<'a, Result<Arc<dyn Lab>, LabError>>;
 
 /// A run that came to its end.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -12,10 +12,10 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use crate::namespaces::netns::Post;
+use crate::lab::Lab;
+use crate::lab::error::LabError;
+use crate::namespaces::netns::ClientThread;
 use crate::os::process::secrets_of;
-use crate::venue::Venue;
-use crate::venue::error::LabError;
 
 /// A client keeps its timeout itself; this is how long after it the lab gives up on one that does
 /// not.
@@ -23,7 +23,7 @@ const CLIENT_GRACE: Duration = Duration::from_millis(500);
 
 /// All processes that have called and are not retired.
 pub(crate) struct Processes {
-    venue: Arc<dyn Venue>,
+    lab: Arc<dyn Lab>,
     options: ClientOptions,
     recorder: Arc<Recorder<File>>,
     signals: mpsc::UnboundedSender<Signal>,
@@ -33,26 +33,26 @@ pub(crate) struct Processes {
     secrets: Arc<Secrets>,
     /// Where the clients of each node are, if not all in one place. Dropped when all tasks have
     /// ended.
-    posts: SmallMap<NodeName, Post>,
+    client_threads: SmallMap<NodeName, ClientThread>,
 }
 
 impl Processes {
     pub(crate) fn new(
-        venue: Arc<dyn Venue>,
+        lab: Arc<dyn Lab>,
         plan: &Plan,
         recorder: Arc<Recorder<File>>,
         signals: mpsc::UnboundedSender<Signal>,
     ) -> Result<Self, LabError> {
         let (open, tasks) = (SmallMap::new(), JoinSet::new());
-        let posts = venue.posts(plan)?;
+        let client_threads = lab.client_threads(plan)?;
         let options = ClientOptions {
             timeout: plan.call_timeout,
             model: plan.model(),
-            apart: !posts.is_empty(),
+            apart: !client_threads.is_empty(),
         };
         let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
         Ok(Processes {
-            venue,
+            lab,
             options,
             recorder,
             signals,
@@ -60,7 +60,7 @@ impl Processes {
             tasks,
             plan: plan.clone(),
             secrets: Arc::new(secrets),
-            posts,
+            client_threads,
         })
     }
 
@@ -71,13 +71,15 @@ impl Processes {
             let task = Task {
                 process,
                 secrets: Arc::clone(&self.secrets),
-                venue: Arc::clone(&self.venue),
+                lab: Arc::clone(&self.lab),
                 options: self.options.clone(),
                 recorder: Arc::clone(&self.recorder),
                 signals: self.signals.clone(),
             };
-            match self.posts.get(&self.plan.home(process)) {
-                Some(post) => self.tasks.spawn_on(task.serve(inbox), post.tasks()),
+            match self.client_threads.get(&self.plan.home(process)) {
+                Some(client_thread) => self
+                    .tasks
+                    .spawn_on(task.serve(inbox), client_thread.tasks()),
                 None => self.tasks.spawn(task.serve(inbox)),
             };
             calls
@@ -103,7 +105,7 @@ impl Processes {
 struct Task {
     process: ProcessId,
     secrets: Arc<Secrets>,
-    venue: Arc<dyn Venue>,
+    lab: Arc<dyn Lab>,
     options: ClientOptions,
     recorder: Arc<Recorder<File>>,
     signals: mpsc::UnboundedSender<Signal>,
@@ -113,7 +115,7 @@ impl Task {
     async fn serve(self, mut calls: mpsc::UnboundedReceiver<(NodeName, Call)>) {
         let process = self.process;
         // Made here, where the client is: it may open sockets at once.
-        let mut client = self.venue.client(process, &self.options);
+        let mut client = self.lab.client(process, &self.options);
         let limit = self.options.timeout + CLIENT_GRACE;
         while let Some((node, call)) = calls.recv().await {
             self.recorder.invoke(process.0, &call, Some(node.as_str()));

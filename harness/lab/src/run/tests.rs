@@ -10,7 +10,7 @@ use testimony_history::{Kind, Process, ReadOptions, Recording, Value};
 use tokio::sync::mpsc;
 
 use super::*;
-use crate::cluster::run;
+use crate::labs::local::run;
 use crate::testing::{DEADLINE, Fake, eventually, harness, is_there, launcher};
 
 /// Every fault that a lab can do, one after the other, in three seconds.

@@ -18,7 +18,7 @@ use testimony_consensus::SmallMap;
 use testimony_engine::{Link, NodeName};
 
 use super::Counts;
-use super::post::Post;
+use super::client_thread::ClientThread;
 use crate::namespaces::packets::{self, Switch, Treatment, plain_frames};
 use filter::Filter;
 use netlink::Netlink;
@@ -141,10 +141,10 @@ impl Network {
     }
 
     /// A place for clients beside a node.
-    pub(crate) fn post(&self, node: &NodeName) -> io::Result<Post> {
+    pub(crate) fn client_thread(&self, node: &NodeName) -> io::Result<ClientThread> {
         let space = self.space(node);
         let unknown = || io::Error::other(format!("there is no node {node}"));
-        Post::open(space.ok_or_else(unknown)?)
+        ClientThread::open(space.ok_or_else(unknown)?)
     }
 
     /// Drops what is sent along these links, which are not cut yet, from one moment on.

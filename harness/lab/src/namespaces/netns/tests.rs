@@ -15,8 +15,8 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::Network;
-use crate::cluster::faults::Faults;
-use crate::cluster::site::{Site, Wires};
+use crate::labs::local::cluster::{LocalCluster, Wires};
+use crate::labs::local::faults::Faults;
 use crate::recording::folder::Folder;
 use crate::testing::{DEADLINE, Fake, eventually, is_inside, launcher};
 
@@ -35,7 +35,7 @@ fn links(words: &str) -> BTreeSet<Link> {
 
 /// Three nodes that run, each a process in a namespace of its own.
 struct Scene {
-    site: Arc<Site>,
+    site: Arc<LocalCluster>,
     faults: Faults,
     _folder: tempfile::TempDir,
 }
@@ -66,7 +66,7 @@ impl Scene {
         plan.injections = kinds.iter().map(planned).collect();
         let files = Folder::create(folder.path(), &plan.node_names()).unwrap();
         let (notes, _) = mpsc::unbounded_channel();
-        let site = Site::build(&plan, target, launcher(), &files, notes)
+        let site = LocalCluster::build(&plan, target, launcher(), &files, notes)
             .await
             .unwrap();
         let site = Arc::new(site);
@@ -92,9 +92,9 @@ impl Scene {
 
     /// Whether a client beside one node is answered by another.
     async fn reaches(&self, from: &str, to: &str) -> bool {
-        let post = self.network().post(&from.into()).unwrap();
+        let client_thread = self.network().client_thread(&from.into()).unwrap();
         let address = self.site.cluster.node(&to.into()).unwrap().client_listen;
-        let asked = post
+        let asked = client_thread
             .tasks()
             .spawn(async move { ask(address).await.is_ok() });
         asked.await.unwrap()

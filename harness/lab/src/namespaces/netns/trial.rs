@@ -10,7 +10,7 @@ use testimony_engine::{FaultKind, Link, NodeName};
 use tokio::net::{TcpListener, TcpStream};
 
 use super::network::Network;
-use super::{Faculty, TRY_SUBCOMMAND, passage};
+use super::{Support, TRY_SUBCOMMAND, enter};
 
 mod equipment;
 
@@ -18,8 +18,8 @@ mod equipment;
 ///
 /// # Errors
 /// If the lab cannot be here at all: why, and what to do about that.
-pub fn try_from_outside() -> Result<Vec<Faculty>, String> {
-    let tried = passage::call(TRY_SUBCOMMAND).and_then(|mut command| {
+pub fn try_from_outside() -> Result<Vec<Support>, String> {
+    let tried = enter::call(TRY_SUBCOMMAND).and_then(|mut command| {
         command.stdin(Stdio::null()).stderr(Stdio::piped());
         command.output()
     });
@@ -35,31 +35,31 @@ pub fn try_from_outside() -> Result<Vec<Faculty>, String> {
 
 /// Tries everything here, which is in namespaces of their own. If there can be no network, nothing
 /// else is tried.
-pub async fn try_out() -> Vec<Faculty> {
+pub async fn try_out() -> Vec<Support> {
     let names = [NodeName::numbered(1), NodeName::numbered(2)];
     let network = Network::build(&names, None).await;
     let there = Link::new(&names[0], &names[1]);
-    let mut faculties = vec![Faculty {
+    let mut supports = vec![Support {
         what: "a network namespace for each node, joined by a bridge".to_owned(),
         faults: BTreeSet::new(),
         missing: network.as_ref().err().map(ToString::to_string),
     }];
     if let Ok(network) = network {
-        faculties.push(cuts(&network, &there).await);
-        faculties.push(resets(&network, &there).await);
-        faculties.push(prompt_recovery());
+        supports.push(cuts(&network, &there).await);
+        supports.push(resets(&network, &there).await);
+        supports.push(prompt_recovery());
         // There is one bridge at a time.
         drop(network);
-        faculties.push(equipment::treated_packets(&names).await);
-        faculties.push(equipment::clocks().await);
-        faculties.push(equipment::saves());
-        faculties.push(equipment::disks());
-        faculties.push(equipment::power().await);
+        supports.push(equipment::treated_packets(&names).await);
+        supports.push(equipment::clocks().await);
+        supports.push(equipment::saves());
+        supports.push(equipment::disks());
+        supports.push(equipment::power().await);
     }
-    faculties
+    supports
 }
 
-async fn cuts(network: &Network, there: &Link) -> Faculty {
+async fn cuts(network: &Network, there: &Link) -> Support {
     use FaultKind::{Bridge, CutSite, Flapping, Halves, IsolateLeader, MajoritiesRing, OneWay};
     let links: BTreeSet<Link> = [there.clone()].into();
     let tried = async {
@@ -73,7 +73,7 @@ async fn cuts(network: &Network, there: &Link) -> Faculty {
             "nft does not count dropped packets; use nftables 1.0 and Linux 5.7 or later",
         ))
     };
-    Faculty {
+    Support {
         what: "packets dropped and counted in the bridge".to_owned(),
         faults: [
             Bridge,
@@ -89,11 +89,14 @@ async fn cuts(network: &Network, there: &Link) -> Faculty {
     }
 }
 
-async fn resets(network: &Network, there: &Link) -> Faculty {
+async fn resets(network: &Network, there: &Link) -> Support {
     let tried = async {
         let address = network.address(&there.to);
         let address = address.ok_or_else(|| io::Error::other("the node has no address"))?;
-        let (here, beyond) = (network.post(&there.from)?, network.post(&there.to)?);
+        let (here, beyond) = (
+            network.client_thread(&there.from)?,
+            network.client_thread(&there.to)?,
+        );
         let listen = beyond.tasks().spawn(TcpListener::bind((address, 0)));
         let listener = listen.await.map_err(io::Error::other)??;
         let connect = here
@@ -107,7 +110,7 @@ async fn resets(network: &Network, there: &Link) -> Faculty {
             _ => Ok(()),
         }
     };
-    Faculty {
+    Support {
         what: "connections reset".to_owned(),
         faults: [FaultKind::DropConnections].into(),
         missing: tried.await.err().map(|error: io::Error| error.to_string()),
@@ -115,11 +118,11 @@ async fn resets(network: &Network, there: &Link) -> Faculty {
 }
 
 /// Nothing needs it, but runs are duller without.
-fn prompt_recovery() -> Faculty {
+fn prompt_recovery() -> Support {
     let known = Path::new("/proc/sys/net/ipv4/tcp_rto_max_ms").exists();
     let advice = "Linux before 6.15 cannot cap TCP's backoff: after a cut of some seconds, old connections \
          may stay silent for as long again";
-    Faculty {
+    Support {
         what: "connections that resume at once after a cut".to_owned(),
         faults: BTreeSet::new(),
         missing: (!known).then(|| advice.to_owned()),
@@ -188,9 +191,9 @@ mod tests {
         if !crate::testing::is_inside(name) {
             return;
         }
-        let faculties = try_out().await;
-        assert_eq!(faculties.len(), 9);
-        assert_eq!(faculties[0].missing, None);
-        assert_eq!(faculties[1].missing, None);
+        let supports = try_out().await;
+        assert_eq!(supports.len(), 9);
+        assert_eq!(supports[0].missing, None);
+        assert_eq!(supports[1].missing, None);
     }
 }

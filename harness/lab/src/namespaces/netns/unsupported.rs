@@ -3,7 +3,7 @@
 //! Nobody ever has a [`Network`] here, so what could be done with one needs no answer.
 
 mod counts;
-mod faculty;
+mod support;
 mod words;
 
 use std::collections::BTreeSet;
@@ -18,7 +18,7 @@ use testimony_engine::{Link, NodeName};
 use tokio::runtime::Handle;
 
 pub(crate) use counts::Counts;
-pub use faculty::Faculty;
+pub use support::{Support, Support as Faculty};
 pub use words::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, LAB, TRY_SUBCOMMAND};
 
 use super::packets::{self, Treatment};
@@ -40,13 +40,13 @@ pub fn be_first(_: &[OsString]) -> io::Result<u8> {
 }
 
 /// Always fails: this needs Linux.
-pub fn try_from_outside() -> Result<Vec<Faculty>, String> {
+pub fn try_from_outside() -> Result<Vec<Support>, String> {
     Err(needs_linux().to_string())
 }
 
 /// Says of the first thing that the lab does that it is missing, and nothing of what needs that.
-pub async fn try_out() -> Vec<Faculty> {
-    vec![Faculty {
+pub async fn try_out() -> Vec<Support> {
+    vec![Support {
         what: "a network namespace for each node".to_owned(),
         faults: BTreeSet::new(),
         missing: Some(needs_linux().to_string()),
@@ -59,9 +59,9 @@ pub(crate) struct Network(Infallible);
 
 /// Would be a place for clients beside a node.
 #[derive(Debug)]
-pub(crate) struct Post(Infallible);
+pub(crate) struct ClientThread(Infallible);
 
-impl Post {
+impl ClientThread {
     pub(crate) fn tasks(&self) -> &Handle {
         match self.0 {}
     }
@@ -80,7 +80,7 @@ impl Network {
         match self.0 {}
     }
 
-    pub(crate) fn post(&self, _: &NodeName) -> io::Result<Post> {
+    pub(crate) fn client_thread(&self, _: &NodeName) -> io::Result<ClientThread> {
         match self.0 {}
     }
 

@@ -7,9 +7,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use rustix::process::{Pid, Signal, kill_process_group};
 
+use crate::lab::error::LabError;
+use crate::lab::verification::Seen;
 use crate::os::process::{Child, Exit, Spawner, Start};
-use crate::venue::error::LabError;
-use crate::venue::verification::Seen;
 
 /// How much of what a command said is told.
 const TOLD_MAX: usize = 300;

@@ -14,8 +14,8 @@ use tokio::net::unix::pipe;
 use tokio::sync::{Mutex, mpsc};
 use tokio::time::timeout;
 
+use crate::lab::death::{last_words, tail};
 use crate::os::process::{Child, Spawner, Start};
-use crate::venue::death::{last_words, tail};
 
 const LINE_MAX: u64 = 16 << 20;
 /// How long a program may take to exit after it has closed its output.

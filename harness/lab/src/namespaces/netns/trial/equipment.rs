@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use testimony_engine::{Chance, FaultKind, Link, NodeName};
 
-use super::super::{Network, passage};
-use super::Faculty;
+use super::super::{Network, enter};
+use super::Support;
 use crate::namespaces::clocks::{self, Skew};
 use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
 use crate::namespaces::packets::Treatment;
@@ -18,7 +18,7 @@ use crate::os::process::EXEC_SUBCOMMAND;
 /// Long for a packet between two namespaces.
 const A_MOMENT: Duration = Duration::from_secs(2);
 
-pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Faculty {
+pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Support {
     let tried = async {
         let network = Network::build(names, Some(0)).await?;
         let there = Link::new(&names[0], &names[1]);
@@ -37,7 +37,7 @@ pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Faculty {
         }
     };
     use FaultKind::{CorruptLinks, LossyLinks, SlowLinks, Throttle};
-    faculty(
+    support(
         "single packets delayed, lost, duplicated, corrupted",
         [CorruptLinks, LossyLinks, SlowLinks, Throttle].into(),
         tried.await,
@@ -45,7 +45,7 @@ pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Faculty {
     )
 }
 
-pub(super) async fn clocks() -> Faculty {
+pub(super) async fn clocks() -> Support {
     let tried = async {
         let mut child = sleeper()?;
         let process = child.id();
@@ -55,7 +55,7 @@ pub(super) async fn clocks() -> Faculty {
         skewed.map(drop).map_err(io::Error::other)
     };
     let faults = [FaultKind::ClockSkew].into();
-    faculty(
+    support(
         "clocks of single processes changed",
         faults,
         tried.await,
@@ -82,13 +82,13 @@ fn sleeper() -> io::Result<Child> {
     Ok(child)
 }
 
-pub(super) fn saves() -> Faculty {
+pub(super) fn saves() -> Support {
     let tried = || -> io::Result<()> {
         let supervisor = Supervisor::start()?;
         supervise(&supervisor, &["sync", "/proc/self"], Path::new("/"))
     };
     let faults = [FaultKind::SlowDisk, FaultKind::DiskFailure].into();
-    faculty(
+    support(
         "saves of programs delayed and failed",
         faults,
         tried(),
@@ -99,7 +99,7 @@ pub(super) fn saves() -> Faculty {
 /// Runs a program that syncs, and sees that the supervisor hears of it.
 fn supervise(supervisor: &Supervisor, program: &[&str], folder: &Path) -> io::Result<()> {
     let node = NodeName::numbered(1);
-    let mut command = passage::call(EXEC_SUBCOMMAND)?;
+    let mut command = enter::call(EXEC_SUBCOMMAND)?;
     command.arg("--parent").arg(std::process::id().to_string());
     command
         .args(["--announce-saves", "--"])
@@ -119,13 +119,13 @@ fn supervise(supervisor: &Supervisor, program: &[&str], folder: &Path) -> io::Re
     Err(io::Error::other(said.to_owned()))
 }
 
-pub(super) async fn power() -> Faculty {
+pub(super) async fn power() -> Support {
     let tried = async {
         let folder = scratch()?;
         let lost = lose_power(&folder).await;
         std::fs::remove_dir_all(&folder).and(lost)
     };
-    faculty(
+    support(
         "unsynced data forgotten at a power loss",
         FaultKind::of_power().collect(),
         tried.await,
@@ -156,7 +156,7 @@ async fn lose_power(folder: &Path) -> io::Result<()> {
     }
 }
 
-pub(super) fn disks() -> Faculty {
+pub(super) fn disks() -> Support {
     let tried = || -> io::Result<()> {
         let folder = scratch()?;
         let disk = SmallDisk::mount(&folder, 1 << 20)?;
@@ -166,7 +166,7 @@ pub(super) fn disks() -> Faculty {
         filled.and(away)
     };
     let faults = [FaultKind::FullDisk, FaultKind::ReadOnlyDisk].into();
-    faculty(
+    support(
         "a small disk for each node",
         faults,
         tried(),
@@ -182,8 +182,8 @@ fn scratch() -> io::Result<PathBuf> {
 }
 
 /// What was tried, and what it needs where it failed: the system's own words seldom say that.
-fn faculty(what: &str, faults: BTreeSet<FaultKind>, tried: io::Result<()>, needs: &str) -> Faculty {
-    Faculty {
+fn support(what: &str, faults: BTreeSet<FaultKind>, tried: io::Result<()>, needs: &str) -> Support {
+    Support {
         what: what.to_owned(),
         faults,
         missing: tried.err().map(|error| format!("{error}; {needs}")),

@@ -1,0 +1,97 @@
+//! The trait that each real-time lab implements: it starts nodes, injects faults and heals them.
+
+pub(crate) mod death;
+pub(crate) mod error;
+pub(crate) mod verification;
+
+use testimony_consensus::SmallMap;
+use testimony_engine::{
+    Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
+    Target,
+};
+use tokio::sync::mpsc;
+
+use crate::namespaces::netns::ClientThread;
+use crate::os::clock::Clock;
+use death::Death;
+use error::LabError;
+use verification::{Seen, VerifyTimeout};
+
+/// The nodes, whatever they are, and what can be done to them.
+pub(crate) trait Lab: Send + Sync {
+    /// Starts every node, where nodes are started.
+    fn start(&self) -> BoxFuture<'_, Result<(), LabError>>;
+
+    /// Makes what clients need before their first call, once the nodes serve.
+    fn set_up(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// The target and its nodes, in a lab that has one.
+    fn target(&self) -> Option<(&dyn Target, &Cluster)> {
+        None
+    }
+
+    /// Whether no node ever leads.
+    fn is_leaderless(&self) -> bool;
+
+    /// What a node says of itself, or `None` if it does not answer soon.
+    fn status<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Option<NodeStatus>>;
+
+    /// The places for clients: beside each node, if they are not all in one.
+    ///
+    /// # Errors
+    /// If the kernel does not give them.
+    fn client_threads(&self, _plan: &Plan) -> Result<SmallMap<NodeName, ClientThread>, LabError> {
+        Ok(SmallMap::new())
+    }
+
+    /// A client for one process.
+    fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client>;
+
+    /// The limit for faults and heals, where it depends on how fast nodes start.
+    fn verify_timeout(&self) -> Option<&VerifyTimeout> {
+        None
+    }
+
+    /// Does the action and sees that it took effect.
+    fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen>;
+
+    /// Undoes what the injection did, and sees that it is undone.
+    fn heal(&self, injection: u64) -> BoxFuture<'_, Seen>;
+
+    /// What the lab has seen that may be why the cluster does not serve, or completes nothing.
+    fn clue(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Whether it will investigate the death of this node. Further faults would blur the cause.
+    fn investigates(&self, _node: &NodeName) -> bool {
+        false
+    }
+
+    /// Finds out why nodes did not come back from a fault, once the clients have stopped.
+    fn investigate(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
+    /// Ends what was started. Returns what did not go as it should.
+    fn stop(&self) -> BoxFuture<'_, Vec<String>>;
+
+    /// Puts away what was made ready for the nodes, when they have ended.
+    fn put_away(&self, _keep_data: bool) {}
+
+    /// Ends what was started at once, without the runtime.
+    fn destroy(&self);
+}
+
+/// Where a place tells what happens by itself.
+#[derive(Clone, Debug)]
+pub(crate) struct Notes {
+    /// The clock of the recording.
+    pub(crate) clock: Clock,
+    /// A node ended although nobody asked it to.
+    pub(crate) deaths: mpsc::UnboundedSender<Death>,
+    /// Something happened after which the run cannot go on.
+    pub(crate) breaks: mpsc::UnboundedSender<LabError>,
+}

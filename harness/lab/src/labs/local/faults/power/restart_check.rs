@@ -1,0 +1,228 @@
+//! Decides whether a power loss keeps nodes from starting.
+//!
+//! After the run, the nodes that did not come back start twice more: from their folders as the loss
+//! left them, and as they were before it. Only a node that fails the first trial and passes the
+//! second is a finding. No client runs any more, so the trials cannot change the history.
+
+use std::fs;
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use testimony_engine::power::FailedRestart;
+use testimony_engine::{NodeName, span};
+use tokio::time::{Instant, sleep};
+
+use super::{Latest, Power, Stage};
+use crate::lab::death::last_lines;
+use crate::labs::local::faults::processes::answers;
+use crate::namespaces::disks::{Image, Loss};
+use crate::os::process::{Exit, family};
+use crate::os::together::join_all;
+
+const LOOK_INTERVAL: Duration = Duration::from_millis(50);
+/// A node has started if it still runs so long after its first answer. An etcd with a short log
+/// answers, and panics at the leader's first heartbeat.
+const PROBATION: Duration = Duration::from_secs(2);
+/// The least idle time after which a silent node hangs.
+const PATIENCE_MIN: Duration = Duration::from_secs(30);
+/// A trial ends undecided after so many times the patience, and a hang counts only if the start
+/// from the other folder was so many times faster.
+const MARGIN: u32 = 4;
+
+/// The result of one start.
+#[derive(Clone, Copy, Debug)]
+enum Start {
+    Answered(Duration),
+    Exited(Exit),
+    /// It stayed silent while no node had any work for so long.
+    Hung(Duration),
+    /// It stayed silent, but it or the machine may only be slow.
+    Undecided,
+}
+
+impl Power {
+    pub(super) async fn check_restarts(&self) -> io::Result<()> {
+        let suspects = self.suspects().await;
+        if suspects.is_empty() {
+            return Ok(());
+        }
+        for (node, latest) in &suspects {
+            tracing::warn!(
+                "{node} is down since a power loss: trying its folders of before and after"
+            );
+            let folder = self.folder.node(node);
+            latest
+                .loss
+                .before
+                .write_to(&folder.join(FailedRestart::BEFORE))?;
+            latest
+                .loss
+                .after
+                .write_to(&folder.join(FailedRestart::AFTER))?;
+        }
+        let after = self.try_all(&suspects, |loss| &loss.after).await?;
+        let before = self.try_all(&suspects, |loss| &loss.before).await?;
+        let trials = after.into_iter().zip(before);
+        for ((node, latest), ((after, last_lines), (before, _))) in suspects.into_iter().zip(trials)
+        {
+            match failure(after, before) {
+                Ok(failure) => {
+                    let injection = latest.injection;
+                    self.record(
+                        FailedRestart::FILE,
+                        &FailedRestart {
+                            injection,
+                            node,
+                            failure,
+                            last_lines,
+                        },
+                    )?;
+                }
+                Err(doubt) => tracing::warn!("no finding: {node} {doubt}"),
+            }
+        }
+        Ok(())
+    }
+
+    /// The nodes that have exited or have never answered since their latest loss.
+    async fn suspects(&self) -> Vec<(NodeName, Latest)> {
+        let all = std::mem::take(&mut *self.latest());
+        let mut suspects = Vec::new();
+        for (node, latest) in all {
+            let is_down = match latest.stage {
+                Stage::Damaged | Stage::Off => false,
+                _ if self.site.nodes.exit(&node).is_some() => true,
+                Stage::Started => self.site.status(&node).await.is_none_or(|it| !it.alive),
+                Stage::Answered => false,
+            };
+            suspects.extend(is_down.then_some((node, latest)));
+        }
+        suspects
+    }
+
+    /// Starts the suspects together, since one may need the others. Returns their last lines too.
+    async fn try_all(
+        &self,
+        suspects: &[(NodeName, Latest)],
+        image: fn(&Loss) -> &Image,
+    ) -> io::Result<Vec<(Start, Vec<String>)>> {
+        for (node, latest) in suspects {
+            self.site.nodes.let_end(node, true);
+            self.kill(node).await.map_err(io::Error::other)?;
+            image(&latest.loss).write_to(&self.folder.data(node))?;
+        }
+        let trials = suspects.iter().map(|(node, _)| async move {
+            let outputs = self.outputs(node);
+            self.site.nodes.start(node).await?;
+            let start = self.watch(node).await;
+            let lines = outputs
+                .iter()
+                .flat_map(|(path, from)| last_lines(path, *from));
+            Ok((start, lines.collect()))
+        });
+        join_all(trials).await.into_iter().collect()
+    }
+
+    /// The files with a node's output, and their present lengths.
+    fn outputs(&self, node: &NodeName) -> [(PathBuf, u64); 2] {
+        ["stdout", "stderr"].map(|name| {
+            let path = self.folder.node(node).join(name);
+            let length = fs::metadata(&path).map_or(0, |file| file.len());
+            (path, length)
+        })
+    }
+
+    async fn watch(&self, node: &NodeName) -> Start {
+        let (begun, patience) = (Instant::now(), self.recovery.max(PATIENCE_MIN));
+        let is_busy = || {
+            let nodes = &self.site.nodes;
+            nodes
+                .names()
+                .flat_map(|name| nodes.processes(name))
+                .any(family::is_busy)
+        };
+        let start = tokio::select! {
+            _ = answers(&self.site, node) => Start::Answered(begun.elapsed()),
+            start = lose_patience(patience, &is_busy) => start,
+        };
+        if self.site.nodes.is_running(node) {
+            sleep(PROBATION).await;
+        }
+        self.site.nodes.exit(node).map_or(start, Start::Exited)
+    }
+}
+
+/// Counts only the looks at which no node works or waits for a processor or a disk, so neither a
+/// long recovery nor a busy machine uses up the patience.
+async fn lose_patience(patience: Duration, is_busy: &(dyn Fn() -> bool + Sync)) -> Start {
+    let (deadline, mut idle) = (Instant::now() + patience * MARGIN, Duration::ZERO);
+    while idle < patience {
+        if Instant::now() > deadline {
+            return Start::Undecided;
+        }
+        sleep(LOOK_INTERVAL).await;
+        if !is_busy() {
+            idle += LOOK_INTERVAL;
+        }
+    }
+    Start::Hung(patience)
+}
+
+/// How the loss makes the node fail, or why that is not shown. Both continue the node's name.
+fn failure(after: Start, before: Start) -> Result<String, &'static str> {
+    match (after, before) {
+        (Start::Answered(_), _) => Err("starts from its synced data at the second attempt"),
+        // The kernel kills with this signal when the machine is out of memory.
+        (Start::Exited(exit), _) if exit.signal == Some(libc::SIGKILL) => {
+            Err("was killed from outside")
+        }
+        (Start::Exited(exit), Start::Answered(_)) => Ok(format!("ends with {exit}")),
+        (Start::Hung(idle), Start::Answered(took)) if took * MARGIN <= idle => Ok(format!(
+            "sits idle for {} without answering",
+            span::format(idle)
+        )),
+        (_, Start::Answered(_)) => Err("may only be slow; increase `recovery` in the plan"),
+        _ => Err("does not start from its folder of before the loss either"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_failure_that_the_other_folder_does_not_share_is_a_finding() {
+        let exited = |code, signal| Start::Exited(Exit { code, signal });
+        let starts = [
+            Start::Answered(Duration::from_secs(1)),
+            Start::Answered(Duration::from_secs(20)),
+            exited(Some(1), None),
+            Start::Hung(PATIENCE_MIN),
+            exited(None, Some(libc::SIGKILL)),
+            Start::Undecided,
+        ];
+        for (a, after) in starts.into_iter().enumerate() {
+            for (b, before) in starts.into_iter().enumerate() {
+                let is_finding = matches!((a, b), (2, 0 | 1) | (3, 0));
+                assert_eq!(
+                    failure(after, before).is_ok(),
+                    is_finding,
+                    "{after:?} {before:?}"
+                );
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_node_that_works_or_waits_for_a_processor_never_hangs() {
+        assert!(matches!(
+            lose_patience(LOOK_INTERVAL, &|| true).await,
+            Start::Undecided
+        ));
+        assert!(matches!(
+            lose_patience(LOOK_INTERVAL, &|| false).await,
+            Start::Hung(_)
+        ));
+    }
+}

@@ -1,0 +1,177 @@
+//! The nodes of a run as processes: started, restarted with the same data, killed, paused, watched.
+
+mod node;
+
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use testimony_consensus::SmallMap;
+use testimony_engine::{NodeName, NodeSpec, Program};
+use tokio::sync::mpsc;
+
+use crate::lab::death::{Death, watch};
+use crate::os::process::{Exit, Spawner};
+use crate::os::together::join_all;
+use node::Node;
+pub(crate) use node::Place;
+pub use node::command_line;
+
+/// The signal that asks a node to end.
+const TERM: i32 = 15;
+/// How long a node may take to end by itself before it is killed.
+const STOP_PATIENCE: Duration = Duration::from_secs(3);
+
+/// All nodes of a run. Dropping it kills and reaps every one that is left.
+#[derive(Debug)]
+pub(crate) struct Nodes {
+    spawner: Spawner,
+    nodes: SmallMap<NodeName, Node>,
+    deaths: mpsc::UnboundedSender<Death>,
+}
+
+impl Nodes {
+    /// Prepares the nodes, of which none runs yet. Unexpected ends are told on `deaths`.
+    pub(crate) fn new(
+        spawner: Spawner,
+        specs: SmallMap<NodeName, (NodeSpec, Place)>,
+        deaths: mpsc::UnboundedSender<Death>,
+    ) -> Self {
+        let nodes = specs
+            .into_iter()
+            .map(|(name, (spec, place))| (name, Node::new(spec, place)))
+            .collect();
+        Nodes {
+            spawner,
+            nodes,
+            deaths,
+        }
+    }
+
+    pub(crate) fn names(&self) -> impl Iterator<Item = &NodeName> {
+        self.nodes.keys()
+    }
+
+    /// Starts a node that does not run. Its data are those it left.
+    pub(crate) async fn start(&self, name: &NodeName) -> io::Result<()> {
+        let node = self.node(name)?;
+        if node.is_running() {
+            return Err(io::Error::other(format!("{name} runs already")));
+        }
+        for child in node.start(&self.spawner).await? {
+            tracing::info!(node = %name, pid = child.pid(), "started");
+            let (name, stderr) = (name.clone(), node.folder().join("stderr"));
+            let may_end = Arc::clone(node.may_end());
+            tokio::spawn(watch(name, child, may_end, stderr, self.deaths.clone()));
+        }
+        Ok(())
+    }
+
+    /// Sets the programs of a node's next start.
+    pub(crate) fn replace(&self, name: &NodeName, programs: Vec<Program>) -> io::Result<()> {
+        self.node(name)?.replace(programs, self.spawner.secrets())
+    }
+
+    /// SIGKILL; returns when the node is gone and reaped.
+    pub(crate) async fn kill(&self, name: &NodeName) -> io::Result<()> {
+        for exit in self.node(name)?.kill().await? {
+            tracing::info!(node = %name, %exit, "killed");
+        }
+        Ok(())
+    }
+
+    /// SIGKILL, without waiting for the node to stand still: a thread in an unanswered sync never
+    /// does. Blocks until its programs are reaped.
+    pub(crate) fn strike(&self, name: &NodeName) {
+        if let Some(node) = self.nodes.get(name) {
+            node.destroy();
+        }
+    }
+
+    /// How a program of the node has ended, unless the lab has ended it.
+    pub(crate) fn exit(&self, name: &NodeName) -> Option<Exit> {
+        self.nodes.get(name)?.exit()
+    }
+
+    /// SIGSTOP; returns when the node stands still.
+    pub(crate) async fn pause(&self, name: &NodeName) -> io::Result<()> {
+        self.node(name)?.pause().await
+    }
+
+    /// SIGCONT; returns when the node goes on.
+    pub(crate) async fn resume(&self, name: &NodeName) -> io::Result<()> {
+        self.node(name)?.resume().await
+    }
+
+    /// Whether it is there: started, not killed since, and not ended by itself.
+    pub(crate) fn is_running(&self, name: &NodeName) -> bool {
+        self.nodes.get(name).is_some_and(Node::is_running)
+    }
+
+    /// Whether a node may end by itself from now on, because something is done to it that no
+    /// program needs to outlive.
+    pub(crate) fn let_end(&self, name: &NodeName, may: bool) {
+        if let Some(node) = self.nodes.get(name) {
+            node.may_end().store(may, Ordering::SeqCst);
+        }
+    }
+
+    /// How many lines of a node's output have these words in them.
+    pub(crate) fn lines_with(&self, name: &NodeName, words: &str) -> usize {
+        self.nodes
+            .get(name)
+            .map_or(0, |node| node.lines_with(words))
+    }
+
+    /// The numbers of a node's processes; none if it does not run.
+    pub(crate) fn processes(&self, name: &NodeName) -> Vec<u32> {
+        self.nodes
+            .get(name)
+            .map(Node::processes)
+            .unwrap_or_default()
+    }
+
+    /// Asks every node to end, kills those that do not. Returns who ended as if something was
+    /// wrong.
+    pub(crate) async fn stop(&self) -> Vec<String> {
+        let stops = self.nodes.iter().map(|(name, node)| async move {
+            let ends = node.stop(STOP_PATIENCE).await.into_iter();
+            ends.filter_map(|ended| match ended {
+                Ok(Exit { code: Some(0), .. }) => None,
+                // Most programs leave it to the kernel to end them; Java says itself that it was.
+                Ok(Exit {
+                    signal: Some(TERM), ..
+                }) => None,
+                Ok(Exit {
+                    code: Some(code), ..
+                }) if code == 128 + TERM => None,
+                Ok(exit) => Some(format!("{name} ended with {exit} when asked to stop")),
+                // The last members of a cluster often wait for a majority that has ended already.
+                Err(error) => {
+                    tracing::info!("{name} had to be killed: {error}");
+                    None
+                }
+            })
+            .collect::<Vec<_>>()
+        });
+        join_all(stops).await.into_iter().flatten().collect()
+    }
+
+    /// Kills and reaps all that is left, without the runtime.
+    pub(crate) fn destroy(&self) {
+        self.nodes.values().for_each(Node::destroy);
+    }
+
+    fn node(&self, name: &NodeName) -> io::Result<&Node> {
+        self.nodes
+            .get(name)
+            .ok_or_else(|| io::Error::other(format!("there is no node {name}")))
+    }
+}
+
+impl Drop for Nodes {
+    fn drop(&mut self) {
+        self.destroy();
+    }
+}

@@ -1,0 +1,145 @@
+//! The place of a run: the nodes, the network between them, and what is broken at present.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use testimony_consensus::SmallMap;
+use testimony_engine::{
+    Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, Plan, ProcessId,
+};
+use tokio::task::JoinHandle;
+
+use super::client::MaelstromClient;
+use super::faults::Active;
+use super::network::Network;
+use super::node::Node;
+use crate::lab::error::LabError;
+use crate::lab::verification::{Seen, VerifyTimeout};
+use crate::lab::{Lab, Notes};
+use crate::os::process::{Launcher, Spawner};
+use crate::os::together::join_all;
+use crate::recording::folder::Folder;
+
+/// How long a node may take to end by itself before it is killed.
+const STOP_PATIENCE: Duration = Duration::from_secs(3);
+
+/// All nodes of a run. Dropping it ends them.
+pub(crate) struct Cluster {
+    pub(super) network: Arc<Network>,
+    pub(super) nodes: SmallMap<NodeName, Node>,
+    pub(super) spawner: Spawner,
+    pub(super) verify_timeout: VerifyTimeout,
+    pub(super) active: Mutex<SmallMap<u64, Active>>,
+    notes: Notes,
+    delivery: JoinHandle<()>,
+}
+
+impl Cluster {
+    /// Opens the network. No node runs yet. Must be called within a runtime.
+    pub(crate) fn new(
+        plan: &Plan,
+        launcher: Launcher,
+        folder: &Folder,
+        notes: Notes,
+    ) -> Result<Self, LabError> {
+        let names = plan.node_names();
+        let network = Network::new(plan.seed, names.clone());
+        let command = plan.program.clone().unwrap_or_default();
+        let node = |(place, name): (usize, &NodeName)| {
+            let (network, folder) = (Arc::clone(&network), folder.node(name));
+            let everyone = names.clone();
+            let node = Node::new(
+                place,
+                everyone,
+                command.clone(),
+                folder,
+                network,
+                notes.clone(),
+            );
+            (name.clone(), node)
+        };
+        Ok(Cluster {
+            nodes: names.iter().enumerate().map(node).collect(),
+            spawner: Spawner::for_plan(launcher, plan).map_err(LabError::Network)?,
+            verify_timeout: VerifyTimeout::new(plan.verify_timeout),
+            active: Mutex::new(SmallMap::new()),
+            delivery: tokio::spawn(Arc::clone(&network).deliver()),
+            network,
+            notes,
+        })
+    }
+
+    /// The node of that name.
+    pub(super) fn node(&self, name: &NodeName) -> Result<&Node, String> {
+        let node = self.nodes.get(name);
+        node.ok_or_else(|| format!("there is no node {name}"))
+    }
+}
+
+impl Lab for Cluster {
+    fn start(&self) -> BoxFuture<'_, Result<(), LabError>> {
+        Box::pin(async {
+            for (name, node) in &self.nodes {
+                let started = node.start(&self.spawner).await;
+                started.map_err(|source| LabError::Start {
+                    node: name.clone(),
+                    source,
+                })?;
+            }
+            Ok(())
+        })
+    }
+
+    fn is_leaderless(&self) -> bool {
+        true
+    }
+
+    fn status<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Option<NodeStatus>> {
+        let serves = self.nodes.get(node).is_some_and(Node::serves);
+        let status = serves.then(|| NodeStatus {
+            alive: true,
+            ..NodeStatus::default()
+        });
+        Box::pin(async { status })
+    }
+
+    fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client> {
+        let (network, breaks) = (Arc::clone(&self.network), self.notes.breaks.clone());
+        Box::new(MaelstromClient::new(
+            network,
+            process,
+            breaks,
+            options.clone(),
+        ))
+    }
+
+    fn verify_timeout(&self) -> Option<&VerifyTimeout> {
+        Some(&self.verify_timeout)
+    }
+
+    fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {
+        Box::pin(self.break_it(injection, action))
+    }
+
+    fn heal(&self, injection: u64) -> BoxFuture<'_, Seen> {
+        Box::pin(self.mend(injection))
+    }
+
+    fn stop(&self) -> BoxFuture<'_, Vec<String>> {
+        Box::pin(async {
+            let stops = self.nodes.values().map(|node| node.stop(STOP_PATIENCE));
+            join_all(stops).await.into_iter().flatten().collect()
+        })
+    }
+
+    fn destroy(&self) {
+        self.nodes.values().for_each(Node::destroy);
+    }
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        self.destroy();
+        self.delivery.abort();
+    }
+}

@@ -1,0 +1,477 @@
+//! Everything of a simulated run, and the loop that takes it from event to event.
+
+pub(super) mod admin;
+pub(super) mod ambush;
+pub(super) mod clients;
+pub(super) mod faults;
+pub(super) mod nodes;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+use testimony_consensus::NodeId;
+use testimony_consensus::SmallMap;
+use testimony_consensus::bug::Bug;
+use testimony_consensus::replica::{Breach, Role, Setup, View};
+use testimony_engine::{
+    Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
+    Plan, ProcessId, Recovery, Signal, Site, StatusSample,
+};
+
+use super::SimOptions;
+use super::agenda::Agenda;
+use super::client::{Client, Heard, Rules};
+use super::cores::{Cores, Letter};
+use super::finding::{Costs, Finding, SimError, Simulated, Traffic as KindOfTraffic};
+use super::network::{Network, Passage, Traffic};
+use super::node::Node;
+use super::recording::{self, Recording};
+use super::translation::Request;
+use faults::Faults;
+
+/// How often the nodes are asked what they take themselves for.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// How long the nodes may take until one leads.
+const START_WITHIN: Nanos = Nanos::from_secs(30);
+/// So many events are more than any run has.
+const EVENTS_MAX: u64 = 200_000_000;
+/// How often, in looks, the states of the nodes are compared.
+const COMPARE_EVERY: u64 = 10;
+
+/// A run.
+pub(super) struct World<'a> {
+    pub(super) now: Nanos,
+    pub(super) agenda: Agenda<Event<'a>>,
+    pub(super) conductor: Conductor,
+    pub(super) signals: VecDeque<Signal>,
+    pub(super) nodes: Vec<Node<'a>>,
+    pub(super) names: Vec<NodeName>,
+    pub(super) network: Network,
+    pub(super) traffic: Traffic,
+    pub(super) faults: Faults,
+    pub(super) clients: SmallMap<ProcessId, Client>,
+    pub(super) rules: Rules,
+    /// Who asked with each ticket, and whether an answer still counts.
+    pub(super) askers: Vec<Asker>,
+    pub(super) recording: Recording,
+    pub(super) cores: &'a dyn Cores,
+    pub(super) breach: Option<Finding>,
+    pub(super) deaths: Vec<String>,
+    pub(super) costs: Costs,
+    pub(super) chance: Moments,
+    pub(super) lies: Chance,
+    pub(super) client_clocks: Moments,
+    /// When each open call was made, and how long the completed ones took.
+    pub(super) called_at: SmallMap<ProcessId, Nanos>,
+    pub(super) latencies: BTreeMap<Site, Vec<Nanos>>,
+    /// The node beside which each client is.
+    pub(super) homes: Vec<usize>,
+    /// Whether nodes answer before their disks have it.
+    pub(super) hasty: bool,
+    looks: u64,
+    started: bool,
+    finished: bool,
+    until_breach: bool,
+}
+
+/// Something that happens at its time.
+pub(super) enum Event<'a> {
+    /// A message reaches the end of its way.
+    Arrives {
+        from: usize,
+        to: usize,
+        sent: Nanos,
+        passage: Passage,
+        message: Letter<'a>,
+    },
+    /// A tick of a node's clock.
+    Tick { node: usize, life: u32 },
+    /// The disk has what it was given.
+    Synced { node: usize, life: u32 },
+    /// A request reaches a node.
+    Requested {
+        node: usize,
+        ticket: u64,
+        sent: Nanos,
+        request: Request,
+    },
+    /// Something came of a request.
+    Heard { ticket: u64, heard: Heard },
+    /// A client has waited.
+    Waited { process: ProcessId },
+    /// A node that was to die within some outputs had none.
+    Fuse { node: usize, life: u32 },
+    /// An ambush has waited long enough.
+    AmbushOver { injection: u64 },
+    /// A node whose disk fails has noticed.
+    DiskGone { node: usize, life: u32 },
+    /// An operator tries again.
+    Admin { injection: u64 },
+    /// The conductor wanted to be woken.
+    Wake,
+    /// The nodes are looked at.
+    Look,
+}
+
+/// Who waits for the answer to a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Asker {
+    /// A client.
+    Process(ProcessId),
+    /// An injection that asks the cluster for something.
+    Injection(u64),
+    /// Nobody any more.
+    Nobody,
+}
+
+impl<'a> World<'a> {
+    pub(super) fn new(
+        plan: &Plan,
+        cores: &'a dyn Cores,
+        bug: Option<Bug>,
+        options: SimOptions,
+    ) -> Result<Self, SimError> {
+        let names = plan.node_names();
+        let recording = Recording::begin(plan, options.story);
+        let recording = recording.map_err(|error| SimError::Recording(error.to_string()))?;
+        let mut world = World {
+            now: Nanos::ZERO,
+            agenda: Agenda::new(),
+            conductor: Conductor::new(plan),
+            signals: VecDeque::new(),
+            nodes: nodes(plan, bug),
+            network: network(plan),
+            traffic: Traffic::default(),
+            faults: Faults::new(plan),
+            clients: SmallMap::new(),
+            rules: rules(plan, cores.has_sessions()),
+            names,
+            askers: Vec::new(),
+            recording,
+            cores,
+            breach: None,
+            deaths: Vec::new(),
+            costs: Costs::default(),
+            chance: Moments::new(plan.seed, "nodes"),
+            lies: Chance::new(plan.seed, "lies"),
+            called_at: SmallMap::new(),
+            latencies: BTreeMap::new(),
+            homes: homes(plan),
+            client_clocks: Moments::new(plan.seed, "client clocks"),
+            hasty: matches!(bug, Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)),
+            looks: 0,
+            started: false,
+            finished: false,
+            until_breach: options.until_breach,
+        };
+        for node in 0..world.nodes.len() {
+            world.start(node)?;
+        }
+        world.agenda.put(Nanos::ZERO + LOOK_EVERY, Event::Look);
+        Ok(world)
+    }
+
+    /// From the first tick to the conductor's `Finish`.
+    pub(super) fn perform(mut self) -> Result<Simulated, SimError> {
+        while !self.is_over() {
+            let Some((at, event)) = self.agenda.take() else {
+                break;
+            };
+            self.now = at;
+            self.costs.events += 1;
+            if self.costs.events > EVENTS_MAX {
+                return Err(SimError::Endless(EVENTS_MAX));
+            }
+            self.happen(event);
+            self.settle();
+            if !self.started && self.now > START_WITHIN {
+                return Err(SimError::NotServing(START_WITHIN));
+            }
+        }
+        self.compare_states();
+        self.close()
+    }
+
+    fn is_over(&self) -> bool {
+        self.finished || (self.until_breach && self.breach.is_some())
+    }
+
+    fn happen(&mut self, event: Event<'a>) {
+        match event {
+            Event::Arrives {
+                from,
+                to,
+                sent,
+                passage,
+                message,
+            } => self.arrives(from, to, sent, passage, message),
+            Event::Tick { node, life } => self.tick(node, life),
+            Event::Synced { node, life } => self.synced(node, life),
+            Event::Requested {
+                node,
+                ticket,
+                sent,
+                request,
+            } => self.requested(node, ticket, sent, request),
+            Event::Heard { ticket, heard } => self.heard(ticket, heard),
+            Event::Waited { process } => self.waited(process),
+            Event::Fuse { node, life } => self.fuse_is_over(node, life),
+            Event::AmbushOver { injection } => self.ambush_over(injection),
+            Event::DiskGone { node, life } => self.disk_gone(node, life),
+            Event::Admin { injection } => self.try_admin(injection),
+            Event::Wake => self.signals.push_back(Signal::Woke),
+            Event::Look => self.look(),
+        }
+    }
+
+    /// Tells the conductor what happened, and does what it wants, until nothing is left.
+    fn settle(&mut self) {
+        while let Some(signal) = self.signals.pop_front() {
+            self.recording.now(self.now);
+            for command in self.conductor.step(self.now, signal) {
+                self.carry_out(command);
+            }
+        }
+    }
+
+    fn carry_out(&mut self, command: Command) {
+        match command {
+            Command::Invoke {
+                process,
+                node,
+                call,
+            } => self.invoke(process, &node, call),
+            Command::Retire { process } => drop(self.clients.remove(&process)),
+            Command::WakeAt(point) => self.agenda.put(point.max(self.now), Event::Wake),
+            Command::Inject {
+                injection,
+                kind,
+                action,
+            } => {
+                let journal = &mut self.recording.journal;
+                journal.requested(injection, kind, action.clone(), self.now);
+                self.inject(injection, &action);
+            }
+            Command::Heal { injection } => self.heal(injection),
+            Command::Finish => self.finished = true,
+        }
+    }
+
+    fn look(&mut self) {
+        self.looks += 1;
+        let statuses = (0..self.nodes.len()).map(|place| self.status(place));
+        let nodes = self.names.iter().cloned().zip(statuses);
+        let sample = StatusSample {
+            time: self.now,
+            nodes: nodes.collect(),
+        };
+        self.recording.sample(&sample);
+        let status = ClusterStatus {
+            nodes: sample.nodes,
+        };
+        self.measure(&status);
+        if self.started {
+            self.signals.push_back(Signal::Status(status));
+        } else if self.serves(&status) {
+            self.started = true;
+            self.signals.push_back(Signal::Started);
+            self.signals.push_back(Signal::Status(status));
+        }
+        if self.looks.is_multiple_of(COMPARE_EVERY) {
+            self.compare_states();
+        }
+        self.agenda.put(self.now + LOOK_EVERY, Event::Look);
+    }
+
+    /// A node leads, or none ever will.
+    fn serves(&self, status: &ClusterStatus) -> bool {
+        status.leader().is_some() || self.views().flatten().all(|view| view.role == Role::Peer)
+    }
+
+    /// What each node takes itself for, unless it is down.
+    pub(super) fn views(&self) -> impl Iterator<Item = Option<View>> {
+        (0..self.nodes.len()).map(|place| self.cores.view(place))
+    }
+
+    /// What a node says of itself: nothing while it is down or stands still.
+    fn status(&self, place: usize) -> NodeStatus {
+        let Some(view) = self.cores.view(place).filter(|_| !self.nodes[place].paused) else {
+            return NodeStatus::default();
+        };
+        let leader = view.leader.and_then(|id| self.place_of(id));
+        let role = match view.role {
+            Role::Peer => None,
+            Role::Leader => Some(testimony_engine::Role::Leader),
+            Role::Follower => Some(testimony_engine::Role::Follower),
+            Role::Candidate => Some(testimony_engine::Role::Candidate),
+        };
+        NodeStatus {
+            alive: true,
+            role,
+            term: role.map(|_| view.term),
+            leader: leader.map(|place| self.names[place].clone()),
+            commit: Some(view.commit),
+            applied: Some(view.applied),
+            elections: Some(view.elections),
+            ..NodeStatus::default()
+        }
+    }
+
+    fn measure(&mut self, status: &ClusterStatus) {
+        match status.leader() {
+            Some(leader) => {
+                let led = self.costs.led.entry(leader.to_string()).or_default();
+                *led = *led + LOOK_EVERY;
+            }
+            None if self.started => self.costs.leaderless = self.costs.leaderless + LOOK_EVERY,
+            None => {}
+        }
+        let kept = self
+            .views()
+            .flatten()
+            .map(|view| view.kept)
+            .max()
+            .unwrap_or(0);
+        self.costs.log_max = self.costs.log_max.max(kept);
+    }
+
+    /// Nodes that executed equally many commands have the same state.
+    fn compare_states(&mut self) {
+        let cores = self.cores;
+        let states: Vec<_> = (0..self.nodes.len())
+            .map(|place| cores.state(place))
+            .collect();
+        let known = || {
+            states
+                .iter()
+                .enumerate()
+                .filter_map(|(place, state)| Some((place, state.as_ref()?)))
+        };
+        let differ = known().rev().find_map(|(place, (applied, store))| {
+            let (first, (_, other)) = known().find(|(_, state)| state.0 == *applied)?;
+            (first != place && **other != **store).then_some((first, place, *applied))
+        });
+        if let Some((one, other, applied)) = differ {
+            let (one, other) = (&self.names[one], &self.names[other]);
+            self.breached(Breach {
+                invariant: "State Machine Safety",
+                what: format!("{one} and {other} have applied {applied} and differ"),
+            });
+        }
+    }
+
+    /// Keeps the first thing that did not hold; the run goes on, for clients may see it too.
+    pub(super) fn breached(&mut self, breach: Breach) {
+        if self.breach.is_some() {
+            return;
+        }
+        let finding = Finding {
+            time: self.now,
+            invariant: breach.invariant.to_owned(),
+            seen: breach.what,
+        };
+        self.recording.tell(self.now, || Happening::Broken {
+            invariant: finding.invariant.clone(),
+            seen: finding.seen.clone(),
+        });
+        self.breach = Some(finding);
+    }
+
+    fn close(mut self) -> Result<Simulated, SimError> {
+        let summary = self.conductor.summary();
+        if let Recovery::NotRecovered { silent } = &summary.recovery {
+            let nodes = || silent.clone();
+            self.recording
+                .tell(self.now, || Happening::Unserved { nodes: nodes() });
+        }
+        self.costs.length = self.now;
+        self.costs.time_calls(std::mem::take(&mut self.latencies));
+        let kind = |(kind, messages, bytes): (&str, u64, u64)| KindOfTraffic {
+            kind: kind.to_owned(),
+            messages,
+            bytes,
+        };
+        self.costs.messages = self.traffic.kinds().into_iter().map(kind).collect();
+        let files = self.recording.finish();
+        let recording::Files {
+            history,
+            injections,
+            status,
+            story,
+        } = files.map_err(|error| SimError::Recording(error.to_string()))?;
+        Ok(Simulated {
+            summary,
+            history,
+            injections,
+            status,
+            story,
+            breach: self.breach,
+            deaths: self.deaths,
+            costs: self.costs,
+        })
+    }
+
+    /// The place of a node in the plan.
+    pub(super) fn place(&self, name: &NodeName) -> usize {
+        let found = self.names.iter().position(|known| known == name);
+        found.unwrap_or(0)
+    }
+
+    /// Where the node of this id runs, if it was not replaced.
+    pub(super) fn place_of(&self, id: NodeId) -> Option<usize> {
+        self.nodes.iter().position(|node| node.setup.id == id)
+    }
+
+    /// Gives out a ticket.
+    pub(super) fn ticket(&mut self, asker: Asker) -> u64 {
+        self.askers.push(asker);
+        self.askers.len() as u64 - 1
+    }
+}
+
+fn nodes<'a>(plan: &Plan, bug: Option<Bug>) -> Vec<Node<'a>> {
+    let ids: Vec<NodeId> = (1..=u64::from(plan.nodes)).map(NodeId).collect();
+    let setup = |id: NodeId| Setup {
+        id,
+        nodes: ids.iter().copied().collect(),
+        seed: plan.seed,
+        mode: plan.mode.clone(),
+        settings: plan.settings.clone(),
+        bug,
+    };
+    let names = plan.node_names().into_iter();
+    let nodes = names.zip(ids.iter());
+    nodes
+        .map(|(name, id)| Node::new(name, setup(*id)))
+        .collect()
+}
+
+fn network(plan: &Plan) -> Network {
+    let mut network = Network::new(plan.seed, plan.node_names().len());
+    if let Some(delays) = &plan.site_delays {
+        network.spread(delays);
+    }
+    network
+}
+
+/// By the number of the client.
+fn homes(plan: &Plan) -> Vec<usize> {
+    let names = plan.node_names();
+    let home = |slot| {
+        let home = plan.home(ProcessId(slot));
+        names.iter().position(|name| *name == home).unwrap_or(0)
+    };
+    (0..u64::from(plan.clients)).map(home).collect()
+}
+
+fn rules(plan: &Plan, sessions: bool) -> Rules {
+    let attempt = plan.settings.get("attempt-timeout");
+    let attempt = attempt.and_then(|text| testimony_engine::span::parse(text).ok());
+    Rules {
+        sessions,
+        attempt: attempt.unwrap_or(Duration::from_millis(400)),
+        timeout: plan.call_timeout,
+        model: plan.model(),
+        nodes: plan.node_names(),
+    }
+}

@@ -1,0 +1,146 @@
+//! Sends an operator's requests to the cluster (transfer the lead, add or remove a member, take a
+//! snapshot), and repeats each until the cluster confirms it.
+
+use std::time::Duration;
+
+use testimony_consensus::NodeId;
+use testimony_consensus::replica::Role;
+use testimony_engine::{Action, Nanos};
+
+use super::{Asker, Event, World};
+use crate::lab::verification::Seen;
+use crate::labs::sim::client::Heard;
+use crate::labs::sim::cores::Input;
+use crate::labs::sim::translation::{Reply, Request};
+
+/// How long an operator waits before trying again.
+const ADMIN_PAUSE: Duration = Duration::from_millis(50);
+/// How long an operator waits for an answer.
+const ADMIN_PATIENCE: Duration = Duration::from_millis(500);
+
+/// Something that an operator wants.
+#[derive(Clone, Debug)]
+pub(in crate::labs::sim) struct AdminTask {
+    /// What it is a part of.
+    action: Action,
+    what: What,
+    /// Whether it undoes the injection.
+    heals: bool,
+    deadline: Nanos,
+    /// The node that is asked next.
+    at: usize,
+    last: String,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(in crate::labs::sim) enum What {
+    Add(NodeId),
+    Remove(NodeId),
+    Transfer(NodeId),
+    /// Of the node at this place.
+    Snapshot {
+        at: usize,
+    },
+}
+
+impl World<'_> {
+    /// Begins to ask the cluster for something.
+    pub(in crate::labs::sim) fn send_for(
+        &mut self,
+        injection: u64,
+        action: &Action,
+        what: What,
+        heals: bool,
+    ) {
+        let at = match what {
+            What::Snapshot { at } => at,
+            What::Add(_) | What::Remove(_) | What::Transfer(_) => self.leader_place(),
+        };
+        let task = AdminTask {
+            action: action.clone(),
+            what,
+            heals,
+            deadline: self.now + self.faults.verify_timeout,
+            at,
+            last: "nobody was asked".to_owned(),
+        };
+        self.faults.admin_tasks.insert(injection, task);
+        self.agenda.put(self.now, Event::Admin { injection });
+    }
+
+    /// Asks, unless it took too long already.
+    pub(in crate::labs::sim) fn try_admin(&mut self, injection: u64) {
+        let Some(task) = self.faults.admin_tasks.get(&injection).cloned() else {
+            return;
+        };
+        if self.now >= task.deadline {
+            return self.admin_task_ended(injection, Err(task.last));
+        }
+        let request = match task.what {
+            What::Add(id) => Request::AddNode(id),
+            What::Remove(id) => Request::RemoveNode(id),
+            What::Transfer(id) => Request::Transfer(id),
+            What::Snapshot { .. } => Request::Snapshot,
+        };
+        let ticket = self.ticket(Asker::Injection(injection));
+        let node = &mut self.nodes[task.at];
+        if !node.is_up() {
+            return self.let_hear(task.at, ticket, Heard::Refused);
+        }
+        node.owed.insert(ticket);
+        self.give(task.at, Input::Request { ticket, request });
+        let heard = Heard::Silence;
+        self.agenda
+            .put(self.now + ADMIN_PATIENCE, Event::Heard { ticket, heard });
+    }
+
+    /// Something came of what an operator asked for.
+    pub(in crate::labs::sim) fn admin_heard(&mut self, injection: u64, heard: Heard) {
+        let count = self.nodes.len();
+        let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
+            return;
+        };
+        match heard {
+            Heard::Reply(Reply::Done) => return self.admin_task_ended(injection, Ok(None)),
+            Heard::Elsewhere(place) => {
+                task.at = place;
+                "it does not lead".clone_into(&mut task.last);
+            }
+            Heard::Reply(Reply::Refused(why)) => task.last = why,
+            other => {
+                task.last = format!("{other:?}");
+                if !matches!(task.what, What::Snapshot { .. }) {
+                    task.at = (task.at + 1) % count;
+                }
+            }
+        }
+        self.agenda
+            .put(self.now + ADMIN_PAUSE, Event::Admin { injection });
+    }
+
+    fn admin_task_ended(&mut self, injection: u64, seen: Seen) {
+        let Some(task) = self.faults.admin_tasks.remove(&injection) else {
+            return;
+        };
+        if !task.heals {
+            if let (Action::Replace { node }, Ok(_)) = (&task.action, &seen) {
+                self.replace(self.place(node));
+            }
+            return self.injected(injection, &task.action, seen);
+        }
+        if seen.is_ok() {
+            self.faults.active.remove(&injection);
+        }
+        self.healed(injection, Some(&task.action), seen);
+    }
+
+    /// A node that takes itself for the leader; the first if none does.
+    fn leader_place(&self) -> usize {
+        let views = self.views();
+        let leaders = views.enumerate().filter_map(|(place, view)| {
+            let view = view.filter(|view| view.role == Role::Leader)?;
+            Some((view.term, place))
+        });
+        leaders.max().map_or(0, |(_, place)| place)
+    }
+}

@@ -1,0 +1,421 @@
+//! What the nemesis does to a simulated cluster, and how it is undone.
+//!
+//! What is broken here is broken from that instant on, so that most faults are in effect as soon
+//! as they are asked for. A node that is to die may first do a little more, so that it dies also
+//! between two things that belong together. What only the cluster itself can do it is asked for, in
+//! `admin.rs`.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use testimony_consensus::NodeId;
+use testimony_consensus::SmallMap;
+use testimony_engine::{Action, Flaws, Happening, Link, Moments, NodeName, Plan, Signal, Turn};
+
+use super::admin::{AdminTask, What};
+use super::{Event, World};
+use crate::lab::verification::Seen;
+use crate::labs::sim::interrupted::Interrupted;
+use crate::labs::sim::network::worse;
+use crate::labs::sim::node::Clock;
+use crate::link::{Shape, shape};
+
+/// A node that dies a little later has so many outputs more at most, unless it has more at once,
+/// and so much time.
+const FUSE_MAX: u64 = 8;
+const FUSE_TIME: Duration = Duration::from_millis(20);
+/// How often, in percent, a node dies at once.
+const AT_ONCE: u32 = 50;
+/// A disk that fails is noticed after so long, if nothing is saved.
+const DISK_NOTICED: Duration = Duration::from_secs(1);
+
+/// What is broken at present.
+pub(in crate::labs::sim) struct Faults {
+    deaths: Moments,
+    fuses: Moments,
+    pub(in crate::labs::sim) verify_timeout: Duration,
+    pub(in crate::labs::sim) active: SmallMap<u64, Action>,
+    /// Nodes that are still to die, by injection.
+    pub(in crate::labs::sim) dying: SmallMap<u64, BTreeSet<usize>>,
+    /// What an injection waits for, and at which nodes.
+    pub(in crate::labs::sim) ambushes: SmallMap<u64, (BTreeSet<usize>, Turn)>,
+    /// What the cluster was asked for and has not done yet, by injection.
+    pub(in crate::labs::sim) admin_tasks: SmallMap<u64, AdminTask>,
+}
+
+impl Faults {
+    pub(in crate::labs::sim) fn new(plan: &Plan) -> Self {
+        Faults {
+            deaths: Moments::new(plan.seed, "deaths"),
+            fuses: Moments::new(plan.seed, "fuses"),
+            verify_timeout: plan.verify_timeout,
+            active: SmallMap::new(),
+            dying: SmallMap::new(),
+            ambushes: SmallMap::new(),
+            admin_tasks: SmallMap::new(),
+        }
+    }
+
+    /// What all injections together make of a link.
+    fn of(&self, link: &Link) -> (Shape, Flaws) {
+        let mut all = (Shape::default(), Flaws::default());
+        for action in self.active.values() {
+            all = (
+                all.0.with(shape(action, link)),
+                worse(all.1, flaws(action, link)),
+            );
+        }
+        all
+    }
+}
+
+/// What an action does to single messages of a link.
+pub(crate) fn flaws(action: &Action, link: &Link) -> Flaws {
+    match action {
+        Action::Lossy { links, flaws } if links.contains(link) => *flaws,
+        _ => Flaws::default(),
+    }
+}
+
+/// The links that an action is about.
+pub(crate) fn links(action: &Action) -> Option<&BTreeSet<Link>> {
+    match action {
+        Action::Cut { links }
+        | Action::Slow { links, .. }
+        | Action::Throttle { links, .. }
+        | Action::Lossy { links, .. } => Some(links),
+        _ => None,
+    }
+}
+
+impl World<'_> {
+    /// Breaks something.
+    pub(in crate::labs::sim) fn inject(&mut self, injection: u64, action: &Action) {
+        if !action.is_instant() {
+            self.faults.active.insert(injection, action.clone());
+        }
+        if let Some(links) = links(action) {
+            self.reshape(links);
+            return self.injected(injection, action, Ok(None));
+        }
+        match action {
+            Action::Skew { nodes, .. } | Action::SlowDisk { nodes, .. } | Action::Lie { nodes } => {
+                self.impair(nodes, action);
+                self.injected(injection, action, Ok(None));
+            }
+            Action::FailDisk { nodes } => {
+                self.fail_disks(injection, nodes, Interrupted::ByLoss);
+            }
+            Action::FillDisk { nodes } => {
+                self.fail_disks(injection, nodes, Interrupted::ForRoom);
+            }
+            Action::Wipe { nodes } => self.wipe(injection, nodes),
+            Action::Ambush { nodes, turn } => {
+                let places = self.places(nodes);
+                self.lie_in_ambush(injection, places, *turn);
+            }
+            Action::Reset { links } => {
+                for link in links {
+                    let (from, to) = (self.place(&link.from), self.place(&link.to));
+                    self.network.reset(from, to);
+                }
+                self.injected(injection, action, Ok(None));
+            }
+            Action::Kill { nodes } => self.kill(injection, nodes),
+            Action::Pause { nodes } => {
+                for node in nodes {
+                    self.pause(node);
+                }
+                self.injected(injection, action, Ok(None));
+            }
+            Action::Remove { node } | Action::Replace { node } => {
+                self.send_for(injection, action, What::Remove(self.id(node)), false);
+            }
+            Action::Transfer { to } => {
+                self.send_for(injection, action, What::Transfer(self.id(to)), false);
+            }
+            Action::Snapshot { node } => {
+                let at = self.place(node);
+                self.send_for(injection, action, What::Snapshot { at }, false);
+            }
+            Action::Corrupt { .. }
+            | Action::LockDisk { .. }
+            | Action::PowerLoss { .. }
+            | Action::Command { .. }
+            | Action::Starve { .. } => {
+                let seen = Err("a simulated node has nothing to do it to".to_owned());
+                self.injected(injection, action, seen);
+            }
+            // The links have their shape already.
+            Action::Cut { .. }
+            | Action::Slow { .. }
+            | Action::Throttle { .. }
+            | Action::Lossy { .. } => {}
+        }
+    }
+
+    /// Undoes exactly what an injection did.
+    pub(in crate::labs::sim) fn heal(&mut self, injection: u64) {
+        self.faults.dying.remove(&injection);
+        self.faults.ambushes.remove(&injection);
+        self.faults.admin_tasks.remove(&injection);
+        let Some(action) = self.faults.active.get(&injection).cloned() else {
+            return self.healed(injection, None, Ok(None));
+        };
+        let seen = match &action {
+            Action::Kill { nodes }
+            | Action::FailDisk { nodes }
+            | Action::FillDisk { nodes }
+            | Action::Ambush { nodes, .. }
+            | Action::Wipe { nodes } => self.restart(nodes),
+            Action::Skew { nodes, .. } | Action::SlowDisk { nodes, .. } | Action::Lie { nodes } => {
+                self.repair(nodes, &action);
+                Ok(None)
+            }
+            Action::Pause { nodes } => {
+                nodes.iter().for_each(|node| self.resume(node));
+                Ok(None)
+            }
+            Action::Remove { node } | Action::Replace { node } => {
+                // Who was only removed still runs.
+                let seen = self.restart(&[node.clone()].into());
+                if seen.is_ok() {
+                    return self.send_for(injection, &action, What::Add(self.id(node)), true);
+                }
+                seen
+            }
+            _ => Ok(None),
+        };
+        if seen.is_ok() {
+            self.faults.active.remove(&injection);
+        }
+        if let Some(links) = links(&action) {
+            self.reshape(links);
+        }
+        self.healed(injection, Some(&action), seen);
+    }
+
+    fn reshape(&mut self, links: &BTreeSet<Link>) {
+        for link in links {
+            let (shape, flaws) = self.faults.of(link);
+            let (from, to) = (self.place(&link.from), self.place(&link.to));
+            self.network.shape(from, to, shape, flaws);
+        }
+    }
+
+    fn kill(&mut self, injection: u64, nodes: &BTreeSet<NodeName>) {
+        let places = self.places(nodes);
+        self.faults.dying.insert(injection, places.clone());
+        for place in places {
+            let mut death = self.faults.deaths.at(place as u64, self.now);
+            match death.percent(AT_ONCE) || !self.nodes[place].is_up() {
+                true => self.crash(place),
+                false => self.light_fuse(place, FUSE_TIME),
+            }
+        }
+        self.all_dead();
+    }
+
+    /// The node dies within some outputs more, or after that time.
+    pub(in crate::labs::sim) fn light_fuse(&mut self, place: usize, time: Duration) {
+        self.nodes[place].fuse = Some(self.fuse(place, FUSE_MAX));
+        let life = self.nodes[place].life;
+        self.agenda
+            .put(self.now + time, Event::Fuse { node: place, life });
+    }
+
+    /// Where among so many outputs a node is to die.
+    fn fuse(&self, place: usize, outputs: u64) -> usize {
+        let fuse = self.faults.fuses.at(place as u64, self.now).below(outputs);
+        usize::try_from(fuse).unwrap_or(0)
+    }
+
+    /// So many outputs leave at once. If they are more than a fuse is long, it is cut anew, so that
+    /// the node can die between any two.
+    pub(in crate::labs::sim) fn cut_fuse(&mut self, place: usize, outputs: usize) {
+        let outputs = outputs as u64;
+        if outputs > FUSE_MAX && self.nodes[place].fuse.is_some() {
+            self.nodes[place].fuse = Some(self.fuse(place, outputs));
+        }
+    }
+
+    /// What is wrong with a node that lives.
+    fn impair(&mut self, nodes: &BTreeSet<NodeName>, action: &Action) {
+        for node in nodes {
+            let (now, place) = (self.now, self.place(node));
+            let node = &mut self.nodes[place];
+            match action {
+                Action::Skew {
+                    jump_ms, drift_ppm, ..
+                } => {
+                    let jump = jump_ms.saturating_mul(1_000_000);
+                    node.clock.set(now, jump, *drift_ppm);
+                }
+                Action::SlowDisk { delay, .. } => node.disk_delay = *delay,
+                _ => node.lies = true,
+            }
+        }
+    }
+
+    fn repair(&mut self, nodes: &BTreeSet<NodeName>, action: &Action) {
+        for node in nodes {
+            let place = self.place(node);
+            let node = &mut self.nodes[place];
+            match action {
+                Action::Skew { .. } => node.clock = Clock::default(),
+                Action::SlowDisk { .. } => node.disk_delay = Duration::ZERO,
+                _ => node.lies = false,
+            }
+        }
+    }
+
+    /// Nothing can be saved any more, since the disks fail or have no room. The nodes die when they
+    /// try, or after a while.
+    fn fail_disks(&mut self, injection: u64, nodes: &BTreeSet<NodeName>, trouble: Interrupted) {
+        let places = self.places(nodes);
+        for place in &places {
+            let node = &mut self.nodes[*place];
+            node.disk_trouble = Some(trouble);
+            let event = Event::DiskGone {
+                node: *place,
+                life: node.life,
+            };
+            self.agenda.put(self.now + DISK_NOTICED, event);
+        }
+        self.faults.dying.insert(injection, places);
+        self.all_dead();
+    }
+
+    /// A disk that fails was not written to; the node has noticed all the same.
+    pub(in crate::labs::sim) fn disk_gone(&mut self, place: usize, life: u32) {
+        let node = &self.nodes[place];
+        if node.life == life && node.disk_trouble.is_some() {
+            self.crash(place);
+        }
+    }
+
+    fn wipe(&mut self, injection: u64, nodes: &BTreeSet<NodeName>) {
+        let places = self.places(nodes);
+        self.faults.dying.insert(injection, places.clone());
+        for place in places {
+            self.crash(place);
+            self.cores.wipe(place);
+        }
+        self.all_dead();
+    }
+
+    /// A member that has left dies for good, and there is a new node in its place. That has another
+    /// id: somebody may still count a vote or a promise of the one before it, which the new one
+    /// would not keep.
+    pub(in crate::labs::sim) fn replace(&mut self, place: usize) {
+        self.crash(place);
+        let ids = self.nodes.iter().map(|node| node.setup.id.0);
+        let id = NodeId(ids.max().unwrap_or(0) + 1);
+        self.nodes[place].setup.id = id;
+        self.cores.wipe(place);
+        for other in 0..self.nodes.len() {
+            self.network.reset(place, other);
+            self.network.reset(other, place);
+        }
+        let name = self.names[place].to_string();
+        self.recording.tell(self.now, || Happening::Says {
+            node: name,
+            says: format!("is replaced by a new node, which others call {id}"),
+        });
+    }
+
+    /// Says which injections have killed all that they were to kill: a node may have been the last.
+    pub(in crate::labs::sim) fn all_dead(&mut self) {
+        let nodes = &self.nodes;
+        let is_over = |places: &BTreeSet<usize>| places.iter().all(|place| !nodes[*place].is_up());
+        let over = self
+            .faults
+            .dying
+            .iter()
+            .filter(|(_, places)| is_over(places));
+        let over: Vec<u64> = over.map(|(injection, _)| *injection).collect();
+        for injection in over {
+            self.faults.dying.remove(&injection);
+            if let Some(action) = self.faults.active.get(&injection).cloned() {
+                self.injected(injection, &action, Ok(None));
+            }
+        }
+    }
+
+    fn restart(&mut self, nodes: &BTreeSet<NodeName>) -> Seen {
+        for node in nodes {
+            let place = self.place(node);
+            self.nodes[place].disk_trouble = None;
+            if self.nodes[place].is_up() {
+                self.nodes[place].fuse = None;
+                continue;
+            }
+            if let Err(error) = self.start(place) {
+                self.deaths.push(error.to_string());
+                return Err(error.to_string());
+            }
+        }
+        Ok(None)
+    }
+
+    fn pause(&mut self, node: &NodeName) {
+        let place = self.place(node);
+        self.nodes[place].paused = true;
+        self.recording.tell(self.now, || Happening::Paused {
+            node: node.to_string(),
+        });
+    }
+
+    fn resume(&mut self, node: &NodeName) {
+        let place = self.place(node);
+        self.nodes[place].paused = false;
+        self.recording.tell(self.now, || Happening::Resumed {
+            node: node.to_string(),
+        });
+        self.work(place);
+    }
+
+    pub(in crate::labs::sim) fn injected(&mut self, injection: u64, action: &Action, seen: Seen) {
+        self.recording.now(self.now);
+        // Writing to memory does not fail.
+        let _ = self.recording.journal.injected(injection, &seen);
+        if seen.is_ok() {
+            self.recording.tell(self.now, || Happening::Injected {
+                injection,
+                action: action.to_string(),
+            });
+        }
+        self.signals.push_back(match seen {
+            Ok(_) => Signal::Injected { injection },
+            Err(reason) => Signal::InjectFailed { injection, reason },
+        });
+    }
+
+    pub(in crate::labs::sim) fn healed(
+        &mut self,
+        injection: u64,
+        action: Option<&Action>,
+        seen: Seen,
+    ) {
+        self.recording.now(self.now);
+        let _ = self.recording.journal.healed(injection, &seen);
+        if let (Some(action), true) = (action, seen.is_ok()) {
+            self.recording.tell(self.now, || Happening::Healed {
+                injection,
+                action: action.to_string(),
+            });
+        }
+        self.signals.push_back(match seen {
+            Ok(_) => Signal::Healed { injection },
+            Err(reason) => Signal::HealFailed { injection, reason },
+        });
+    }
+
+    fn places(&self, nodes: &BTreeSet<NodeName>) -> BTreeSet<usize> {
+        nodes.iter().map(|node| self.place(node)).collect()
+    }
+
+    fn id(&self, node: &NodeName) -> NodeId {
+        self.nodes[self.place(node)].setup.id
+    }
+}

@@ -1,0 +1,391 @@
+//! What nodes do: start, take what comes, wait for their disks, let messages and answers leave,
+//! die.
+//!
+//! As the real server does, a node takes all that waits for it, has the disk save what its core
+//! wants saved, and only then lets messages and answers leave; meanwhile more may come.
+
+use std::time::Duration;
+
+use testimony_consensus::NodeId;
+use testimony_consensus::machine::store::Response;
+use testimony_consensus::replica::{Note, StartError, TICK};
+use testimony_engine::{Happening, Nanos, Turn};
+
+use super::{Asker, Event, World};
+use crate::labs::sim::client::Heard;
+use crate::labs::sim::cores::{Input, Letter, Output, Steps};
+use crate::labs::sim::delay::{Delay, nanos};
+use crate::labs::sim::interrupted::Interrupted;
+use crate::labs::sim::network::Passage;
+use crate::labs::sim::translation::{Reply, Request};
+
+/// How long a disk takes to save.
+const SYNC: Delay = Delay {
+    min: Duration::from_micros(200),
+    max: Duration::from_millis(2),
+    rare: Duration::from_millis(20),
+};
+/// How often, in percent, a node that lies does.
+const LIES: u32 = 30;
+/// How long who injects faults waits for an answer that is there.
+const NEAR: Duration = Duration::from_micros(500);
+/// How long the planted bug keeps data from the disk.
+const UNSYNCED: Duration = Duration::from_millis(800);
+
+impl<'a> World<'a> {
+    /// Starts a node with what its disk kept.
+    pub(in crate::labs::sim) fn start(&mut self, place: usize) -> Result<(), StartError> {
+        let node = &mut self.nodes[place];
+        let breach = self.cores.start(place, &node.setup)?;
+        node.start();
+        let life = node.life;
+        if let Some(breach) = breach {
+            self.breached(breach);
+        }
+        let mut chance = self.chance.at(place as u64, self.now);
+        let first = chance.between(0, nanos(TICK));
+        let at = self.now + Duration::from_nanos(first);
+        self.agenda.put(at, Event::Tick { node: place, life });
+        let name = &self.nodes[place].name;
+        self.recording.tell(self.now, || Happening::Started {
+            node: name.to_string(),
+        });
+        Ok(())
+    }
+
+    /// A node is gone. Of what its disk was writing, a part that chance decides is on it. Whoever
+    /// waits for an answer sees the connection break.
+    pub(in crate::labs::sim) fn crash(&mut self, place: usize) {
+        let node = &mut self.nodes[place];
+        if !node.is_up() {
+            return;
+        }
+        let mut chance = self.chance.at(place as u64, self.now);
+        let interrupted = node.disk_trouble.unwrap_or(Interrupted::ByLoss);
+        let kept = interrupted.readable(node.writing, &mut chance);
+        let lost = node.die() - kept;
+        self.cores.save(place, kept);
+        self.cores.kill(place);
+        let name = &node.name;
+        self.recording.tell(self.now, || Happening::Crashed {
+            node: name.to_string(),
+            lost,
+        });
+        for ticket in std::mem::take(&mut self.nodes[place].owed) {
+            self.let_hear(place, ticket, Heard::Lost);
+        }
+        self.all_dead();
+    }
+
+    pub(in crate::labs::sim) fn tick(&mut self, place: usize, life: u32) {
+        let node = &mut self.nodes[place];
+        if node.life != life || !node.is_up() {
+            return;
+        }
+        let next = self.now + node.clock.true_span(TICK);
+        self.agenda.put(next, Event::Tick { node: place, life });
+        // A process that was stopped sees one late tick, not all that it missed.
+        let waits = node.paused && matches!(node.inbox.back(), Some(Input::Tick));
+        if !waits {
+            self.give(place, Input::Tick);
+        }
+    }
+
+    pub(in crate::labs::sim) fn arrives(
+        &mut self,
+        from: usize,
+        to: usize,
+        sent: Nanos,
+        passage: Passage,
+        message: Letter<'a>,
+    ) {
+        let arrived = self.network.arrives(passage) && self.nodes[to].is_up();
+        if self.recording.is_told() {
+            self.tell_of_message(from, to, sent, &message, arrived);
+        }
+        if arrived {
+            let from = self.nodes[from].setup.id;
+            self.give(to, Input::Message { from, message });
+        }
+    }
+
+    /// A request of a client or an operator reaches a node, if it listens.
+    pub(in crate::labs::sim) fn requested(
+        &mut self,
+        place: usize,
+        ticket: u64,
+        sent: Nanos,
+        request: Request,
+    ) {
+        let arrived = self.nodes[place].is_up();
+        self.tell_of_request(place, ticket, sent, arrived);
+        if !arrived {
+            return self.let_hear(place, ticket, Heard::Refused);
+        }
+        self.nodes[place].owed.insert(ticket);
+        self.give(place, Input::Request { ticket, request });
+    }
+
+    /// Something for a node to do, now or when it can.
+    pub(in crate::labs::sim) fn give(&mut self, place: usize, input: Input<'a>) {
+        self.nodes[place].inbox.push_back(input);
+        self.work(place);
+    }
+
+    /// Lets a node do what waits for it, unless it waits itself. A core that panics is a process
+    /// that dies before it has saved or said anything of this.
+    pub(in crate::labs::sim) fn work(&mut self, place: usize) {
+        let node = &mut self.nodes[place];
+        if node.paused || node.writing > 0 || node.inbox.is_empty() {
+            return;
+        }
+        let mut steps = Steps {
+            place,
+            id: node.setup.id,
+            clock: node.clock.shows(self.now),
+            outputs: std::mem::take(&mut node.held),
+            records: 0,
+            breach: None,
+            panic: None,
+        };
+        while let Some(input) = node.inbox.pop_front() {
+            self.cores.step(input, &mut steps);
+            if let Some(cause) = &steps.panic {
+                let breach = node.panicked(cause.as_ref());
+                self.breached(breach);
+                return self.crash(place);
+            }
+        }
+        node.held = steps.outputs;
+        if let Some(breach) = steps.breach {
+            self.breached(breach);
+        }
+        match steps.records {
+            0 => self.release(place),
+            records if self.hasty => self.put_off(place, records),
+            records => self.save(place, records),
+        }
+    }
+
+    /// Holds everything back until the disk has the records.
+    fn save(&mut self, place: usize, records: usize) {
+        let takes = SYNC.draw(&mut self.chance.at(place as u64, self.now));
+        let node = &mut self.nodes[place];
+        let (life, at) = (node.life, self.now + takes + node.disk_delay);
+        node.writing = records;
+        self.costs.syncs += 1;
+        self.agenda.put(at, Event::Synced { node: place, life });
+    }
+
+    /// With the planted bug: what is to be saved is kept in memory, and nothing waits for it.
+    fn put_off(&mut self, place: usize, records: usize) {
+        let node = &mut self.nodes[place];
+        if node.unsynced == 0 {
+            let life = node.life;
+            self.agenda
+                .put(self.now + UNSYNCED, Event::Synced { node: place, life });
+        }
+        node.unsynced += records;
+        self.release(place);
+    }
+
+    /// The disk has what it was given, or has failed, which kills the node.
+    pub(in crate::labs::sim) fn synced(&mut self, place: usize, life: u32) {
+        let node = &mut self.nodes[place];
+        if node.life != life || !node.is_up() {
+            return;
+        }
+        if node.disk_trouble.is_some() {
+            return self.crash(place);
+        }
+        self.cores.save(place, node.take_unsaved());
+        self.release(place);
+        self.work(place);
+    }
+
+    /// Lets messages and answers leave. A node whose fuse burns dies between two of them.
+    fn release(&mut self, place: usize) {
+        if self.nodes[place].held.is_empty() {
+            return;
+        }
+        let mut outputs = std::mem::take(&mut self.nodes[place].held);
+        self.cut_fuse(place, outputs.len());
+        for output in outputs.drain(..) {
+            let node = &mut self.nodes[place];
+            if let Some(left) = &mut node.fuse {
+                let Some(fewer) = left.checked_sub(1) else {
+                    return self.crash(place);
+                };
+                *left = fewer;
+            }
+            let life = node.life;
+            self.release_one(place, output);
+            let node = &self.nodes[place];
+            if node.life != life || !node.is_up() {
+                return;
+            }
+        }
+        // Empty, and kept for its memory.
+        self.nodes[place].held = outputs;
+    }
+
+    fn release_one(&mut self, place: usize, output: Output<'a>) {
+        match output {
+            Output::Send { to, message } => self.send(place, to, message),
+            Output::Reply { ticket, reply } => self.reply(place, ticket, reply),
+            Output::Note(note) => self.note(place, &note),
+        }
+    }
+
+    /// A node that was to die and had nothing to say dies all the same.
+    pub(in crate::labs::sim) fn fuse_is_over(&mut self, place: usize, life: u32) {
+        let node = &self.nodes[place];
+        if node.life == life && node.fuse.is_some() {
+            self.crash(place);
+        }
+    }
+
+    fn send(&mut self, from: usize, to: NodeId, message: Letter<'a>) {
+        let Some(place) = self.place_of(to).filter(|place| *place != from) else {
+            return;
+        };
+        let message = self.perhaps_false(from, message);
+        let description = message.describe();
+        self.traffic.count(description.kind, description.bytes);
+        let (copies, passage) = self.network.send(self.now, from, place, description.bytes);
+        if copies[0].is_none() && self.recording.is_told() {
+            self.tell_of_message(from, place, self.now, &message, false);
+        }
+        let [first, second] = copies;
+        if let Some(at) = second {
+            let message = message.copy();
+            self.put_message(at, from, place, passage, message);
+        }
+        if let Some(at) = first {
+            self.put_message(at, from, place, passage, message);
+        }
+    }
+
+    /// A node that lies says now and then what it said to somebody else before.
+    fn perhaps_false(&mut self, place: usize, message: Letter<'a>) -> Letter<'a> {
+        let node = &mut self.nodes[place];
+        if !node.lies {
+            node.said = None;
+            return message;
+        }
+        let before = node.said.replace(message.copy());
+        let lies = self.lies.percent(LIES);
+        before.filter(|_| lies).unwrap_or(message)
+    }
+
+    fn put_message(
+        &mut self,
+        at: Nanos,
+        from: usize,
+        to: usize,
+        passage: Passage,
+        message: Letter<'a>,
+    ) {
+        let event = Event::Arrives {
+            from,
+            to,
+            sent: self.now,
+            passage,
+            message,
+        };
+        self.agenda.put(at, event);
+    }
+
+    fn reply(&mut self, place: usize, ticket: u64, reply: Reply) {
+        let node = &mut self.nodes[place];
+        node.owed.remove(&ticket);
+        let lies = node.lies && self.lies.percent(LIES);
+        let reply = if lies { falsified(reply) } else { reply };
+        let leader = match &reply {
+            Reply::NotLeader { leader } => leader.and_then(|id| self.place_of(id)),
+            _ => None,
+        };
+        let heard = leader.map_or(Heard::Reply(reply), Heard::Elsewhere);
+        self.let_hear(place, ticket, heard);
+    }
+
+    /// Whoever asked hears it when the network has brought it.
+    pub(in crate::labs::sim) fn let_hear(&mut self, from: usize, ticket: u64, heard: Heard) {
+        let asker = usize::try_from(ticket).map(|ticket| self.askers.get(ticket).copied());
+        let way = match asker {
+            Ok(Some(Asker::Process(process))) => self.way(process, from),
+            _ => NEAR,
+        };
+        let at = self.now + way;
+        self.agenda.put(at, Event::Heard { ticket, heard });
+    }
+
+    fn note(&mut self, place: usize, note: &Note) {
+        match note {
+            Note::Leads(_) => self.costs.leaders += 1,
+            Note::Campaigns(_) => self.costs.elections += 1,
+            Note::Votes(_) | Note::StepsDown | Note::Says(_) => {}
+        }
+        let node = self.nodes[place].name.as_str();
+        self.recording.tell(self.now, || {
+            let node = node.to_owned();
+            match note {
+                Note::Leads(term) => Happening::Leads { node, term: *term },
+                Note::Campaigns(term) => Happening::Campaigns { node, term: *term },
+                Note::StepsDown => Happening::StepsDown { node },
+                Note::Votes(term) => Happening::Says {
+                    node,
+                    says: format!("helps another to lead, in term {term}"),
+                },
+                Note::Says(says) => Happening::Says {
+                    node,
+                    says: says.clone(),
+                },
+            }
+        });
+        match note {
+            Note::Votes(_) => self.spring(place, Turn::Votes),
+            Note::Leads(_) => self.spring(place, Turn::Leads),
+            Note::Campaigns(_) | Note::StepsDown | Note::Says(_) => {}
+        }
+    }
+
+    fn tell_of_message(
+        &mut self,
+        from: usize,
+        to: usize,
+        sent: Nanos,
+        message: &Letter<'a>,
+        arrived: bool,
+    ) {
+        let (from, to) = (&self.names[from], &self.names[to]);
+        self.recording.tell(self.now, || Happening::Message {
+            from: from.to_string(),
+            to: to.to_string(),
+            kind: message.describe().kind.to_owned(),
+            sent,
+            arrived,
+        });
+    }
+}
+
+/// Another answer than the true one.
+fn falsified(reply: Reply) -> Reply {
+    let other = |response: Response| match response {
+        // The reads of a transaction.
+        Response::Value(serde_json::Value::Array(reads)) => {
+            Response::Value(vec![serde_json::Value::Null; reads.len()].into())
+        }
+        Response::Value(_) => Response::Value(serde_json::Value::Null),
+        Response::Swapped => Response::Mismatch(serde_json::Value::Null),
+        Response::Mismatch(_) => Response::Swapped,
+        Response::Found(found) => Response::Found(!found),
+        Response::Sum(sum) => Response::Sum(sum.wrapping_add(1)),
+        response @ (Response::Done | Response::WrongType(_) | Response::Conflict) => response,
+    };
+    match reply {
+        Reply::Applied(response) => Reply::Applied(other(response)),
+        Reply::Answer(response) => Reply::Answer(other(response)),
+        reply => reply,
+    }
+}

@@ -1,0 +1,180 @@
+//! Moves this program into new namespaces, before it starts any thread.
+//!
+//! It takes four processes of the same executable. The first, which the user called, stays outside.
+//! The second creates the namespaces and stops, so that the first can write its user map, which no
+//! process inside may do. The third is PID 1 inside: it reaps zombies, and when it ends, the kernel
+//! kills every process inside. The fourth does the work that the user asked for. Each forwards
+//! signals to the next and returns the exit code to the one before, and dies when that one dies.
+
+use std::ffi::{CStr, OsString};
+use std::fs;
+use std::io;
+use std::os::fd::AsFd;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use rustix::io::Errno;
+use rustix::mount::{MountFlags, MountPropagationFlags, mount, mount_change};
+use rustix::process::{
+    Pid, Signal, WaitId, WaitIdOptions, getpid, kill_process, set_parent_process_death_signal,
+    waitid,
+};
+use rustix::thread::UnshareFlags;
+
+use super::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, forwarder};
+use crate::os::process::bind_to_parent;
+
+/// Namespaces that a run has of its own, beside that of users.
+const OWN: UnshareFlags = UnshareFlags::NEWNET
+    .union(UnshareFlags::NEWNS)
+    .union(UnshareFlags::NEWPID)
+    .union(UnshareFlags::NEWUTS)
+    .union(UnshareFlags::NEWIPC);
+
+/// Does `words` inside: calls this program with [`INSIDE_FLAG`] and these words in namespaces of
+/// its own. Its exit code. The process must have one thread.
+///
+/// # Errors
+/// If this program cannot be started again. Why it could not enter is told by the process that
+/// tried, which then ends with an exit code of its own.
+pub fn enter(words: &[OsString]) -> io::Result<u8> {
+    let mut command = call(ENTER_SUBCOMMAND)?;
+    command
+        .arg(std::process::id().to_string())
+        .arg("--")
+        .args(words);
+    // A group of its own: what is typed in the terminal is passed on, and so arrives once.
+    command.process_group(0);
+    let child = command.spawn()?;
+    let pid = pid_of(&child)?;
+    let status = waitid(
+        WaitId::Pid(pid),
+        WaitIdOptions::EXITED | WaitIdOptions::STOPPED | WaitIdOptions::NOWAIT,
+    )?;
+    if status.is_some_and(|status| status.stopped()) {
+        if let Err(error) = name_users(pid) {
+            kill_process(pid, Signal::KILL)?;
+            return Err(explained(
+                "cannot map user and group ids in the new namespaces",
+                &error,
+            ));
+        }
+        kill_process(pid, Signal::CONT)?;
+    }
+    forwarder::to_its_end(&child)
+}
+
+/// Leaves for new namespaces and does `words` there; `parent` is the process that called
+/// [`enter`]. The exit code. The process must have one thread.
+///
+/// # Errors
+/// If this machine does not let it; the error says what to do.
+pub fn cross(parent: u32, words: &[OsString]) -> io::Result<u8> {
+    bind_to_parent(parent)?;
+    leave()?;
+    kill_process(getpid(), Signal::STOP)?;
+    // The kernel may have dropped the request when the process became another user.
+    bind_to_parent(parent)?;
+    let mut command = call(FIRST_SUBCOMMAND)?;
+    command.arg("--").args(words);
+    // Never written to: it ends with this process, and so the next one hears of that.
+    command.stdin(Stdio::piped());
+    forwarder::to_its_end(&command.spawn()?)
+}
+
+/// Is process 1 of the new namespaces: makes them ready, and does `words`. The exit code.
+///
+/// # Errors
+/// If this machine does not let it; the error says what to do.
+pub fn be_first(words: &[OsString]) -> io::Result<u8> {
+    set_parent_process_death_signal(Some(Signal::KILL))?;
+    let mortality = io::stdin().as_fd().try_clone_to_owned()?;
+    let private = MountPropagationFlags::REC | MountPropagationFlags::PRIVATE;
+    mount_change("/", private)
+        .map_err(|error| explained("this machine refuses private mounts", &error.into()))?;
+    let flags = MountFlags::NOSUID | MountFlags::NODEV | MountFlags::NOEXEC;
+    let own = |kind: &str, place: &str| match mount(kind, place, kind, flags, None::<&CStr>) {
+        // Not every machine has both places.
+        Ok(()) | Err(Errno::NOENT) => Ok(()),
+        Err(error) => {
+            let what = format!("{place} of the new namespaces cannot be mounted");
+            Err(explained(&what, &error.into()))
+        }
+    };
+    own("proc", "/proc")?;
+    // Postgres leaves memory there that it shares with itself, when it is killed.
+    own("tmpfs", "/dev/shm")?;
+    let mut command = call(INSIDE_FLAG)?;
+    command.args(words).stdin(Stdio::null());
+    forwarder::as_first(command, mortality)
+}
+
+/// With users of its own, if that is allowed: then nothing outside can be harmed, not even by
+/// root. Else as root without.
+fn leave() -> io::Result<()> {
+    #[expect(
+        deprecated,
+        reason = "the replacement is unsafe for the sake of other flags: this process has one \
+                  thread, from which nothing can be taken"
+    )]
+    let unshare = rustix::thread::unshare;
+    match unshare(UnshareFlags::NEWUSER | OWN) {
+        Ok(()) => Ok(()),
+        Err(refused) => unshare(OWN)
+            .map_err(|_| explained("this machine refuses user namespaces", &refused.into())),
+    }
+}
+
+fn explained(what: &str, error: &io::Error) -> io::Error {
+    let text = format!("{what} ({error}); `testimony doctor` says what would enable the netns lab");
+    io::Error::new(error.kind(), text)
+}
+
+/// Says who is who in the namespace of users of a process that has just left for it.
+fn name_users(process: Pid) -> io::Result<()> {
+    let folder = PathBuf::from(format!("/proc/{}", process.as_raw_pid()));
+    let space = |folder: &Path| fs::read_link(folder.join("ns/user"));
+    if space(&folder)? == space(Path::new("/proc/self"))? {
+        return Ok(());
+    }
+    if !rustix::process::geteuid().is_root() {
+        // Without this, nobody but root may say anything about groups.
+        fs::write(folder.join("setgroups"), "deny")?;
+    }
+    let user = rustix::process::geteuid().as_raw();
+    let group = rustix::process::getegid().as_raw();
+    fs::write(folder.join("uid_map"), names("/proc/self/uid_map", user)?)?;
+    fs::write(folder.join("gid_map"), names("/proc/self/gid_map", group)?)
+}
+
+/// Root gives everybody the same number as here; anybody else is root in there, and alone.
+fn names(own: &str, number: u32) -> io::Result<String> {
+    if !rustix::process::geteuid().is_root() {
+        return Ok(format!("0 {number} 1\n"));
+    }
+    let mut names = String::new();
+    for line in fs::read_to_string(own)?.lines() {
+        if let [here, _, count] = line.split_whitespace().collect::<Vec<_>>()[..] {
+            names.push_str(&format!("{here} {here} {count}\n"));
+        }
+    }
+    Ok(names)
+}
+
+/// This program, called with that word.
+pub(super) fn call(word: &str) -> io::Result<Command> {
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "this is the lab starting a process"
+    )]
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg(word);
+    Ok(command)
+}
+
+pub(super) fn pid_of(child: &Child) -> io::Result<Pid> {
+    let number = i32::try_from(child.id()).ok();
+    let impossible = || io::Error::other("the kernel returned an invalid process id");
+    number.and_then(Pid::from_raw).ok_or_else(impossible)
+}

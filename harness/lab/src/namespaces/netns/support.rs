@@ -1,0 +1,17 @@
+//! Whether this machine supports one feature of the netns lab.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use testimony_engine::FaultKind;
+
+/// A feature of the lab, and whether this machine supports it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Support {
+    /// What it is.
+    pub what: String,
+    /// The faults that need it.
+    pub faults: BTreeSet<FaultKind>,
+    /// Why it is not there, and what to do about that.
+    pub missing: Option<String>,
+}

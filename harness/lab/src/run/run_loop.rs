@@ -1,0 +1,439 @@
+//! The loop of a run: it passes signals to the conductor and carries out the conductor's commands.
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use testimony_engine::{
+    Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeStatus,
+    Plan, Role, Signal, Stretch,
+};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
+
+use super::observer::{self, Observer};
+use super::options::{BuildLab, Ended, LabOptions};
+use super::processes::Processes;
+use super::progress::{Progress, Tally};
+use crate::lab::death::{Death, printable};
+use crate::lab::error::LabError;
+use crate::lab::verification::Seen;
+use crate::lab::{Lab, Notes};
+use crate::os::clock::Clock;
+use crate::recording::folder::Folder;
+use crate::recording::history::Recording;
+use crate::recording::journal::Journal;
+
+/// Everything of a run.
+pub(super) struct RunLoop {
+    _guard: Guard,
+    clock: Clock,
+    conductor: Conductor,
+    node_names: Vec<NodeName>,
+    folder: Folder,
+    options: LabOptions,
+    lab: Arc<dyn Lab>,
+    works: FuturesUnordered<BoxFuture<'static, Work>>,
+    recording: Recording,
+    journal: Journal<File>,
+    journal_path: PathBuf,
+    observer: Observer,
+    processes: Processes,
+    signals: mpsc::UnboundedReceiver<Signal>,
+    death_notes: mpsc::UnboundedReceiver<Death>,
+    breaks: mpsc::UnboundedReceiver<LabError>,
+    deaths: Vec<Death>,
+    tally: Tally,
+    wake: Option<Nanos>,
+    ticks: Interval,
+}
+
+/// Ends all nodes at once when a run is dropped in the middle, by a panic or by its caller. Tasks
+/// that still hold the lab would otherwise keep them for a moment.
+struct Guard(Arc<dyn Lab>);
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        self.0.destroy();
+    }
+}
+
+/// What the lab has finished doing to the cluster.
+enum Work {
+    Injected(u64, Seen),
+    Healed(u64, Seen),
+}
+
+/// What happened.
+enum Event {
+    Signal(Signal),
+    Work(Work),
+    Death(Death),
+    Break(LabError),
+    Tick,
+    Interrupt,
+}
+
+impl RunLoop {
+    /// Makes the folder, the lab and the files, and starts the nodes.
+    pub(super) async fn set(
+        plan: &Plan,
+        build: BuildLab,
+        mut options: LabOptions,
+    ) -> Result<Self, LabError> {
+        let clock = Clock::start();
+        let node_names = plan.node_names();
+        let folder = Folder::create(&options.folder, &node_names)?;
+        let (deaths, death_notes) = mpsc::unbounded_channel();
+        let (sender, breaks) = mpsc::unbounded_channel();
+        let notes = Notes {
+            clock,
+            deaths,
+            breaks: sender,
+        };
+        let lab = build(plan, options.launcher.clone(), &folder, notes).await?;
+        let guard = Guard(Arc::clone(&lab));
+        let recording = Recording::create(&folder, plan, clock)?;
+        let journal_path = folder.file("injections.jsonl");
+        let out = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
+        let journal = Journal::new(out, Arc::clone(recording.recorder()));
+        tokio::select! {
+            started = lab.start() => started?,
+            // A command that prepares a node may never end.
+            Some(()) = options.interrupts.recv() => return Err(LabError::Interrupted),
+        }
+        let (sender, signals) = mpsc::unbounded_channel();
+        let recorder = Arc::clone(recording.recorder());
+        let mut ticks = interval(observer::INTERVAL);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        Ok(RunLoop {
+            _guard: guard,
+            clock,
+            conductor: Conductor::new(plan),
+            options,
+            works: FuturesUnordered::new(),
+            recording,
+            journal,
+            journal_path,
+            observer: Observer::create(&folder, &node_names, &lab)?,
+            processes: Processes::new(Arc::clone(&lab), plan, recorder, sender)?,
+            node_names,
+            folder,
+            lab,
+            signals,
+            death_notes,
+            breaks,
+            deaths: Vec::new(),
+            tally: Tally::default(),
+            wake: None,
+            ticks,
+        })
+    }
+
+    /// From the first look at the nodes to the conductor's `Finish`; then takes everything down.
+    pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
+        let performed = self.play().await;
+        while let Ok(death) = self.death_notes.try_recv() {
+            self.deaths.push(death);
+        }
+        let finished = self.conductor.summary();
+        let RunLoop {
+            lab,
+            processes,
+            observer,
+            works,
+            ..
+        } = self;
+        processes.stop().await;
+        drop((works, observer));
+        if performed.is_ok() && finished.finished {
+            tokio::select! {
+                () = lab.investigate() => {}
+                Some(()) = self.options.interrupts.recv() => {}
+            }
+        }
+        let clue = lab
+            .clue()
+            .filter(|_| finished.completed() == 0 && !finished.interrupted);
+        let mut remarks = lab.stop().await;
+        remarks.extend(clue.map(str::to_owned));
+        // Why a run broke off is told; its other nodes may have ended for the same reason just now.
+        if performed.is_ok() {
+            remarks.iter().for_each(|remark| tracing::warn!("{remark}"));
+        }
+        lab.put_away(self.options.keep_data);
+        drop(lab);
+        if !self.options.keep_data {
+            self.folder.remove_data(&self.node_names);
+        }
+        let written = self.journal.finish().and_then(|out| out.sync_all());
+        let written = written.map_err(LabError::write(&self.journal_path));
+        let written = written.and(self.recording.finish());
+        let written = written.and(record(&self.folder, self.conductor.stretch()));
+        performed.map_err(|error| match error {
+            // A client often dies because its node did.
+            LabError::Client(why) => LabError::Client(
+                [Death::in_sentences(&self.deaths), vec![why]]
+                    .concat()
+                    .join("\n"),
+            ),
+            error => error,
+        })?;
+        written?;
+        Ok(Ended {
+            summary: finished,
+            deaths: self.deaths,
+        })
+    }
+
+    async fn play(&mut self) -> Result<(), LabError> {
+        let lab = Arc::clone(&self.lab);
+        let Some((target, cluster)) = lab.target() else {
+            self.await_service().await?;
+            return self.conduct().await;
+        };
+        self.attend(target.form(cluster), LabError::Form).await?;
+        self.await_service().await?;
+        self.attend(lab.set_up(), LabError::SetUp).await?;
+        self.conduct().await?;
+        tokio::select! {
+            biased;
+            vouched = target.vouch() => vouched.map_err(LabError::Client),
+            // After a second interrupt, no answer is waited for.
+            () = async {}, if !self.conductor.summary().finished => Ok(()),
+        }
+    }
+
+    /// Waits for a step before the first call. A node's death is a better reason than the timeout
+    /// of a command that needs the node.
+    async fn attend(
+        &mut self,
+        step: BoxFuture<'_, Result<(), String>>,
+        failed: fn(String) -> LabError,
+    ) -> Result<(), LabError> {
+        tokio::select! {
+            biased;
+            Some(death) = self.death_notes.recv() => Err(LabError::DiedAtStart(Box::new(death))),
+            Some(error) = self.breaks.recv() => Err(error),
+            done = step => done.map_err(failed),
+            Some(()) = self.options.interrupts.recv() => Err(LabError::Interrupted),
+        }
+    }
+
+    async fn conduct(&mut self) -> Result<(), LabError> {
+        let mut commands = self.signal(Signal::Started);
+        loop {
+            for command in commands {
+                if command == Command::Finish {
+                    return Ok(());
+                }
+                self.carry_out(command);
+            }
+            commands = match self.next_event().await {
+                Event::Signal(signal) => self.signal(signal),
+                Event::Work(work) => self.worked(work)?,
+                Event::Tick => {
+                    let status = self.look()?;
+                    self.signal(Signal::Status(status))
+                }
+                Event::Interrupt => self.signal(Signal::Interrupted),
+                Event::Death(death) => {
+                    if self.lab.investigates(&death.node) {
+                        self.conductor.end_faults();
+                    }
+                    self.deaths.push(death);
+                    Vec::new()
+                }
+                Event::Break(error) => return Err(error),
+            };
+        }
+    }
+
+    /// Waits until every node answers and one leads.
+    async fn await_service(&mut self) -> Result<(), LabError> {
+        let waited = self.options.start_deadline;
+        let deadline = Instant::now() + waited;
+        loop {
+            match self.next_event().await {
+                Event::Tick => {
+                    let status = self.look()?;
+                    if self.serves(&status) {
+                        self.adapt_to(self.clock.now().into());
+                        return Ok(());
+                    }
+                    if Instant::now() > deadline {
+                        let nodes = self.folder.nodes();
+                        let clue = self.lab.clue().map(|clue| format!("; {clue}"));
+                        return Err(LabError::NotServing {
+                            waited,
+                            seen: words(&status) + &clue.unwrap_or_default(),
+                            nodes,
+                        });
+                    }
+                }
+                Event::Death(death) => return Err(LabError::DiedAtStart(Box::new(death))),
+                Event::Break(error) => return Err(error),
+                Event::Interrupt => return Err(LabError::Interrupted),
+                Event::Signal(_) | Event::Work(_) => {}
+            }
+        }
+    }
+
+    /// Derives the limits of the run from the time that the cluster took to serve.
+    fn adapt_to(&mut self, first_start: Duration) {
+        self.conductor = self.conductor.clone().in_real_time(first_start);
+        if let Some((limit, stretch)) = self.lab.verify_timeout().zip(self.conductor.stretch()) {
+            limit.settle(stretch.verify_timeout);
+        }
+    }
+
+    fn serves(&self, status: &ClusterStatus) -> bool {
+        if self.lab.is_leaderless() {
+            let answers = |name| status.nodes.get(name).is_some_and(|node| node.alive);
+            return self.node_names.iter().all(answers);
+        }
+        one_leads(status)
+    }
+
+    async fn next_event(&mut self) -> Event {
+        let wake = self.wake.map(|point| self.clock.instant(point));
+        tokio::select! {
+            Some(signal) = self.signals.recv() => Event::Signal(signal),
+            Some(work) = self.works.next() => Event::Work(work),
+            Some(death) = self.death_notes.recv() => Event::Death(death),
+            Some(error) = self.breaks.recv() => Event::Break(error),
+            Some(()) = self.options.interrupts.recv() => Event::Interrupt,
+            () = wait_until(wake) => {
+                self.wake = None;
+                Event::Signal(Signal::Woke)
+            }
+            _ = self.ticks.tick() => Event::Tick,
+        }
+    }
+
+    fn signal(&mut self, signal: Signal) -> Vec<Command> {
+        if let Signal::Replied { ending, .. } = &signal {
+            self.tally.count(ending);
+        }
+        self.conductor.step(self.clock.now(), signal)
+    }
+
+    fn look(&mut self) -> Result<ClusterStatus, LabError> {
+        let now = self.clock.now();
+        let status = self.observer.sample(now)?;
+        let (phase, faults) = (self.conductor.phase(), self.journal.active().collect());
+        (self.options.progress)(&Progress {
+            leaderless: self.lab.is_leaderless(),
+            ..self.tally.progress(now, phase, &status, faults)
+        });
+        Ok(status)
+    }
+
+    fn carry_out(&mut self, command: Command) {
+        match command {
+            Command::Invoke {
+                process,
+                node,
+                call,
+            } => self.processes.invoke(process, node, call),
+            Command::Retire { process } => self.processes.retire(process),
+            Command::WakeAt(point) => self.wake = Some(point),
+            Command::Inject {
+                injection,
+                kind,
+                action,
+            } => self.inject(injection, kind, action),
+            Command::Heal { injection } => self.heal(injection),
+            Command::Finish => {}
+        }
+    }
+
+    fn inject(&mut self, injection: u64, kind: FaultKind, action: Action) {
+        tracing::info!(injection, %kind, %action, "injecting");
+        self.journal
+            .requested(injection, kind, action.clone(), self.clock.now());
+        let lab = Arc::clone(&self.lab);
+        self.works.push(Box::pin(async move {
+            Work::Injected(injection, lab.inject(injection, &action).await)
+        }));
+    }
+
+    fn heal(&mut self, injection: u64) {
+        tracing::info!(injection, "healing");
+        let lab = Arc::clone(&self.lab);
+        let work = async move { Work::Healed(injection, lab.heal(injection).await) };
+        self.works.push(Box::pin(work));
+    }
+
+    fn worked(&mut self, work: Work) -> Result<Vec<Command>, LabError> {
+        let signal = match work {
+            Work::Injected(injection, seen) => {
+                let written = self.journal.injected(injection, &seen);
+                written.map_err(LabError::write(&self.journal_path))?;
+                match seen {
+                    Ok(_) => Signal::Injected { injection },
+                    Err(reason) => Signal::InjectFailed { injection, reason },
+                }
+            }
+            Work::Healed(injection, seen) => {
+                let written = self.journal.healed(injection, &seen);
+                written.map_err(LabError::write(&self.journal_path))?;
+                match seen {
+                    Ok(_) => Signal::Healed { injection },
+                    Err(reason) => Signal::HealFailed { injection, reason },
+                }
+            }
+        };
+        Ok(self.signal(signal))
+    }
+}
+
+fn record(folder: &Folder, stretch: Option<Stretch>) -> Result<(), LabError> {
+    let Some(stretch) = stretch else {
+        return Ok(());
+    };
+    let path = folder.file(Stretch::FILE);
+    let text = serde_json::to_string_pretty(&stretch).expect("durations are words") + "\n";
+    std::fs::write(&path, text).map_err(LabError::write(&path))
+}
+
+async fn wait_until(time: Option<Instant>) {
+    match time {
+        Some(time) => sleep_until(time).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Every node answers, and one of them leads the others.
+fn one_leads(status: &ClusterStatus) -> bool {
+    let leader = status.leader();
+    let follows = |(name, node): (&NodeName, &NodeStatus)| {
+        node.alive && (Some(name) == leader || node.role != Some(Role::Leader))
+    };
+    leader.is_some() && status.nodes.iter().all(follows)
+}
+
+/// What the nodes said, for an error message.
+fn words(status: &ClusterStatus) -> String {
+    let describe = |(name, node): (&NodeName, &NodeStatus)| match node.role {
+        _ if !node.alive => {
+            let trouble = node.trouble.as_deref();
+            format!("{name} {}", trouble.unwrap_or("does not answer"))
+        }
+        Some(role) => format!(
+            "{name} is {role:?} in term {}",
+            node.term.unwrap_or_default()
+        ),
+        None => format!("{name} answers"),
+    };
+    let nodes: Vec<String> = status.nodes.iter().map(describe).collect();
+    let leaderless = status.leader().is_none() && status.nodes.values().all(|node| node.alive);
+    let hint = match leaderless {
+        true => "; no node reports that it leads: for a system of your own, check [system.leader]",
+        false => "",
+    };
+    printable(&nodes.join(", ")) + hint
+}
