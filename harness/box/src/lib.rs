@@ -34,13 +34,13 @@ mod network;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod processes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod sandbox;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod scheduler;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod supervisor;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod waiting;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-mod walls;
 
 pub use outside::{Caller, run, supervise};
 pub use terms::{Account, Ending, Order, Project, paths};

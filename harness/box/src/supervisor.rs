@@ -13,9 +13,9 @@ use crate::kernel::names;
 use crate::machine::Machine;
 use crate::machine::thread::describe;
 use crate::network::Network;
+use crate::sandbox;
 use crate::terms::{Ending, Note, Order};
 use crate::waiting::{self, timers};
-use crate::walls;
 use watchdog::Watchdog;
 
 /// So many threads are named where all wait for ever.
@@ -32,11 +32,11 @@ struct Supervisor {
 /// Reads the order, carries it out, and sends the account.
 pub(crate) fn serve() -> io::Result<()> {
     let order: Order = serde_json::from_slice(&first_line()?)?;
-    if !walls::enter(&order)? {
+    if !sandbox::enter(&order)? {
         return Ok(());
     }
     let clock = Clock::new()?;
-    let first = walls::first::start(&order, calls::FREE)?;
+    let first = sandbox::first::start(&order, calls::FREE)?;
     let mut supervisor = Supervisor {
         machine: Machine::new(&order, clock, first)?,
         files: Files::new(&order),
@@ -45,7 +45,7 @@ pub(crate) fn serve() -> io::Result<()> {
     };
     let ending = supervisor.run()?;
     supervisor.watchdog.rest();
-    walls::mounts::put_away(&order)?;
+    sandbox::mounts::put_away(&order)?;
     let Machine { journal, clock, .. } = supervisor.machine;
     Note::Ended(journal.close(ending, clock.elapsed())).send();
     Ok(())

@@ -4,7 +4,7 @@
 //! used, since the system may remember that one.
 
 mod address;
-mod exam;
+mod conformance;
 mod http;
 mod layout;
 mod offer;
@@ -14,8 +14,8 @@ mod program;
 mod question;
 mod target;
 
-pub use exam::Finding;
-pub use exam::store::practice_store;
+pub use conformance::Finding;
+pub use conformance::store::practice_store;
 pub use offer::{NAME, about, info, info_in};
 pub use target::OwnTarget;
 

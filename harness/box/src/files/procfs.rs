@@ -6,7 +6,7 @@ use crate::clocks::SECOND;
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::Call;
-use crate::walls::facts::{HOST, MEMORY_BYTES, PROCESSORS, RELEASE};
+use crate::sandbox::facts::{HOST, MEMORY_BYTES, PROCESSORS, RELEASE};
 
 pub(super) enum Content {
     /// What the kernel has.

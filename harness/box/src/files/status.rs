@@ -11,7 +11,7 @@ use crate::clocks::{START, span_words};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::FileId;
-use crate::walls::facts::{DISK_BYTES, USER};
+use crate::sandbox::facts::{DISK_BYTES, USER};
 
 const BLOCK: u64 = 4096;
 

@@ -10,7 +10,7 @@ use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, Reply, Wait};
 use crate::machine::descriptor::process_of;
 use crate::machine::thread::Change;
-use crate::walls::facts::USER;
+use crate::sandbox::facts::USER;
 
 /// The words of a `struct rusage`.
 pub(crate) const USAGE: [u64; 18] = [0; 18];

@@ -9,7 +9,7 @@ use crate::kernel::size;
 use crate::kernel::tracee::Tracee;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
-use crate::walls::facts::{HOST, MEMORY_BYTES, PROCESSORS, RELEASE};
+use crate::sandbox::facts::{HOST, MEMORY_BYTES, PROCESSORS, RELEASE};
 
 /// The unit of `times`.
 const TICK: u64 = 10 * MILLISECOND;

@@ -175,7 +175,7 @@ impl MapClient {
         }
     }
 
-    /// What an unanswered call says; see the table in `mishap`.
+    /// What an unanswered call says; see the table in `errors`.
     fn ending(&mut self, call: &Call, unanswered: Unanswered) -> Ending {
         let error = Arc::from(unanswered.error);
         match unanswered.certainty {

@@ -53,7 +53,7 @@ pub(crate) enum Next {
 
 /// A request that was not answered.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Mishap {
+pub(crate) struct RequestError {
     pub(crate) certainty: Certainty,
     pub(crate) next: Next,
     /// The word for it in the history.
@@ -70,7 +70,7 @@ const ANSWERS: [(u16, &str, Certainty, Next); 6] = [
     (400, "failed", Certainty::NotApplied, Next::End),
 ];
 
-impl Mishap {
+impl RequestError {
     /// An answer other than 200, from its status and its body.
     pub(crate) fn answered(status: u16, body: &serde_json::Value) -> Self {
         let text = |key: &str| body.get(key).and_then(serde_json::Value::as_str);
@@ -81,7 +81,7 @@ impl Mishap {
         let (certainty, next) =
             row.map_or((Certainty::Unknown, Next::Elsewhere), |row| (row.2, row.3));
         let error = text("error").map_or_else(|| format!("status-{status}"), ToOwned::to_owned);
-        Mishap {
+        RequestError {
             certainty,
             next,
             error,
@@ -90,7 +90,7 @@ impl Mishap {
 
     /// No connection was made, so nothing was sent.
     pub(crate) fn not_connected(error: &str) -> Self {
-        Mishap {
+        RequestError {
             certainty: Certainty::NotApplied,
             next: Next::Elsewhere,
             error: error.to_owned(),
@@ -100,7 +100,7 @@ impl Mishap {
     /// Something was sent, and nothing came back.
     pub(crate) fn not_answered(error: &str) -> Self {
         let error = error.to_owned();
-        Mishap {
+        RequestError {
             certainty: Certainty::Unknown,
             next: Next::Elsewhere,
             error,
@@ -109,7 +109,7 @@ impl Mishap {
 
     /// The answer says that it was done, but not what the result is.
     pub(crate) fn not_understood(error: &str) -> Self {
-        Mishap {
+        RequestError {
             certainty: Certainty::Unknown,
             next: Next::End,
             error: error.to_owned(),
@@ -127,14 +127,14 @@ mod tests {
     fn only_a_status_together_with_its_outcome_is_certain() {
         for (status, outcome, certainty, next) in ANSWERS {
             let body = json!({"error": "word", "outcome": outcome});
-            let mishap = Mishap::answered(status, &body);
+            let request_error = RequestError::answered(status, &body);
             assert_eq!(
-                (mishap.certainty, mishap.next),
+                (request_error.certainty, request_error.next),
                 (certainty, next),
                 "{status} {outcome}"
             );
-            assert_eq!(mishap.error, "word");
-            let silent = Mishap::answered(status, &json!({"error": "word"}));
+            assert_eq!(request_error.error, "word");
+            let silent = RequestError::answered(status, &json!({"error": "word"}));
             assert_eq!(
                 silent.certainty,
                 Certainty::Unknown,
@@ -147,9 +147,9 @@ mod tests {
     fn what_is_not_in_the_table_is_unknown() {
         let body = json!({"outcome": "failed"});
         for status in [100, 201, 204, 301, 404, 500, 502, 504] {
-            let mishap = Mishap::answered(status, &body);
-            assert_eq!(mishap.certainty, Certainty::Unknown, "{status}");
-            assert_eq!(mishap.error, format!("status-{status}"));
+            let request_error = RequestError::answered(status, &body);
+            assert_eq!(request_error.certainty, Certainty::Unknown, "{status}");
+            assert_eq!(request_error.error, format!("status-{status}"));
         }
     }
 }

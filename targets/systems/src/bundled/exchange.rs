@@ -8,7 +8,7 @@ use testimony_engine::{Cluster, NodeName};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::connections::{self, Connections, Heard, Silence};
-use super::errors::{Certainty, Mishap, Next};
+use super::errors::{Certainty, Next, RequestError};
 
 /// How many answers in a row may name another node; an election can make two nodes name each other.
 const REDIRECTS_MAX: u32 = 5;
@@ -110,19 +110,20 @@ impl Exchange {
             if !patience.has_time() {
                 return known.asked(node, Err(()));
             }
-            let (mishap, place) = match self.post(*address, &request, patience).await {
+            let (request_error, place) = match self.post(*address, &request, patience).await {
                 Ok(answer) => return known.asked(node, Ok(answer)),
                 Err(met) => met,
             };
-            tracing::trace!(%node, path = question.path, error = mishap.error, "no answer");
-            known.learn(&mishap);
-            let place = place.filter(|_| mishap.next == Next::Follow && redirects < REDIRECTS_MAX);
+            tracing::trace!(%node, path = question.path, error = request_error.error, "no answer");
+            known.learn(&request_error);
+            let place =
+                place.filter(|_| request_error.next == Next::Follow && redirects < REDIRECTS_MAX);
             if let Some(place) = place.and_then(|place| self.position(place)) {
                 (at, redirects) = (place, redirects + 1);
                 continue;
             }
-            let is_open = mishap.certainty == Certainty::Unknown;
-            if mishap.next == Next::End || (is_open && !question.is_repeatable) {
+            let is_open = request_error.certainty == Certainty::Unknown;
+            if request_error.next == Next::End || (is_open && !question.is_repeatable) {
                 return known.asked(node, Err(()));
             }
             sleep(PAUSE).await;
@@ -130,13 +131,13 @@ impl Exchange {
         }
     }
 
-    /// One request to one node; with a mishap comes the place that a redirect named.
+    /// One request to one node; with an error comes the place that a redirect named.
     async fn post(
         &self,
         address: SocketAddr,
         request: &[u8],
         patience: Patience,
-    ) -> Result<Json, (Mishap, Option<SocketAddr>)> {
+    ) -> Result<Json, (RequestError, Option<SocketAddr>)> {
         let until = patience.deadline.min(Instant::now() + patience.attempt);
         let answered = timeout_at(until, self.connections.post(address, request)).await;
         match answered {
@@ -149,16 +150,19 @@ impl Exchange {
                 status: 200,
                 body: None,
                 ..
-            })) => Err((Mishap::not_understood("the answer is not JSON"), None)),
+            })) => Err((RequestError::not_understood("the answer is not JSON"), None)),
             Ok(Ok(Heard {
                 status,
                 place,
                 body,
                 ..
-            })) => Err((Mishap::answered(status, &body.unwrap_or_default()), place)),
-            Ok(Err(Silence::NotConnected)) => Err((Mishap::not_connected("refused"), None)),
-            Ok(Err(Silence::Lost)) => Err((Mishap::not_answered("connection-lost"), None)),
-            Err(_) => Err((Mishap::not_answered("timeout"), None)),
+            })) => Err((
+                RequestError::answered(status, &body.unwrap_or_default()),
+                place,
+            )),
+            Ok(Err(Silence::NotConnected)) => Err((RequestError::not_connected("refused"), None)),
+            Ok(Err(Silence::Lost)) => Err((RequestError::not_answered("connection-lost"), None)),
+            Err(_) => Err((RequestError::not_answered("timeout"), None)),
         }
     }
 
@@ -176,12 +180,12 @@ struct Known {
 }
 
 impl Known {
-    fn learn(&mut self, mishap: &Mishap) {
-        self.last = Some(mishap.error.clone());
-        if mishap.certainty == Certainty::Unknown {
-            self.undecided = Some(mishap.error.clone());
+    fn learn(&mut self, request_error: &RequestError) {
+        self.last = Some(request_error.error.clone());
+        if request_error.certainty == Certainty::Unknown {
+            self.undecided = Some(request_error.error.clone());
         }
-        self.attempts += u32::from(mishap.next != Next::Follow);
+        self.attempts += u32::from(request_error.next != Next::Follow);
     }
 
     fn asked(self, node: &NodeName, answer: Result<Json, ()>) -> Asked {

@@ -2,13 +2,13 @@
 
 use testimony_history::Value;
 
-use super::errors::Mishap;
+use super::errors::CallError;
 
 /// The text that was there, with more at its end.
 ///
 /// # Errors
 /// If one of them is no text; nothing was changed then.
-pub(crate) fn joined(old: Option<&Value>, more: &Value) -> Result<Value, Mishap> {
+pub(crate) fn joined(old: Option<&Value>, more: &Value) -> Result<Value, CallError> {
     match (old, more) {
         (None, Value::Str(more)) => Ok(Value::str(more)),
         (Some(Value::Str(old)), Value::Str(more)) => Ok(Value::str(&format!("{old}{more}"))),
@@ -20,7 +20,7 @@ pub(crate) fn joined(old: Option<&Value>, more: &Value) -> Result<Value, Mishap>
 ///
 /// # Errors
 /// If one of them is no whole number, or the sum does not fit 64 bits; nothing was changed then.
-pub(crate) fn sum(old: Option<&Value>, by: &Value) -> Result<Value, Mishap> {
+pub(crate) fn sum(old: Option<&Value>, by: &Value) -> Result<Value, CallError> {
     let sum = match (old.unwrap_or(&Value::Int(0)), by) {
         (Value::Int(old), Value::Int(by)) => old.checked_add(*by),
         _ => None,
@@ -29,8 +29,8 @@ pub(crate) fn sum(old: Option<&Value>, by: &Value) -> Result<Value, Mishap> {
     sum.map(Value::Int).ok_or_else(wrong)
 }
 
-fn wrong(reason: &str) -> Mishap {
-    Mishap::NotApplied(reason.to_owned())
+fn wrong(reason: &str) -> CallError {
+    CallError::NotApplied(reason.to_owned())
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use testimony_history::{Answer, Call, Ending, Reply, Value};
 
 /// Why a call has no answer. Each system's table says which it is; what no table lists is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Mishap {
+pub(crate) enum CallError {
     /// It did not take effect, and never will.
     NotApplied(String),
     /// Nobody knows.
@@ -22,11 +22,11 @@ pub(crate) struct Answered {
     pub(crate) extra: Vec<(Arc<str>, Value)>,
 }
 
-impl Mishap {
+impl CallError {
     /// Certain whatever became of it, since nothing of the call was sent.
     pub(crate) fn before_sending(self) -> Self {
-        let (Mishap::NotApplied(error) | Mishap::Unknown(error)) = self;
-        Mishap::NotApplied(error)
+        let (CallError::NotApplied(error) | CallError::Unknown(error)) = self;
+        CallError::NotApplied(error)
     }
 }
 
@@ -41,11 +41,11 @@ impl From<Answer> for Answered {
 
 /// The reply to a call for which `node` was asked. A call that changes nothing and got no answer
 /// has failed, whatever happened: it may be dropped from a history.
-pub(crate) fn reply(node: &NodeName, call: &Call, became: Result<Answered, Mishap>) -> Reply {
+pub(crate) fn reply(node: &NodeName, call: &Call, became: Result<Answered, CallError>) -> Reply {
     let (ending, extra) = match became {
         Ok(answered) => (Ending::Ok(answered.answer), answered.extra),
-        Err(Mishap::Unknown(error)) if !only_reads(call) => (Ending::Info(error.into()), vec![]),
-        Err(Mishap::Unknown(error) | Mishap::NotApplied(error)) => {
+        Err(CallError::Unknown(error)) if !only_reads(call) => (Ending::Info(error.into()), vec![]),
+        Err(CallError::Unknown(error) | CallError::NotApplied(error)) => {
             (Ending::Fail(error.into()), vec![])
         }
     };
@@ -63,18 +63,18 @@ mod tests {
 
     use super::*;
 
-    fn ending(f: Function, mishap: Mishap) -> Ending {
+    fn ending(f: Function, call_error: CallError) -> Ending {
         let call = Call {
             f,
             key: None,
             value: None,
         };
-        reply(&"n1".into(), &call, Err(mishap)).ending
+        reply(&"n1".into(), &call, Err(call_error)).ending
     }
 
     #[test]
     fn only_an_update_can_be_unknown() {
-        let lost = || Mishap::Unknown("lost".to_owned());
+        let lost = || CallError::Unknown("lost".to_owned());
         assert!(matches!(ending(Function::Write, lost()), Ending::Info(_)));
         assert!(matches!(ending(Function::Dequeue, lost()), Ending::Info(_)));
         assert!(matches!(ending(Function::Read, lost()), Ending::Fail(_)));

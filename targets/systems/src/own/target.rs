@@ -13,7 +13,7 @@ use testimony_engine::{
 };
 use tokio::time::timeout;
 
-use super::exam::{self, Finding};
+use super::conformance::{self, Finding};
 use super::http::client::OwnClient;
 use super::http::{connection, status};
 use super::layout::{ExtraPorts, Layout, Life, Variables};
@@ -283,7 +283,7 @@ impl Target for OwnTarget {
             if let (Some(findings), Some(plan), [session, ..]) =
                 (&self.findings, &self.plan, self.sessions())
             {
-                let found = exam::hold(session, plan, &layout.addresses()).await?;
+                let found = conformance::hold(session, plan, &layout.addresses()).await?;
                 findings.get_or_init(|| found);
                 return Err("the run only examined the client program".to_owned());
             }

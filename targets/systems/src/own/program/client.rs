@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use super::protocol::Outcome;
 use super::session::Session;
-use crate::client::errors::{Mishap, reply};
+use crate::client::errors::{CallError, reply};
 use crate::own::address::{Address, PAUSE};
 
 /// Repeats a call only after `elsewhere`, which says that it was not applied.
@@ -33,7 +33,7 @@ impl ProgramClient {
             attempts += 1;
             let answer = match self.session.call(self.process, &self.nodes[at], call) {
                 Ok(answer) => timeout_at(deadline, answer).await,
-                Err(why) => break Err(Mishap::NotApplied(why)),
+                Err(why) => break Err(CallError::NotApplied(why)),
             };
             match answer.ok().and_then(Result::ok).map(|told| told.outcome) {
                 Some(Outcome::Completed(answer)) => break Ok(answer.into()),
@@ -43,10 +43,10 @@ impl ProgramClient {
                     at = (at + 1) % self.nodes.len();
                 }
                 Some(Outcome::Failed(why) | Outcome::Elsewhere(why)) => {
-                    break Err(Mishap::NotApplied(why));
+                    break Err(CallError::NotApplied(why));
                 }
-                Some(Outcome::Unknown(why)) => break Err(Mishap::Unknown(why)),
-                _ => break Err(Mishap::Unknown("timeout".to_owned())),
+                Some(Outcome::Unknown(why)) => break Err(CallError::Unknown(why)),
+                _ => break Err(CallError::Unknown("timeout".to_owned())),
             }
         };
         Reply {
