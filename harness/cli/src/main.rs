@@ -19,21 +19,21 @@ use crate::commands::clusters::{client, dry_run, merge, node, replay, report, ru
 use crate::commands::histories::{check, convert, explain, follow, shrink};
 use crate::commands::{doctor, init, manual, targets};
 use crate::files::browser;
-use crate::running::{namespaces, performer};
+use crate::running::{namespaces, runner};
 use crate::shell::args::{Arguments, Command, ExecArguments, ReplayArguments, RunArguments};
 use crate::shell::failure::Failure;
 use crate::shell::terminal::{self, Diagnostics};
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    terminal::adopt(arguments.manners);
+    terminal::adopt(arguments.global_args);
     subscribe(&arguments.command);
     let ended = match &arguments.command {
-        Command::Run(RunArguments { keeping, .. })
-        | Command::Replay(ReplayArguments { keeping, .. })
-            if keeping.open && !arguments.inside =>
+        Command::Run(RunArguments { output_args, .. })
+        | Command::Replay(ReplayArguments { output_args, .. })
+            if output_args.open && !arguments.inside =>
         {
-            browser::after(&keeping.out, || dispatch(&arguments))
+            browser::after(&output_args.out, || dispatch(&arguments))
         }
         _ => dispatch(&arguments),
     };
@@ -56,7 +56,7 @@ fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
             testimony_box::supervise();
             Ok(0)
         }
-        Command::Boxed => performer::perform_in_the_box().map(|()| 0),
+        Command::Virtual => runner::run_in_the_box().map(|()| 0),
         Command::Try if arguments.inside => doctor::try_out(),
         command if !arguments.inside && namespaces::is_elsewhere(command) => namespaces::enter(),
         command => carry_out(command).map(RunOutcome::exit_code),
@@ -89,7 +89,7 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         | Command::First(_)
         | Command::Try
         | Command::Supervise
-        | Command::Boxed => Ok(RunOutcome::Pass),
+        | Command::Virtual => Ok(RunOutcome::Pass),
     }
 }
 

@@ -1,14 +1,14 @@
 //! Takes a scenario to a plan, and a plan to a finished run.
 
-pub(crate) mod boxed;
 pub(crate) mod campaign;
 pub(crate) mod namespaces;
 pub(crate) mod output;
-pub(crate) mod performer;
 pub(crate) mod planning;
 pub(crate) mod progress;
-pub(crate) mod scenario;
+pub(crate) mod runner;
+pub(crate) mod scenario_file;
 pub(crate) mod secrets;
 pub(crate) mod session;
 pub(crate) mod simulation;
 pub(crate) mod stop_on_violation;
+pub(crate) mod virtual_lab;

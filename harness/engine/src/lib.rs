@@ -14,9 +14,9 @@ mod cluster;
 pub mod conductor;
 pub mod fault;
 pub mod nemesis;
-pub mod own;
 pub mod plan;
 mod recording;
+pub mod scenario;
 pub mod target;
 mod units;
 pub mod workload;
@@ -26,6 +26,7 @@ pub use conductor::signal;
 pub use fault::action;
 pub use plan::{draft, shrink};
 pub use recording::{power, record, story, summary};
+pub use scenario as own;
 pub use target::{json, map_lock};
 pub use units::{nanos, number, span};
 
@@ -39,7 +40,6 @@ pub use conductor::signal::{Command, Phase, Signal};
 pub use fault::action::Action;
 pub use fault::{Fault, FaultKind, Flaws, PlannedInjection, Selector, Turn};
 pub use nemesis::NemesisParams;
-pub use own::{External, OwnSystem};
 pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};
 pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, Script, TargetInfo};
 pub use recording::output::OutputSizes;
@@ -50,6 +50,7 @@ pub use recording::summary::{
     FinalReadCounts, InjectionCounts, InjectionTrouble, Misread, OperationCounts, Recovery,
     RunSummary, Shortcoming, Trouble,
 };
+pub use scenario::{External, OwnSystem};
 pub use target::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeFile,
     NodeSpec, Program, Target,

@@ -1,11 +1,11 @@
 //! A fully resolved run: nothing is left to chance or to a default. Printed first, kept with the
 //! recording, and read back to do the same again.
 
-pub mod boxed;
 pub mod draft;
 pub mod isolation;
 pub mod promise;
 pub mod shrink;
+pub mod virtual_lab;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,17 +16,17 @@ use testimony_history::Model;
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
-use crate::own::{External, OwnSystem, carriage};
+use crate::scenario::{External, OwnSystem, compat};
 use crate::units::span;
 use crate::workload::WorkloadParams;
-use boxed::Boxed;
 use carried::Carried;
+use virtual_lab::Virtual;
 
 mod carried;
 mod error;
-mod own;
 mod resolve;
 mod script;
+mod system;
 mod target_info;
 mod validate;
 
@@ -35,6 +35,7 @@ pub use carried::{ServerProgram, is_carried};
 pub use error::PlanError;
 pub use script::{PlannedCall, Script};
 pub use target_info::{BugInfo, RunProfile, TargetInfo};
+pub use virtual_lab as boxed;
 
 /// The version of the file's format.
 pub(crate) const VERSION: u32 = 1;
@@ -153,11 +154,13 @@ impl Plan {
     pub fn to_toml(&self) -> String {
         let (mut plan, system) = self.without_secrets().apart_from_system();
         let (keys, tables) = Carried::take_text(&mut plan.settings);
-        let boxed = plan.settings.remove(boxed::VIRTUAL);
-        let boxed = boxed.map(|table| format!("\n{table}")).unwrap_or_default();
+        let virtual_lab = plan.settings.remove(virtual_lab::VIRTUAL);
+        let virtual_lab = virtual_lab
+            .map(|table| format!("\n{table}"))
+            .unwrap_or_default();
         let body = toml::to_string(&plan).expect("a plan is tables, words and 64-bit numbers");
         let head = "# A Testimony plan: `testimony run FILE` does the same again.";
-        format!("{head}\n{keys}{body}{tables}{system}{boxed}")
+        format!("{head}\n{keys}{body}{tables}{system}{virtual_lab}")
     }
 
     /// Reads `plan.toml`. A scenario with gaps is read by
@@ -167,10 +170,10 @@ impl Plan {
     /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
     #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let (system, table, carried, rest) = carriage::read(text)?;
-        let mut plan = Plan::deserialize(rest).map_err(|error| carriage::quoting(error, text))?;
-        plan.system = system.map(|system| carriage::pack(system, &mut plan.settings));
-        Boxed::file(table, text, &mut plan.settings)?;
+        let (system, table, carried, rest) = compat::read(text)?;
+        let mut plan = Plan::deserialize(rest).map_err(|error| compat::quoting(error, text))?;
+        plan.system = system.map(|system| compat::pack(system, &mut plan.settings));
+        Virtual::file(table, text, &mut plan.settings)?;
         Carried::file(carried, text, &mut plan.settings)?;
         check_version(Some(plan.version))?;
         plan.validate()?;

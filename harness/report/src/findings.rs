@@ -1,6 +1,5 @@
 //! The results of a check or a run, before a format lays them out.
 
-pub(crate) mod boxed;
 pub mod check_report;
 pub(crate) mod consistency;
 pub(crate) mod errors;
@@ -12,3 +11,4 @@ pub mod run_report;
 pub mod stopped_early;
 pub mod story;
 pub mod understanding;
+pub(crate) mod virtual_lab;

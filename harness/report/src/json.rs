@@ -13,7 +13,6 @@ use testimony_engine::RunSummary;
 use testimony_history::{Event, Model, Recording};
 
 use crate::blame::denied;
-use crate::findings::boxed::Repetition;
 use crate::findings::check_report::{CheckReport, Timings};
 use crate::findings::consistency::Consistency;
 use crate::findings::errors::Errors;
@@ -22,6 +21,7 @@ use crate::findings::promise;
 use crate::findings::run_report::RunReport;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::understanding::{Tally, Understood};
+use crate::findings::virtual_lab::Repetition;
 use crate::words::phrase::json;
 
 pub use isolation::with_levels;

@@ -10,8 +10,8 @@ mod client;
 mod error;
 mod isolation;
 mod options;
-pub mod own;
 mod registry;
+pub mod scenario;
 #[cfg(test)]
 mod testing;
 mod third_party;
@@ -20,5 +20,6 @@ pub use error::TargetError;
 pub use isolation::settle_isolation;
 pub use options::TargetOptions;
 pub use registry::{server_program, target, target_of, targets, unknown};
+pub use scenario as own;
 pub use third_party::scaffold::installed;
 pub use third_party::{etcd, nats, postgres, redis, zookeeper};

@@ -11,7 +11,7 @@ use testimony_engine::{Plan, Target, TargetInfo};
 use crate::bundled::{self, BundledTarget, openraft};
 use crate::error::TargetError;
 use crate::options::TargetOptions;
-use crate::own;
+use crate::scenario;
 use crate::third_party::scaffold::demands::Demands;
 use crate::third_party::scaffold::installed;
 use crate::third_party::{etcd, nats, postgres, redis, zookeeper};
@@ -75,7 +75,7 @@ type Built = Result<Arc<dyn Target>, TargetError>;
 /// Lists all targets.
 pub fn targets() -> Vec<TargetInfo> {
     let mut all = bundled::all();
-    all.insert(1, own::about());
+    all.insert(1, scenario::about());
     all.extend(SYSTEMS.iter().map(|system| (system.info)()));
     all
 }

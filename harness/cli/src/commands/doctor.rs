@@ -5,14 +5,14 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::Context;
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{FaultKind, TargetInfo};
 use testimony_lab::netns::{self, Support};
 use testimony_report::RunOutcome;
-use testimony_systems::{TargetOptions, own, target, targets};
+use testimony_systems::{TargetOptions, scenario, target, targets};
 
 use crate::files::run_folder::SIMULATED_LAB;
-use crate::running::boxed;
+use crate::running::virtual_lab;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -94,7 +94,7 @@ fn process_lab() -> Examined {
 }
 
 fn virtual_lab() -> Examined {
-    let missing = boxed::obstacle();
+    let missing = virtual_lab::obstacle();
     Examined {
         name: VIRTUAL,
         works: missing.is_none(),
@@ -156,7 +156,7 @@ fn systems() -> Vec<Finding> {
     let foreign = |info: &TargetInfo| {
         let labs = &info.labs;
         let runs_in = |name: &str| labs.iter().any(|lab| lab == name);
-        info.name != own::NAME && runs_in(netns::LAB) && !runs_in(SIMULATED_LAB)
+        info.name != scenario::NAME && runs_in(netns::LAB) && !runs_in(SIMULATED_LAB)
     };
     let infos = targets().into_iter().filter(foreign);
     infos.map(|info| system(info.name)).collect()

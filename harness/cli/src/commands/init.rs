@@ -55,7 +55,7 @@ fn scenario(kind: InitKind) -> String {
 #[cfg(test)]
 mod tests {
     use testimony_engine::{Draft, Plan, TargetInfo};
-    use testimony_systems::own;
+    use testimony_systems::scenario;
 
     use super::*;
 
@@ -67,7 +67,7 @@ mod tests {
     }
 
     fn own_info(draft: &Draft) -> TargetInfo {
-        own::info_in(&draft.description().unwrap(), draft.external.as_ref(), None)
+        scenario::info_in(&draft.description().unwrap(), draft.external.as_ref(), None)
     }
 
     /// What is commented out put to use.

@@ -35,7 +35,7 @@ pub(crate) struct RunFolder {
 
 /// What the harness knows of a run that is over, kept in `summary.json`.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Closing {
+pub(crate) struct RunEnd {
     /// What it amounted to. That of a run which did not come to its end says so.
     pub(crate) summary: RunSummary,
     /// Nodes that ended by themselves, with the end of what they had to say, and whatever else
@@ -57,9 +57,9 @@ pub(crate) struct Closing {
 
 /// What a run left, but for its history.
 #[derive(Debug)]
-pub(crate) struct Leftovers {
+pub(crate) struct RunArtifacts {
     pub(crate) plan: Plan,
-    pub(crate) closing: Closing,
+    pub(crate) run_end: RunEnd,
     pub(crate) injections: Vec<InjectionRecord>,
     pub(crate) status: Vec<StatusSample>,
     /// What went on inside, where a simulation looked.
@@ -154,9 +154,9 @@ impl RunFolder {
     }
 
     /// Writes `summary.json`.
-    pub(crate) fn close(&self, closing: &Closing) -> Result<(), Failure> {
+    pub(crate) fn close(&self, run_end: &RunEnd) -> Result<(), Failure> {
         write_to(&self.file("summary.json"), |out| {
-            Ok(serde_json::to_writer_pretty(out, closing)?)
+            Ok(serde_json::to_writer_pretty(out, run_end)?)
         })
     }
 
@@ -167,16 +167,16 @@ impl RunFolder {
     }
 
     /// Reads back what the run left. A harness that was killed left no summary.
-    pub(crate) fn leftovers(&self) -> Result<Leftovers, Failure> {
-        self.leftovers_with(None)
+    pub(crate) fn artifacts(&self) -> Result<RunArtifacts, Failure> {
+        self.artifacts_with(None)
     }
 
     /// The same of a run whose summary is at hand, and need not have reached the disk.
-    pub(crate) fn leftovers_with(&self, closing: Option<Closing>) -> Result<Leftovers, Failure> {
-        let read = || -> anyhow::Result<Leftovers> {
-            Ok(Leftovers {
+    pub(crate) fn artifacts_with(&self, run_end: Option<RunEnd>) -> Result<RunArtifacts, Failure> {
+        let read = || -> anyhow::Result<RunArtifacts> {
+            Ok(RunArtifacts {
                 plan: self.plan()?,
-                closing: closing.map_or_else(|| self.closing(), Ok)?,
+                run_end: run_end.map_or_else(|| self.run_end(), Ok)?,
                 injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
                 status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
                 story: self.lines("story.jsonl", Moment::from_line)?,
@@ -193,7 +193,7 @@ impl RunFolder {
     /// A run of this folder's plan broke off: names the folder that its commands were meant for,
     /// if this is another.
     pub(crate) fn excuse(&self, failure: Failure) -> Failure {
-        let called_in = self.closing().ok().and_then(|closing| closing.called_in);
+        let called_in = self.run_end().ok().and_then(|run_end| run_end.called_in);
         match (failure, called_in) {
             (Failure::Broken(error), Some(then)) if Some(&then) != here().as_ref() => {
                 Failure::Broken(anyhow::anyhow!(
@@ -205,10 +205,10 @@ impl RunFolder {
         }
     }
 
-    pub(crate) fn closing(&self) -> anyhow::Result<Closing> {
+    pub(crate) fn run_end(&self) -> anyhow::Result<RunEnd> {
         match fs::read(self.file("summary.json")) {
             Ok(bytes) => serde_json::from_slice(&bytes).context("summary.json"),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Closing::default()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(RunEnd::default()),
             Err(error) => Err(error).context("summary.json"),
         }
     }

@@ -15,7 +15,7 @@ use testimony_report::{RunOutcome, counted};
 
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
-use crate::shell::args::Keeping;
+use crate::shell::args::OutputArgs;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 use contents::MARK;
@@ -59,11 +59,11 @@ impl Hold {
 }
 
 impl Runs {
-    pub(crate) fn new(keeping: &Keeping) -> Self {
+    pub(crate) fn new(output_args: &OutputArgs) -> Self {
         Runs {
-            limit: keeping.out_limit.or(Some(LIMIT)),
-            keeps_data: keeping.keep_data,
-            ..Runs::unlimited(&keeping.out)
+            limit: output_args.out_limit.or(Some(LIMIT)),
+            keeps_data: output_args.keep_data,
+            ..Runs::unlimited(&output_args.out)
         }
     }
 

@@ -9,7 +9,7 @@ use testimony_report::{CheckReport, Details, Tally, json};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
-use crate::judge::doubts;
+use crate::judge::ambiguity;
 use crate::judge::judging::{self, Judged};
 use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
@@ -60,7 +60,7 @@ impl Checked {
             None => tally.with_left_out(&file.recording),
             Some(_) => tally,
         };
-        let judged = doubts::judge(&mut file, limits)?;
+        let judged = ambiguity::judge(&mut file, limits)?;
         let command = command(&file, limits);
         let subject = match &file.key {
             Some(key) => format!("key {key} of {}", file.name),

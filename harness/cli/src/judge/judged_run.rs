@@ -10,7 +10,7 @@ use std::time::Duration;
 use testimony_checker::examination::Examination;
 use testimony_checker::transactions::Assessment;
 use testimony_checker::{Judgement, ShrinkLog, Verdict};
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{Moment, Nanos, Plan, Recovery, RunSummary, TargetInfo, story};
 use testimony_history::Warning;
 use testimony_lab::sim::{Costs, Finding};
@@ -20,9 +20,9 @@ use testimony_report::{
 
 use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
-use crate::files::run_folder::{Closing, Leftovers, PAGE, RunFolder, SIMULATED_LAB};
+use crate::files::run_folder::{PAGE, RunArtifacts, RunEnd, RunFolder, SIMULATED_LAB};
 use crate::judge::judging::{self, Judged};
-use crate::judge::plainest::Standing;
+use crate::judge::simplest_key::Standing;
 use crate::judge::transactions;
 use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
@@ -32,7 +32,7 @@ use overview::Overview;
 /// A run that has been judged.
 pub(crate) struct JudgedRun {
     folder: RunFolder,
-    leftovers: Leftovers,
+    artifacts: RunArtifacts,
     pub(crate) file: HistoryFile,
     judgement: Judgement,
     examination: Option<Result<Examination, String>>,
@@ -50,20 +50,20 @@ pub(crate) struct JudgedRun {
 impl JudgedRun {
     /// Reads the recording back from the disk and judges it: what counts is what was written down.
     pub(crate) fn of(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
-        let leftovers = folder.leftovers()?;
-        JudgedRun::of_leftovers(folder, leftovers, limits, None)
+        let artifacts = folder.artifacts()?;
+        JudgedRun::of_artifacts(folder, artifacts, limits, None)
     }
 
     /// The same, where all but the history has been read.
-    pub(crate) fn of_leftovers(
+    pub(crate) fn of_artifacts(
         folder: RunFolder,
-        leftovers: Leftovers,
+        artifacts: RunArtifacts,
         limits: &Limits,
         require_recovery: Option<Duration>,
     ) -> Result<Self, Failure> {
-        let mut file = HistoryFile::load(folder.path(), &as_recorded(&leftovers.plan))?;
+        let mut file = HistoryFile::load(folder.path(), &as_recorded(&artifacts.plan))?;
         let judged = judging::judge(&mut file, limits, |_, _, _| Standing::Certain);
-        JudgedRun::with((folder, leftovers), file, judged, limits, require_recovery)
+        JudgedRun::with((folder, artifacts), file, judged, limits, require_recovery)
     }
 
     /// The same, of a recording that has just been judged.
@@ -73,25 +73,25 @@ impl JudgedRun {
         judged: Judged,
         limits: &Limits,
     ) -> Result<Self, Failure> {
-        let leftovers = folder.leftovers()?;
-        JudgedRun::with((folder, leftovers), file, judged, limits, None)
+        let artifacts = folder.artifacts()?;
+        JudgedRun::with((folder, artifacts), file, judged, limits, None)
     }
 
     fn with(
-        (folder, mut leftovers): (RunFolder, Leftovers),
+        (folder, mut artifacts): (RunFolder, RunArtifacts),
         mut file: HistoryFile,
         mut judged: Judged,
         limits: &Limits,
         require_recovery: Option<Duration>,
     ) -> Result<Self, Failure> {
         file.recall_all()?;
-        if leftovers.closing.summary == RunSummary::default() {
-            leftovers.closing.summary = recounted(&leftovers, &file);
+        if artifacts.run_end.summary == RunSummary::default() {
+            artifacts.run_end.summary = recounted(&artifacts, &file);
         }
-        let unlike = unlike(&leftovers.closing, file.completed);
-        leftovers.closing.deaths.extend(unlike);
-        leftovers.closing.deaths.extend(untold(&file));
-        if let Some(stopped) = &leftovers.closing.stopped_early
+        let unlike = unlike(&artifacts.run_end, file.completed);
+        artifacts.run_end.deaths.extend(unlike);
+        artifacts.run_end.deaths.extend(untold(&file));
+        if let Some(stopped) = &artifacts.run_end.stopped_early
             && file.promise().is_none()
             && let Verdict::Linearizable(_) = judged.judgement.verdict
         {
@@ -99,21 +99,21 @@ impl JudgedRun {
             judged.judgement.verdict = judging::disagrees(None, &stopped.to_string());
         }
         // No file of a run in virtual time depends on a clock.
-        let timings = (!has_fixed_bytes(&leftovers.plan)).then(|| judged.timings(&file));
+        let timings = (!has_fixed_bytes(&artifacts.plan)).then(|| judged.timings(&file));
         // In virtual time nothing else can have held the cluster up.
-        let simulated = is_simulated(&leftovers.plan).then_some(leftovers.plan.recovery);
+        let simulated = is_simulated(&artifacts.plan).then_some(artifacts.plan.recovery);
         let required = require_recovery.or(simulated);
-        let unavailable = power::unavailable(&leftovers.failed_restarts, &leftovers.outages)
-            .or_else(|| unavailable(&leftovers.closing.summary.recovery, required));
+        let unavailable = power::unavailable(&artifacts.failed_restarts, &artifacts.outages)
+            .or_else(|| unavailable(&artifacts.run_end.summary.recovery, required));
         if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
             power::explain(
                 found,
                 &file.history,
                 &file.recording.events,
-                &leftovers.outages,
+                &artifacts.outages,
             );
         }
-        let outcome = outcome(&judged.judgement, &leftovers.closing, unavailable.is_some());
+        let outcome = outcome(&judged.judgement, &artifacts.run_end, unavailable.is_some());
         let judgement = judged.judgement;
         let required = require_recovery.map(|limit| {
             format!(
@@ -125,7 +125,7 @@ impl JudgedRun {
             overview: Overview::default(),
             has_page: folder.file(PAGE).is_file(),
             folder,
-            leftovers,
+            artifacts,
             file,
             judgement,
             examination: judged.examination,
@@ -142,23 +142,23 @@ impl JudgedRun {
 
     pub(crate) fn report(&self) -> RunReport<'_> {
         RunReport {
-            plan: &self.leftovers.plan,
-            summary: &self.leftovers.closing.summary,
+            plan: &self.artifacts.plan,
+            summary: &self.artifacts.run_end.summary,
             judgement: Some(&self.judgement),
             examination: self.examination.as_ref().map(judging::known),
             outcome: self.outcome,
             events: &self.file.recording,
-            injections: &self.leftovers.injections,
-            status: &self.leftovers.status,
-            story: &self.leftovers.story,
+            injections: &self.artifacts.injections,
+            status: &self.artifacts.status,
+            story: &self.artifacts.story,
             timings: self.timings,
-            deaths: &self.leftovers.closing.deaths,
+            deaths: &self.artifacts.run_end.deaths,
             unavailable: self.unavailable.clone(),
-            stopped_early: self.leftovers.closing.stopped_early.as_ref(),
-            invariant: self.leftovers.closing.breach.as_ref().map(invariant),
+            stopped_early: self.artifacts.run_end.stopped_early.as_ref(),
+            invariant: self.artifacts.run_end.breach.as_ref().map(invariant),
             costs: self
-                .leftovers
-                .closing
+                .artifacts
+                .run_end
                 .costs
                 .as_ref()
                 .map(|costs| self.costs(costs)),
@@ -192,7 +192,7 @@ impl JudgedRun {
     /// Completes a run of the virtual lab by its stamped plan, and by its story around the messages
     /// that the links have noted.
     pub(crate) fn complete(&mut self, plan: Plan) {
-        let it = &mut self.leftovers;
+        let it = &mut self.artifacts;
         let (events, messages) = (&self.file.recording.events, std::mem::take(&mut it.story));
         it.story = story::of_recording(events, &it.injections, &it.status, messages);
         it.plan = plan;
@@ -215,8 +215,8 @@ impl JudgedRun {
 
     /// Whether a person ended it, and not its first violation.
     pub(crate) fn is_interrupted(&self) -> bool {
-        let closing = &self.leftovers.closing;
-        closing.summary.interrupted && closing.stopped_early.is_none()
+        let run_end = &self.artifacts.run_end;
+        run_end.summary.interrupted && run_end.stopped_early.is_none()
     }
 
     /// The folder on this machine.
@@ -226,17 +226,17 @@ impl JudgedRun {
 
     /// Where the recording is. A run in virtual time is the same wherever it lies.
     fn folder_as_told(&self) -> String {
-        match has_fixed_bytes(&self.leftovers.plan) {
+        match has_fixed_bytes(&self.artifacts.plan) {
             true => format!(
                 "{}-{}",
-                self.leftovers.plan.target, self.leftovers.plan.seed
+                self.artifacts.plan.target, self.artifacts.plan.seed
             ),
             false => self.folder.path().display().to_string(),
         }
     }
 
     fn command(&self) -> String {
-        match self.leftovers.plan.lab.as_str() {
+        match self.artifacts.plan.lab.as_str() {
             SIMULATED_LAB => {
                 "testimony run plan.toml   (in this folder: the same bytes again)".to_owned()
             }
@@ -251,9 +251,9 @@ impl JudgedRun {
     }
 
     fn replay(&self, folder: &str) -> String {
-        let plan = &self.leftovers.plan;
+        let plan = &self.artifacts.plan;
         let needs_luck = self.outcome == RunOutcome::Violation && !is_simulated(plan);
-        let command = match plan.boxed().ran {
+        let command = match plan.virtual_lab().ran {
             Some(stamp) if needs_luck && !stamp.is_repeatable() => {
                 format!("testimony replay {folder} --interleavings 0..200")
             }
@@ -266,7 +266,7 @@ impl JudgedRun {
 
     /// The command that looks for this violation in the virtual lab, if it can be there.
     fn search(&self) -> Option<String> {
-        let plan = &self.leftovers.plan;
+        let plan = &self.artifacts.plan;
         let has_it = |info: &TargetInfo| {
             info.name == plan.target && info.labs.iter().any(|lab| lab == VIRTUAL)
         };
@@ -287,13 +287,13 @@ impl JudgedRun {
     }
 
     fn costs(&self, costs: &Costs) -> String {
-        let completed = self.leftovers.closing.summary.completed().max(1);
+        let completed = self.artifacts.run_end.summary.completed().max(1);
         let tenths = |number: u64, of: u64| {
             let tenths = number * 10 / of;
             format!("{}.{}", tenths / 10, tenths % 10)
         };
         // A round is a message to every other node, and its answer.
-        let round = 2 * u64::from(self.leftovers.plan.nodes.max(2) - 1);
+        let round = 2 * u64::from(self.artifacts.plan.nodes.max(2) - 1);
         format!(
             "{} messages ({} rounds) and {} per completed operation; {}, {}, {} without any; at \
              most {} in a log; half of the operations took {} at most, 99 of 100 {}",
@@ -313,7 +313,7 @@ impl JudgedRun {
     }
 
     pub(crate) fn seconds(&self) -> f64 {
-        self.leftovers.closing.summary.worked.as_secs_f64()
+        self.artifacts.run_end.summary.worked.as_secs_f64()
     }
 
     /// Evidence, verdict, report, in this order: a full disk or a crash costs the least of them.
@@ -384,11 +384,11 @@ fn invariant(found: &Finding) -> String {
     format!("{invariant} did not hold at {time}: {seen}.")
 }
 
-fn outcome(judgement: &Judgement, closing: &Closing, unavailable: bool) -> RunOutcome {
-    let broken = !closing.deaths.is_empty() || !closing.summary.shortcomings().is_empty();
+fn outcome(judgement: &Judgement, run_end: &RunEnd, unavailable: bool) -> RunOutcome {
+    let broken = !run_end.deaths.is_empty() || !run_end.summary.shortcomings().is_empty();
     match judgement.verdict {
         Verdict::Illegal(_) => RunOutcome::Violation,
-        _ if closing.breach.is_some() => RunOutcome::Violation,
+        _ if run_end.breach.is_some() => RunOutcome::Violation,
         _ if unavailable => RunOutcome::Violation,
         Verdict::Undecided(_) => RunOutcome::Undecided,
         Verdict::Linearizable(_) if broken => RunOutcome::Broken,
@@ -397,18 +397,18 @@ fn outcome(judgement: &Judgement, closing: &Closing, unavailable: bool) -> RunOu
 }
 
 /// The summary that a harness which was killed did not write.
-fn recounted(leftovers: &Leftovers, file: &HistoryFile) -> RunSummary {
-    let Leftovers {
+fn recounted(artifacts: &RunArtifacts, file: &HistoryFile) -> RunSummary {
+    let RunArtifacts {
         plan, injections, ..
-    } = leftovers;
+    } = artifacts;
     RunSummary::recounted(plan, &file.recording.events, injections)
 }
 
 /// That the recording is not the one that the run counted, so that what it says is not judged.
-fn unlike(closing: &Closing, completed: u64) -> Option<String> {
-    let operations = closing.summary.operations.values();
+fn unlike(run_end: &RunEnd, completed: u64) -> Option<String> {
+    let operations = run_end.summary.operations.values();
     let counted: u64 = operations.map(|counts| counts.completed).sum();
-    (closing.summary.finished && counted != completed).then(|| {
+    (run_end.summary.finished && counted != completed).then(|| {
         format!(
             "The recording has {completed} completed operations, but the run counted {counted}: it \
              was changed or cut."

@@ -18,9 +18,9 @@ use testimony_report::denied::Denied;
 use testimony_report::{Timings, behind, evidence, neighbours};
 
 use crate::files::history_file::HistoryFile;
-use crate::judge::plainest::{Comparison, Scrutiny};
 use crate::judge::promises;
 use crate::judge::shrinking::conclude;
+use crate::judge::simplest_key::{Comparison, Scrutiny};
 use crate::judge::transactions;
 use crate::shell::args::Limits;
 use crate::shell::deadline::Deadline;

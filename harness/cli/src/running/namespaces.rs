@@ -8,7 +8,7 @@ use testimony_engine::Draft;
 use testimony_lab::netns;
 
 use crate::files::run_folder::RunFolder;
-use crate::running::{planning, scenario};
+use crate::running::{planning, scenario_file};
 use crate::shell::args::{Command, EnterArguments, FirstArguments};
 use crate::shell::failure::Failure;
 
@@ -17,8 +17,8 @@ use crate::shell::failure::Failure;
 pub(crate) fn is_elsewhere(command: &Command) -> bool {
     let lab = match command {
         Command::Client(arguments) => {
-            let path = scenario::or_usual(arguments.scenario.as_deref());
-            let written = scenario::as_written(path.as_deref(), Draft::default());
+            let path = scenario_file::or_usual(arguments.scenario.as_deref());
+            let written = scenario_file::as_written(path.as_deref(), Draft::default());
             written.ok().and_then(|(draft, _)| draft.lab)
         }
         Command::Run(arguments) if !arguments.dry_run => planning::lab(arguments),

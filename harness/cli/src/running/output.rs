@@ -39,7 +39,7 @@ impl Output {
         // Its folder may be that of the runs, which the first of them makes.
         let folder = output.junit.as_deref().and_then(Path::parent);
         if !folder
-            .is_some_and(|folder| !folder.exists() && arguments.keeping.out.starts_with(folder))
+            .is_some_and(|folder| !folder.exists() && arguments.output_args.out.starts_with(folder))
         {
             terminal::survive(tried);
         }

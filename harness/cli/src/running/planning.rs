@@ -5,14 +5,14 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use testimony_engine::plan::ServerProgram;
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{
     Draft, NemesisDraft, Plan, PlanError, TargetInfo, WorkloadDraft, WorkloadKind,
 };
 use testimony_lab::maelstrom;
-use testimony_systems::{own, settle_isolation, targets};
+use testimony_systems::{scenario, settle_isolation, targets};
 
-use crate::running::scenario;
+use crate::running::scenario_file;
 use crate::shell::args::{Overrides, RunArguments};
 use crate::shell::failure::{Failure, placed};
 use crate::shell::terminal;
@@ -34,7 +34,7 @@ pub(crate) fn resolved(
         let other = targets().into_iter().find(has_it);
         let hint = other.map(|info| format!("{} has that bug: --target {0}", info.name));
         let lacks_lab = matches!(error, PlanError::Unknown { what: "lab", .. });
-        let hint = hint.or((lacks_lab && info.name == own::NAME).then(|| {
+        let hint = hint.or((lacks_lab && info.name == scenario::NAME).then(|| {
             "to test the Raft that comes with Testimony instead, give --target raft".to_owned()
         }));
         let scenario = scenario.and_then(|path| Some((path, fs::read_to_string(path).ok()?)));
@@ -99,8 +99,8 @@ pub(crate) fn server_line(program: &ServerProgram) -> String {
 /// The lab that a call asks for, as far as it is understood: what is not is told when it is
 /// carried out.
 pub(crate) fn lab(arguments: &RunArguments) -> Option<String> {
-    let scenario = scenario::of(arguments);
-    let (draft, _) = scenario::as_written(scenario.as_deref(), typed(arguments).ok()?).ok()?;
+    let scenario = scenario_file::of(arguments);
+    let (draft, _) = scenario_file::as_written(scenario.as_deref(), typed(arguments).ok()?).ok()?;
     let name = target_name(&draft);
     let info = targets().into_iter().find(|info| info.name == name)?;
     info.lab_for(&draft).map(str::to_owned)
@@ -113,10 +113,10 @@ pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
         return Ok(maelstrom::info());
     }
     match &draft.description() {
-        Some(system) if name == own::NAME => Ok(own::info_in(
+        Some(system) if name == scenario::NAME => Ok(scenario::info_in(
             system,
             draft.external.as_ref(),
-            own::about().lab_for(draft),
+            scenario::about().lab_for(draft),
         )),
         _ => {
             let info = targets().into_iter().find(|info| info.name == name);
@@ -127,7 +127,7 @@ pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
 
 pub(crate) fn target_name(draft: &Draft) -> String {
     let usual = match &draft.system {
-        Some(_) => own::NAME,
+        Some(_) => scenario::NAME,
         None if draft.lab.as_deref() == Some(maelstrom::LAB) => maelstrom::LAB,
         None => testimony_systems::bundled::raft::NAME,
     };
@@ -164,7 +164,7 @@ pub(crate) fn typed(arguments: &RunArguments) -> Result<Draft, Failure> {
         clients_at: arguments.clients_at,
         rate: arguments.rate,
         time: arguments.time,
-        settings: arguments.isolating.settings(),
+        settings: arguments.property_args.settings(),
         workload: arguments.workload.as_deref().map(workload).transpose()?,
         nemesis: nemesis(arguments.nemesis.as_ref())?,
         program: (!arguments.program.is_empty()).then(|| arguments.program.clone()),

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use testimony_engine::Plan;
-use testimony_engine::own::secrets::{LENGTH_MIN, Secrets};
+use testimony_engine::scenario::secrets::{LENGTH_MIN, Secrets};
 
-use crate::files::run_folder::Closing;
+use crate::files::run_folder::RunEnd;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -26,7 +26,7 @@ pub(crate) fn settle(plan: &mut Plan) -> Result<Secrets, Failure> {
     if named.values().is_empty() {
         return Ok(named);
     }
-    let inherited = plan.boxed().inherit.into_iter();
+    let inherited = plan.virtual_lab().inherit.into_iter();
     let inherited = inherited.filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
     for (name, value) in inherited.chain(plan.variables()) {
         if !named.values().contains_key(&name) && named.occur_in(&value) {
@@ -58,16 +58,13 @@ pub(crate) fn remove_from(folder: &Path, secrets: &Secrets) {
 }
 
 /// Removes the secrets from what the lab says at the end of a run.
-pub(crate) fn redact(
-    ended: Result<Closing, Failure>,
-    secrets: &Secrets,
-) -> Result<Closing, Failure> {
+pub(crate) fn redact(ended: Result<RunEnd, Failure>, secrets: &Secrets) -> Result<RunEnd, Failure> {
     match ended {
-        Ok(mut closing) => {
-            for death in &mut closing.deaths {
+        Ok(mut run_end) => {
+            for death in &mut run_end.deaths {
                 *death = secrets.redact(death).into_owned();
             }
-            Ok(closing)
+            Ok(run_end)
         }
         Err(Failure::Broken(error)) if secrets.occur_in(&format!("{error:#}")) => {
             let text = format!("{error:#}");

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{Plan, RunSummary, Target};
 use testimony_lab::{Death, LabError, LabOptions, Launcher, external, maelstrom};
 use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::unbounded_channel;
 
-use crate::files::run_folder::{self, Closing};
+use crate::files::run_folder::{self, RunEnd};
 use crate::running::progress::Display;
 use crate::running::stop_on_violation::{Interrupter, StopOnViolation};
 use crate::shell::failure::Failure;
@@ -48,7 +48,7 @@ pub(crate) fn run(
     setting: Setting,
     folder: &Path,
     to_the_end: bool,
-) -> Result<Closing, Failure> {
+) -> Result<RunEnd, Failure> {
     let program = std::env::current_exe().context("the testimony executable cannot be found");
     let launcher = Launcher {
         program: program.map_err(Failure::Broken)?,
@@ -105,12 +105,12 @@ pub(crate) fn run(
         }
     };
     let has_commands = (plan.system.is_some() || plan.program.is_some()) && plan.lab != VIRTUAL;
-    Ok(Closing {
+    Ok(RunEnd {
         summary,
         deaths,
         stopped_early,
         called_in: run_folder::here().filter(|_| has_commands),
-        ..Closing::default()
+        ..RunEnd::default()
     })
 }
 

@@ -3,13 +3,13 @@
 use testimony_engine::Plan;
 use testimony_lab::sim::{SimOptions, Simulated, simulate};
 
-use crate::files::run_folder::{Closing, RunFolder};
+use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
 /// Carries the plan out in virtual time, and leaves in `folder` what any run leaves, and the story
 /// of what went on inside.
-pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<Closing, Failure> {
+pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<RunEnd, Failure> {
     let ended = simulate(
         plan,
         SimOptions {
@@ -22,12 +22,12 @@ pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<Closing, Failur
     terminal::survive(folder.write("injections.jsonl", &ended.injections));
     terminal::survive(folder.write("status.jsonl", &ended.status));
     terminal::survive(folder.write("story.jsonl", &ended.story));
-    Ok(closing(ended))
+    Ok(run_end(ended))
 }
 
 /// What the harness knows of a simulated run.
-pub(crate) fn closing(ended: Simulated) -> Closing {
-    Closing {
+pub(crate) fn run_end(ended: Simulated) -> RunEnd {
+    RunEnd {
         summary: ended.summary,
         deaths: ended.deaths,
         stopped_early: None,

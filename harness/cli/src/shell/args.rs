@@ -9,14 +9,14 @@ use testimony_history::Model;
 
 mod elle;
 mod examples;
-mod own;
+mod internal;
 mod running;
 mod values;
 
 pub(crate) use elle::ElleOutput;
-pub(crate) use own::{EnterArguments, ExecArguments, FirstArguments, NodeArguments};
+pub(crate) use internal::{EnterArguments, ExecArguments, FirstArguments, NodeArguments};
 pub(crate) use running::{
-    ClientArguments, Keeping, MergeArguments, Overrides, ReplayArguments, RunArguments, Shard,
+    ClientArguments, MergeArguments, OutputArgs, Overrides, ReplayArguments, RunArguments, Shard,
     SimulateArguments,
 };
 use values::{parse_bytes, parse_column};
@@ -31,7 +31,7 @@ pub(crate) struct Arguments {
     #[arg(long, hide = true)]
     pub(crate) inside: bool,
     #[command(flatten)]
-    pub(crate) manners: Manners,
+    pub(crate) global_args: GlobalArgs,
     #[command(subcommand)]
     pub(crate) command: Command,
 }
@@ -39,7 +39,7 @@ pub(crate) struct Arguments {
 // How the program talks.
 #[derive(Clone, Copy, Debug, Default, Args)]
 #[command(next_display_order = 100)]
-pub(crate) struct Manners {
+pub(crate) struct GlobalArgs {
     /// When to colour the answer; `auto` is on a terminal, unless NO_COLOR is set.
     #[arg(long, global = true, value_name = "WHEN", default_value_t)]
     pub(crate) color: ColorChoice,
@@ -120,7 +120,7 @@ pub(crate) enum Command {
     Supervise,
     /// Be the harness in that box (for the lab's own use).
     #[command(name = "__boxed", hide = true)]
-    Boxed,
+    Virtual,
 }
 
 // When the checker gives up, honestly.

@@ -12,19 +12,19 @@ use rustix::fs::FileType;
 use testimony_report::RunOutcome;
 use testimony_report::text::Layout;
 
-use crate::shell::args::Manners;
+use crate::shell::args::GlobalArgs;
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 
-static MANNERS: OnceLock<Manners> = OnceLock::new();
+static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
 
 /// From now on the program talks as was typed.
-pub(crate) fn adopt(manners: Manners) {
-    MANNERS.get_or_init(|| manners);
+pub(crate) fn adopt(global_args: GlobalArgs) {
+    GLOBAL_ARGS.get_or_init(|| global_args);
 }
 
-fn manners() -> Manners {
-    MANNERS.get().copied().unwrap_or_default()
+fn global_args() -> GlobalArgs {
+    GLOBAL_ARGS.get().copied().unwrap_or_default()
 }
 
 fn destination(has_colours: bool) -> Destination {
@@ -93,7 +93,7 @@ pub(crate) fn layout() -> Layout {
 
 /// Whether what goes to a stream may be coloured.
 pub(crate) fn is_coloured(stream: &impl IsTerminal) -> bool {
-    match manners().color {
+    match global_args().color {
         ColorChoice::Always => true,
         ColorChoice::Never => false,
         ColorChoice::Auto => {
@@ -111,20 +111,20 @@ pub(crate) fn bar(length: u64, words: &str) -> Option<ProgressBar> {
         ""
     };
     let style = ProgressStyle::with_template(&format!("{{bar:24{colours}}} {words}")).ok()?;
-    let is_watched = io::stderr().is_terminal() && !manners().quiet;
+    let is_watched = io::stderr().is_terminal() && !global_args().quiet;
     is_watched.then(|| ProgressBar::new(length).with_style(style.progress_chars("━╸─")))
 }
 
 /// One line on stderr about how it goes, unless `--quiet`.
 pub(crate) fn progress(line: &str) {
-    if !manners().quiet {
+    if !global_args().quiet {
         tell(line);
     }
 }
 
 /// One line on stderr, only with `--verbose`.
 pub(crate) fn detail(line: &str) {
-    if manners().verbose {
+    if global_args().verbose {
         tell(line);
     }
 }

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use testimony_history::{Call, Ending};
 
-use crate::own;
 use crate::plan::Plan;
 use crate::recording::summary::{Misread, RunSummary};
+use crate::scenario;
 
 /// The summary of a run that has not begun.
 pub(super) fn blank(plan: &Plan) -> RunSummary {
@@ -51,7 +51,7 @@ pub(super) fn ended(summary: &mut RunSummary, call: &Call, ending: &Ending) {
         summary.cas_swapped += 1;
     }
     if let Ending::Fail(error) | Ending::Info(error) = ending
-        && own::is_misread(error)
+        && scenario::is_misread(error)
     {
         let first = || Misread {
             answers: 0,

@@ -7,7 +7,7 @@ use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::cluster::site::Site;
 use crate::fault::{Fault, FaultKind, Flaws, Selector, Turn};
-use crate::own::Aim;
+use crate::scenario::Aim;
 use crate::units::span::SpanRange;
 
 /// How long a node is cut off, and let back, while flapping.

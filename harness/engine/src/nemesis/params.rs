@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::fault::FaultKind;
-use crate::own::Aim;
+use crate::scenario::Aim;
 use crate::units::span::SpanRange;
 
 /// What a schedule is drawn from.

@@ -11,8 +11,8 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::Plan;
-use super::boxed::VIRTUAL;
-use crate::own::carriage;
+use super::virtual_lab::VIRTUAL;
+use crate::scenario::compat;
 use server::Server;
 pub use server::ServerProgram;
 use variables::Variables;
@@ -26,7 +26,7 @@ type Settings = BTreeMap<String, String>;
 
 /// Whether a setting only carries tables of the plan's file, and means nothing to a target.
 pub fn is_carried(setting: &str) -> bool {
-    [SETTING, VIRTUAL, carriage::SETTING].contains(&setting)
+    [SETTING, VIRTUAL, compat::SETTING].contains(&setting)
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ impl Carried {
         text: &str,
         settings: &mut Settings,
     ) -> Result<(), toml::de::Error> {
-        let carried = Carried::deserialize(keys).map_err(|error| carriage::quoting(error, text))?;
+        let carried = Carried::deserialize(keys).map_err(|error| compat::quoting(error, text))?;
         carried.put(settings);
         Ok(())
     }

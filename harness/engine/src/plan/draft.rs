@@ -8,13 +8,13 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::boxed::Boxed;
 use super::carried::Carried;
+use super::virtual_lab::Virtual;
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
 use crate::fault::{FaultKind, PlannedInjection, UnknownFaultKind};
-use crate::own::{External, OwnSystem, carriage};
 use crate::plan::{PlanError, Script};
+use crate::scenario::{External, OwnSystem, compat};
 use crate::units::span::{self, SpanRange};
 use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
@@ -173,10 +173,10 @@ impl Draft {
     // Inline for the reason that `Plan::to_toml` gives.
     #[inline]
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let (system, table, carried, rest) = carriage::read(text)?;
-        let mut draft = Draft::deserialize(rest).map_err(|error| carriage::quoting(error, text))?;
-        draft.system = system.map(|system| carriage::pack(system, &mut draft.settings));
-        Boxed::file(table, text, &mut draft.settings)?;
+        let (system, table, carried, rest) = compat::read(text)?;
+        let mut draft = Draft::deserialize(rest).map_err(|error| compat::quoting(error, text))?;
+        draft.system = system.map(|system| compat::pack(system, &mut draft.settings));
+        Virtual::file(table, text, &mut draft.settings)?;
         Carried::file(carried, text, &mut draft.settings)?;
         crate::plan::check_version(draft.version)?;
         Ok(draft)
@@ -190,7 +190,7 @@ impl Draft {
         self.forget_outdated_program(&over);
         let mut settings = self.settings;
         if over.system.is_some() {
-            settings.remove(carriage::SETTING);
+            settings.remove(compat::SETTING);
         }
         settings.extend(over.settings);
         let listed = if over.nemesis.is_some() {

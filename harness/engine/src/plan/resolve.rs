@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::boxed::{Boxed, VIRTUAL};
 use super::draft::{Draft, NemesisDraft, WorkloadDraft};
+use super::virtual_lab::{VIRTUAL, Virtual};
 use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION, isolation};
 use crate::cluster::place::ClientPlace;
 use crate::fault::FaultKind;
@@ -57,7 +57,7 @@ impl Plan {
             injections: Vec::new(),
             script: draft.script,
         };
-        Boxed::fit(&mut plan.settings, &plan.lab);
+        Virtual::fit(&mut plan.settings, &plan.lab);
         plan.validate()?;
         plan.check_own()?;
         plan.injections = match draft.injections {
@@ -283,7 +283,7 @@ fn settings(
 ) -> Result<BTreeMap<String, String>, PlanError> {
     let mut settings = target.settings.clone();
     for (name, value) in profile.settings.iter().chain(&draft.settings) {
-        let is_system = draft.system.is_some() && name == crate::own::SETTING;
+        let is_system = draft.system.is_some() && name == crate::scenario::SETTING;
         let carried = [super::promise::PROMISE, super::carried::SETTING, VIRTUAL];
         let is_carried = is_system || carried.contains(&name.as_str());
         if !isolation::is_setting(name) && !is_carried {

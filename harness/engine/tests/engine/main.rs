@@ -1,8 +1,6 @@
 //! Runs of the whole engine in a lab of a page: virtual time, one store, faults that can fail.
 
 #[cfg(test)]
-mod boxed;
-#[cfg(test)]
 mod conductor;
 #[cfg(test)]
 mod fixture;
@@ -24,5 +22,7 @@ mod summary;
 mod teeth;
 #[cfg(test)]
 mod transactions;
+#[cfg(test)]
+mod virtual_lab;
 #[cfg(test)]
 mod workload;

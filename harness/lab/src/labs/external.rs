@@ -9,8 +9,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use testimony_consensus::SmallMap;
-use testimony_engine::own::secrets::Secrets;
-use testimony_engine::own::{External, InCommand, Template, UserFault};
+use testimony_engine::scenario::secrets::Secrets;
+use testimony_engine::scenario::{External, InCommand, Template, UserFault};
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeName, NodeStatus, Plan,
     ProcessId, Target,

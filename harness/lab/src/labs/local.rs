@@ -9,7 +9,7 @@ pub(crate) mod nodes;
 use std::sync::Arc;
 
 use testimony_consensus::SmallMap;
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, FaultKind, NodeName, NodeStatus, Plan,
     ProcessId, Target,

@@ -1,10 +1,9 @@
 //! The lab of network namespaces: every node has an address of its own, and real packets are cut.
 //!
-//! `enter` leads this program into namespaces in which it may do as it likes, and nothing else
-//! can be touched. There, `network` joins the nodes' own namespaces by a bridge, `filter` decides
-//! in the bridge what passes, `prober` sees what does, and `connections` resets connections; `client_thread`
-//! is a place for clients beside a node. `netlink` is how the kernel is asked for all that. `trial`
-//! finds out what of it this machine allows.
+//! `enter` moves this program into namespaces of its own, so that no fault touches the host. There
+//! `network` joins the namespaces of the nodes by a bridge, cuts links, verifies the cuts and
+//! resets connections. `client_thread` runs clients beside a node. `trial` finds out which of these
+//! features the machine supports.
 
 mod client_thread;
 mod counts;

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-use testimony_engine::own::secrets::Secrets;
+use testimony_engine::scenario::secrets::Secrets;
 
 const PIECE: usize = 1 << 18;
 /// The lab names `nodes/NAME/data`, and programs name what is below.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_consensus::SmallMap;
-use testimony_engine::own::secrets::Secrets;
+use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{ClientOptions, NodeName, Plan, ProcessId, Signal};
 use testimony_history::{Call, Ending, Recorder, Reply};
 use tokio::sync::mpsc;

@@ -5,7 +5,7 @@ mod ids;
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use testimony_engine::own::{RAW_ANSWER, is_misread};
+use testimony_engine::scenario::{RAW_ANSWER, is_misread};
 use testimony_history::{Event, Kind, Process, Value};
 
 use crate::scene::nemesis::further;

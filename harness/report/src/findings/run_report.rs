@@ -12,13 +12,13 @@ use testimony_engine::{
 use testimony_history::{Event, Model, Recording};
 
 use crate::blame::power;
-use crate::findings::boxed::Repetition;
 use crate::findings::check_report::Timings;
 use crate::findings::errors::Errors;
 use crate::findings::isolation;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::promise;
 use crate::findings::stopped_early::StoppedEarly;
+use crate::findings::virtual_lab::Repetition;
 use crate::scene::Scene;
 use crate::scene::band::Band;
 use crate::words::{advice, links, phrase};

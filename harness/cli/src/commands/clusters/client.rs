@@ -3,26 +3,26 @@
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use testimony_engine::own::ClientProgram;
+use testimony_engine::scenario::ClientProgram;
 use testimony_engine::{Draft, NemesisDraft};
 use testimony_lab::LabError;
 use testimony_report::RunOutcome;
-use testimony_systems::own::{self, Finding};
+use testimony_systems::scenario::{self, Finding};
 
 use crate::files::run_folder::RunFolder;
-use crate::running::performer::own_target;
 use crate::running::planning::{info, resolved};
+use crate::running::runner::own_target;
 use crate::running::session::{self, Setting};
-use crate::running::{scenario, secrets};
+use crate::running::{scenario_file, secrets};
 use crate::shell::args::ClientArguments;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
 /// A client that lies is a broken harness, not a violation.
 pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
-    let path = scenario::or_usual(arguments.scenario.as_deref());
+    let path = scenario_file::or_usual(arguments.scenario.as_deref());
     let mut draft = match &path {
-        Some(path) => scenario::over(Some(path), Draft::default())?,
+        Some(path) => scenario_file::over(Some(path), Draft::default())?,
         None => practice()?,
     };
     let mut system = draft.description().unwrap_or_default();
@@ -72,7 +72,7 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
 }
 
 fn practice() -> Result<Draft, Failure> {
-    let address = own::practice_store()?;
+    let address = scenario::practice_store()?;
     let text = format!("lab = 'external'\nexternal.nodes.n1 = 'tcp://{address}'");
     Draft::from_toml(&text).map_err(Failure::usage)
 }

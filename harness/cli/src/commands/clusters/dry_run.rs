@@ -6,10 +6,10 @@ use testimony_engine::{Cluster, ClusterNode, NodeName, Plan, Target, span};
 use testimony_lab::{command_line, netns, quoted};
 use testimony_report::RunOutcome;
 
-use crate::running::performer::{headline, inputs, own_target, setting};
 use crate::running::planning::{find_server, info, overridden, resolved, typed};
+use crate::running::runner::{headline, inputs, own_target, setting};
 use crate::running::session::Setting;
-use crate::running::{scenario, secrets};
+use crate::running::{scenario_file, secrets};
 use crate::shell::args::RunArguments;
 use crate::shell::failure::Failure;
 use crate::shell::{chance, terminal};
@@ -18,8 +18,8 @@ use crate::shell::{chance, terminal};
 type Lines = Vec<(String, String)>;
 
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
-    let path = scenario::of(arguments);
-    let mut draft = scenario::over(path.as_deref(), typed(arguments)?)?;
+    let path = scenario_file::of(arguments);
+    let mut draft = scenario_file::over(path.as_deref(), typed(arguments)?)?;
     draft.seed.get_or_insert_with(chance::seed);
     let info = info(&draft)?;
     let plan = resolved(draft, &info, path.as_deref())?;

@@ -1,14 +1,14 @@
 //! `testimony replay`: the same plan again. On real processes that fixes the plan, not the
 //! interleaving, so a violation may take several tries. In the virtual lab it fixes both.
 
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{Draft, Plan};
 use testimony_report::{RunOutcome, counted};
 
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
-use crate::running::performer::Performer;
-use crate::running::{planning, scenario};
+use crate::running::runner::Runner;
+use crate::running::{planning, scenario_file};
 use crate::shell::args::ReplayArguments;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -16,16 +16,16 @@ use crate::shell::terminal;
 /// Repeats a run until a violation, or as often as asked, and says how many were red.
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     let earlier = RunFolder::open(&arguments.run)?;
-    let mut plan = earlier.leftovers()?.plan;
+    let mut plan = earlier.artifacts()?.plan;
     if arguments.interleavings.is_some() && plan.lab != VIRTUAL {
         plan = for_the_virtual_lab(&earlier)?;
     }
     let plan = planning::overridden(plan, &arguments.overrides)?;
     let tries = arguments.interleavings.clone();
     let tries = tries.unwrap_or(0..arguments.until_violation.into());
-    let mut performer = Performer {
+    let mut runner = Runner {
         require_recovery: arguments.require_recovery,
-        ..Performer::new(Runs::new(&arguments.keeping), &arguments.limits)
+        ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
     };
     let mut outcome = RunOutcome::Pass;
     let (mut runs, mut red) = (0, 0);
@@ -34,7 +34,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
             .interleavings
             .as_ref()
             .map(|_| plan.interleaved(number));
-        let judged = performer.repeat(interleaved.as_ref().unwrap_or(&plan), &earlier)?;
+        let judged = runner.repeat(interleaved.as_ref().unwrap_or(&plan), &earlier)?;
         runs += 1;
         outcome = outcome.worse(judged.outcome);
         terminal::verdict(&judged.text());
@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
 
 fn for_the_virtual_lab(earlier: &RunFolder) -> Result<Plan, Failure> {
     let (path, lab) = (earlier.file("plan.toml"), Some(VIRTUAL.to_owned()));
-    let draft = scenario::over(
+    let draft = scenario_file::over(
         Some(&path),
         Draft {
             lab,

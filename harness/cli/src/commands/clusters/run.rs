@@ -10,9 +10,9 @@ use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::output::Output;
-use crate::running::performer::Performer;
 use crate::running::planning::{info, overridden, resolved, typed};
-use crate::running::scenario;
+use crate::running::runner::Runner;
+use crate::running::scenario_file;
 use crate::shell::args::RunArguments;
 use crate::shell::failure::Failure;
 use crate::shell::{chance, terminal};
@@ -24,13 +24,13 @@ const ONE_SEED: &str =
 /// One run, or one for each seed and interleaving.
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let mut output = Output::new(arguments);
-    let scenario = scenario::of(arguments);
-    let draft = scenario::over(scenario.as_deref(), typed(arguments)?);
-    let is_named = draft.as_ref().map_or(true, scenario::names_a_system);
+    let scenario = scenario_file::of(arguments);
+    let draft = scenario_file::over(scenario.as_deref(), typed(arguments)?);
+    let is_named = draft.as_ref().map_or(true, scenario_file::names_a_system);
     if !is_named {
-        terminal::tell(scenario::BUNDLED);
+        terminal::tell(scenario_file::BUNDLED);
     }
-    if let Some(remark) = scenario::remark(arguments) {
+    if let Some(remark) = scenario_file::remark(arguments) {
         terminal::tell(remark);
     }
     let draft = draft?;
@@ -41,10 +41,10 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
             seed..=seed
         }
     };
-    let mut performer = Performer {
+    let mut runner = Runner {
         to_the_end: arguments.to_the_end,
         require_recovery: arguments.require_recovery,
-        ..Performer::new(Runs::new(&arguments.keeping), &arguments.limits)
+        ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
     };
     let mut outcome = RunOutcome::Pass;
     for (seed, interleaving, left) in schedule(seeds, arguments.interleavings.clone()) {
@@ -57,7 +57,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
             interleaving,
             scenario.as_deref(),
             arguments,
-            &mut performer,
+            &mut runner,
         ) {
             Err(failure @ Failure::Broken(_)) => {
                 output.lose(seed, &failure);
@@ -83,7 +83,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
         terminal::progress(ONE_SEED);
     }
     if !is_named {
-        output.warn(scenario::BUNDLED);
+        output.warn(scenario_file::BUNDLED);
     }
     Ok(outcome)
 }
@@ -112,13 +112,13 @@ fn run_once(
     interleaving: Option<u64>,
     scenario: Option<&Path>,
     arguments: &RunArguments,
-    performer: &mut Performer<'_>,
+    runner: &mut Runner<'_>,
 ) -> Result<JudgedRun, Failure> {
     let info = info(&draft)?;
     let plan = overridden(resolved(draft, &info, scenario)?, &arguments.overrides)?;
     let plan = interleaving.map(|it| plan.interleaved(it)).unwrap_or(plan);
     match scenario.and_then(|path| RunFolder::open(path.parent()?).ok()) {
-        Some(earlier) => performer.repeat(&plan, &earlier),
-        None => performer.perform(&plan),
+        Some(earlier) => runner.repeat(&plan, &earlier),
+        None => runner.perform(&plan),
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_checker::Verdict;
-use testimony_engine::plan::boxed::VIRTUAL;
+use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::workload::steps;
 use testimony_engine::{Plan, Script};
@@ -21,7 +21,7 @@ use crate::commands::clusters::simulate::verdict;
 use crate::files::run_folder::{RunFolder, SIMULATED_LAB};
 use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
-use crate::running::performer::Performer;
+use crate::running::runner::Runner;
 use crate::shell::args::{Limits, ShrinkArguments};
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -54,7 +54,7 @@ fn lab(arguments: &ShrinkArguments) -> Option<String> {
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let earlier = RunFolder::open(&arguments.input)?;
     if lab(arguments).as_deref() == Some(VIRTUAL) {
-        return super::shrink_boxed::run(arguments, &earlier);
+        return super::shrink_virtual::run(arguments, &earlier);
     }
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let report = judged.report();
@@ -78,7 +78,7 @@ pub(super) fn conclude(
     mut text: String,
 ) -> Result<RunOutcome, Failure> {
     let again =
-        Performer::new(Runs::usual(&arguments.out), &arguments.limits).repeat(shrunk, earlier)?;
+        Runner::new(Runs::usual(&arguments.out), &arguments.limits).repeat(shrunk, earlier)?;
     if again.outcome != RunOutcome::Violation {
         let why = anyhow!(
             "the shrunk plan did not reproduce the finding; this is a bug in \

@@ -26,8 +26,8 @@ use crate::files::run_folder::SIMULATED_LAB;
 use crate::files::runs::Runs;
 use crate::judge::transactions::UNTOLD;
 use crate::running::campaign::{Campaign, Found, Part};
-use crate::running::performer::Performer;
-use crate::running::{planning, scenario};
+use crate::running::runner::Runner;
+use crate::running::{planning, scenario_file};
 use crate::shell::args::{Limits, Shard, SimulateArguments};
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -43,9 +43,9 @@ const TROUBLES_TOLD: usize = 10;
 /// Runs the seeds.
 pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> {
     let draft = draft(arguments)?;
-    let is_named = scenario::names_a_system(&draft);
+    let is_named = scenario_file::names_a_system(&draft);
     if !is_named {
-        terminal::tell(scenario::BUNDLED);
+        terminal::tell(scenario_file::BUNDLED);
     }
     let name = planning::target_name(&draft);
     let info = simulated(&name)?;
@@ -60,7 +60,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     campaign.seconds = watch.seconds();
     terminal::survive(campaign.tell(arguments.json));
     if !is_named {
-        terminal::tell(scenario::BUNDLED);
+        terminal::tell(scenario_file::BUNDLED);
     }
     Ok(campaign.outcome())
 }
@@ -387,12 +387,12 @@ fn keep(
         Some(out) => (Runs::unlimited(out), usize::MAX, trials),
         None => (Runs::usual(Path::new("runs")), arguments.keep, &[][..]),
     };
-    let mut performer = Performer {
+    let mut runner = Runner {
         announces: false,
-        ..Performer::new(runs, &arguments.limits)
+        ..Runner::new(runs, &arguments.limits)
     };
     for found in campaign.findings.iter_mut().take(kept) {
-        let judged = performer.perform(&plan(found.seed)?)?;
+        let judged = runner.perform(&plan(found.seed)?)?;
         found.folder = judged.folder().display().to_string();
         found.what = judged.report().in_a_sentence();
     }
@@ -400,7 +400,7 @@ fn keep(
         .iter()
         .filter(|trial| trial.outcome != RunOutcome::Violation)
     {
-        performer.perform(&plan(trial.seed)?)?;
+        runner.perform(&plan(trial.seed)?)?;
     }
     Ok(())
 }
@@ -430,9 +430,9 @@ fn typed_words(arguments: &SimulateArguments) -> String {
     );
     say("rate", arguments.rate.map(|rate| rate.to_string()));
     say("workload", arguments.workload.clone());
-    say("isolation", arguments.isolating.isolation.clone());
-    say("level", arguments.isolating.level.clone());
-    say("promise", arguments.isolating.promise.clone());
+    say("isolation", arguments.property_args.isolation.clone());
+    say("level", arguments.property_args.level.clone());
+    say("promise", arguments.property_args.promise.clone());
     say(
         "nemesis",
         arguments.nemesis.as_ref().map(|kinds| kinds.join(",")),
@@ -444,7 +444,7 @@ fn typed_words(arguments: &SimulateArguments) -> String {
 const TIME: Duration = Duration::from_secs(60);
 
 fn draft(arguments: &SimulateArguments) -> Result<Draft, Failure> {
-    let mut draft = scenario::over(arguments.scenario.as_deref(), typed(arguments)?)?;
+    let mut draft = scenario_file::over(arguments.scenario.as_deref(), typed(arguments)?)?;
     draft.time.get_or_insert(TIME);
     Ok(draft)
 }
@@ -458,7 +458,7 @@ fn typed(arguments: &SimulateArguments) -> Result<Draft, Failure> {
         clients: arguments.clients,
         rate: arguments.rate,
         time: arguments.time,
-        settings: arguments.isolating.settings(),
+        settings: arguments.property_args.settings(),
         workload: arguments
             .workload
             .as_deref()

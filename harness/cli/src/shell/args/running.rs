@@ -55,7 +55,7 @@ pub(crate) struct RunArguments {
     #[arg(long)]
     pub(crate) workload: Option<String>,
     #[command(flatten)]
-    pub(crate) isolating: Isolating,
+    pub(crate) property_args: PropertyArgs,
     /// How many client processes. [default: 10]
     #[arg(long)]
     pub(crate) clients: Option<usize>,
@@ -72,7 +72,7 @@ pub(crate) struct RunArguments {
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     #[command(flatten)]
-    pub(crate) keeping: Keeping,
+    pub(crate) output_args: OutputArgs,
     /// Write a JUnit file as well.
     #[arg(long, value_name = "FILE")]
     pub(crate) junit: Option<PathBuf>,
@@ -122,7 +122,7 @@ pub(crate) struct SimulateArguments {
     #[arg(long)]
     pub(crate) workload: Option<String>,
     #[command(flatten)]
-    pub(crate) isolating: Isolating,
+    pub(crate) property_args: PropertyArgs,
     /// How many client processes. [default: 10]
     #[arg(long)]
     pub(crate) clients: Option<u32>,
@@ -179,7 +179,7 @@ pub(crate) struct MergeArguments {
 
 // The options that say what a run is judged by.
 #[derive(Debug, Args)]
-pub(crate) struct Isolating {
+pub(crate) struct PropertyArgs {
     /// What the database is asked for: read-committed, repeatable-read or serializable. Selects the
     /// workload `txn` unless another is named. [default: serializable]
     #[arg(long)]
@@ -195,7 +195,7 @@ pub(crate) struct Isolating {
     pub(crate) promise: Option<String>,
 }
 
-impl Isolating {
+impl PropertyArgs {
     /// The options as a plan's settings.
     pub(crate) fn settings(&self) -> BTreeMap<String, String> {
         let options = [
@@ -242,7 +242,7 @@ pub(crate) struct ReplayArguments {
     #[command(flatten)]
     pub(crate) overrides: Overrides,
     #[command(flatten)]
-    pub(crate) keeping: Keeping,
+    pub(crate) output_args: OutputArgs,
     #[command(flatten)]
     pub(crate) limits: Limits,
 }
@@ -261,7 +261,7 @@ pub(crate) struct Overrides {
 
 // What becomes of the folders of runs.
 #[derive(Debug, Args)]
-pub(crate) struct Keeping {
+pub(crate) struct OutputArgs {
     /// Where run folders are made.
     #[arg(long, default_value = "runs")]
     pub(crate) out: PathBuf,

@@ -2,7 +2,7 @@
 
 use std::process::Command;
 
-use testimony_engine::own::{InSetup, Template};
+use testimony_engine::scenario::{InSetup, Template};
 
 /// Each prints its placeholder between angle brackets.
 const SCRIPTS: [&str; 16] = [

@@ -9,10 +9,10 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::{Carried, Settings};
-use crate::own::secrets::{self, Secrets};
-use crate::own::{Description, External, carriage, variables_in};
 use crate::plan::draft::Draft;
 use crate::plan::{Plan, PlanError};
+use crate::scenario::secrets::{self, Secrets};
+use crate::scenario::{Description, External, compat, variables_in};
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -94,7 +94,7 @@ impl Plan {
     ) -> Result<Secrets, PlanError> {
         let held = Carried::of(&self.settings).variables.into_map();
         // Earlier versions recorded a secret that the virtual lab inherited.
-        let inherited = self.boxed().environment;
+        let inherited = self.virtual_lab().environment;
         let (mut values, mut missing) = (BTreeMap::new(), Vec::new());
         for name in self.secret_names() {
             let sources = [
@@ -156,16 +156,18 @@ impl Plan {
         Carried::change(&mut plan.settings, |carried| {
             carried.variables.0.retain(|it, _| !names.contains(&it.0));
         });
-        let inherited = plan.boxed().environment;
+        let inherited = plan.virtual_lab().environment;
         match inherited.keys().any(|name| names.contains(name)) {
-            true => plan.with_boxed(|it| it.environment.retain(|name, _| !names.contains(name))),
+            true => {
+                plan.with_virtual_lab(|it| it.environment.retain(|name, _| !names.contains(name)))
+            }
             false => plan,
         }
     }
 
     /// That every `{var.NAME}` is declared.
     pub(in crate::plan) fn check_variables(&self) -> Result<(), PlanError> {
-        let mut texts = Vec::from_iter(self.description().map(carriage::write));
+        let mut texts = Vec::from_iter(self.description().map(compat::write));
         for fault in self.external.iter().flat_map(|it| it.faults.values()) {
             let commands = [&fault.inject, &fault.heal, &fault.verify];
             let commands = commands.into_iter().chain(&fault.verify_heal);

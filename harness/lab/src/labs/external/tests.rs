@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use testimony_engine::own::UserFault;
+use testimony_engine::scenario::UserFault;
 
 use super::*;
 use crate::recording::folder::Folder;

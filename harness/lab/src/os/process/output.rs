@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
 use rustix::event::{PollFd, PollFlags, poll};
-use testimony_engine::own::secrets::Secrets;
+use testimony_engine::scenario::secrets::Secrets;
 
 const PIECE: usize = 1 << 16;
 /// A program may grow its pipe to 1 MiB (`pipe-max-size` in pipe(7)).

@@ -17,7 +17,7 @@ use std::thread;
 
 use rustix::process::Signal;
 use testimony_engine::Plan;
-use testimony_engine::own::secrets::Secrets;
+use testimony_engine::scenario::secrets::Secrets;
 use tokio::sync::oneshot;
 
 use super::exec::EXEC_SUBCOMMAND;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::BoxFuture;
-use testimony_engine::own::secrets::Secrets;
+use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::target::host::Conversation;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::pipe;

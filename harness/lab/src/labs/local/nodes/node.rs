@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use testimony_engine::own::secrets::Secrets;
+use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeFile, NodeName, NodeSpec, Program};
 
 use crate::lab::death::tail;

@@ -1,0 +1,153 @@
+//! `testimony shrink` on a run in the virtual lab: a smaller plan that shows the same.
+//!
+//! A run that ends right after its finding is the same until then, so that cut always holds. Any
+//! other change gives another run, in which a race may not happen. So the finding's rate among
+//! interleavings is measured first, and decides with how many of them each smaller plan is tried.
+
+use std::time::Duration;
+
+use anyhow::anyhow;
+use testimony_checker::Verdict;
+use testimony_engine::Plan;
+use testimony_engine::shrink::Shrinker;
+use testimony_history::Event;
+use testimony_report::{RunOutcome, RunReport};
+
+use super::shrink_run::{Allowance, Size, conclude, guesses};
+use crate::files::run_folder::RunFolder;
+use crate::judge::judged_run::JudgedRun;
+use crate::running::virtual_lab::VirtualRun;
+use crate::shell::args::ShrinkArguments;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// The rate is measured until so many interleavings have shown the finding, or so many have run.
+const HITS: u64 = 3;
+const SAMPLES: u64 = 20;
+/// A plan is tried often enough to show the finding twice, if it keeps the rate.
+const EXPECTED_HITS: u64 = 2;
+const WITHIN: Duration = Duration::from_secs(600);
+
+pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<RunOutcome, Failure> {
+    let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
+    let report = judged.report();
+    let nothing = || {
+        Failure::usage(anyhow!(
+            "this run's history is not illegal, so nothing can be shrunk"
+        ))
+    };
+    let end = end_of_finding(&report).ok_or_else(nothing)?;
+    let mut trials = Trials {
+        arguments,
+        virtual_lab: VirtualRun::prepare(report.plan, Some(earlier))?,
+        allowance: Allowance::new(arguments, WITHIN),
+        interleavings: 1,
+    };
+    let whole = trials.virtual_lab.plan.clone();
+    let mut plans = [whole.until(end), whole].into_iter();
+    let shown = plans.find_map(|plan| Some((trials.once(&plan)?, plan)));
+    let (first, mut best) = shown.ok_or_else(|| {
+        Failure::Broken(anyhow!(
+            "the finding did not come back; `testimony replay` on the folder says what differs"
+        ))
+    })?;
+    let (hits, samples) = trials.rate(&best);
+    let mut remark = format!("  {hits} of {samples} other interleavings showed it");
+    if hits > 0 {
+        trials.interleavings = (EXPECTED_HITS * samples).div_ceil(hits);
+        remark += &format!(
+            ", so each plan was tried with up to {}\n",
+            trials.interleavings
+        );
+        best = trials.shrink(best, &first.report());
+    } else if trials.allowance.is_spent() {
+        remark += "\n";
+    } else {
+        remark +=
+            ": that rate is too low to go on, since a smaller plan would not show it either\n";
+    }
+    let summary = trials
+        .allowance
+        .summary("violation", &Size::of(report.plan), &Size::of(&best));
+    conclude(arguments, earlier, &best, summary + &remark)
+}
+
+struct Trials<'a> {
+    arguments: &'a ShrinkArguments,
+    virtual_lab: VirtualRun,
+    allowance: Allowance,
+    /// How many a plan is tried with.
+    interleavings: u64,
+}
+
+impl Trials<'_> {
+    /// How many other interleavings of the plan show the finding, of how many.
+    fn rate(&mut self, plan: &Plan) -> (u64, u64) {
+        let (own, mut hits, mut samples) = (plan.virtual_lab().interleaving, 0, 0);
+        while hits < HITS && samples < SAMPLES && !self.allowance.is_spent() {
+            samples += 1;
+            hits += u64::from(
+                self.once(&plan.interleaved(own.wrapping_add(samples)))
+                    .is_some(),
+            );
+        }
+        (hits, samples)
+    }
+
+    fn shrink(&mut self, plan: Plan, report: &RunReport<'_>) -> Plan {
+        let events = report.events.events.as_slice();
+        let guesses = guesses(report.judgement.map(|it| &it.verdict), events);
+        let start = self
+            .shows(&plan.scripted(events), "list of operations")
+            .unwrap_or(plan);
+        Shrinker::new(start, &mut |plan, what| self.shows(plan, what)).shrink(&guesses)
+    }
+
+    /// The plan with an interleaving that shows the finding, its own first.
+    fn shows(&mut self, plan: &Plan, what: &str) -> Option<Plan> {
+        let own = plan.virtual_lab().interleaving;
+        let mut plans =
+            (0..self.interleavings).map(|more| plan.interleaved(own.wrapping_add(more)));
+        let shown = plans.find(|plan| self.once(plan).is_some())?;
+        terminal::progress(&format!("{what}: {}", Size::of(&shown)));
+        Some(shown)
+    }
+
+    /// Its run, if that shows the finding.
+    fn once(&mut self, plan: &Plan) -> Option<JudgedRun> {
+        if !self.allowance.take() {
+            return None;
+        }
+        self.virtual_lab.plan = plan.clone();
+        let place = tempfile::tempdir().ok()?;
+        let tried = self.virtual_lab.try_in(place.path());
+        if self.virtual_lab.was_interrupted() {
+            self.allowance.give_up();
+            return None;
+        }
+        let (folder, run_end) = tried.ok()?;
+        let artifacts = folder.artifacts_with(Some(run_end)).ok()?;
+        let judged =
+            JudgedRun::of_artifacts(folder, artifacts, &self.arguments.limits, None).ok()?;
+        (judged.outcome == RunOutcome::Violation).then_some(judged)
+    }
+}
+
+/// How long after the first call the history has become illegal, if it is.
+fn end_of_finding(report: &RunReport<'_>) -> Option<Duration> {
+    let Verdict::Illegal(found) = &report.judgement?.verdict else {
+        return None;
+    };
+    let events: &[Event] = &report.events.events;
+    let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
+    let called = found
+        .operations
+        .operations()
+        .iter()
+        .map(|it| it.call.index)
+        .max();
+    // The counterexample of transactions names no operations: then all of the run counts.
+    let last = called.and_then(time).or(events.last()?.time)?;
+    let span = Duration::from_nanos(last - events.first()?.time?);
+    Some(Duration::from_secs(span.as_secs() + 1) + report.plan.call_timeout)
+}

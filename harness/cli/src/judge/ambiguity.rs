@@ -1,0 +1,312 @@
+//! Whether a violation stands.
+//!
+//! A file of somebody else's format can leave open what an object started as, or whether 523 and
+//! `"523"` are the same. How it is read does not depend on the verdict; but where one of these
+//! readings explains everything, the history accuses nobody, and a person has to say which is
+//! right.
+
+mod balances;
+mod callers;
+mod clocks;
+mod promises;
+mod readings;
+mod successes;
+mod unlearnt;
+
+use std::iter;
+
+use testimony_checker::beginning::{AnyBeginning, check_from_any, check_from_plausible};
+use testimony_checker::transactions::Assessment;
+use testimony_checker::{
+    Budget, Counterexample, Exhausted, Judgement, Reason, Verdict, decide_recorded,
+};
+use testimony_history::{Model, RecordedHistory, Value, spelled_alike};
+
+use crate::files::history_file::HistoryFile;
+use crate::files::keys;
+use crate::files::reading::Beginning;
+use crate::judge::custom_model;
+use crate::judge::judging::{self, Judged};
+use crate::judge::simplest_key::Standing;
+use crate::shell::args::Limits;
+use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
+
+/// Judges a history, and doubts a verdict that rests on how its file was read.
+///
+/// # Errors
+/// Where the violation would rest on what was recorded in a way that cannot be judged.
+pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
+    if file.is_too_large {
+        let judged = judging::judge(file, limits, standing);
+        return Ok(with(
+            judged,
+            Verdict::Undecided(Exhausted::because(Reason::Bytes)),
+        ));
+    }
+    let judged = judge_as_read(file, limits)?;
+    let Some(reason) = readings::weigh(file, &judged, limits) else {
+        return Ok(judged);
+    };
+    // What holds besides rests on the same reading.
+    testimony_report::promise::show_beside(&mut file.recording.header, &[]);
+    let levels = judged.levels.as_ref().map(|levels| {
+        let mut nothing = Assessment::default();
+        nothing.asked = levels.asked;
+        nothing
+    });
+    let judged = with(judged, Verdict::Undecided(Exhausted::because(reason)));
+    Ok(Judged { levels, ..judged })
+}
+
+/// Judges the operations as they were read, and doubts what they leave open.
+fn judge_as_read(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
+    if file.model() == Model::Own {
+        let judged = custom_model::judge(file, limits)?;
+        if judged.illegal_key().is_some() && successes::are_untold(file) {
+            let how =
+                "not linearizable if every operation without a status succeeded: `--all-succeeded`";
+            return Ok(undecided(judged, how.to_owned()));
+        }
+        return Ok(judged);
+    }
+    let mut judged = judging::judge(file, limits, standing);
+    let (Verdict::Illegal(found), None) = (&judged.judgement.verdict, &judged.levels) else {
+        return Ok(judged);
+    };
+    callers::heed(file, found)?;
+    if judged.keys.is_across_keys || !is_open(file) {
+        return Ok(judged);
+    }
+    if let Some(promise) = file.promise() {
+        balances::heed(file, &file.history.expand(), limits)?;
+        let Some(how) = promises::excuse(file, promise, found, limits) else {
+            return Ok(judged);
+        };
+        testimony_report::promise::show_beside(&mut file.recording.header, &[]);
+        return Ok(undecided(
+            judged,
+            format!("the promise may be kept if {how}"),
+        ));
+    }
+    let watch = Stopwatch::start();
+    if !judged.keys.is_certain {
+        let whole = file.history.expand();
+        balances::heed(file, &whole, limits)?;
+        judged = weigh(file, &whole, judged, limits);
+    }
+    let excusable = clocks::may_excuse(judged.examination.as_ref());
+    if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
+        let said = excusable.then(|| clocks::explain(file, limits)).flatten();
+        found.explanation.sentences.extend(said);
+    }
+    Ok(Judged {
+        explain_seconds: judged.explain_seconds + watch.seconds(),
+        ..judged
+    })
+}
+
+/// Raises the same doubts against one key of several, before a report tells or names it.
+fn standing(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Standing {
+    if callers::heed(file, found).is_err() {
+        return Standing::Doubted;
+    }
+    if !is_open(file) {
+        return Standing::Certain;
+    }
+    let part = file
+        .history
+        .select(&file.history.on_key(found.key.as_ref()));
+    let is_illegal = |history: &RecordedHistory| match file.beginning {
+        Beginning::Known => {
+            decide_recorded(file.model(), file.initial.as_ref(), history, budget).is_illegal()
+        }
+        Beginning::Unstated | Beginning::Any => {
+            let any = check_from_any(file.model(), history, budget);
+            matches!(any.judgement.verdict, Verdict::Illegal(_))
+        }
+    };
+    let unlearnt = unlearnt::calls(file).unwrap_or_default();
+    let has_unlearnt = part
+        .operations()
+        .iter()
+        .any(|it| unlearnt.contains(&it.call.index));
+    let others = other_readings(file, &part).map(|(history, _)| history);
+    let mut others = others.chain(balances::corrected(file, &part));
+    if has_unlearnt || !others.all(|history| is_illegal(&history)) {
+        return Standing::Doubted;
+    }
+    if file.beginning == Beginning::Known {
+        return Standing::Certain;
+    }
+    let any = check_from_any(file.model(), &part, budget);
+    match any.judgement.verdict {
+        Verdict::Illegal(_) if any.beginnings.is_empty() => Standing::Certain,
+        Verdict::Illegal(_) => Standing::FromAnotherBeginning,
+        Verdict::Linearizable(_) | Verdict::Undecided(_) => Standing::Doubted,
+    }
+}
+
+/// Whether the file leaves anything open. Most do not, and a long one takes several times its
+/// memory to be looked at operation by operation.
+fn is_open(file: &HistoryFile) -> bool {
+    file.beginning != Beginning::Known
+        || (!file.compares_text && file.history.values().spells_alike())
+        || balances::are_told(file)
+        || successes::are_untold(file)
+        || unlearnt::calls(file).is_some()
+        || file.is_by_clocks
+}
+
+/// The verdict after other readings were tried.
+fn weigh(
+    file: &mut HistoryFile,
+    whole: &RecordedHistory,
+    judged: Judged,
+    limits: &Limits,
+) -> Judged {
+    if file.beginning == Beginning::Known {
+        let mut others = other_readings(file, whole);
+        let explains = others.find(|(history, _)| is_linearizable(file, history, limits));
+        return match explains {
+            Some((_, how)) => undecided(judged, format!("linearizable if {how}")),
+            None => unlearnt::heed(file, judged, |history| {
+                is_linearizable(file, history, limits)
+            }),
+        };
+    }
+    let from_any = |history: &RecordedHistory| {
+        let (budget, _deadline) = limits.start();
+        match file.beginning {
+            Beginning::Any => check_from_any(file.model(), history, &budget),
+            _ => check_from_plausible(file.model(), history, &budget),
+        }
+    };
+    let any = from_any(whole);
+    match any.judgement.verdict {
+        Verdict::Linearizable(_) if file.beginning == Beginning::Any => {
+            return Judged {
+                judgement: any.judgement,
+                examination: None,
+                ..judged
+            };
+        }
+        Verdict::Linearizable(_) => {
+            let how = started(&any);
+            return undecided(judged, format!("linearizable if {how}"));
+        }
+        Verdict::Undecided(_) => return with(judged, any.judgement.verdict),
+        Verdict::Illegal(_) => {}
+    }
+    for (history, how) in other_readings(file, whole) {
+        let found = from_any(&history);
+        if let Verdict::Linearizable(_) = found.judgement.verdict {
+            let beginning = match found.beginnings[..] {
+                [] => String::new(),
+                _ => format!("{}, and ", started(&found)),
+            };
+            return undecided(judged, format!("linearizable if {beginning}{how}"));
+        }
+    }
+    let judged = judge_key(file, &any, judged, limits);
+    let file = &*file;
+    unlearnt::heed(file, judged, |history| {
+        is_linearizable(file, history, limits)
+    })
+}
+
+/// What else the history may be, and in which case. Each is made when it is asked for.
+fn other_readings(
+    file: &HistoryFile,
+    whole: &RecordedHistory,
+) -> impl Iterator<Item = (RecordedHistory, String)> {
+    let alike = || {
+        let alike = (!file.compares_text)
+            .then(|| spelled_alike(whole))
+            .flatten()?;
+        let how = "523 and \"523\" are the same: `--as-text`";
+        Some((alike, how.to_owned()))
+    };
+    let in_doubt = || {
+        let how = "some updates without a recorded status failed (if all succeeded: \
+                   `--all-succeeded`)";
+        Some((successes::in_doubt(file, whole)?, how.to_owned()))
+    };
+    let alike = iter::once_with(alike).flatten();
+    let in_doubt = iter::once_with(in_doubt).flatten();
+    alike.chain(in_doubt)
+}
+
+/// What objects have to have started as, and the option that says so.
+fn started(any: &AnyBeginning) -> String {
+    match any.common() {
+        Some(value) => {
+            let typed = testimony_lab::quoted(&value.to_string());
+            format!("it started as {value}: `--initial {typed}`")
+        }
+        None => "each key started as another value: `--initial unknown`".to_owned(),
+    }
+}
+
+fn is_linearizable(file: &HistoryFile, history: &RecordedHistory, limits: &Limits) -> bool {
+    let (budget, _deadline) = limits.start();
+    let decision = decide_recorded(file.model(), file.initial.as_ref(), history, &budget);
+    !decision.is_illegal() && !decision.is_undecided()
+}
+
+/// Judges the key that is illegal whatever it started as, from the value that explains most: or
+/// else the words would blame what may have been there at first.
+fn judge_key(
+    file: &mut HistoryFile,
+    any: &AnyBeginning,
+    judged: Judged,
+    limits: &Limits,
+) -> Judged {
+    let Verdict::Illegal(found) = &any.judgement.verdict else {
+        return judged;
+    };
+    let beginning = any.beginnings.iter().find(|(key, _)| *key == found.key);
+    let is_same =
+        matches!(&judged.judgement.verdict, Verdict::Illegal(first) if first.key == found.key);
+    if beginning.is_none() && is_same {
+        return judged;
+    }
+    file.history = keys::only(&file.history, found.key.as_ref());
+    file.initial = beginning.map(|(_, value)| value.clone());
+    let mut again = judging::judge(file, limits, standing);
+    if let Verdict::Illegal(told) = &mut again.judgement.verdict {
+        judged.keys.name_others(told);
+    }
+    let whole = &judged.judgement;
+    (again.judgement.operations, again.judgement.partitions) = (whole.operations, whole.partitions);
+    Judged {
+        check_seconds: judged.check_seconds,
+        ..again
+    }
+}
+
+fn undecided(judged: Judged, how: String) -> Judged {
+    with(
+        judged,
+        Verdict::Undecided(Exhausted::because(Reason::Reading(how))),
+    )
+}
+
+fn with(judged: Judged, verdict: Verdict) -> Judged {
+    Judged {
+        judgement: Judgement {
+            verdict,
+            ..judged.judgement
+        },
+        examination: None,
+        ..judged
+    }
+}
+
+/// The values that are in others, and those that are in none.
+fn parts(value: &Value) -> &[Value] {
+    match value {
+        Value::List(parts) => parts,
+        other => std::slice::from_ref(other),
+    }
+}

@@ -1,0 +1,163 @@
+//! Which scenario a call is about, and what was typed over it.
+//!
+//! A run that was meant for a system of one's own and tests another is green for ever. So a
+//! scenario that is here is not passed over, one that says nothing is refused, and where nothing
+//! names a system it is said which one was tested.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow};
+use testimony_engine::plan::virtual_lab::VIRTUAL;
+use testimony_engine::{Draft, Plan};
+use testimony_lab::{maelstrom, netns};
+
+use crate::files::run_folder::SIMULATED_LAB;
+use crate::shell::args::RunArguments;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// The file that `testimony init` writes and `testimony run` looks for.
+const USUAL: &str = "scenario.toml";
+
+/// Said first and last where nothing names a system.
+pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raft that comes with \
+    Testimony; `testimony init` writes a scenario \
+                                  for yours";
+
+/// The scenario of a run: the one that was typed, or the usual one if it is here and nothing typed
+/// names another system. A lab does not: the scenario runs there, or the run is refused.
+pub(crate) fn of(arguments: &RunArguments) -> Option<PathBuf> {
+    let is_typed =
+        arguments.target.is_some() || arguments.bug.is_some() || !arguments.program.is_empty();
+    let usual = || (!is_typed && is_here()).then(|| USUAL.into());
+    arguments.scenario.clone().or_else(usual)
+}
+
+/// The scenario that was typed, or the usual one if it is here.
+pub(crate) fn or_usual(typed: Option<&Path>) -> Option<PathBuf> {
+    typed
+        .map(Path::to_owned)
+        .or_else(|| is_here().then(|| USUAL.into()))
+}
+
+/// What to say of the usual scenario, if it is here and was not typed.
+pub(crate) fn remark(arguments: &RunArguments) -> Option<&'static str> {
+    let is_usual = arguments.scenario.is_none() && of(arguments).is_some();
+    is_usual.then_some("using scenario.toml, since no target or bug was given")
+}
+
+fn is_here() -> bool {
+    Path::new(USUAL).is_file()
+}
+
+/// Whether somebody said what to test. Who asks for a planted bug knows whose it is.
+pub(crate) fn names_a_system(draft: &Draft) -> bool {
+    draft.target.is_some()
+        || draft.bug.is_some()
+        || draft.system.is_some()
+        || draft.lab.as_deref() == Some(maelstrom::LAB)
+}
+
+/// What was typed, over what a scenario says, if there is one.
+pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> {
+    let (draft, written_for) = as_written(path, typed)?;
+    match (written_for.as_deref(), draft.lab.clone()) {
+        (Some(SIMULATED_LAB), Some(lab)) if lab != SIMULATED_LAB => Ok(outside(draft, &lab)),
+        (Some(netns::LAB), Some(lab)) if lab == VIRTUAL => {
+            let draft = Draft {
+                clients_at: None,
+                ..draft
+            };
+            Ok(only_possible(draft, &lab, "only the netns lab can do that"))
+        }
+        _ => Ok(draft),
+    }
+}
+
+/// The same as it was written, and the lab that the scenario names.
+pub(crate) fn as_written(
+    path: Option<&Path>,
+    typed: Draft,
+) -> Result<(Draft, Option<String>), Failure> {
+    let Some(path) = path else {
+        return Ok((typed, None));
+    };
+    let name = path.display().to_string();
+    let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
+    let is_plan = text.as_ref().is_ok_and(|it| Plan::from_toml(it).is_ok());
+    let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
+    let mut scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
+    if scenario == Draft::default() {
+        return Err(Failure::usage(anyhow!(
+            "{name} has no settings; remove it, and `testimony init {name}` \
+             writes one to start from"
+        )));
+    }
+    if !is_plan {
+        take_environment(&mut scenario)?;
+    }
+    let lab = scenario.lab.clone();
+    Ok((scenario.overlay(typed), lab))
+}
+
+/// The environment overrides the defaults of a scenario. A plan has no defaults: it repeats a run.
+fn take_environment(scenario: &mut Draft) -> Result<(), Failure> {
+    let names = scenario.variables().into_keys();
+    for name in names.chain(scenario.secret_names()) {
+        if let Some(value) = std::env::var(&name).ok().filter(|it| !it.is_empty()) {
+            scenario
+                .set_variable(&name, &value)
+                .map_err(Failure::usage)?;
+        }
+    }
+    Ok(())
+}
+
+/// What to type for something that is no scenario, if another command takes it.
+fn mistaken(path: &Path) -> Option<anyhow::Error> {
+    const HISTORIES: [&str; 8] = ["jsonl", "json", "edn", "csv", "txt", "log", "zst", "gz"];
+    let name = testimony_lab::quoted(&path.display().to_string());
+    if path.join("plan.toml").is_file() {
+        return Some(anyhow!(
+            "{name} is a run's folder: `testimony replay {name}` runs it again"
+        ));
+    }
+    let is_history = path.is_file() && HISTORIES.contains(&path.extension()?.to_str()?);
+    is_history.then(|| {
+        anyhow!(
+            "{name} is not a scenario: `testimony check {name}` checks a \
+        history"
+        )
+    })
+}
+
+/// A plan that was found in simulation, for another lab: without what only a simulation can do.
+/// It says so, and that the timing is not fixed there.
+fn outside(mut draft: Draft, lab: &str) -> Draft {
+    terminal::tell(
+        "this plan was made for the simulated lab; real messages, disks and clocks have other \
+         timings, so the result may differ",
+    );
+    if draft.site_delays.take().is_some() {
+        terminal::tell("left out: the latency between sites: only a simulation has it");
+    }
+    only_possible(draft, lab, "only a simulation can do that")
+}
+
+/// The draft without the listed injections that the lab cannot do. It says which, and why.
+fn only_possible(mut draft: Draft, lab: &str, why: &str) -> Draft {
+    if let Some(injections) = &mut draft.injections {
+        let (kept, left): (Vec<_>, Vec<_>) = std::mem::take(injections)
+            .into_iter()
+            .partition(|injection| injection.kind.is_possible_in(lab));
+        *injections = kept;
+        for injection in left {
+            terminal::tell(&format!(
+                "left out: injection {}, {}: {why}",
+                injection.id, injection.kind
+            ));
+        }
+    }
+    draft
+}

@@ -1,0 +1,234 @@
+//! One run in the virtual lab: the process lab runs in the box, and is judged outside of it.
+
+mod dependencies;
+mod interrupts;
+mod surroundings;
+
+use std::cell::Cell;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, anyhow};
+use testimony_box::{Account, Ending, Order, paths};
+use testimony_engine::Plan;
+use testimony_engine::plan::virtual_lab::Fingerprint;
+use testimony_engine::scenario::secrets::Secrets;
+use testimony_report::RunOutcome;
+
+use crate::files::disk;
+use crate::files::run_folder::{RunEnd, RunFolder};
+use crate::judge::judged_run::JudgedRun;
+use crate::running::secrets;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+use interrupts::Watcher;
+use surroundings::Surroundings;
+
+/// The hidden commands that are the supervisor, and the harness in the box.
+const SUPERVISOR: &str = "__box";
+const HARNESS: &str = "__boxed";
+/// In a finding's folder: its second run, if that differs.
+const SECOND: &str = "second";
+/// If it is set, each run leaves a list of its calls.
+const TRACE: &str = "TESTIMONY_TRACE";
+
+/// A plan that is ready for the box.
+pub(crate) struct VirtualRun {
+    /// With its folder and environment, and without a stamp.
+    pub(crate) plan: Plan,
+    surroundings: Surroundings,
+    secrets: Secrets,
+    /// What an earlier run of the very same plan was.
+    recorded: Option<Fingerprint>,
+    interrupted: Cell<bool>,
+}
+
+impl VirtualRun {
+    /// Finds the plan's files here, or else in the folder of its `earlier` run.
+    pub(crate) fn prepare(plan: &Plan, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
+        let stored = earlier.and_then(|folder| folder.plan().ok());
+        let fingerprint = stored.as_ref().and_then(|plan| plan.virtual_lab().ran);
+        let (surroundings, settled) = Surroundings::of(plan, earlier, fingerprint.as_ref())?;
+        Ok(VirtualRun {
+            // Typed options may have changed the plan.
+            recorded: fingerprint.filter(|_| {
+                stored.is_some_and(|it| it.without_secrets() == plan.without_secrets())
+            }),
+            plan: settled.with_virtual_lab(|virtual_lab| virtual_lab.ran = None),
+            surroundings,
+            secrets: secrets::of(plan)?,
+            interrupted: Cell::new(false),
+        })
+    }
+
+    /// Runs it in the folder that holds its plan, has it judged, and repeats a finding.
+    pub(crate) fn perform(
+        &self,
+        folder: &RunFolder,
+        judge: impl FnOnce(RunEnd) -> Result<JudgedRun, Failure>,
+    ) -> Result<JudgedRun, Failure> {
+        let account = self.enter(folder)?;
+        let mut fingerprint =
+            dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
+        if let Some(recorded) = &self.recorded {
+            terminal::tell(&dependencies::compare(recorded, &fingerprint));
+        }
+        self.write_plan(folder, &fingerprint);
+        let (warnings, error) = take_output(folder);
+        warnings.lines().for_each(terminal::tell);
+        let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
+        let mut judged = judge(run_end)?;
+        if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
+            fingerprint.repeated = self.repeats(folder, &fingerprint);
+            terminal::survive(self.surroundings.carry(&fingerprint, folder));
+        }
+        judged.complete(self.write_plan(folder, &fingerprint));
+        Ok(judged)
+    }
+
+    /// Only runs it, in a folder that is made and given its plan here.
+    pub(crate) fn try_in(&self, path: &Path) -> Result<(RunFolder, RunEnd), Failure> {
+        let folder = RunFolder::make_at(path, &self.plan)?;
+        let account = self.enter(&folder)?;
+        let run_end = run_end(&folder, &account, &take_output(&folder).1)?;
+        Ok((folder, run_end))
+    }
+
+    /// Whether a person has interrupted one of its runs.
+    pub(crate) fn was_interrupted(&self) -> bool {
+        self.interrupted.get()
+    }
+
+    /// Whether a second run is the same; `None` if there was none.
+    fn repeats(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Option<bool> {
+        if !fingerprint.preempted.is_empty() {
+            return None;
+        }
+        if self
+            .recorded
+            .as_ref()
+            .is_some_and(|it| it.digest == fingerprint.digest)
+        {
+            return Some(true);
+        }
+        terminal::progress("a finding: running it again, to see whether it is repeatable");
+        let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
+        let account = self
+            .enter(&second)
+            .inspect_err(|it| terminal::tell(&it.to_string()));
+        let history = |folder: &RunFolder| fs::read(folder.file("history.jsonl")).ok();
+        let is_same = account
+            .ok()
+            .filter(|_| !self.was_interrupted())
+            .map(|account| {
+                let is_equal = dependencies::hex(account.digest) == fingerprint.digest;
+                is_equal && account.preempted.is_empty() && history(folder) == history(&second)
+            });
+        if is_same != Some(false) {
+            terminal::survive(disk::remove(second.path()));
+        }
+        is_same
+    }
+
+    fn write_plan(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Plan {
+        let plan = self
+            .plan
+            .without_secrets()
+            .with_virtual_lab(|virtual_lab| virtual_lab.ran = Some(fingerprint.clone()));
+        terminal::survive(folder.replace("plan.toml", plan.to_toml().as_bytes()));
+        plan
+    }
+
+    fn enter(&self, folder: &RunFolder) -> Result<Account, Failure> {
+        let virtual_lab = self.plan.virtual_lab();
+        let mut order = order(&["--quiet", HARNESS], folder.path())?;
+        (order.seed, order.interleaving) = (self.plan.seed, virtual_lab.interleaving);
+        order.environment = surroundings::fixed_environment();
+        order.environment.extend(virtual_lab.environment);
+        // The order reaches the box through a pipe.
+        order.environment.extend(self.secrets.values().clone());
+        let data = |node| format!("nodes/{node}/data").into();
+        order.in_memory = self.plan.node_names().into_iter().map(data).collect();
+        order.project.clone_from(&self.surroundings.project);
+        order.shown.clone_from(&self.surroundings.shown);
+        order.trace = std::env::var_os(TRACE).is_some();
+        let mut watcher = Watcher::of(&self.plan);
+        let account = testimony_box::run(supervisor()?, &order, &mut watcher);
+        secrets::remove_from(folder.path(), &self.secrets);
+        self.interrupted
+            .set(self.was_interrupted() || watcher.interrupts > 0);
+        let broke_off = || format!("the run in {} broke off", folder.path().display());
+        account.with_context(broke_off).map_err(Failure::Broken)
+    }
+}
+
+/// Why this machine cannot run the virtual lab, in one line, if it cannot.
+pub(crate) fn obstacle() -> Option<String> {
+    let tried = || -> Result<Ending, Failure> {
+        let folder = tempfile::tempdir()?;
+        let order = order(&["--version"], folder.path())?;
+        Ok(testimony_box::run(supervisor()?, &order, &mut ())?.ending)
+    };
+    match tried() {
+        Ok(Ending::Exited(0)) => None,
+        Ok(ending) => Some(format!("this program does not run in the box: {ending:?}")),
+        Err(Failure::Broken(error) | Failure::Usage { error, .. }) => Some(format!("{error:#}")),
+    }
+}
+
+/// Calls this program in the box.
+fn order(words: &[&str], folder: &Path) -> Result<Order, Failure> {
+    let command = [paths::PROGRAM]
+        .iter()
+        .chain(words)
+        .map(|word| (*word).to_owned());
+    let mut order = Order::new(command.collect(), folder.to_owned());
+    order.program = Some(std::env::current_exe()?);
+    Ok(order)
+}
+
+fn supervisor() -> Result<Command, Failure> {
+    #[expect(clippy::disallowed_methods, reason = "the supervisor is this program")]
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg(SUPERVISOR);
+    Ok(command)
+}
+
+/// The warnings and the error of the harness in the box, with the paths of this machine.
+fn take_output(folder: &RunFolder) -> (String, String) {
+    let path = folder.file(paths::OUTPUT);
+    let said = format!(
+        "\n{}",
+        String::from_utf8_lossy(&fs::read(&path).unwrap_or_default())
+    );
+    let _ = fs::remove_file(path);
+    let said = said.replace(paths::FOLDER, &folder.path().display().to_string());
+    let (warnings, error) = said.split_once("\nerror: ").unwrap_or((&said, ""));
+    (warnings.trim().to_owned(), error.trim().to_owned())
+}
+
+/// What the harness knew at the end. A run that stalled is broken, and its history is still judged.
+fn run_end(folder: &RunFolder, account: &Account, error: &str) -> Result<RunEnd, Failure> {
+    let has_events = fs::metadata(folder.file("history.jsonl")).is_ok_and(|it| it.len() > 0);
+    let why = match &account.ending {
+        Ending::Exited(0) => return folder.run_end().map_err(Failure::Broken),
+        Ending::Stalled(why) if has_events => {
+            let deaths = vec![why.clone()];
+            return Ok(RunEnd {
+                deaths,
+                ..RunEnd::default()
+            });
+        }
+        Ending::Stalled(why) => why.clone(),
+        ending if error.is_empty() => format!("the harness in the box ended: {ending:?}"),
+        _ => error.to_owned(),
+    };
+    let differences = account.differences.iter();
+    let why = differences.fold(why, |why, it| format!("{why}\nunlike on Linux, {it}"));
+    let unknown = Vec::from_iter(account.unknown_calls.iter().cloned()).join(", ");
+    Err(Failure::Broken(match unknown.is_empty() {
+        true => anyhow!("{why}"),
+        false => anyhow!("{why}\nthe box does not know these system calls: {unknown}"),
+    }))
+}

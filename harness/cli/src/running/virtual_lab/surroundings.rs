@@ -1,0 +1,305 @@
+//! What a system of the user's own gets from the machine: its project's files, and some variables.
+//!
+//! The first run settles both in the plan, in terms of the box. Later runs follow the plan, so that
+//! it does not matter in which folder or shell they are typed.
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+use std::{env, fs};
+
+use anyhow::{Context, anyhow};
+use testimony_box::{Project, paths};
+use testimony_engine::Plan;
+use testimony_engine::plan::virtual_lab::{Fingerprint, VIRTUAL, Virtual};
+
+use crate::files::run_folder::RunFolder;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// Where programs look for their parts. None of these holds a secret.
+const SEARCH_PATHS: [&str; 12] = [
+    "CLASSPATH",
+    "GEM_HOME",
+    "GEM_PATH",
+    "JAVA_HOME",
+    "LD_LIBRARY_PATH",
+    "NODE_PATH",
+    "PATH",
+    "PYENV_VERSION",
+    "PYTHONHOME",
+    "PYTHONPATH",
+    "PYTHONUSERBASE",
+    "VIRTUAL_ENV",
+];
+/// In a finding's folder: the files of the project that the run has read.
+const CARRIED: &str = "project";
+/// Stands in a stamp for the hash of a file that holds a secret. Such a file is not carried.
+pub(super) const HOLDS_SECRET: &str = "secret";
+const CARRIED_BYTES_MAX: u64 = 500_000_000;
+
+#[derive(Default)]
+pub(super) struct Surroundings {
+    pub(super) project: Option<Project>,
+    /// What the plan names in the machine's temporary folders.
+    pub(super) shown: Vec<PathBuf>,
+}
+
+/// What every program in the box finds, unless the plan says otherwise.
+pub(super) fn fixed_environment() -> BTreeMap<String, String> {
+    let variables = [
+        ("HOME", paths::HOME),
+        ("LANG", "C.UTF-8"),
+        ("PYTHONDONTWRITEBYTECODE", "1"),
+        ("TZ", "UTC0"),
+    ];
+    variables
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .into()
+}
+
+impl Surroundings {
+    /// Those of a plan, and the plan with them settled. `fingerprint` is that of its `earlier` run.
+    pub(super) fn of(
+        plan: &Plan,
+        earlier: Option<&RunFolder>,
+        fingerprint: Option<&Fingerprint>,
+    ) -> Result<(Self, Plan), Failure> {
+        if plan.system.is_none() {
+            return Ok((Surroundings::default(), plan.clone()));
+        }
+        let (here, mut virtual_lab) = (env::current_dir()?, plan.virtual_lab());
+        let mut bare = plan.without_secrets();
+        bare.settings.remove(VIRTUAL);
+        let text = bare.to_toml();
+        let is_first = virtual_lab.folder.is_none();
+        let start = virtual_lab
+            .folder
+            .get_or_insert_with(|| start_of(&here, &text));
+        let mut project = project_at(&here, Path::new(start))?;
+        if is_first {
+            let written = std::mem::replace(
+                &mut virtual_lab.environment,
+                inherited(&plan.virtual_lab(), &project),
+            );
+            virtual_lab.environment.extend(written);
+        } else if fingerprint.is_some_and(lacks_programs) {
+            terminal::tell(
+                "some programs of the recorded run are missing, so this run takes your search paths",
+            );
+            virtual_lab
+                .environment
+                .extend(inherited(&Virtual::default(), &project));
+        }
+        let secrets = plan.secret_names();
+        virtual_lab
+            .environment
+            .retain(|name, _| !secrets.contains(name));
+        let carried = earlier
+            .map(|folder| folder.file(CARRIED))
+            .filter(|it| it.is_dir());
+        if let Some(source) = carried.filter(|it| !has_any_of(&project, it, Path::new(""))) {
+            terminal::tell(&format!(
+                "the project's files are not here, so this run uses {}",
+                source.display()
+            ));
+            (project.source, project.place) = (source, PathBuf::new());
+        }
+        let values = virtual_lab.environment.values().map(String::as_str);
+        let shown = temporary(values.chain([text.as_str()]));
+        let project = Some(project);
+        Ok((
+            Surroundings { project, shown },
+            plan.with_virtual_lab(|it| *it = virtual_lab),
+        ))
+    }
+
+    /// Where a file of the box is on this machine.
+    pub(super) fn locate(&self, path: &Path) -> Option<PathBuf> {
+        match (path.strip_prefix(paths::PROJECT), &self.project) {
+            (Ok(relative), Some(project)) => within(project, relative),
+            _ if path == Path::new(paths::PROGRAM) => env::current_exe().ok(),
+            _ => Some(path.to_owned()),
+        }
+    }
+
+    /// Copies the files of the project that the run has read into its folder.
+    pub(super) fn carry(
+        &self,
+        fingerprint: &Fingerprint,
+        folder: &RunFolder,
+    ) -> Result<(), Failure> {
+        let (secret, own): (Vec<_>, Vec<_>) = fingerprint
+            .files
+            .iter()
+            .partition(|it| it.1 == HOLDS_SECRET);
+        for (path, _) in secret {
+            let path = path
+                .trim_start_matches(paths::PROJECT)
+                .trim_start_matches('/');
+            terminal::tell(&format!(
+                "{path} holds a secret, so the run's folder does not carry it"
+            ));
+        }
+        let own = own.into_iter().map(|(path, _)| Path::new(path));
+        let own =
+            own.filter_map(|it| Some((it.strip_prefix(paths::PROJECT).ok()?, self.locate(it)?)));
+        let own = Vec::from_iter(own);
+        let bytes: u64 = own
+            .iter()
+            .filter_map(|it| Some(it.1.metadata().ok()?.len()))
+            .sum();
+        if bytes > CARRIED_BYTES_MAX {
+            terminal::tell(
+                "warning: the run has read over 500 MB of the project, which its folder does not carry",
+            );
+            return Ok(());
+        }
+        for (relative, source) in own {
+            let copy = folder.file(CARRIED).join(relative);
+            let copied = fs::create_dir_all(copy.parent().unwrap_or(&copy))
+                .and_then(|()| fs::copy(source, &copy));
+            copied
+                .with_context(|| format!("{} cannot be written", copy.display()))
+                .map_err(Failure::Broken)?;
+        }
+        Ok(())
+    }
+}
+
+/// The way down to `here` from the top of the project: the top of its repository, or as far up as
+/// the plan's commands reach.
+fn start_of(here: &Path, plan: &str) -> String {
+    let repository = here
+        .ancestors()
+        .position(|folder| folder.join(".git").exists());
+    let reach = (1..)
+        .take_while(|up| plan.contains(&"../".repeat(*up)))
+        .count();
+    let names = Vec::from_iter(here.iter().skip(1).map(|name| name.to_string_lossy()));
+    let depth = repository.unwrap_or(0).max(reach).min(names.len());
+    names[names.len() - depth..].join("/")
+}
+
+/// The project in which `here` is `start`, or else the repository around it that has `start`. Any
+/// other folder stands there alone.
+fn project_at(here: &Path, start: &Path) -> Result<Project, Failure> {
+    if !start
+        .components()
+        .all(|part| matches!(part, Component::Normal(_)))
+    {
+        let why = anyhow!("[virtual] folder = {start:?} must be a path below the project's top");
+        return Err(Failure::usage(why));
+    }
+    let top = here
+        .ancestors()
+        .nth(start.iter().count())
+        .filter(|_| here.ends_with(start));
+    let has_start = |it: &&Path| it.join(".git").exists() && it.join(start).is_dir();
+    let top = top.or_else(|| here.ancestors().find(has_start));
+    Ok(Project {
+        source: top.unwrap_or(here).to_owned(),
+        place: top.map_or(start, |_| Path::new("")).to_owned(),
+        start: start.to_owned(),
+    })
+}
+
+fn within(project: &Project, relative: &Path) -> Option<PathBuf> {
+    Some(
+        project
+            .source
+            .join(relative.strip_prefix(&project.place).ok()?),
+    )
+}
+
+/// Whether the project has one of the files below `relative` in `carried`.
+fn has_any_of(project: &Project, carried: &Path, relative: &Path) -> bool {
+    let entries = fs::read_dir(carried.join(relative))
+        .into_iter()
+        .flatten()
+        .flatten();
+    entries.into_iter().any(|entry| {
+        let relative = relative.join(entry.file_name());
+        match entry.path().is_dir() {
+            true => has_any_of(project, carried, &relative),
+            false => within(project, &relative).is_some_and(|file| file.is_file()),
+        }
+    })
+}
+
+fn lacks_programs(fingerprint: &Fingerprint) -> bool {
+    let files = fingerprint.files.keys().map(Path::new);
+    let mut outside = files.filter(|path| !path.starts_with("/box"));
+    outside.any(|path| path.parent().is_some_and(|it| it.ends_with("bin")) && !path.exists())
+}
+
+/// The caller's search paths and the variables that the plan asks for, as the box sees them.
+fn inherited(virtual_lab: &Virtual, project: &Project) -> BTreeMap<String, String> {
+    let inside = |part: &str| {
+        let real = fs::canonicalize(part)
+            .ok()
+            .filter(|_| part.starts_with('/'))?;
+        let relative = real.strip_prefix(&project.source).ok()?;
+        let path = [Path::new(paths::PROJECT), &project.place, relative];
+        Some(
+            PathBuf::from_iter(path.iter().flat_map(|it| it.components()))
+                .display()
+                .to_string(),
+        )
+    };
+    let names = SEARCH_PATHS
+        .into_iter()
+        .chain(virtual_lab.inherit.iter().map(String::as_str));
+    let variables = names.filter_map(|name| {
+        let value = env::var(name).ok().or_else(|| implied(name))?;
+        let parts = value
+            .split(':')
+            .map(|part| inside(part).unwrap_or_else(|| part.to_owned()));
+        Some((name.to_owned(), Vec::from_iter(parts).join(":")))
+    });
+    variables.collect()
+}
+
+/// The box has another home, and `pip install --user` installs into the caller's.
+fn implied(name: &str) -> Option<String> {
+    let base = Path::new(&env::var_os("HOME")?).join(".local");
+    (name == "PYTHONUSERBASE" && base.join("lib").is_dir()).then(|| base.display().to_string())
+}
+
+/// The entries of `/run`, `/tmp` and `/var/tmp` in which these texts name something.
+fn temporary<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<PathBuf> {
+    let words =
+        texts.flat_map(|text| text.split(|c: char| c.is_whitespace() || "\"':=,".contains(c)));
+    let entry = |word: &str| {
+        let path = Path::new(word);
+        let is_temporary = |it: &Path| ["/run", "/tmp", "/var/tmp"].map(Path::new).contains(&it);
+        let entry = path
+            .ancestors()
+            .find(|it| it.parent().is_some_and(is_temporary))?;
+        path.exists().then(|| entry.to_owned())
+    };
+    std::collections::BTreeSet::from_iter(words.filter_map(entry))
+        .into_iter()
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_project_reaches_as_far_up_as_its_commands_or_its_repository() {
+        let top = tempfile::tempdir().unwrap();
+        let here = top.path().join("a/b/c");
+        fs::create_dir_all(&here).unwrap();
+        assert_eq!(start_of(&here, "./node"), "");
+        assert_eq!(start_of(&here, "python3 ../../x/client.py"), "b/c");
+        fs::create_dir(top.path().join(".git")).unwrap();
+        assert_eq!(start_of(&here, "../node"), "a/b/c");
+    }
+
+    #[test]
+    fn a_plan_cannot_start_outside_of_its_project() {
+        assert!(project_at(Path::new("/a/b"), Path::new("../run")).is_err());
+        assert!(project_at(Path::new("/a/b"), Path::new("/etc")).is_err());
+    }
+}

@@ -1,0 +1,187 @@
+//! Checks that the plan's `[system]` table fits its lab and workload.
+
+use testimony_history::Model;
+
+use super::draft::Draft;
+use super::{Plan, PlanError};
+use crate::fault::Fault;
+use crate::scenario::{Aim, Description, Requests, SETTING, compat};
+use crate::units::number::counted;
+
+impl Draft {
+    /// The whole `[system]`, of which `system` is a part.
+    pub fn description(&self) -> Option<Description> {
+        compat::unpack(self.system.as_ref(), &self.settings)
+    }
+
+    /// Replaces the whole `[system]`.
+    pub fn describe(&mut self, description: Description) {
+        self.settings.remove(SETTING);
+        self.system = Some(compat::pack(description, &mut self.settings));
+    }
+}
+
+impl Plan {
+    /// The whole `[system]`, of which `system` is a part.
+    pub fn description(&self) -> Option<Description> {
+        compat::unpack(self.system.as_ref(), &self.settings)
+    }
+
+    /// The names of the operations that the workload needs of a system.
+    pub fn operations(&self) -> Vec<String> {
+        if self.workload.name.is_transactional() {
+            return vec!["txn".to_owned()];
+        }
+        let mix = self.workload.mix.weights().into_iter();
+        mix.filter(|(_, weight)| *weight > 0)
+            .map(|(f, _)| f.name().to_owned())
+            .collect()
+    }
+
+    /// The plan and the text that follows it in its file: a `[system]` that needs the setting.
+    pub(super) fn apart_from_system(&self) -> (Plan, String) {
+        let mut plan = self.clone();
+        match self.description() {
+            Some(description) if plan.settings.remove(SETTING).is_some() => {
+                plan.system = None;
+                (plan, format!("\n{}", compat::write(description)))
+            }
+            _ => (plan, String::new()),
+        }
+    }
+
+    /// Checks that what a lab or a target needs of the user is there, and that nothing is there
+    /// that would be passed over in silence.
+    pub(super) fn check_own(&self) -> Result<(), PlanError> {
+        let external = self.lab == "external";
+        let maelstrom = self.lab == "maelstrom";
+        let own = self.target == "own";
+        let starts = self.system.as_ref().is_some_and(|s| s.start.is_some());
+        let problems = [
+            (
+                own && self.system.is_none(),
+                "target `own` needs [system]: `testimony init` writes one",
+            ),
+            (
+                !own && self.system.is_some(),
+                "[system] describes a system of your own: target = \"own\"",
+            ),
+            (
+                own && !external && !starts,
+                "the nodes cannot be started without [system.start]",
+            ),
+            (
+                external && starts,
+                "the external lab starts no nodes: remove [system.start]",
+            ),
+            (
+                external && self.external.is_none(),
+                "the external lab needs [external] with its nodes",
+            ),
+            (
+                !external && self.external.is_some(),
+                "[external] is for lab = \"external\"",
+            ),
+            (
+                maelstrom && self.program.is_none(),
+                "name the program that the nodes run: `testimony run --lab maelstrom -- \
+                 ./node.py`",
+            ),
+            (
+                !maelstrom && self.program.is_some(),
+                "a program after `--` is for --lab maelstrom",
+            ),
+        ];
+        let found = problems.into_iter().find(|(is_so, _)| *is_so);
+        if let Some((_, problem)) = found {
+            return Err(PlanError::Own(problem.to_owned()));
+        }
+        self.check_description()?;
+        self.check_variables()?;
+        self.check_external_nodes()
+    }
+
+    /// That the tables of `[system]` fit each other, the nodes and the workload.
+    fn check_description(&self) -> Result<(), PlanError> {
+        if self.system.is_none() {
+            return Ok(());
+        }
+        let reserved = || PlanError::Own(format!("remove `{SETTING}` from [settings]"));
+        let system = self.description().ok_or_else(reserved)?;
+        if let Some(problem) = system.problem(&self.node_names()) {
+            return Err(PlanError::Own(problem));
+        }
+        let mut endpoints = self.external.iter().flat_map(|it| it.nodes.values());
+        if system.uses_http() && endpoints.any(|endpoint| endpoint.scheme() == "tcp") {
+            let problem = "HTTP requests need http:// or https:// in [external.nodes]";
+            return Err(PlanError::Own(problem.to_owned()));
+        }
+        // A client program names its operations when it starts.
+        match system.client {
+            Some(_) => Ok(()),
+            None if self.isolation().is_some() => Err(PlanError::Own(
+                "only a client program receives the isolation: write it into [system.http.txn]"
+                    .into(),
+            )),
+            None => self.check_requests(&system.http),
+        }
+    }
+
+    /// That every operation which the workload makes is described. Compare-and-set may be absent
+    /// from nothing: what is not asked for is never missed.
+    fn check_requests(&self, requests: &Requests) -> Result<(), PlanError> {
+        let (workload, is_set) = (self.workload.name.name(), self.model() == Model::Set);
+        for function in self.operations() {
+            let Some(request) = requests.get(&function) else {
+                return Err(PlanError::Undescribed { workload, function });
+            };
+            // Without its element, a set's `remove` would delete the whole set.
+            if matches!(&*function, "contains" | "remove") && request.carries("value") != is_set {
+                let need = if is_set { "needs" } else { "has no" };
+                return Err(PlanError::Own(format!(
+                    "workload `{workload}` {need} {{value}} in [system.http.{function}]"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_external_nodes(&self) -> Result<(), PlanError> {
+        let listed = self.external.as_ref().map(|external| external.nodes.len());
+        match listed {
+            Some(listed) if u32::try_from(listed) != Ok(self.nodes) => {
+                Err(PlanError::Own(format!(
+                    "[external] lists {}, and `nodes` is {}: leave `nodes` out",
+                    counted(listed as u64, "node"),
+                    self.nodes
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// That the user has a command for every injection that is one.
+    pub(super) fn check_commands(&self) -> Result<(), PlanError> {
+        let known = self.commands();
+        for injection in &self.injections {
+            if let Fault::Command { name, .. } = &injection.fault
+                && !known.iter().any(|(known, _)| known == name)
+            {
+                return Err(PlanError::Injection {
+                    id: injection.id,
+                    kind: injection.kind,
+                    problem: format!("has no command: describe [external.faults.{name}]"),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// What the user has commands for.
+    pub(super) fn commands(&self) -> Vec<(String, Aim)> {
+        let faults = self.external.iter().flat_map(|external| &external.faults);
+        faults
+            .map(|(name, fault)| (name.clone(), fault.node))
+            .collect()
+    }
+}

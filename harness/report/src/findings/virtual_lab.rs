@@ -1,0 +1,73 @@
+//! What a reader has to know of a run in the virtual lab: whether it is repeatable, and what the
+//! box did not do.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use testimony_engine::Plan;
+use testimony_engine::plan::virtual_lab::{Fingerprint, VIRTUAL};
+
+use crate::findings::outcome::RunOutcome;
+
+const UNEXPLORED: &str = "code between two system calls of a thread is not interleaved";
+
+/// The object `virtual` of a verdict.
+#[derive(Debug, Serialize)]
+pub(crate) struct Repetition {
+    pub(crate) interleaving: u64,
+    digest: String,
+    repeatable: bool,
+    unknown_calls: BTreeSet<String>,
+    differences: BTreeSet<String>,
+    preempted: BTreeSet<String>,
+    unexplored: &'static str,
+    #[serde(skip)]
+    repeated: Option<bool>,
+}
+
+impl Repetition {
+    /// None in other labs.
+    pub(crate) fn of(plan: &Plan) -> Option<Self> {
+        let virtual_lab = (plan.lab == VIRTUAL).then(|| plan.virtual_lab())?;
+        let fingerprint: Fingerprint = virtual_lab.ran.unwrap_or_default();
+        Some(Repetition {
+            interleaving: virtual_lab.interleaving,
+            repeatable: fingerprint.is_repeatable(),
+            digest: fingerprint.digest,
+            unknown_calls: fingerprint.unknown_calls,
+            differences: fingerprint.differences,
+            preempted: fingerprint.preempted,
+            unexplored: UNEXPLORED,
+            repeated: fingerprint.repeated,
+        })
+    }
+
+    /// Words and what stands beside them.
+    pub(crate) fn remarks(&self, outcome: RunOutcome) -> Vec<(&'static str, String)> {
+        let listed = |all: &BTreeSet<String>| Vec::from_iter(all.iter().cloned()).join(", ");
+        let repetition = match self.repeated {
+            _ if !self.preempted.is_empty() => format!(
+                "not repeatable: {} computed without end, and was interrupted by its processor time",
+                listed(&self.preempted)
+            ),
+            Some(true) => "repeatable: two runs gave the same bytes".to_owned(),
+            Some(false) => "not repeatable: a second run, kept in the folder `second`, differs; \
+                            `testimony manual virtual` says how to find the cause"
+                .to_owned(),
+            None => "run once; only findings are run twice".to_owned(),
+        };
+        let mut remarks = vec![("repetition", repetition)];
+        if !self.unknown_calls.is_empty() {
+            let calls = listed(&self.unknown_calls);
+            let text =
+                format!("the box does not know these system calls, and failed them: {calls}");
+            remarks.push(("calls", text));
+        }
+        let differences = self.differences.iter();
+        remarks.extend(differences.map(|it| ("differs", format!("the box is not Linux: {it}"))));
+        if outcome == RunOutcome::Pass {
+            remarks.push(("unexplored", UNEXPLORED.to_owned()));
+        }
+        remarks
+    }
+}

@@ -1,0 +1,206 @@
+//! The program under examination, and the plain calls that trials are made of.
+
+use std::time::Duration;
+
+use testimony_engine::{Plan, ProcessId, WorkloadKind};
+use testimony_history::{Call, Function, Micro, Model, Value, Verb};
+use tokio::sync::oneshot::Receiver;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::proxy::Proxy;
+use crate::scenario::address::{Address, PAUSE};
+use crate::scenario::program::protocol::Outcome;
+use crate::scenario::program::session::{Session, Told};
+
+/// How long a program may take to work without faults; its cluster may be electing a leader.
+const RECOVERY: Duration = Duration::from_secs(10);
+/// How often a value must be missed before it counts as absent; a replica may lag.
+const LOOKS: u32 = 10;
+
+/// A value, and the key that only it is stored under. Its digits stand out in any message.
+pub(super) type Item = i64;
+
+pub(super) struct Candidate<'a> {
+    pub(super) session: &'a Session,
+    pub(super) proxy: Proxy,
+    plan: &'a Plan,
+    update: Function,
+    to: Address,
+    last: Item,
+}
+
+impl<'a> Candidate<'a> {
+    /// Finds a node that takes updates, and puts the proxy in front of it.
+    pub(super) async fn admit(
+        session: &'a Session,
+        plan: &'a Plan,
+        nodes: &[Address],
+    ) -> Result<Self, String> {
+        use Function::{Add, Append, Enqueue, Txn, Write};
+        let is_invoked = |f: &Function| plan.operations().iter().any(|name| name == f.name());
+        let update = [Write, Append, Add, Enqueue, Txn]
+            .into_iter()
+            .find(is_invoked);
+        let update = update.ok_or(
+            "the check needs a workload with `write`, `append`, `add`, `enqueue` or `txn`",
+        )?;
+        let proxy = Proxy::open()
+            .await
+            .map_err(|error| format!("cannot listen: {error}"))?;
+        let (to, last) = (nodes[0].clone(), 7_310_000);
+        let mut it = Candidate {
+            session,
+            proxy,
+            plan,
+            update,
+            to,
+            last,
+        };
+        it.store_on_one_of(nodes).await?;
+        it.to = it.proxy.stand_before(&it.to);
+        let item = it.store().await?;
+        if !it.finds(item).await? {
+            let told = it.ask(&it.observation(item)).await?;
+            return Err(format!(
+                "the client program stored {item} but does not read it back: it {}",
+                it.words(told.as_ref())
+            ));
+        }
+        match it.proxy.first_message().await {
+            true => Ok(it),
+            false => Err(
+                "the client program does not connect to the `host` and `port` of its \
+                          calls over TCP, so its messages cannot be disturbed"
+                    .to_owned(),
+            ),
+        }
+    }
+
+    pub(super) fn fresh(&mut self) -> Item {
+        self.last += 1;
+        self.last
+    }
+
+    pub(super) fn update(&self, item: Item) -> Call {
+        let value = match (&self.update, self.plan.model()) {
+            (Function::Append, Model::Kv) => Value::str(&format!("{item},")),
+            _ => Value::Int(item),
+        };
+        let has_lists = self.plan.workload.name == WorkloadKind::Txn;
+        let verb = if has_lists { Verb::Append } else { Verb::Write };
+        // A single step would go without BEGIN and COMMIT.
+        call(self.update.clone(), &[Verb::Read, verb], item, Some(value))
+    }
+
+    pub(super) fn observation(&self, item: Item) -> Call {
+        let f = match self.update {
+            Function::Enqueue => Function::Dequeue,
+            Function::Txn => Function::Txn,
+            _ => Function::Read,
+        };
+        call(f, &[Verb::Read], item, None)
+    }
+
+    pub(super) fn send(&self, process: u64, call: &Call) -> Result<Receiver<Told>, String> {
+        self.session.call(ProcessId(process), &self.to, call)
+    }
+
+    /// Waits longer than a run does, to hear what the program makes of its own timeout.
+    pub(super) async fn wait(&self, answer: Receiver<Told>) -> Option<Told> {
+        timeout(self.plan.call_timeout * 3, answer).await.ok()?.ok()
+    }
+
+    pub(super) async fn ask(&self, call: &Call) -> Result<Option<Told>, String> {
+        Ok(self.wait(self.send(0, call)?).await)
+    }
+
+    /// Stores a fresh item without faults.
+    pub(super) async fn store(&mut self) -> Result<Item, String> {
+        let node = [self.to.clone()];
+        self.store_on_one_of(&node).await
+    }
+
+    async fn store_on_one_of(&mut self, nodes: &[Address]) -> Result<Item, String> {
+        let (deadline, mut told) = (Instant::now() + RECOVERY, None);
+        for node in nodes
+            .iter()
+            .cycle()
+            .take_while(|_| Instant::now() < deadline)
+        {
+            self.to = node.clone();
+            let item = self.fresh();
+            told = self.ask(&self.update(item)).await?;
+            sleep(PAUSE).await;
+            if told
+                .as_ref()
+                .is_some_and(|it| matches!(it.outcome, Outcome::Completed(_)))
+            {
+                return Ok(item);
+            }
+        }
+        Err(self.does_not_work(told.as_ref()))
+    }
+
+    /// Whether the node holds the item.
+    pub(super) async fn finds(&self, item: Item) -> Result<bool, String> {
+        let (deadline, mut misses) = (Instant::now() + RECOVERY, 0);
+        while misses < LOOKS {
+            let told = self.ask(&self.observation(item)).await?;
+            match told.as_ref().and_then(|told| shows(told, item)) {
+                Some(true) => return Ok(true),
+                Some(false) => misses += 1,
+                None if Instant::now() > deadline => return Err(self.does_not_work(told.as_ref())),
+                None => {}
+            }
+            sleep(PAUSE).await;
+        }
+        Ok(false)
+    }
+
+    /// The lie, if the answer shows an item that another call asked for.
+    pub(super) fn mix_up(&self, told: &Told, foreign: Item) -> Option<String> {
+        let line = self.session.cite(told);
+        shows(told, foreign)?.then(|| format!("a read received the answer to another call {line}"))
+    }
+
+    fn does_not_work(&self, told: Option<&Told>) -> String {
+        format!(
+            "the client program does not work even without faults: it {}",
+            self.words(told)
+        )
+    }
+
+    fn words(&self, told: Option<&Told>) -> String {
+        let answered = |told| format!("answered {}", self.session.cite(told));
+        told.map_or_else(|| "did not answer".to_owned(), answered)
+    }
+}
+
+fn call(f: Function, verbs: &[Verb], item: Item, value: Option<Value>) -> Call {
+    let key = Value::str(&format!("k{}", item % 10_000));
+    let (key, value) = match f {
+        Function::Txn => {
+            let written = |verb: Verb| value.clone().filter(|_| !verb.reads()).unwrap_or_default();
+            let steps = verbs
+                .iter()
+                .map(|verb| Micro::new(*verb, key.clone(), written(*verb)));
+            (None, Some(Micro::encode(&Vec::from_iter(steps))))
+        }
+        _ => (Some(key), value),
+    };
+    Call { f, key, value }
+}
+
+/// Whether an observation shows the item; `None` if it did not complete.
+pub(super) fn shows(told: &Told, item: Item) -> Option<bool> {
+    let Outcome::Completed(answer) = &told.outcome else {
+        return None;
+    };
+    Some(
+        answer
+            .value
+            .as_ref()?
+            .to_string()
+            .contains(&item.to_string()),
+    )
+}

@@ -1,0 +1,160 @@
+//! A TCP proxy that plays one trick on one message. It knows no protocol: a message is whatever one
+//! read from the client returns.
+
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use crate::scenario::address::{Address, PAUSE};
+
+/// How long a program that answers first may take to send its request afterwards.
+const SEND_PATIENCE: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Trick {
+    /// The message never reaches the node.
+    LoseRequest,
+    /// The node's answer waits until the proxy is disarmed.
+    DelayAnswer,
+    /// The connection closes instead of delivering the node's answer.
+    Disconnect,
+}
+
+#[derive(Default)]
+struct State {
+    node: (String, u16),
+    /// The trick, and the number of the message that it waits for.
+    armed: Option<(Trick, usize)>,
+    /// The client's messages since the proxy was armed, each with the number of its connection.
+    messages: Vec<(u64, Vec<u8>)>,
+    /// The message that the trick was played on, if it came again on another connection.
+    repeated: Option<Vec<u8>>,
+}
+
+pub(super) struct Proxy {
+    address: SocketAddr,
+    state: watch::Sender<State>,
+    _listener: JoinSet<()>,
+}
+
+impl Proxy {
+    pub(super) async fn open() -> io::Result<Self> {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
+        let (address, state) = (listener.local_addr()?, watch::Sender::default());
+        let mut tasks = JoinSet::new();
+        tasks.spawn(accept(listener, state.clone()));
+        Ok(Proxy {
+            address,
+            state,
+            _listener: tasks,
+        })
+    }
+
+    /// Forwards to the node from now on, and returns the address that stands for it.
+    pub(super) fn stand_before(&self, node: &Address) -> Address {
+        self.state
+            .send_modify(|state| state.node = (node.host.clone(), node.port));
+        Address {
+            host: self.address.ip().to_string(),
+            port: self.address.port(),
+            ..node.clone()
+        }
+    }
+
+    /// Plays the trick on the client's `message`-th message from now, counted from 1.
+    pub(super) fn arm(&self, trick: Trick, message: u32) {
+        self.state.send_modify(|state| {
+            state.armed = Some((trick, message as usize));
+            state.messages.clear();
+            state.repeated = None;
+        });
+    }
+
+    /// Waits for the client's first message. Whether it came.
+    pub(super) async fn first_message(&self) -> bool {
+        let mut state = self.state.subscribe();
+        let sent = state.wait_for(|state| !state.messages.is_empty());
+        timeout(SEND_PATIENCE, sent).await.is_ok()
+    }
+
+    /// Ends the trick. Whether it was played.
+    pub(super) async fn disarm(&self) -> bool {
+        self.first_message().await;
+        sleep(PAUSE).await;
+        let mut played = false;
+        self.state.send_modify(|state| {
+            let number = state.armed.take().map_or(usize::MAX, |(_, number)| number);
+            if let Some([(connection, struck), later @ ..]) = state.messages.get(number - 1..) {
+                let is_again = later
+                    .iter()
+                    .any(|it| it.0 != *connection && it.1 == *struck);
+                state.repeated = is_again.then(|| struck.clone());
+                played = true;
+            }
+        });
+        sleep(PAUSE).await;
+        played
+    }
+
+    /// Whether the client repeated the disturbed message, and that message carries this value.
+    pub(super) fn saw_again(&self, value: i64) -> bool {
+        let carries = |bytes: &Vec<u8>| String::from_utf8_lossy(bytes).contains(&value.to_string());
+        self.state.borrow().repeated.as_ref().is_some_and(carries)
+    }
+}
+
+async fn accept(listener: TcpListener, state: watch::Sender<State>) {
+    let (mut connections, mut number) = (JoinSet::new(), 0);
+    while let Ok((client, _)) = listener.accept().await {
+        number += 1;
+        connections.spawn(relay(client, number, state.clone()));
+    }
+}
+
+async fn relay(mut client: TcpStream, number: u64, state: watch::Sender<State>) -> io::Result<()> {
+    let address = state.borrow().node.clone();
+    let mut node = TcpStream::connect(address).await?;
+    client.set_nodelay(true)?;
+    node.set_nodelay(true)?;
+    let (mut request, mut answer) = (vec![0; 1 << 16], vec![0; 1 << 16]);
+    let (mut trick, mut is_sending) = (None, true);
+    let disarmed = || async { drop(state.subscribe().wait_for(|it| it.armed.is_none()).await) };
+    loop {
+        tokio::select! {
+            read = client.read(&mut request), if is_sending => {
+                let message = &request[..read?];
+                if message.is_empty() {
+                    is_sending = false;
+                    node.shutdown().await?;
+                    continue;
+                }
+                state.send_modify(|state| {
+                    state.messages.push((number, message.to_vec()));
+                    let due = state.armed.filter(|(_, due)| *due == state.messages.len());
+                    trick = trick.or(due.map(|(trick, _)| trick));
+                });
+                if trick == Some(Trick::LoseRequest) {
+                    disarmed().await;
+                    return Ok(());
+                }
+                node.write_all(message).await?;
+            }
+            read = node.read(&mut answer) => {
+                let length = read?;
+                match trick.take() {
+                    _ if length == 0 => return Ok(()),
+                    Some(Trick::Disconnect) => return Ok(()),
+                    Some(_) => disarmed().await,
+                    None => {}
+                }
+                client.write_all(&answer[..length]).await?;
+            }
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Answers of a system of the user's own as answers of a history. Pure.
+
+use serde_json::{Value as Json, json};
+use testimony_engine::WorkloadKind;
+use testimony_engine::scenario::{Heard, Meaning, Operation, Place};
+use testimony_history::{Answer, Call, Function, Model, Value};
+
+use crate::scenario::question::{self, value};
+
+/// What an answer that is `Ok`, `NoMatch` or `Absent` says to a call.
+///
+/// # Errors
+/// If a part of it is missing or of the wrong kind: then nobody knows.
+pub(crate) fn answer(
+    call: &Call,
+    workload: WorkloadKind,
+    operation: &Operation,
+    meaning: Meaning,
+    heard: &Heard,
+) -> Result<Answer, String> {
+    let model = workload.model();
+    let told = operation.value.as_ref().map(|place| need(place, heard));
+    let done = meaning == Meaning::Ok;
+    let result = |result: Value| Answer {
+        result: Some(result),
+        ..Answer::default()
+    };
+    let shaped = || {
+        shaped(
+            call,
+            workload,
+            operation.value.as_ref().filter(|_| done),
+            heard,
+        )
+    };
+    match &call.f {
+        _ if model == Model::Txn => shaped(),
+        Function::Contains | Function::Remove if !done => Ok(result(false.into())),
+        Function::Acquire if !done || told.is_none() => Ok(result(done.into())),
+        Function::Acquire | Function::Dequeue => shaped(),
+        Function::Read | Function::Add | Function::Append if model.contents().has_elements() => {
+            shaped()
+        }
+        Function::Read => read(model, operation, done, told).map(|value| Answer {
+            value: Some(value),
+            ..Answer::default()
+        }),
+        Function::Cas => Ok(compared(operation, meaning, heard)),
+        Function::Contains => match told {
+            None => Ok(result(true.into())),
+            Some(told) => truth(&told?).map(result),
+        },
+        Function::Remove => match told {
+            // That an absent key is told apart means that this one was there.
+            None if operation.absent.any.is_empty() => Ok(Answer::default()),
+            None => Ok(result(true.into())),
+            Some(told) => truth(&told?).map(result),
+        },
+        Function::Add => match told.transpose()? {
+            None => Ok(Answer::default()),
+            Some(sum @ Value::Int(_)) => Ok(result(sum)),
+            Some(other) => Err(format!("the value in the answer is {other}, not a number")),
+        },
+        _ => Ok(Answer::default()),
+    }
+}
+
+/// The answer of a collection, a lock or a transaction: what stands at `place`, or else nothing.
+fn shaped(
+    call: &Call,
+    workload: WorkloadKind,
+    place: Option<&Place>,
+    heard: &Heard,
+) -> Result<Answer, String> {
+    let Some(place) = place else {
+        return question::answer(call, workload, &Json::Null).map_err(str::to_owned);
+    };
+    let found = place.of(heard).ok_or_else(|| place.missing_in(heard))?;
+    let parsed = found
+        .as_str()
+        .and_then(|text| serde_json::from_str(text).ok());
+    let told = match (&call.f, parsed.unwrap_or(found)) {
+        (Function::Acquire | Function::Append, other) if !other.is_i64() => {
+            return Err(place.unlike_in(heard, "a whole number"));
+        }
+        (Function::Acquire, token) => json!({ "token": token }),
+        (Function::Append, offset) => json!({ "offset": offset }),
+        (_, found) => found,
+    };
+    question::answer(call, workload, &told).map_err(|shape| place.unlike_in(heard, shape))
+}
+
+fn read(
+    model: Model,
+    operation: &Operation,
+    done: bool,
+    told: Option<Result<Value, String>>,
+) -> Result<Value, String> {
+    let value = match told {
+        Some(told) if done => told?,
+        _ => Value::Null,
+    };
+    // Many servers answer so about a key that is not there, and no workload writes an empty text.
+    // A scenario that says how an absent key is answered means something else by it.
+    let is_nothing = operation.absent.any.is_empty() && value == Value::str("");
+    let value = if is_nothing { Value::Null } else { value };
+    match value {
+        Value::Null if model == Model::Counter => Ok(Value::Int(0)),
+        Value::Int(_) => Ok(value),
+        other if model == Model::Counter => {
+            Err(format!("the value in the answer is {other}, not a number"))
+        }
+        value => Ok(value),
+    }
+}
+
+fn compared(operation: &Operation, meaning: Meaning, heard: &Heard) -> Answer {
+    let actual = match meaning {
+        Meaning::Ok => None,
+        Meaning::Absent => Some(Value::Null),
+        // What it found is a help, not a promise: it may be missing.
+        _ => operation
+            .actual
+            .as_ref()
+            .and_then(|place| place.of(heard))
+            .map(|json| value(&json)),
+    };
+    Answer {
+        swapped: Some(meaning == Meaning::Ok),
+        actual,
+        ..Answer::default()
+    }
+}
+
+fn need(place: &Place, heard: &Heard) -> Result<Value, String> {
+    let found = place.of(heard).ok_or_else(|| place.missing_in(heard))?;
+    match is_object(&found) {
+        true => Err(place.too_much_in(heard)),
+        false => Ok(value(&found)),
+    }
+}
+
+/// Whether it is a JSON object, or the text of one. No workload writes any.
+fn is_object(json: &Json) -> bool {
+    let is_one = |text: &str| {
+        text.starts_with('{') && serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok()
+    };
+    json.as_str().map_or(json.is_object(), is_one)
+}
+
+fn truth(value: &Value) -> Result<Value, String> {
+    match value {
+        Value::Bool(truth) => Ok((*truth).into()),
+        Value::Str(text) if **text == *"true" => Ok(true.into()),
+        Value::Str(text) if **text == *"false" => Ok(false.into()),
+        other => Err(format!(
+            "the value in the answer is {other}, not true or false"
+        )),
+    }
+}

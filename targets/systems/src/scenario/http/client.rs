@@ -1,0 +1,205 @@
+//! A process's client of the user's system. See the table of [`super`].
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use reqwest::header::{CONTENT_TYPE, LOCATION};
+use testimony_engine::scenario::{Description, Heard, Meaning, RAW_ANSWER};
+use testimony_engine::workload::steps::only_reads;
+use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId, WorkloadKind};
+use testimony_history::{Call, Ending, Reply, Value};
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::answer;
+use super::connection::{TOO_LONG, headers, hear, tls_trouble};
+use super::request::{Request, request};
+use crate::scenario::address::PAUSE;
+use crate::scenario::layout::Variables;
+use crate::scenario::question::Question;
+
+/// How many answers in a row may name another node.
+const REDIRECTS_MAX: u32 = 5;
+
+/// Sequential; asks again only what was certainly not applied.
+pub(crate) struct OwnClient {
+    pub(crate) system: Arc<Description>,
+    pub(crate) variables: Arc<Variables>,
+    pub(crate) http: reqwest::Client,
+    /// In the order of the plan.
+    pub(crate) nodes: Vec<(NodeName, String)>,
+    pub(crate) prefix: Arc<str>,
+    pub(crate) process: ProcessId,
+    pub(crate) workload: WorkloadKind,
+    pub(crate) options: ClientOptions,
+}
+
+/// What came of one request.
+enum Met {
+    /// The operation is over.
+    End(Ending),
+    /// Certainly not applied: ask the node at that place, or the next one.
+    Ask(Option<usize>, String),
+}
+
+impl OwnClient {
+    async fn perform(&self, node: &NodeName, call: &Call) -> Reply {
+        let deadline = Instant::now() + self.options.timeout;
+        let mut at = self
+            .nodes
+            .iter()
+            .position(|(name, _)| name == node)
+            .unwrap_or(0);
+        let question = Question::of(call, self.process, &self.prefix);
+        let request = match request(&self.system.http, &question, &self.variables.all) {
+            Ok(request) => request,
+            Err(error) => return self.reply(1, at, Ending::Fail(error.into()), None),
+        };
+        let (mut attempts, mut redirects) = (0, 0);
+        loop {
+            attempts += 1;
+            let (met, heard) = self.ask(at, call, &request, deadline).await;
+            let (place, error) = match met {
+                Met::End(ending) => return self.reply(attempts, at, ending, heard),
+                Met::Ask(place, error) => (place, error),
+            };
+            match place.filter(|_| redirects < REDIRECTS_MAX) {
+                Some(place) => (at, redirects) = (place, redirects + 1),
+                None => {
+                    sleep_until(deadline.min(Instant::now() + PAUSE)).await;
+                    (at, redirects) = ((at + 1) % self.nodes.len(), 0);
+                }
+            }
+            if Instant::now() + PAUSE >= deadline {
+                return self.reply(attempts, at, Ending::Fail(error.into()), heard);
+            }
+        }
+    }
+
+    /// One request to one node, and its answer if one came.
+    async fn ask(
+        &self,
+        at: usize,
+        call: &Call,
+        request: &Request,
+        deadline: Instant,
+    ) -> (Met, Option<Heard>) {
+        let (node, url) = &self.nodes[at];
+        let exchange = self.exchange(url, request);
+        let (heard, location) = match timeout_at(deadline, exchange).await {
+            Ok(Ok((Some(heard), location))) => (heard, location),
+            Ok(Ok((None, _))) => return (unknown(call, TOO_LONG), None),
+            Ok(Err(error)) if error.is_connect() => {
+                return (
+                    Met::Ask(None, tls_trouble(&error).unwrap_or("refused".to_owned())),
+                    None,
+                );
+            }
+            Ok(Err(error)) => {
+                let why = tls_trouble(&error).unwrap_or("connection-lost".to_owned());
+                return (unknown(call, &why), None);
+            }
+            Err(_) => return (unknown(call, "timeout"), None),
+        };
+        let meaning = request.operation.meaning(&heard);
+        tracing::trace!(%node, f = %call.f, heard.status, ?meaning, "answered");
+        let status = || format!("status-{}", heard.status);
+        let met = match meaning {
+            Meaning::Ok | Meaning::NoMatch | Meaning::Absent => {
+                let answer = |heard: &Heard| {
+                    answer::answer(call, self.workload, &request.operation, meaning, heard)
+                };
+                match answer(&heard) {
+                    Ok(answer) => Met::End(Ending::Ok(answer)),
+                    Err(error) => {
+                        unknown(call, &answer(&self.redacted(&heard)).err().unwrap_or(error))
+                    }
+                }
+            }
+            Meaning::Failed => Met::End(Ending::Fail(status().into())),
+            Meaning::Elsewhere => Met::Ask(None, status()),
+            Meaning::Redirect => Met::Ask(location.and_then(|at| self.place(&at)), status()),
+            Meaning::Unknown => unknown(call, &status()),
+        };
+        (met, Some(heard))
+    }
+
+    async fn exchange(
+        &self,
+        url: &str,
+        request: &Request,
+    ) -> Result<(Option<Heard>, Option<String>), reqwest::Error> {
+        let method = reqwest::Method::from_bytes(request.operation.method.as_bytes());
+        let method = method.unwrap_or(reqwest::Method::GET);
+        let mut asked = self.http.request(method, format!("{url}{}", request.path));
+        if let Some(body) = &request.body {
+            asked = asked.body(body.clone());
+            // The user's headers are added to this one, not put in its place.
+            if request.operation.content_type().is_none() {
+                asked = asked.header(CONTENT_TYPE, request.content_type);
+            }
+        }
+        let written = &request.operation.headers;
+        asked = match headers(written, "http", &self.variables.secrets) {
+            Ok(headers) => asked.headers(headers),
+            // A target without a plan has no secrets, and its headers were not checked.
+            Err(_) => written
+                .iter()
+                .fold(asked, |it, (name, value)| it.header(name, value)),
+        };
+        let response = asked.send().await?;
+        let location = response.headers().get(LOCATION);
+        let location = location
+            .and_then(|place| place.to_str().ok())
+            .map(str::to_owned);
+        Ok((hear(response).await?, location))
+    }
+
+    /// The answer to quote from. A quotation is shortened, which could leave a part of a secret
+    /// that is not recognised any more.
+    fn redacted<'a>(&self, heard: &'a Heard) -> Cow<'a, Heard> {
+        match self.variables.secrets.redact(&heard.body) {
+            Cow::Borrowed(_) => Cow::Borrowed(heard),
+            Cow::Owned(body) => Cow::Owned(Heard::new(heard.status, body)),
+        }
+    }
+
+    /// The node that a `Location` names, if it is one of ours.
+    fn place(&self, location: &str) -> Option<usize> {
+        let of = |url: &str| {
+            let url = reqwest::Url::parse(url).ok()?;
+            Some((url.host_str()?.to_owned(), url.port_or_known_default()?))
+        };
+        let wanted = of(location)?;
+        self.nodes
+            .iter()
+            .position(|(_, url)| of(url).as_ref() == Some(&wanted))
+    }
+
+    fn reply(&self, attempts: u32, at: usize, ending: Ending, heard: Option<Heard>) -> Reply {
+        // `status-503` alone does not say that the nodes have no quorum; the body does.
+        let refusal = heard.filter(|_| !matches!(ending, Ending::Ok(_)));
+        let raw = refusal
+            .map(|heard| self.redacted(&heard).excerpt())
+            .filter(|raw| !raw.is_empty());
+        Reply {
+            ending,
+            attempts,
+            node: self.nodes.get(at).map(|(name, _)| Arc::from(name.as_str())),
+            extra: Vec::from_iter(raw.map(|raw| (RAW_ANSWER.into(), Value::str(&raw)))),
+        }
+    }
+}
+
+/// Nobody knows; but that a call which changes nothing was not answered changes nothing either.
+fn unknown(call: &Call, error: &str) -> Met {
+    Met::End(match only_reads(call) {
+        true => Ending::Fail(error.into()),
+        false => Ending::Info(error.into()),
+    })
+}
+
+impl Client for OwnClient {
+    fn invoke<'a>(&'a mut self, node: &'a NodeName, call: &'a Call) -> BoxFuture<'a, Reply> {
+        Box::pin(self.perform(node, call))
+    }
+}

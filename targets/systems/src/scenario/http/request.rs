@@ -1,0 +1,109 @@
+//! Calls as the requests that a scenario describes. Pure.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value as Json;
+use testimony_engine::json::{from_value, to_value};
+use testimony_engine::scenario::secrets::percent_encoded;
+use testimony_engine::scenario::{Operation, Requests, VARIABLE};
+use testimony_history::Value;
+
+use crate::scenario::question::{Question, plain};
+
+/// A request, but for the node that it goes to.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Request {
+    /// With what this request said in the pointers into its answer.
+    pub(crate) operation: Operation,
+    pub(crate) path: String,
+    pub(crate) body: Option<String>,
+    pub(crate) content_type: &'static str,
+}
+
+/// The request for a call.
+///
+/// # Errors
+/// If the scenario describes none: then nothing is sent, and the operation has failed.
+pub(crate) fn request(
+    requests: &Requests,
+    question: &Question<'_>,
+    variables: &BTreeMap<String, String>,
+) -> Result<Request, String> {
+    let missing = || format!("the scenario describes no `{}`", question.name);
+    let operation = requests.get(question.name).ok_or_else(missing)?;
+    let argument = |word: &str| match word.strip_prefix(VARIABLE) {
+        Some(name) => variables.get(name).map(|text| variable(text)),
+        None => question.argument(word).cloned(),
+    };
+    let plain = |word: &str| argument(word).as_ref().map(plain).unwrap_or_default();
+    let is_json = operation.body.as_ref().is_some_and(|body| body.is_json());
+    let in_body = |word: &str, quoted: bool| match is_json {
+        true => as_json(argument(word).as_ref(), quoted),
+        false => plain(word),
+    };
+    Ok(Request {
+        operation: operation.asked_with(&plain),
+        path: operation
+            .path
+            .filled(|word, _| percent_encoded(&plain(word))),
+        body: operation.body.as_ref().map(|body| body.filled(in_body)),
+        content_type: if is_json {
+            "application/json"
+        } else {
+            "text/plain"
+        },
+    })
+}
+
+/// A value as JSON; within quotes as what a JSON string says.
+fn as_json(value: Option<&Value>, quoted: bool) -> String {
+    let Some(value) = value else {
+        return String::new();
+    };
+    if !quoted {
+        return from_value(value).to_string();
+    }
+    let text = Json::from(plain(value)).to_string();
+    text[1..text.len() - 1].to_owned()
+}
+
+/// Outside quotes, a variable that spells a number, `true` or `false` is that; any other is text.
+fn variable(text: &str) -> Value {
+    let json: Json = serde_json::from_str(text).unwrap_or_default();
+    // `1.50` must not reach the system as `1.5`.
+    let spelling = json.to_string();
+    match (json.is_number() || json.is_boolean()) && spelling == text {
+        true => to_value(&json),
+        false => Value::str(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use testimony_engine::{Draft, ProcessId};
+    use testimony_history::{Call, Function};
+
+    use super::*;
+
+    #[test]
+    fn a_variable_stays_text_in_a_path_and_in_a_body() {
+        let scenario = r#"
+            [system.http.read]
+            path = "/{key}?v={var.v}"
+            body = '{"w":{var.w},"v":{var.v},"q":"{var.v}"}'
+            value = "body"
+            ok = 200"#;
+        let requests = Draft::from_toml(scenario)
+            .unwrap()
+            .description()
+            .unwrap()
+            .http;
+        let variables = [("w", "1"), ("v", "\"a&b")].map(|(name, it)| (name.into(), it.into()));
+        let (f, key, value) = (Function::Read, Some("k".into()), None);
+        let call = Call { f, key, value };
+        let question = Question::of(&call, ProcessId(0), "");
+        let asked = request(&requests, &question, &variables.into()).unwrap();
+        assert_eq!(asked.path, "/k?v=%22a%26b");
+        assert_eq!(asked.body.unwrap(), r#"{"w":1,"v":"\"a&b","q":"\"a&b"}"#);
+    }
+}

@@ -1,0 +1,96 @@
+//! Whether a node of the user's system serves, and whether it leads.
+
+use std::time::Duration;
+
+use testimony_engine::scenario::{Description, Heard, LeaderLookup, Ready};
+use testimony_engine::{NodeStatus, Role};
+use tokio::net::TcpStream;
+
+use super::connection::{TOO_LONG, hear, tls_trouble};
+use crate::scenario::address::Address;
+
+/// How long a node may take to answer before it counts as silent.
+pub(crate) const PATIENCE: Duration = Duration::from_millis(500);
+
+/// Asks the node; `None` if it does not answer.
+pub(crate) async fn of(
+    http: &reqwest::Client,
+    system: &Description,
+    node: &Address,
+) -> Option<NodeStatus> {
+    look(http, system, node).await.unwrap_or_else(|error| {
+        Some(NodeStatus {
+            trouble: Some(format!("fails with {}", tls_trouble(&error)?)),
+            ..NodeStatus::default()
+        })
+    })
+}
+
+async fn look(
+    http: &reqwest::Client,
+    system: &Description,
+    node: &Address,
+) -> reqwest::Result<Option<NodeStatus>> {
+    let url = &node.url;
+    match &system.ready {
+        Some(ready) => {
+            let Some(heard) = get(http, url, &ready.path).await? else {
+                return Ok(Some(too_long(&ready.path)));
+            };
+            if heard.status != ready.status {
+                return Ok(Some(not_ready(ready, heard.status)));
+            }
+        }
+        None if TcpStream::connect((&*node.host, node.port)).await.is_err() => return Ok(None),
+        None => {}
+    }
+    let mut status = NodeStatus {
+        alive: true,
+        ..NodeStatus::default()
+    };
+    if let Some(lookup) = &system.leader {
+        let Some(heard) = get(http, url, &lookup.path).await? else {
+            return Ok(Some(too_long(&lookup.path)));
+        };
+        status.role = role(lookup, &heard);
+        let term = lookup.term.as_deref();
+        let term = term.and_then(|term| heard.json.as_ref()?.pointer(term));
+        status.term = term.and_then(|term| match term {
+            serde_json::Value::String(text) => text.parse().ok(),
+            number => number.as_u64(),
+        });
+    }
+    Ok(Some(status))
+}
+
+/// A person who mistyped the path has to learn that the node does answer.
+fn not_ready(ready: &Ready, status: u16) -> NodeStatus {
+    let Ready {
+        path,
+        status: wanted,
+    } = ready;
+    NodeStatus {
+        trouble: Some(format!("answers {path} with {status}, not {wanted}")),
+        ..NodeStatus::default()
+    }
+}
+
+/// A node that tells no role at all has none: it is not called a follower.
+fn role(lookup: &LeaderLookup, heard: &Heard) -> Option<Role> {
+    let told = heard.json.as_ref()?.pointer(&lookup.role)?;
+    Some(match *told == lookup.leads {
+        true => Role::Leader,
+        false => Role::Follower,
+    })
+}
+
+fn too_long(path: &str) -> NodeStatus {
+    NodeStatus {
+        trouble: Some(format!("answers {path} with {TOO_LONG}")),
+        ..NodeStatus::default()
+    }
+}
+
+async fn get(http: &reqwest::Client, url: &str, path: &str) -> reqwest::Result<Option<Heard>> {
+    hear(http.get(format!("{url}{path}")).send().await?).await
+}

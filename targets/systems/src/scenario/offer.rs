@@ -1,0 +1,116 @@
+//! The workloads and faults that a described system can be tested with. Pure.
+
+use testimony_engine::scenario::{Description, External, OwnSystem};
+use testimony_engine::{FaultKind, Mix, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind};
+use testimony_history::{Function, Model};
+
+/// The target's name in plans.
+pub const NAME: &str = "own";
+
+/// What can be said of it before it is known.
+pub fn about() -> TargetInfo {
+    TargetInfo {
+        name: NAME.to_owned(),
+        summary: "a system of your own, described in a scenario: `testimony init`".to_owned(),
+        labs: ["process", "netns", "external", "virtual"]
+            .map(str::to_owned)
+            .into(),
+        models: vec![
+            Model::Kv,
+            Model::CasRegister,
+            Model::Register,
+            Model::Counter,
+            Model::Set,
+            Model::Queue,
+            Model::Log,
+            Model::Mutex,
+            Model::Txn,
+        ],
+        ..TargetInfo::default()
+    }
+}
+
+/// What can be tested of the one that is described.
+pub fn info(system: &OwnSystem, external: Option<&External>) -> TargetInfo {
+    info_in(&system.clone().into(), external, None)
+}
+
+/// The same of a whole `[system]`, in the lab that a scenario names.
+pub fn info_in(system: &Description, external: Option<&External>, lab: Option<&str>) -> TargetInfo {
+    let connected = system.is_connected_in(lab.unwrap_or_default());
+    TargetInfo {
+        leaderless: !system.is_led(),
+        faults: faults(system, external, connected).collect(),
+        beyond: FaultKind::of_power().collect(),
+        profile: RunProfile {
+            workload: usual_workload(system),
+            ..RunProfile::default()
+        },
+        ..about()
+    }
+}
+
+/// What it is put under: nothing that the scenario has no command for, nothing of the links between
+/// its nodes if they have none, and nothing that aims at a leader if nobody leads.
+fn faults(
+    system: &Description,
+    external: Option<&External>,
+    connected: bool,
+) -> impl Iterator<Item = FaultKind> {
+    use FaultKind::{IsolateLeader, KillLeader, Lie, LoseLeader, PauseLeader, WipeDisk};
+    let runs_elsewhere = external.is_some();
+    let has_commands = external.is_some_and(|external| !external.faults.is_empty());
+    let led = system.is_led();
+    let fits = move |kind: &FaultKind| match kind {
+        FaultKind::Command => has_commands,
+        _ if runs_elsewhere => false,
+        WipeDisk | Lie | LoseLeader => false,
+        FaultKind::Membership => system.members.is_some(),
+        kind if kind.asks_an_operator() => false,
+        IsolateLeader => led && connected,
+        KillLeader | PauseLeader => led,
+        kind => connected || !kind.is_of_links(),
+    };
+    let upgrade = system.upgrade.as_ref().map(|_| FaultKind::RollingUpgrade);
+    FaultKind::ALL.into_iter().filter(fits).chain(upgrade)
+}
+
+/// The first workload whose update is described, without the operations that are not. A client
+/// program names its operations only when it runs, so it gets the smallest workload.
+fn usual_workload(system: &Description) -> WorkloadDraft {
+    let has = |name: &str| system.client.is_some() || system.http.get(name).is_some();
+    let by_update = [
+        ("write", WorkloadKind::Kv),
+        ("add", WorkloadKind::Counter),
+        ("enqueue", WorkloadKind::Queue),
+        ("txn", WorkloadKind::Txn),
+        ("acquire", WorkloadKind::Lock),
+    ];
+    let name = match by_update.into_iter().find(|(update, _)| has(update)) {
+        _ if system.client.is_some() => WorkloadKind::Register,
+        found => found.map(|(_, name)| name).unwrap_or_default(),
+    };
+    let mix = name.default_mix();
+    let weight = |f: Function, weight: u32| {
+        if name.is_transactional() || has(f.name()) {
+            weight
+        } else {
+            0
+        }
+    };
+    let mix = Mix {
+        read: weight(Function::Read, mix.read),
+        write: weight(Function::Write, mix.write),
+        cas: weight(Function::Cas, mix.cas),
+        contains: weight(Function::Contains, mix.contains),
+        remove: weight(Function::Remove, mix.remove),
+        append: weight(Function::Append, mix.append),
+        add: weight(Function::Add, mix.add),
+        ..mix
+    };
+    WorkloadDraft {
+        name: Some(name),
+        mix: Some(mix),
+        ..WorkloadDraft::default()
+    }
+}

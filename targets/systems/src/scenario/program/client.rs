@@ -1,0 +1,63 @@
+//! One process's calls through the client program.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use testimony_engine::{BoxFuture, Client, NodeName, ProcessId};
+use testimony_history::{Call, Reply};
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::protocol::Outcome;
+use super::session::Session;
+use crate::client::errors::{CallError, reply};
+use crate::scenario::address::{Address, PAUSE};
+
+/// Repeats a call only after `elsewhere`, which says that it was not applied.
+pub(crate) struct ProgramClient {
+    pub(crate) session: Arc<Session>,
+    pub(crate) process: ProcessId,
+    pub(crate) nodes: Vec<Address>,
+    pub(crate) timeout: Duration,
+}
+
+impl ProgramClient {
+    async fn perform(&self, node: &NodeName, call: &Call) -> Reply {
+        let deadline = Instant::now() + self.timeout;
+        let mut at = self
+            .nodes
+            .iter()
+            .position(|it| it.node == *node)
+            .unwrap_or(0);
+        let mut attempts = 0;
+        let became = loop {
+            attempts += 1;
+            let answer = match self.session.call(self.process, &self.nodes[at], call) {
+                Ok(answer) => timeout_at(deadline, answer).await,
+                Err(why) => break Err(CallError::NotApplied(why)),
+            };
+            match answer.ok().and_then(Result::ok).map(|told| told.outcome) {
+                Some(Outcome::Completed(answer)) => break Ok(answer.into()),
+                // An attempt just before the deadline would turn a certain failure into an unknown.
+                Some(Outcome::Elsewhere(_)) if Instant::now() + self.timeout / 2 < deadline => {
+                    sleep(PAUSE).await;
+                    at = (at + 1) % self.nodes.len();
+                }
+                Some(Outcome::Failed(why) | Outcome::Elsewhere(why)) => {
+                    break Err(CallError::NotApplied(why));
+                }
+                Some(Outcome::Unknown(why)) => break Err(CallError::Unknown(why)),
+                _ => break Err(CallError::Unknown("timeout".to_owned())),
+            }
+        };
+        Reply {
+            attempts,
+            ..reply(&self.nodes[at].node, call, became)
+        }
+    }
+}
+
+impl Client for ProgramClient {
+    fn invoke<'a>(&'a mut self, node: &'a NodeName, call: &'a Call) -> BoxFuture<'a, Reply> {
+        Box::pin(self.perform(node, call))
+    }
+}

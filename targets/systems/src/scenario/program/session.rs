@@ -1,0 +1,255 @@
+//! One running client program: matches its answers to calls, and notices when it cannot be trusted.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+
+use serde_json::Value as Json;
+use testimony_engine::scenario::secrets::Secrets;
+use testimony_engine::target::host::{Conversation, Host};
+use testimony_engine::{NodeName, NodeStatus, Plan, ProcessId, WorkloadKind, span};
+use testimony_history::Call;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::protocol::{self, Asked, Line, Outcome, excerpt};
+use crate::scenario::address::{Address, PAUSE};
+use crate::scenario::question::Question;
+
+/// How long a program may take to answer `init`; `go run` compiles it first.
+const START_PATIENCE: Duration = Duration::from_secs(30);
+/// How long a program may stay silent beyond the longest fault and the call timeout.
+const SILENCE: Duration = Duration::from_secs(10);
+const ADVICE: &str = "flush each line, and give every call a timeout that answers `unknown`";
+
+pub(crate) struct Session {
+    conversation: Arc<dyn Conversation>,
+    host: Arc<dyn Host>,
+    workload: WorkloadKind,
+    prefix: Arc<str>,
+    secrets: Secrets,
+    patience: Duration,
+    offers: OnceLock<Vec<String>>,
+    breach: OnceLock<String>,
+    calls: Mutex<Calls>,
+}
+
+#[derive(Default)]
+struct Calls {
+    next_id: u64,
+    /// A call stays here after its timeout, so that a late answer differs from an invented one.
+    open: BTreeMap<u64, (Asked, oneshot::Sender<Told>)>,
+    /// The latest call of each operation on each node, and when it was sent.
+    latest: BTreeMap<(NodeName, String), (u64, Instant)>,
+    /// When the first request after the program's last line was sent.
+    silent_since: Option<Instant>,
+}
+
+/// An answer, and the line that gave it.
+pub(crate) struct Told {
+    pub(crate) outcome: Outcome,
+    number: u64,
+    text: String,
+}
+
+impl Session {
+    /// Starts to read the program's lines, and waits for its answer to `init`.
+    pub(crate) async fn open(
+        conversation: Arc<dyn Conversation>,
+        host: Arc<dyn Host>,
+        plan: &Plan,
+        prefix: Arc<str>,
+        secrets: Secrets,
+    ) -> Result<Arc<Self>, String> {
+        let longest = plan.injections.iter().map(|it| it.duration).max();
+        let session = Arc::new(Session {
+            conversation,
+            host,
+            workload: plan.workload.name,
+            prefix,
+            secrets,
+            patience: SILENCE + plan.call_timeout + longest.unwrap_or_default(),
+            offers: OnceLock::new(),
+            breach: OnceLock::new(),
+            calls: Mutex::default(),
+        });
+        let (_, answer) = session.send(protocol::init(plan), Asked::Init);
+        tokio::spawn(Arc::clone(&session).listen());
+        match timeout(START_PATIENCE, answer).await {
+            Ok(Ok(Told {
+                outcome: Outcome::Offers(offers),
+                ..
+            })) => {
+                session.offers.get_or_init(|| offers);
+                Ok(session)
+            }
+            Ok(Ok(told)) => {
+                Err(session.distrust(&format!("refused `init` {}", session.cite(&told))))
+            }
+            _ => Err(session.distrust(&format!(
+                "did not answer `init` within {}: end each answer with a newline, and flush it",
+                span::format(START_PATIENCE)
+            ))),
+        }
+    }
+
+    pub(crate) fn offers(&self, name: &str) -> bool {
+        self.offers.get().into_iter().flatten().any(|it| it == name)
+    }
+
+    /// Sends a call.
+    ///
+    /// # Errors
+    /// If the program does not offer the operation; nothing was sent then.
+    pub(crate) fn call(
+        &self,
+        process: ProcessId,
+        to: &Address,
+        call: &Call,
+    ) -> Result<oneshot::Receiver<Told>, String> {
+        let question = Question::of(call, process, &self.prefix);
+        if !self.offers(question.name) {
+            return Err(format!("the client program offers no `{}`", question.name));
+        }
+        let line = protocol::call(&question, process, to);
+        let (id, answer) = self.send(line, Asked::Call(call.clone()));
+        let kind = (to.node.clone(), question.name.to_owned());
+        self.calls().latest.insert(kind, (id, Instant::now()));
+        Ok(answer)
+    }
+
+    pub(crate) async fn status(&self, of: &Address) -> Option<NodeStatus> {
+        let (_, answer) = self.send(protocol::request("status", of), Asked::Status);
+        match answer.await.ok()?.outcome {
+            Outcome::Serves(status) => Some(status),
+            Outcome::Failed(why) | Outcome::Elsewhere(why) | Outcome::Unknown(why) => {
+                Some(NodeStatus {
+                    trouble: Some(format!("fails `status` with {why}")),
+                    ..NodeStatus::default()
+                })
+            }
+            Outcome::Offers(_) | Outcome::Completed(_) => None,
+        }
+    }
+
+    /// Waits for the last answers. A program that hangs only late, on one node or in one operation
+    /// would otherwise look like a cluster that did not recover.
+    ///
+    /// # Errors
+    /// Why the program's answers cannot be trusted.
+    pub(crate) async fn close(&self) -> Result<(), String> {
+        loop {
+            if let Some(breach) = self.breach.get() {
+                return Err(breach.clone());
+            }
+            let Some(((node, name), (id, sent))) = self.oldest_of_the_latest() else {
+                return Ok(());
+            };
+            if sent.elapsed() > self.patience {
+                self.distrust(&format!(
+                    "hangs: it never answered its last `{name}` on {node} (id {id}); {ADVICE}"
+                ));
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    /// Names an answer's line, and quotes it.
+    pub(crate) fn cite(&self, told: &Told) -> String {
+        self.line(told.number, &told.text)
+    }
+
+    fn line(&self, number: u64, text: &str) -> String {
+        let file = self.conversation.transcript();
+        format!(
+            "in line {number} of {file}: {}",
+            excerpt(&self.secrets.redact(text))
+        )
+    }
+
+    fn oldest_of_the_latest(&self) -> Option<((NodeName, String), (u64, Instant))> {
+        let calls = self.calls();
+        let open = calls
+            .latest
+            .iter()
+            .filter(|(_, (id, _))| calls.open.contains_key(id));
+        let (kind, call) = open.min_by_key(|(_, (id, _))| id)?;
+        Some((kind.clone(), *call))
+    }
+
+    fn send(&self, line: Json, asked: Asked) -> (u64, oneshot::Receiver<Told>) {
+        let (sender, answer) = oneshot::channel();
+        let mut calls = self.calls();
+        let id = calls.next_id;
+        calls.next_id += 1;
+        calls.open.insert(id, (asked, sender));
+        self.conversation.send(protocol::numbered(line, id));
+        if calls
+            .silent_since
+            .get_or_insert_with(Instant::now)
+            .elapsed()
+            > self.patience
+        {
+            let patience = span::format(self.patience);
+            self.distrust(&format!(
+                "hangs: it answered nothing for {patience}; {ADVICE}"
+            ));
+        }
+        (id, answer)
+    }
+
+    async fn listen(self: Arc<Self>) {
+        for number in 1.. {
+            let received = self.conversation.receive().await;
+            let delivered = received.and_then(|text| {
+                // .NET may begin its output with a byte order mark.
+                let text = text.trim_start_matches('\u{feff}').trim();
+                self.deliver(number, text).map_err(|why| {
+                    let why = self.secrets.redact(&why);
+                    format!("broke the protocol {} ({why})", self.line(number, text))
+                })
+            });
+            if let Err(why) = delivered {
+                self.distrust(&why);
+                return;
+            }
+        }
+    }
+
+    fn deliver(&self, number: u64, text: &str) -> Result<(), String> {
+        let line = Line::parse(text)?.redacted(&self.secrets);
+        let (id, mut calls) = (line.id, self.calls());
+        calls.silent_since = None;
+        let Some((asked, _)) = calls.open.get(&id) else {
+            return Err(match id < calls.next_id {
+                true => format!("id {id} already has an answer"),
+                false => format!("no call has id {id}"),
+            });
+        };
+        // A call with a malformed answer stays open, so that `close` cannot miss the breach.
+        let (outcome, text) = (line.outcome(asked, self.workload)?, text.to_owned());
+        if let Some((_, caller)) = calls.open.remove(&id) {
+            // After its timeout the caller has gone, and the outcome stays unknown.
+            let _ = caller.send(Told {
+                outcome,
+                number,
+                text,
+            });
+        }
+        Ok(())
+    }
+
+    /// Ends the run, and returns the first reason for that.
+    fn distrust(&self, predicate: &str) -> String {
+        let first = self.breach.get_or_init(|| {
+            let why = format!("the client program {predicate}");
+            self.host.break_off(why.clone());
+            why
+        });
+        first.clone()
+    }
+
+    fn calls(&self) -> MutexGuard<'_, Calls> {
+        self.calls.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

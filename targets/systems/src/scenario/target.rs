@@ -1,0 +1,383 @@
+//! Carries a description out: starts its client program, sets the cluster up, and makes clients.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+use testimony_engine::scenario::{ClientProgram, Description, External, OwnSystem, Setup};
+use testimony_engine::target::host::Host;
+use testimony_engine::{
+    AdminAction, AdminError, BoxFuture, Client, ClientOptions, ClientPlace, Cluster, ClusterNode,
+    NodeName, NodeSpec, NodeStatus, Plan, ProcessId, Program, Role, Target, TargetInfo,
+    WorkloadKind,
+};
+use tokio::time::timeout;
+
+use super::conformance::{self, Finding};
+use super::http::client::OwnClient;
+use super::http::{connection, status};
+use super::layout::{ExtraPorts, Layout, Life, Variables};
+use super::operator::{self, Membership, Step};
+use super::program::client::ProgramClient;
+use super::program::session::Session;
+use super::{offer, preview};
+use crate::client::http;
+
+/// A system of the user's own. One that is made from a plan serves one run.
+pub struct OwnTarget {
+    system: Arc<Description>,
+    external: Option<External>,
+    plan: Option<Plan>,
+    variables: Arc<Variables>,
+    prefix: Arc<str>,
+    http: reqwest::Client,
+    host: OnceLock<Arc<dyn Host>>,
+    ports: OnceLock<ExtraPorts>,
+    /// The client programs: one outside, and then one beside each node if the clients are there.
+    sessions: OnceLock<Vec<Arc<Session>>>,
+    upgraded: Mutex<BTreeSet<NodeName>>,
+    /// Present if the run examines the client program instead of the system.
+    findings: Option<OnceLock<Vec<Finding>>>,
+}
+
+impl OwnTarget {
+    /// The target; its keys in the system begin with `prefix`.
+    pub fn new(system: OwnSystem, external: Option<External>, prefix: &str) -> Self {
+        OwnTarget::described(system.into(), external, prefix)
+    }
+
+    /// The same with all that the plan's `[system]` says. A secret whose value the plan does not
+    /// hold comes from the environment.
+    ///
+    /// # Errors
+    /// If the plan has no `[system]`, a secret has no value, or headers or certificates cannot be
+    /// used.
+    pub fn of(plan: &Plan, prefix: &str) -> Result<Self, String> {
+        let system = plan.description().ok_or("the plan has no [system]")?;
+        let mut target = OwnTarget::described(system, plan.external.clone(), prefix);
+        let secrets = plan.secrets(&|name| std::env::var(name).ok());
+        let secrets = secrets.map_err(|error| error.to_string())?;
+        for (name, request) in target.system.http.iter() {
+            connection::headers(&request.headers, &format!("http.{name}"), &secrets)?;
+        }
+        let all = plan.variables_with(&secrets);
+        target.variables = Arc::new(Variables { all, secrets });
+        target.http = target.connect()?;
+        target.plan = Some(plan.clone());
+        Ok(target)
+    }
+
+    /// Makes the run examine the client program once the cluster serves. The set-up then reports an
+    /// error, so that no workload follows; see [`findings`](Self::findings).
+    #[must_use]
+    pub fn examining_its_client(mut self) -> Self {
+        self.findings = Some(OnceLock::new());
+        self
+    }
+
+    /// What the examination found, if it came to its end.
+    pub fn findings(&self) -> Option<&[Finding]> {
+        Some(self.findings.as_ref()?.get()?)
+    }
+
+    /// Labels and texts that show what a run would do besides starting nodes. It assigns sample
+    /// ports, so the target is not fit for a run afterwards.
+    pub fn preview(&self, cluster: &Cluster) -> Vec<(String, String)> {
+        self.ports.get_or_init(|| preview::ports(cluster));
+        let of = |plan| preview::of(&self.layout(cluster), plan, &self.prefix);
+        self.plan.as_ref().map(of).unwrap_or_default()
+    }
+
+    fn described(system: Description, external: Option<External>, prefix: &str) -> Self {
+        OwnTarget {
+            system: Arc::new(system),
+            external,
+            plan: None,
+            variables: Arc::default(),
+            prefix: Arc::from(prefix),
+            http: http::client(connection::CONNECT_TIMEOUT),
+            host: OnceLock::new(),
+            ports: OnceLock::new(),
+            sessions: OnceLock::new(),
+            upgraded: Mutex::default(),
+            findings: None,
+        }
+    }
+
+    fn connect(&self) -> Result<reqwest::Client, String> {
+        let connection = self.system.connection.clone().unwrap_or_default();
+        let is_secure = self.external.as_ref().map_or(connection.https, |external| {
+            external.nodes.values().any(|it| it.scheme() == "https")
+        });
+        let is_secure = is_secure && self.system.uses_http();
+        connection::client(&connection, is_secure, &self.variables.secrets)
+    }
+
+    fn layout<'a>(&'a self, cluster: &'a Cluster) -> Layout<'a> {
+        Layout {
+            variables: &self.variables,
+            system: &self.system,
+            external: self.external.as_ref(),
+            cluster,
+            ports: self.ports.get(),
+        }
+    }
+
+    fn host(&self) -> Result<&Arc<dyn Host>, String> {
+        self.host
+            .get()
+            .ok_or_else(|| "this lab runs no programs of the user's".to_owned())
+    }
+
+    fn sessions(&self) -> &[Arc<Session>] {
+        self.sessions.get().map_or(&[], Vec::as_slice)
+    }
+
+    async fn run(&self, steps: &(dyn Fn(&Setup) -> Vec<Step> + Sync)) -> Result<(), String> {
+        match &self.system.setup {
+            Some(setup) => operator::set_up(&**self.host()?, steps(setup), setup.limit()).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn start_clients(&self, client: &ClientProgram, plan: &Plan) -> Result<(), String> {
+        let host = self.host()?;
+        let mut places = vec![None];
+        if plan.clients_at == Some(ClientPlace::Beside) {
+            places.extend(plan.node_names().into_iter().map(Some));
+        }
+        let mut sessions = Vec::new();
+        let command = client.command_with(&self.variables.all);
+        for place in places {
+            let conversation = host.converse(&command, place.as_ref()).await?;
+            let (prefix, secrets) = (Arc::clone(&self.prefix), self.variables.secrets.clone());
+            let session = Session::open(conversation, Arc::clone(host), plan, prefix, secrets);
+            sessions.push(session.await?);
+        }
+        let session = &self.sessions.get_or_init(|| sessions)[0];
+        if client.leader && !session.offers("status") {
+            return Err("`leader = true` needs a client program that offers `status`".to_owned());
+        }
+        match plan.operations().iter().find(|name| !session.offers(name)) {
+            None => Ok(()),
+            Some(name) => Err(format!(
+                "workload `{}` invokes `{name}`, which the client program does not offer: add it, \
+                 choose another workload, or list the operations in [workload.mix]",
+                plan.workload.name
+            )),
+        }
+    }
+
+    async fn look(&self, cluster: &Cluster, node: &NodeName) -> Option<NodeStatus> {
+        if !self.system.serves_clients(node) {
+            return Some(NodeStatus {
+                alive: true,
+                ..NodeStatus::default()
+            });
+        }
+        let address = self.layout(cluster).address(cluster.node(node)?);
+        let Some(client) = &self.system.client else {
+            return status::of(&self.http, &self.system, &address).await;
+        };
+        let session = self.sessions().first()?;
+        let over_http = status::of(&self.http, &self.system, &address);
+        if !session.offers("status") || (self.system.uses_http() && !client.leader) {
+            return over_http.await;
+        }
+        let mut status = session.status(&address).await?;
+        // Without `leader = true`, an answer of `true` only means that the node serves.
+        status.role = status.role.filter(|_| client.leader);
+        Some(status)
+    }
+
+    /// The node that takes an operator's request: the leader, or else the first that answers,
+    /// preferably not `except`.
+    async fn contact<'a>(
+        &self,
+        cluster: &'a Cluster,
+        except: Option<&NodeName>,
+    ) -> &'a ClusterNode {
+        let mut best = (None, &cluster.nodes[0]);
+        for node in cluster
+            .nodes
+            .iter()
+            .filter(|it| self.system.serves_clients(&it.name))
+        {
+            let status = self.status(cluster, &node.name).await.filter(|it| it.alive);
+            let leads = |it: &NodeStatus| (it.role == Some(Role::Leader)).then_some(it.term);
+            let rank = status.map(|it| (leads(&it), Some(&node.name) != except));
+            if rank > best.0 {
+                best = (rank, node);
+            }
+        }
+        best.1
+    }
+}
+
+impl Target for OwnTarget {
+    fn info(&self) -> TargetInfo {
+        let lab = self.plan.as_ref().map(|plan| plan.lab.as_str());
+        offer::info_in(&self.system, self.external.as_ref(), lab)
+    }
+
+    fn attach(&self, host: Arc<dyn Host>) -> Result<(), String> {
+        let Some(plan) = &self.plan else {
+            return Ok(());
+        };
+        let mut ports = ExtraPorts::new();
+        for node in plan.node_names() {
+            let [one, two, three] = [0, 1, 2].map(|number| host.extra_port(number));
+            ports.insert(node, [one?, two?, three?]);
+        }
+        self.host.get_or_init(|| host);
+        self.ports
+            .set(ports)
+            .map_err(|_| "this target has been used: make a new one".to_owned())
+    }
+
+    fn node(&self, cluster: &Cluster, node: &NodeName) -> NodeSpec {
+        self.node_with_extra_port(cluster, node, 0)
+    }
+
+    fn node_with_extra_port(&self, cluster: &Cluster, node: &NodeName, port: u16) -> NodeSpec {
+        let given = ExtraPorts::from([(node.clone(), [port, 0, 0])]);
+        let mut layout = self.layout(cluster);
+        layout.ports.get_or_insert(&given);
+        layout.spec(node, Life::First)
+    }
+
+    fn restart(&self, cluster: &Cluster, node: &NodeName) -> Option<Vec<Program>> {
+        self.ports.get()?;
+        let upgraded = self.upgraded.lock().unwrap_or_else(PoisonError::into_inner);
+        let life = if upgraded.contains(node) {
+            Life::Upgraded
+        } else {
+            Life::Later
+        };
+        Some(self.layout(cluster).spec(node, life).programs)
+    }
+
+    fn upgrade(&self, node: &NodeName) {
+        let mut upgraded = self.upgraded.lock().unwrap_or_else(PoisonError::into_inner);
+        upgraded.insert(node.clone());
+    }
+
+    fn may_exit_when_removed(&self) -> bool {
+        true
+    }
+
+    fn form<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            if let (Some(client), Some(plan)) = (&self.system.client, &self.plan) {
+                self.start_clients(client, plan).await?;
+            }
+            self.run(&|setup| self.layout(cluster).formation(setup))
+                .await
+        })
+    }
+
+    fn set_up<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async move {
+            let (layout, leader) = (self.layout(cluster), self.contact(cluster, None).await);
+            self.run(&|setup| layout.completion(setup, leader)).await?;
+            if let (Some(findings), Some(plan), [session, ..]) =
+                (&self.findings, &self.plan, self.sessions())
+            {
+                let found = conformance::hold(session, plan, &layout.addresses()).await?;
+                findings.get_or_init(|| found);
+                return Err("the run only examined the client program".to_owned());
+            }
+            Ok(())
+        })
+    }
+
+    fn vouch(&self) -> BoxFuture<'_, Result<(), String>> {
+        Box::pin(async {
+            for session in self.sessions() {
+                session.close().await?;
+            }
+            Ok(())
+        })
+    }
+
+    fn client(
+        &self,
+        cluster: &Cluster,
+        process: ProcessId,
+        options: &ClientOptions,
+    ) -> Box<dyn Client> {
+        let nodes = self.layout(cluster).addresses();
+        if let (Some(plan), [outside, beside @ ..]) = (&self.plan, self.sessions()) {
+            let mut places = cluster.nodes.iter().zip(beside);
+            let home = places.find(|(node, _)| node.name == plan.home(process));
+            return Box::new(ProgramClient {
+                session: Arc::clone(home.map_or(outside, |(_, session)| session)),
+                process,
+                nodes,
+                timeout: options.timeout,
+            });
+        }
+        let planned = self.plan.as_ref().map(|plan| plan.workload.name);
+        let fitting = WorkloadKind::ALL
+            .into_iter()
+            .find(|kind| kind.model() == options.model);
+        let own = options.apart.then(|| self.connect().ok()).flatten();
+        Box::new(OwnClient {
+            system: Arc::clone(&self.system),
+            variables: Arc::clone(&self.variables),
+            http: own.unwrap_or_else(|| self.http.clone()),
+            nodes: nodes.into_iter().map(|it| (it.node, it.url)).collect(),
+            prefix: Arc::clone(&self.prefix),
+            process,
+            workload: planned.or(fitting).unwrap_or_default(),
+            options: options.clone(),
+        })
+    }
+
+    fn status<'a>(
+        &'a self,
+        cluster: &'a Cluster,
+        node: &'a NodeName,
+    ) -> BoxFuture<'a, Option<NodeStatus>> {
+        Box::pin(async {
+            timeout(status::PATIENCE, self.look(cluster, node))
+                .await
+                .ok()?
+        })
+    }
+
+    fn admin<'a>(
+        &'a self,
+        cluster: &'a Cluster,
+        action: &'a AdminAction,
+    ) -> BoxFuture<'a, Result<(), AdminError>> {
+        Box::pin(async move {
+            let node = match action {
+                AdminAction::AddMember(node) | AdminAction::RemoveMember(node) => {
+                    cluster.node(node)
+                }
+                _ => None,
+            };
+            let (Some(node), Some(members), Ok(host)) = (node, &self.system.members, self.host())
+            else {
+                let (target, what) = (offer::NAME.to_owned(), format!("carry out {action:?}"));
+                return Err(AdminError::Unsupported { target, what });
+            };
+            let via = self.contact(cluster, Some(&node.name)).await;
+            let membership = Membership::of(&self.layout(cluster), members, node, via);
+            let done = match action {
+                AdminAction::AddMember(_) => membership.add(&**host).await,
+                _ => membership.remove(&**host).await,
+            };
+            done.map_err(|reason| AdminError::Uncertain { reason })
+        })
+    }
+}
+
+impl fmt::Debug for OwnTarget {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("OwnTarget")
+            .field("system", &self.system)
+            .finish_non_exhaustive()
+    }
+}
