@@ -16,6 +16,7 @@ use testimony_history::Model;
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
+use crate::labs::LabKind;
 use crate::scenario::{External, OwnSystem, compat};
 use crate::units::span;
 use crate::workload::WorkloadParams;
@@ -121,6 +122,11 @@ pub struct Plan {
 }
 
 impl Plan {
+    /// The lab that it names.
+    pub fn lab_kind(&self) -> LabKind {
+        LabKind::of(&self.lab)
+    }
+
     /// The names of the nodes: `n1`, `n2`, ...
     pub fn node_names(&self) -> Vec<NodeName> {
         (1..=self.nodes).map(NodeName::numbered).collect()

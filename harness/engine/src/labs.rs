@@ -1,0 +1,186 @@
+//! The table of labs: one row for each place where a plan can run.
+//!
+//! Other code asks a lab's [`LabRow`] and never its name, which `cargo xtask layers` enforces.
+
+use std::fmt;
+
+use Capability::{
+    Admin, Clocks, Commands, CorruptMessages, Cpu, Disks, Internals, Links, LoseMessages, Mounts,
+    Power, Processes, Upgrades,
+};
+
+/// What a lab can do to a cluster. Each kind of fault needs one capability.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum Capability {
+    /// Cut, delay, throttle and reset the links between nodes.
+    Links,
+    /// Kill, pause and restart nodes.
+    Processes,
+    /// Ask the system to change its members or its leader, or to take a snapshot.
+    Admin,
+    /// Restart a node as its next version.
+    Upgrades,
+    /// Lose, duplicate and reorder single messages.
+    LoseMessages,
+    /// Damage single messages.
+    CorruptMessages,
+    /// Give each node a clock of its own.
+    Clocks,
+    /// Make a node's disk slow, failing or full.
+    Disks,
+    /// Mount a node's disk read-only.
+    Mounts,
+    /// Limit a node's share of the processor.
+    Cpu,
+    /// Drop the writes that a node has not synced.
+    Power,
+    /// See and change what happens inside a node.
+    Internals,
+    /// Run the user's own commands.
+    Commands,
+}
+
+/// What the nodes of a lab are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NodeSource {
+    /// Servers that the lab starts as the target describes.
+    Started,
+    /// The servers of `[external]`, which already run.
+    Running,
+    /// Copies of the plan's `program`, which exchange messages over their standard streams.
+    Stdio,
+    /// Protocol cores inside this process.
+    Simulated,
+}
+
+/// What other code may know about a lab.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct LabRow {
+    /// The word in plans and on the command line.
+    pub name: &'static str,
+    /// What it can do to a cluster.
+    pub capabilities: &'static [Capability],
+    /// What its nodes are.
+    pub nodes: NodeSource,
+    /// Whether each node has a network namespace with an IP address of its own.
+    pub has_addresses: bool,
+    /// Whether time is virtual, so that a plan gives the same bytes again.
+    pub repeatable: bool,
+    /// Whether the order of threads follows `[virtual]` in the plan.
+    pub has_interleavings: bool,
+}
+
+/// A row states only what differs from this one.
+const PLAIN: LabRow = LabRow {
+    name: "",
+    capabilities: &[],
+    nodes: NodeSource::Started,
+    has_addresses: false,
+    repeatable: false,
+    has_interleavings: false,
+};
+
+macro_rules! labs {
+    ($($(#[$doc:meta])* $kind:ident = $name:literal { $($field:ident: $value:expr,)* })*) => {
+        /// Where a plan runs.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum LabKind {
+            $($(#[$doc])* $kind,)*
+        }
+
+        impl LabKind {
+            /// Every lab.
+            pub const ALL: &[LabKind] = &[$(LabKind::$kind),*];
+
+            /// Its row of the table.
+            pub const fn row(self) -> &'static LabRow {
+                match self {
+                    $(LabKind::$kind => &LabRow { name: $name, $($field: $value,)* ..PLAIN },)*
+                }
+            }
+        }
+    };
+}
+
+labs! {
+    /// Local processes on loopback, with a proxy for each link.
+    Process = "process" {
+        capabilities: &[Links, Processes, Admin, Upgrades],
+    }
+    /// Local processes in network namespaces, joined by a bridge.
+    Netns = "netns" {
+        capabilities: &[
+            Links, Processes, Admin, Upgrades, LoseMessages, CorruptMessages, Clocks, Disks, Mounts,
+            Cpu, Power,
+        ],
+        has_addresses: true,
+    }
+    /// A simulation of the bundled protocols. Nodes have no processor, and messages no bytes.
+    Sim = "sim" {
+        capabilities: &[Links, Processes, Admin, LoseMessages, Clocks, Disks, Internals],
+        nodes: NodeSource::Simulated,
+        repeatable: true,
+    }
+    /// A cluster that already runs. Only the user's commands can break it.
+    External = "external" {
+        capabilities: &[Commands],
+        nodes: NodeSource::Running,
+    }
+    /// The process lab under a supervisor that decides time, chance and the order of threads. A
+    /// lost packet delays its stream.
+    Virtual = "virtual" {
+        capabilities: &[Links, Processes, Admin, Upgrades, LoseMessages, Clocks],
+        repeatable: true,
+        has_interleavings: true,
+    }
+    /// Programs that speak Maelstrom's protocol.
+    Maelstrom = "maelstrom" {
+        capabilities: &[Links, Processes, Admin, LoseMessages],
+        nodes: NodeSource::Stdio,
+    }
+}
+
+impl LabKind {
+    /// The word in plans and on the command line.
+    pub const fn name(self) -> &'static str {
+        self.row().name
+    }
+
+    /// The lab of that name, if there is one.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|lab| lab.name() == name)
+    }
+
+    /// The row that applies to a plan's `lab`. A program that drives the conductor itself may name
+    /// a lab of its own, and plans for that are made as for the process lab.
+    pub fn of(name: &str) -> Self {
+        Self::from_name(name).unwrap_or(LabKind::Process)
+    }
+
+    /// The names of the labs whose row `fits`.
+    pub fn names(fits: impl Fn(&LabRow) -> bool) -> Vec<String> {
+        let rows = Self::ALL.iter().map(|lab| lab.row());
+        let rows = rows.filter(|row| fits(row));
+        rows.map(|row| row.name.to_owned()).collect()
+    }
+
+    /// Whether its row lists the capability.
+    pub fn can(self, capability: Capability) -> bool {
+        self.row().capabilities.contains(&capability)
+    }
+
+    /// Whether its nodes are [simulated](NodeSource::Simulated).
+    pub fn is_simulated(self) -> bool {
+        self.row().nodes == NodeSource::Simulated
+    }
+}
+
+impl fmt::Display for LabKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
