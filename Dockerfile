@@ -1,4 +1,4 @@
-# Testimony with what the netns lab needs; docs/install.md has the command that runs it.
+# Testimony with what the netns lab needs; docs/start/install.md has the command that runs it.
 # The binary is `compiled` here, or `released`: taken from the archives in dist/.
 ARG BINARY=compiled
 

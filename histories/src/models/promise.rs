@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use crate::models::table::Model;
 
-/// The guarantee that a history of objects is judged by; `docs/consistency.md` defines each.
+/// The guarantee that a history of objects is judged by; `docs/reference/promises.md` defines
+/// each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Promise {

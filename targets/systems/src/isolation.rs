@@ -12,7 +12,7 @@ use crate::third_party::{etcd, postgres, redis};
 /// Isolations, the default first, each with its level if the system promises one.
 type Promises = &'static [(&'static str, Option<Level>)];
 
-/// `docs/systems.md` links the sources.
+/// `docs/results/systems.md` links the sources.
 fn promises(target: &str, mode: Option<&str>) -> Option<Promises> {
     Some(match (target, mode) {
         // "Caveats" (13.6): a standby offers repeatable read at most. It shows commits in the order

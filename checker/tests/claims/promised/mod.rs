@@ -1,4 +1,5 @@
-//! Small histories of weak systems, and brute force by the definitions in `docs/consistency.md`.
+//! Small histories of weak systems, and brute force by the definitions in
+//! `docs/reference/promises.md`.
 
 pub(crate) mod definitions;
 

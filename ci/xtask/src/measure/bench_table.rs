@@ -6,10 +6,10 @@ use anyhow::{Context, Result, ensure};
 
 use crate::toolbox;
 
-const FILE: &str = "docs/benchmarks.md";
+const FILE: &str = "docs/results/benchmarks.md";
 const START: &str = "<!-- The rest is written by `cargo xtask bench-table`. -->";
 
-/// Run the benchmark and replace the table in `docs/benchmarks.md`.
+/// Run the benchmark and replace the table in `docs/results/benchmarks.md`.
 pub(crate) fn write(full: bool) -> Result<()> {
     let file = toolbox::root().join(FILE);
     let text = fs::read_to_string(&file).with_context(|| FILE.to_owned())?;

@@ -1,4 +1,4 @@
-//! How often real runs find each planted bug: the table of `docs/bugs.md`.
+//! How often real runs find each planted bug: the table of `docs/results/bugs.md`.
 
 use std::path::Path;
 

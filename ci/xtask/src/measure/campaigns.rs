@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::region;
 use crate::toolbox;
 
-const FILE: &str = "docs/campaigns.md";
+const FILE: &str = "docs/results/campaigns.md";
 /// So often a planted bug is searched for, each time from the seed after the last finding on.
 const STARTS: usize = 20;
 /// So many findings of a bug are shrunk at most, until one is small.

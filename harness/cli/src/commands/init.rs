@@ -116,7 +116,7 @@ mod tests {
     /// Whoever copies a sample should not have to mend it.
     #[test]
     fn every_sample_of_the_manual_can_be_read() {
-        let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
+        let docs = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/guides");
         let pages = ["your-system", "http", "clients", "clusters"];
         let page = pages
             .map(|name| fs::read_to_string(format!("{docs}/{name}.md")).unwrap())

@@ -1,5 +1,5 @@
-//! `testimony manual`, `man` and `completions`: an installed binary has no checkout beside it, so
-//! it carries what explains it.
+//! `testimony manual`, `man` and `completions`. The binary contains the manual, because an
+//! installed binary has no checkout beside it.
 
 use std::fs;
 
@@ -18,77 +18,87 @@ macro_rules! pages {
     };
 }
 
-/// Names and texts, in the order in which a newcomer needs them.
+/// The path and the text of each page, in reading order. A page's first folder is its part.
 const PAGES: &[(&str, &str)] = pages![
-    "install",
-    "runs",
-    "your-system",
-    "scenario-keys",
-    "http",
-    "clients",
-    "clusters",
-    "external",
-    "maelstrom",
-    "recording",
-    "your-model",
-    "ci",
-    "limits",
-    "history-format",
-    "transactions",
-    "isolation-levels",
-    "consistency",
-    "workloads",
-    "timing",
-    "virtual",
-    "netns",
-    "power-loss",
-    "simulation",
-    "protocols",
-    "bugs",
-    "campaigns",
-    "costs",
-    "systems",
-    "systems/etcd",
-    "systems/nats",
-    "systems/openraft",
-    "systems/postgres",
-    "systems/redis",
-    "systems/zookeeper",
-    "add-a-model",
-    "add-a-system",
-    "algorithms",
-    "benchmarks",
-    "building"
+    "start/install",
+    "concepts/workloads",
+    "guides/your-system",
+    "guides/http",
+    "guides/clients",
+    "guides/clusters",
+    "guides/external",
+    "guides/maelstrom",
+    "guides/recording",
+    "guides/your-model",
+    "guides/ci",
+    "guides/virtual",
+    "guides/netns",
+    "guides/power-loss",
+    "guides/simulation",
+    "reference/scenario-keys",
+    "reference/runs",
+    "reference/history-format",
+    "reference/transactions",
+    "reference/isolation-levels",
+    "reference/promises",
+    "reference/timing",
+    "reference/limits",
+    "results/systems",
+    "results/systems/etcd",
+    "results/systems/nats",
+    "results/systems/openraft",
+    "results/systems/postgres",
+    "results/systems/redis",
+    "results/systems/zookeeper",
+    "results/protocols",
+    "results/bugs",
+    "results/campaigns",
+    "results/benchmarks",
+    "results/costs",
+    "internals/algorithms",
+    "internals/add-a-model",
+    "internals/add-a-system",
+    "internals/building",
 ];
 
-/// Prints a page, which may be named as a link on another names it; or the list of all.
+/// The names that pages had in earlier releases, and their names now.
+const ALIASES: &[(&str, &str)] = &[("consistency", "promises")];
+
+/// Prints the page with the given name or link, or else the list of pages.
 pub(crate) fn page(arguments: &ManualArguments) -> Result<RunOutcome, Failure> {
     let Some(typed) = &arguments.page else {
         terminal::answer(&contents())?;
         return Ok(RunOutcome::Pass);
     };
-    let found = PAGES.iter().find(|(name, _)| stem(name) == stem(typed));
+    let alias = ALIASES.iter().find(|(old, _)| *old == stem(typed));
+    let name = alias.map_or(stem(typed), |(_, new)| new);
+    let found = PAGES.iter().find(|(path, _)| stem(path) == name);
     let unknown = || anyhow!("no page is called {typed:?}\n{}", contents().trim_end());
     let (_, text) = found.ok_or_else(unknown).map_err(Failure::usage)?;
     terminal::verbatim(|out| out.write_all(text.as_bytes()))?;
     Ok(RunOutcome::Pass)
 }
 
-/// `etcd` of `docs/systems/etcd.md#locks`.
+/// The name of a page: `etcd` for `../results/systems/etcd.md#locks`.
 fn stem(link: &str) -> &str {
     let file = link.rsplit('/').next().unwrap_or(link);
     file.split(['.', '#']).next().unwrap_or(file)
 }
 
+fn part(path: &str) -> &str {
+    path.split('/').next().unwrap_or(path)
+}
+
 fn contents() -> String {
-    let lines = PAGES.iter().map(|(name, text)| {
-        let title = text.lines().next().unwrap_or_default();
-        format!("  {name:18} {}\n", title.trim_start_matches("# "))
-    });
-    format!(
-        "`testimony manual PAGE` prints one of these:\n{}",
-        String::from_iter(lines)
-    )
+    let mut lines = vec!["`testimony manual PAGE` prints one of these pages.".to_owned()];
+    for pages in PAGES.chunk_by(|(a, _), (b, _)| part(a) == part(b)) {
+        lines.push(format!("\n{}", part(pages[0].0)));
+        lines.extend(pages.iter().map(|(path, text)| {
+            let title = text.lines().next().unwrap_or_default();
+            format!("  {:18} {}", stem(path), title.trim_start_matches("# "))
+        }));
+    }
+    lines.join("\n") + "\n"
 }
 
 /// Prints the script for a shell.

@@ -1,31 +1,98 @@
-//! What an installed binary tells of itself.
+//! The manual: its pages in the binary, their links, the man pages and the completions.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::program::{testimony, text_of, typed};
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
+}
+
+/// The Markdown files in a folder and its subfolders.
+fn pages_in(folder: &Path) -> Vec<PathBuf> {
+    let mut pages = Vec::new();
+    for entry in fs::read_dir(folder).expect("the folder can be listed") {
+        let path = entry.expect("the folder can be listed").path();
+        if path.is_dir() {
+            pages.extend(pages_in(&path));
+        } else if path.extension().is_some_and(|it| it == "md") {
+            pages.push(path);
+        }
+    }
+    pages
+}
+
+/// A page without its blocks of code.
+fn prose(page: &Path) -> String {
+    let text = fs::read_to_string(page).expect("the page is text");
+    text.split("```").step_by(2).collect()
+}
+
+/// The anchors that GitHub gives the headings of a page.
+fn anchors(page: &Path) -> Vec<String> {
+    let anchor = |heading: &str| {
+        let words = heading.trim_start_matches('#').trim().to_lowercase();
+        let kept = |c: &char| c.is_alphanumeric() || "-_ ".contains(*c);
+        String::from_iter(words.chars().filter(kept)).replace(' ', "-")
+    };
+    let text = prose(page);
+    let headings = text.lines().filter(|line| line.starts_with('#'));
+    headings.map(anchor).collect()
+}
 
 #[test]
 fn every_page_of_the_manual_is_in_the_binary() {
     let folder = tempfile::tempdir().unwrap();
-    let docs = Path::new(env!("CARGO_MANIFEST_DIR")).join("manual");
-    let entries = [docs.join("systems"), docs]
-        .into_iter()
-        .flat_map(|it| fs::read_dir(it).unwrap());
-    for page in entries
-        .map(|entry| entry.unwrap().path())
-        .filter(|path| path.is_file())
-    {
+    for page in pages_in(&root().join("docs")) {
         let name = page.file_name().unwrap().to_str().unwrap();
         let answer = testimony(folder.path(), &["manual", name]).exits_with(0);
         assert_eq!(answer.stdout, fs::read_to_string(&page).unwrap());
     }
-    typed(folder.path(), "manual")
-        .exits_with(0)
-        .says(&["ci Testimony in CI"]);
+    let list = typed(folder.path(), "manual").exits_with(0);
+    let parts = list.stdout.lines().skip(1);
+    let parts = Vec::from_iter(parts.filter(|it| it.starts_with(char::is_alphabetic)));
+    assert_eq!(
+        parts.join(" "),
+        "start concepts guides reference results internals"
+    );
+    list.says(&["ci Testimony in CI"]);
     typed(folder.path(), "manual cj")
         .exits_with(2)
         .complains(&["no page", "your-system"]);
+}
+
+#[test]
+fn the_names_of_pages_in_earlier_releases_still_work() {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["consistency", "campaigns", "systems/etcd", "docs/ci.md"] {
+        testimony(folder.path(), &["manual", name]).exits_with(0);
+    }
+}
+
+#[test]
+fn every_link_leads_to_a_file_and_a_heading_that_exist() {
+    let others = "README.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md llms.txt \
+                  examples/README.md examples/own-protocol/README.md examples/races/README.md";
+    let others = others.split(' ').map(|name| root().join(name));
+    let (mut links, mut broken) = (0, Vec::new());
+    for page in others.chain(pages_in(&root().join("docs"))) {
+        for rest in prose(&page).split("](").skip(1) {
+            let (link, _) = rest.split_once(')').expect("a link ends");
+            let (path, anchor) = link.split_once('#').unwrap_or((link, ""));
+            let target = match path {
+                "" => page.clone(),
+                _ if path.starts_with("https://") => continue,
+                _ => page.with_file_name(path),
+            };
+            let has_anchor = || anchor.is_empty() || anchors(&target).iter().any(|it| it == anchor);
+            if !(target.exists() && has_anchor()) {
+                broken.push(format!("{}: {link}", page.display()));
+            }
+            links += 1;
+        }
+    }
+    assert!(links > 100 && broken.is_empty(), "{broken:#?}");
 }
 
 #[test]

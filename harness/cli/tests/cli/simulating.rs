@@ -62,11 +62,11 @@ fn a_target_that_cannot_be_simulated_is_not_called_unknown() {
     }
 }
 
-/// What docs/protocols.md says of it is what its report says.
+/// What docs/results/protocols.md says of it is what its report says.
 #[test]
 fn two_leaders_are_as_the_documentation_tells_it() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let text = fs::read_to_string(root.join("docs/protocols.md")).expect("the page");
+    let text = fs::read_to_string(root.join("docs/results/protocols.md")).expect("the page");
     let story = text.lines().filter(|line| line.contains(" s  "));
     let story: Vec<String> = story.map(|line| line.replace('"', "&quot;")).collect();
     assert!(story.len() > 10, "{story:?}");

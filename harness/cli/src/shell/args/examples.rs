@@ -53,7 +53,7 @@ pub(super) const EXPLAIN: &str = "Examples:
   testimony explain history.edn --key 3
   testimony explain history.jsonl --shrinking
 
-More: testimony manual consistency";
+More: testimony manual promises";
 
 pub(super) const REPORT: &str = "Examples:
   testimony report runs/latest --open";

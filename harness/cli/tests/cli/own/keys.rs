@@ -6,7 +6,7 @@ use testimony_engine::Draft;
 
 use crate::program::{file, typed};
 
-const PAGE: &str = include_str!("../../../../../docs/scenario-keys.md");
+const PAGE: &str = include_str!("../../../../../docs/reference/scenario-keys.md");
 
 /// The keys that the error about an unknown one lists; none if `table` is no table of fixed keys.
 fn keys_of(table: &str) -> Vec<String> {
