@@ -1,5 +1,4 @@
-//! What a person may type. Nothing is decided here: each command turns its arguments into a plan or
-//! a question in a module of its own.
+//! The command line's arguments and their help. Each command interprets them in its own module.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,6 +8,7 @@ use testimony_history::Model;
 
 mod elle;
 mod examples;
+mod heading;
 mod internal;
 mod running;
 mod values;
@@ -21,13 +21,13 @@ pub(crate) use running::{
 };
 use values::{parse_bytes, parse_column};
 
-/// Tests replicated systems: clients call a cluster while a nemesis injects faults, and a
-/// checker decides whether the recorded history is linearizable.
+/// Tests replicated systems: clients call a cluster while Testimony injects faults, and a checker
+/// decides whether one order of the operations explains every answer.
 #[derive(Debug, Parser)]
 #[command(name = "testimony", version, about, max_term_width = 100)]
 #[command(after_help = examples::PROGRAM)]
 pub(crate) struct Arguments {
-    /// This process is in namespaces of its own already (for the lab's own use).
+    /// This process already runs in its own namespaces (internal).
     #[arg(long, hide = true)]
     pub(crate) inside: bool,
     #[command(flatten)]
@@ -36,18 +36,19 @@ pub(crate) struct Arguments {
     pub(crate) command: Command,
 }
 
-// How the program talks.
+// The options that every command takes.
 #[derive(Clone, Copy, Debug, Default, Args)]
 #[command(next_display_order = 100)]
 pub(crate) struct GlobalArgs {
-    /// When to colour the answer; `auto` is on a terminal, unless NO_COLOR is set.
+    /// When to use colour; `auto` means on a terminal, unless NO_COLOR is set.
     #[arg(long, global = true, value_name = "WHEN", default_value_t)]
+    #[arg(help_heading = heading::OUTPUT)]
     pub(crate) color: ColorChoice,
-    /// Show no progress: only the answer, warnings and errors.
-    #[arg(long, short, global = true)]
+    /// Hide progress; print only the result, warnings and errors.
+    #[arg(long, short, global = true, help_heading = heading::OUTPUT)]
     pub(crate) quiet: bool,
     /// List every planned fault before a run.
-    #[arg(long, short, global = true, conflicts_with = "quiet")]
+    #[arg(long, short, global = true, conflicts_with = "quiet", help_heading = heading::OUTPUT)]
     pub(crate) verbose: bool,
 }
 
@@ -61,22 +62,22 @@ pub(crate) enum Command {
     /// Simulate many seeds in virtual time, and keep the runs that fail.
     #[command(after_help = examples::SIMULATE)]
     Simulate(SimulateArguments),
-    /// Merge the results of a campaign's shards.
+    /// Merge the results of `simulate --shard`.
     #[command(after_help = examples::MERGE)]
     Merge(MergeArguments),
-    /// Check recorded histories for linearizability, or transactions for an isolation level.
+    /// Check a recorded history for linearizability, a weaker promise or an isolation level.
     #[command(after_help = examples::CHECK)]
     Check(CheckArguments),
-    /// Run a recorded run's plan again.
+    /// Repeat an earlier run from its plan.
     #[command(after_help = examples::REPLAY)]
     Replay(ReplayArguments),
-    /// Reduce an illegal history to the few operations that contradict each other.
+    /// Reduce an illegal history to a few operations, or a failing run to a smaller plan.
     #[command(after_help = examples::SHRINK)]
     Shrink(ShrinkArguments),
-    /// Explain a violation and the faults around it, or show an order that explains every answer.
+    /// Explain a violation, or show an order that explains every answer.
     #[command(after_help = examples::EXPLAIN)]
     Explain(ExplainArguments),
-    /// Write a run's report.html again from its recording.
+    /// Regenerate a run's report.html and verdict.json from its recording.
     #[command(after_help = examples::REPORT)]
     Report(ReportArguments),
     /// Convert a history between formats.
@@ -84,7 +85,7 @@ pub(crate) enum Command {
     Convert(ConvertArguments),
     /// List the targets and their planted bugs.
     Targets(TargetsArguments),
-    /// List the labs, faults and systems that work on this machine, and how to enable the rest.
+    /// Show which labs, faults and systems work on this machine, and how to enable the rest.
     Doctor,
     /// Write a commented scenario file to start from.
     #[command(after_help = examples::INIT)]
@@ -92,51 +93,53 @@ pub(crate) enum Command {
     /// Check that a client program reports outcomes truthfully.
     #[command(after_help = examples::CLIENT)]
     Client(ClientArguments),
-    /// Print a page of the manual, or list them.
+    /// Print a page of the manual, or list its pages.
     #[command(after_help = examples::MANUAL)]
     Manual(ManualArguments),
-    /// Print the script that completes these commands in a shell.
+    /// Print a completion script for a shell.
     #[command(after_help = examples::COMPLETIONS)]
     Completions(CompletionsArguments),
-    /// Print the man page, or write those of all commands.
+    /// Print the man page, or write one for each command.
     #[command(after_help = examples::MAN)]
     Man(ManArguments),
     /// Run one server of a bundled cluster.
+    #[command(hide = true)]
     Node(NodeArguments),
-    /// Start a program that dies with its parent (for the lab's own use).
+    /// Start a program that dies with its parent (internal).
     #[command(name = "__exec", hide = true)]
     Exec(ExecArguments),
-    /// Leave for namespaces of its own (for the lab's own use).
+    /// Enter new namespaces (internal).
     #[command(name = "__enter", hide = true)]
     Enter(EnterArguments),
-    /// Be process 1 of namespaces of its own (for the lab's own use).
+    /// Act as PID 1 of the new namespaces (internal).
     #[command(name = "__first", hide = true)]
     First(FirstArguments),
-    /// Try what namespaces of its own allow (for the lab's own use).
+    /// Test what the new namespaces allow (internal).
     #[command(name = "__try", hide = true)]
     Try,
-    /// Supervise the box of the virtual lab (for the lab's own use).
+    /// Supervise the programs of the virtual lab (internal).
     #[command(name = "__box", hide = true)]
     Supervise,
-    /// Be the harness in that box (for the lab's own use).
+    /// Run the harness under that supervisor (internal).
     #[command(name = "__boxed", hide = true)]
     Virtual,
 }
 
-// When the checker gives up, honestly.
+// The limits at which the checker reports an undecided verdict.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Limits {
-    /// Give up after this time: the verdict is then undecided.
+    /// Stop checking after this time; the verdict is then undecided.
     #[arg(long, default_value = "60s", value_parser = humantime::parse_duration)]
+    #[arg(help_heading = heading::LIMITS)]
     pub(crate) time_limit: Duration,
-    /// Give up at this much memory, such as 512MB or 4GB. [default: half of the free memory]
-    #[arg(long, value_parser = parse_bytes)]
+    /// Stop checking at this much memory, such as 4GB. [default: half of the free memory]
+    #[arg(long, value_parser = parse_bytes, help_heading = heading::LIMITS)]
     pub(crate) memory_limit: Option<u64>,
-    /// Give up after this many steps of the search: unlike time, the same on every machine.
-    #[arg(long)]
+    /// Stop checking after this many search steps, which is the same point on every machine.
+    #[arg(long, help_heading = heading::LIMITS)]
     pub(crate) step_limit: Option<u64>,
-    /// Threads that check partitions. [default: one per core]
-    #[arg(long)]
+    /// How many threads check keys in parallel. [default: one per core]
+    #[arg(long, help_heading = heading::LIMITS)]
     pub(crate) threads: Option<usize>,
     /// Whether the checker also spends time on a log of its shrinking.
     #[arg(skip)]
@@ -151,23 +154,23 @@ pub(crate) struct Reading {
         Model::choices()
     ))]
     pub(crate) model: Option<String>,
-    /// Check against a model of your own: a shell command, such as "python3 model.py".
-    #[arg(long, value_name = "COMMAND")]
+    /// Check against your own model: a shell command, such as "python3 model.py".
+    #[arg(long, value_name = "COMMAND", help_heading = heading::PROPERTY)]
     pub(crate) model_program: Option<String>,
     /// The isolation level that transactions must keep, such as read-committed,
     /// snapshot-isolation, serializable or strict-serializable. [default: the header's]
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', help_heading = heading::PROPERTY)]
     pub(crate) level: Vec<String>,
     /// What the system promises: sequential, causal, read-your-writes, monotonic-reads,
-    /// monotonic-writes, writes-follow-reads or "stale 5s"; at-least-once for queues; "lease 10s"
-    /// for locks. [default: the header's, or linearizable]
-    #[arg(long = "promise", value_name = "PROMISE")]
+    /// monotonic-writes, writes-follow-reads or "stale 5s"; at-least-once or at-least-once-acked
+    /// for queues; "lease 10s" for locks. [default: the header's, or linearizable]
+    #[arg(long = "promise", value_name = "PROMISE", help_heading = heading::PROPERTY)]
     pub(crate) promised: Option<testimony_history::Promise>,
-    /// What the balances of a bank add up to. [default: the header's, or the first read's]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    /// The sum of a bank's balances. [default: the header's, or the first read's]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, help_heading = heading::PROPERTY)]
     pub(crate) total_amount: Option<i64>,
     /// Let the accounts of a bank go below zero.
-    #[arg(long, short = 'n')]
+    #[arg(long, short = 'n', help_heading = heading::PROPERTY)]
     pub(crate) allow_negative_balances: bool,
     /// Whether the command was typed as elle-cli's.
     #[arg(skip)]
@@ -175,51 +178,55 @@ pub(crate) struct Reading {
     /// Whether transactions without a level must keep the strongest.
     #[arg(skip)]
     pub(crate) defaults_to_strict: bool,
-    /// The initial value, as JSON; or `unknown`, for any value that explains the history.
-    /// [default: the
-    /// header's, or nothing]
-    #[arg(long, value_name = "JSON")]
+    /// Each object's initial value as JSON, or `unknown` for any value that explains the history.
+    /// [default: the header's, or empty]
+    #[arg(long, value_name = "JSON", help_heading = heading::INPUT)]
     pub(crate) initial: Option<String>,
     /// The file's format: jsonl, edn, jepsen-txt, jepsen-log, json-records, csv, porcupine-log,
     /// porcupine-kv, plume, awdit, dbcop, cobra. [default: from its content]
-    #[arg(long, short)]
+    #[arg(long, short, help_heading = heading::INPUT)]
     pub(crate) format: Option<String>,
-    /// The meaning of a failed cas in a foreign format.
-    #[arg(long, value_enum, default_value_t = FailedCas::Detect)]
+    /// What a failed cas means: `mismatch` (it found another value), `silent` (it did not happen),
+    /// or `detect` (a mismatch only if its error says so).
+    #[arg(long, value_enum, default_value_t = FailedCas::Detect, hide_possible_values = true)]
+    #[arg(help_heading = heading::INPUT)]
     pub(crate) failed_cas: FailedCas,
-    /// Whether values are `[key value]` pairs in a foreign format. [default: detected]
-    #[arg(long, value_enum)]
+    /// Whether values are `[key value]` pairs. [default: detected]
+    #[arg(long, value_enum, help_heading = heading::INPUT)]
     pub(crate) keyed: Option<Answer>,
-    /// Compare values as text: 523 and "523" are the same.
-    #[arg(long)]
+    /// Compare values as text, so that 523 equals "523".
+    #[arg(long, help_heading = heading::INPUT)]
     pub(crate) as_text: bool,
-    /// Count every operation that returned as successful, though the file does not say so.
-    #[arg(long)]
+    /// Count every operation that returned as successful, although the file does not say so.
+    #[arg(long, help_heading = heading::INPUT)]
     pub(crate) all_succeeded: bool,
-    /// Do not treat this named process as a client; may be repeated.
-    #[arg(long, value_name = "NAME")]
+    /// Do not treat this process as a client; may be repeated.
+    #[arg(long, value_name = "NAME", help_heading = heading::INPUT)]
     pub(crate) not_client: Vec<String>,
-    /// Name the columns of a table that are not recognised, such as
-    /// `start=t0,end=t1`.
+    /// Name the fields that Testimony does not recognise, such as `start=t0,end=t1`.
     #[arg(long, value_name = "PART=NAME", value_delimiter = ',', value_parser = parse_column)]
+    #[arg(help_heading = heading::INPUT)]
     pub(crate) columns: Vec<(String, String)>,
-    /// How far the clocks of different clients may be apart, such as 2ms: each operation is taken
-    /// to last that much longer at both ends.
+    /// The largest offset between the clients' clocks, such as 2ms. Each operation is widened by
+    /// that much at both ends.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+    #[arg(help_heading = heading::INPUT)]
     pub(crate) clock_error: Option<Duration>,
-    /// Read the file as this TOML says: which field is what, and what its words mean.
-    /// `check --print-reading` writes one to correct.
-    #[arg(long = "reading", value_name = "FILE")]
+    /// A TOML file that says what the history's fields and words mean; `check --print-reading`
+    /// writes a draft.
+    #[arg(long = "reading", value_name = "FILE", help_heading = heading::INPUT)]
     pub(crate) reading_file: Option<PathBuf>,
     /// Rename operations, or leave them out, such as `store=write,ping=skip`.
     #[arg(long, value_name = "NAME=FUNCTION", value_delimiter = ',', value_parser = parse_column)]
+    #[arg(help_heading = heading::INPUT)]
     pub(crate) operations: Vec<(String, String)>,
-    /// Say what words for outcomes mean (completed, failed, unknown, absent, refused), such as
+    /// Map the file's words to outcomes (completed, failed, unknown, absent, refused), such as
     /// `rejected=failed`.
     #[arg(long, value_name = "WORD=MEANING", value_delimiter = ',', value_parser = parse_column)]
+    #[arg(help_heading = heading::INPUT)]
     pub(crate) outcomes: Vec<(String, String)>,
-    /// What times count whose fields name no unit: ns, us, ms or s.
-    #[arg(long, value_name = "UNIT")]
+    /// The unit of times whose field names give none: ns, us, ms or s.
+    #[arg(long, value_name = "UNIT", help_heading = heading::INPUT)]
     pub(crate) time_unit: Option<String>,
     /// The entries of the reading's file, and of another reading that is being tried.
     #[arg(skip)]
@@ -251,44 +258,46 @@ pub(crate) enum Answer {
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct CheckArguments {
-    /// Histories: JSON, CSV, EDN or text of Jepsen's or of your own, or a run's folder;
-    /// `-` is standard input.
+    /// Histories in JSON, CSV, EDN or Jepsen's text formats, or run folders; `-` is standard input.
     #[arg(required = true)]
     pub(crate) files: Vec<PathBuf>,
-    /// Check one history in JSON lines while it is still being written, in little memory: a file
-    /// until Ctrl-C, `-` until its end, and either until its first violation.
+    /// Check a history in JSON lines while it is being written, until its first violation.
     #[arg(long)]
     pub(crate) follow: bool,
     /// With --follow: stop when the file has not grown for this long.
     #[arg(long, value_name = "DURATION", requires = "follow",
           value_parser = humantime::parse_duration)]
+    #[arg(help_heading = heading::INPUT)]
     pub(crate) until_quiet: Option<Duration>,
     /// Check only the operations on this key.
     #[arg(long, conflicts_with = "follow")]
     pub(crate) key: Option<String>,
     #[command(flatten)]
     pub(crate) reading: Reading,
-    /// Judge nothing, and write how the file is read, as TOML to correct and give to --reading.
+    /// Print how the file is interpreted, as TOML for --reading, and check nothing.
     #[arg(long, conflicts_with_all = ["follow", "json", "evidence", "html", "junit", "key"])]
+    #[arg(help_heading = heading::INPUT)]
     pub(crate) print_reading: bool,
-    /// The share of the operations that has to complete for a pass, such as 5% or 0.05.
-    /// [default: 10%, from 20 operations on]
+    /// The share of operations that must complete for a pass, such as 5% or 0.05. [default: 10% in
+    /// histories of 20 or more operations]
     #[arg(long, value_name = "SHARE", value_parser = values::parse_share)]
+    #[arg(help_heading = heading::PROPERTY)]
     pub(crate) min_completed: Option<u32>,
-    /// One JSON object on stdout (for several files, an array).
+    /// Print one JSON object instead of text (an array for several files).
     #[arg(long)]
     pub(crate) json: bool,
-    /// Write verdict.json and the witness or counterexample here.
+    /// Write verdict.json and the witness or counterexample into this folder.
     #[arg(long, value_name = "DIR", alias = "directory", short = 'd')]
+    #[arg(help_heading = heading::OUTPUT)]
     pub(crate) evidence: Option<PathBuf>,
-    /// Write a self-contained HTML page here.
+    /// Write the report as one HTML file.
     #[arg(long, value_name = "FILE")]
     pub(crate) html: Option<PathBuf>,
-    /// Open that page in a browser.
+    /// Open that report in a browser.
     #[arg(long, requires = "html")]
     pub(crate) open: bool,
     /// Write a JUnit file.
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", help_heading = heading::OUTPUT)]
     pub(crate) junit: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) elle: elle::Elle,
@@ -303,13 +312,13 @@ pub(crate) struct ShrinkArguments {
     /// Check only the operations on this key.
     #[arg(long)]
     pub(crate) key: Option<String>,
-    /// Where to write the smaller history. [default: stdout]
+    /// Where to write the smaller history. [default: standard output]
     #[arg(long, short)]
     pub(crate) output: Option<PathBuf>,
     /// For a run in the sim or virtual lab: try at most this many smaller plans.
     #[arg(long, value_name = "N", default_value_t = 20_000)]
     pub(crate) tries: u64,
-    /// For such a run: look for smaller plans for this long. [default: 2m; virtual lab: 10m]
+    /// For such a run: stop after this time. [default: 2m; virtual lab: 10m]
     #[arg(long, value_parser = humantime::parse_duration)]
     pub(crate) within: Option<Duration>,
     /// For such a run: create the smaller run's folder here.
@@ -331,7 +340,7 @@ pub(crate) struct ExplainArguments {
     /// Also show what each pass of the shrinker tried, and why each operation stays.
     #[arg(long)]
     pub(crate) shrinking: bool,
-    /// One JSON object on stdout, as from `check --json` or `run --json`.
+    /// Print one JSON object, as `check --json` and `run --json` do.
     #[arg(long)]
     pub(crate) json: bool,
     #[command(flatten)]
@@ -344,7 +353,7 @@ pub(crate) struct ExplainArguments {
 pub(crate) struct ReportArguments {
     /// A run's folder.
     pub(crate) run: PathBuf,
-    /// Open the page in a browser.
+    /// Open the report in a browser.
     #[arg(long)]
     pub(crate) open: bool,
     #[command(flatten)]
@@ -355,8 +364,8 @@ pub(crate) struct ReportArguments {
 pub(crate) struct ConvertArguments {
     /// The history to read.
     pub(crate) input: PathBuf,
-    /// The file to write; `-` is stdout. Its extension gives the format; a further `.zst`
-    /// compresses it.
+    /// The file to write; `-` is standard output. Its extension selects the format, and a further
+    /// `.zst` compresses it.
     pub(crate) output: PathBuf,
     /// The format to write: jsonl, edn or csv (a table).
     #[arg(long)]
@@ -370,7 +379,7 @@ pub(crate) struct ConvertArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct TargetsArguments {
-    /// One JSON array on stdout.
+    /// Print one JSON array instead of text.
     #[arg(long)]
     pub(crate) json: bool,
 }
@@ -380,12 +389,14 @@ pub(crate) struct InitArguments {
     /// The scenario file to write.
     #[arg(default_value = "scenario.toml")]
     pub(crate) file: PathBuf,
-    /// The kind of system that the scenario tests.
-    #[arg(long, value_enum, default_value_t = InitKind::Own)]
+    /// What the scenario tests: `own` (nodes that Testimony starts and calls over HTTP), `client`
+    /// (the same, called through your client program), `external` (a cluster that already runs) or
+    /// `raft` (the bundled Raft).
+    #[arg(long, value_enum, default_value_t = InitKind::Own, hide_possible_values = true)]
     pub(crate) target: InitKind,
 }
 
-/// What a scenario to start from is for.
+/// The kind of scenario that `init` writes.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum InitKind {
     /// A system of your own, whose nodes are started for the run.
@@ -400,7 +411,7 @@ pub(crate) enum InitKind {
 
 #[derive(Debug, Args)]
 pub(crate) struct ManualArguments {
-    /// Its name, such as `your-system`.
+    /// The page's name, such as `tutorial`.
     pub(crate) page: Option<String>,
 }
 
@@ -434,6 +445,25 @@ mod tests {
             let summary = command.get_about().cloned();
             command.build();
             assert_eq!(command.get_about(), summary.as_ref());
+        }
+    }
+
+    #[test]
+    fn the_common_options_of_every_command_fit_on_one_screen() {
+        let mut program = Arguments::command().term_width(100);
+        program.build();
+        for command in program.get_subcommands_mut().filter(|it| !it.is_hide_set()) {
+            let help = command.render_long_help().to_string();
+            let is_later_heading = |line: &str| {
+                let is_heading = line.ends_with(':') && !line.starts_with(' ');
+                is_heading && !["Commands:", "Arguments:", "Options:"].contains(&line)
+            };
+            let first_screen = help.lines().take_while(|line| !is_later_heading(line));
+            let is_generated = command.get_name() == "help";
+            assert!(
+                is_generated || first_screen.count() <= 25,
+                "give the rarer options a `help_heading`:\n{help}"
+            );
         }
     }
 

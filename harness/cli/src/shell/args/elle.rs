@@ -3,17 +3,23 @@
 use clap::{Args, ValueEnum};
 use testimony_history::{Level, Precedence, Rule};
 
+use super::heading;
+
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Elle {
-    /// Answer as elle-cli does: FILE, a tab, and true, false or unknown. The level then defaults to
+    /// Print FILE, a tab, and true, false or unknown, as elle-cli does. The level then defaults to
     /// strict-serializable.
     #[arg(long, value_enum, value_name = "FORM", conflicts_with = "follow")]
+    #[arg(help_heading = heading::ELLE)]
     pub(crate) output: Option<ElleOutput>,
-    /// Like --level with Elle's names, and --output text.
+    /// Like --level with Elle's names; implies --output text.
     #[arg(long, short, value_name = "LEVELS", value_delimiter = ',', value_parser = level_of_model)]
+    #[arg(help_heading = heading::ELLE)]
     pub(crate) consistency_models: Vec<Level>,
-    /// With --consistency-models: also ask for the weakest level that forbids each of these.
+    /// With --consistency-models: also require the weakest level that forbids each of these
+    /// anomalies.
     #[arg(long, short, value_name = "NAMES", value_delimiter = ',', value_parser = level_against)]
+    #[arg(help_heading = heading::ELLE)]
     pub(crate) anomalies: Vec<Level>,
     #[arg(short = 'o', hide = true, allow_negative_numbers = true)]
     pub(crate) total: Option<i64>,

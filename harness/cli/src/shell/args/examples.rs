@@ -1,14 +1,14 @@
-//! What `--help` ends with. A test types every example.
+//! The examples at the end of `--help`. A test parses each of them.
 
 pub(super) const PROGRAM: &str = "Examples:
-  testimony run                           # test a cluster
-  testimony run --bug local-reads --open  # see a planted bug found
-  testimony check history.jsonl           # check a history
-  testimony init                          # describe your own system
-  testimony manual                        # the pages of the manual
+  testimony run                           # test the bundled Raft cluster
+  testimony run --bug local-reads --open  # find a planted bug, and open the report
+  testimony check history.jsonl           # check a recorded history
+  testimony init                          # write a scenario for your own system
+  testimony manual tutorial               # a first test of your own server
 
-Exit codes: 0 pass, 1 violation, 2 usage or unreadable input, 3 undecided, 4 broken run (the \
-harness failed, or nothing was tested).";
+Exit codes: 0 pass, 1 violation, 2 usage error or unreadable input, 3 undecided, 4 broken run \
+(the harness failed, or nothing was tested).";
 
 pub(super) const RUN: &str = "Examples:
   testimony run --target raft --time 10s
@@ -17,7 +17,7 @@ pub(super) const RUN: &str = "Examples:
   testimony run --lab virtual --interleavings 0..50
   testimony run --lab maelstrom -- ./node.py
 
-More: testimony manual runs";
+More: testimony manual runs, labs, faults, workloads or scenario-keys";
 
 pub(super) const SIMULATE: &str = "Examples:
   testimony simulate --seeds 200
@@ -36,13 +36,13 @@ pub(super) const CHECK: &str = "Examples:
   testimony check --follow --until-quiet 10s history.jsonl
   testimony check --level snapshot-isolation transactions.edn
 
-More: testimony manual history-format, testimony manual transactions";
+More: testimony manual properties, history-format or transactions";
 
 pub(super) const REPLAY: &str = "Examples:
   testimony replay runs/latest --until-violation 5
   testimony replay runs/latest --interleavings 0..200
 
-More: testimony manual runs, testimony manual virtual";
+More: testimony manual runs or virtual";
 
 pub(super) const SHRINK: &str = "Examples:
   testimony shrink history.jsonl --output small.jsonl
@@ -53,7 +53,7 @@ pub(super) const EXPLAIN: &str = "Examples:
   testimony explain history.edn --key 3
   testimony explain history.jsonl --shrinking
 
-More: testimony manual promises";
+More: testimony manual runs or staleness";
 
 pub(super) const REPORT: &str = "Examples:
   testimony report runs/latest --open";

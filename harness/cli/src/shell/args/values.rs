@@ -1,4 +1,4 @@
-//! The values of options that have a form of their own.
+//! Parsers for the values of options: ranges, sizes, shares and pairs.
 
 use super::Shard;
 
