@@ -1,8 +1,8 @@
-//! Sorting by a key, compiled once.
+//! Sorts by a key, with code that is compiled once.
 //!
-//! `sort_by_key` of the standard library is compiled anew for each closure, and in generic code for
-//! each model: a fifth of this crate's machine code. Here places are sorted, and the things follow.
-//! That takes memory, so the inner loop of a search keeps to the standard library.
+//! The standard `sort_by_key` is compiled again for each closure, which makes this crate a tenth
+//! slower to build. These functions sort the indexes and then move the elements. That takes memory,
+//! so the inner loop of a search uses the standard library.
 
 use std::cmp::Ordering;
 

@@ -4,7 +4,8 @@ pub(crate) mod death;
 pub(crate) mod error;
 pub(crate) mod verification;
 
-use testimony_consensus::SmallMap;
+use std::collections::BTreeMap;
+
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
     Target,
@@ -42,8 +43,8 @@ pub(crate) trait Lab: Send + Sync {
     ///
     /// # Errors
     /// If the kernel does not give them.
-    fn client_threads(&self, _plan: &Plan) -> Result<SmallMap<NodeName, ClientThread>, LabError> {
-        Ok(SmallMap::new())
+    fn client_threads(&self, _plan: &Plan) -> Result<BTreeMap<NodeName, ClientThread>, LabError> {
+        Ok(BTreeMap::new())
     }
 
     /// A client for one process.

@@ -10,7 +10,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link, NodeName};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -23,8 +22,8 @@ use proxy::{Proxy, Way};
 /// All directed links of a cluster. Dropping it closes every connection.
 #[derive(Debug)]
 pub struct Links {
-    proxies: SmallMap<Link, Arc<Proxy>>,
-    addresses: SmallMap<Link, SocketAddr>,
+    proxies: BTreeMap<Link, Arc<Proxy>>,
+    addresses: BTreeMap<Link, SocketAddr>,
     _listeners: JoinSet<()>,
 }
 
@@ -49,13 +48,13 @@ impl Links {
             .filter(|(from, to)| from != to)
             .map(|(from, to)| Link::new(from, to))
             .collect();
-        let ways: SmallMap<Link, Arc<Way>> = names
+        let ways: BTreeMap<Link, Arc<Way>> = names
             .iter()
             .map(|link| (link.clone(), Way::new()))
             .collect();
         let mut links = Links {
-            proxies: SmallMap::new(),
-            addresses: SmallMap::new(),
+            proxies: BTreeMap::new(),
+            addresses: BTreeMap::new(),
             _listeners: JoinSet::new(),
         };
         for (number, link) in names.iter().enumerate() {

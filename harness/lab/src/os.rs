@@ -1,5 +1,5 @@
-//! The operating system as the labs use it: processes, the clock, system calls, concurrent waits,
-//! and the part of a folder that survives a power loss.
+//! The operating system as the labs use it: processes, the clock, system calls, and the part of a
+//! folder that survives a power loss.
 
 pub(crate) mod clock;
 #[cfg(target_os = "linux")]
@@ -10,4 +10,3 @@ pub(crate) mod seccomp;
 #[cfg(target_os = "linux")]
 pub(crate) mod shadow;
 pub(crate) mod shell;
-pub(crate) mod together;

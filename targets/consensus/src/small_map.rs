@@ -1,13 +1,11 @@
-//! A sorted map for few keys: nodes, links, clients, what is under way.
+//! A sorted map that release 0.1.1 exported. It stays for programs that use it.
 
 use std::borrow::Borrow;
 use std::fmt;
 use std::ops::Index;
 
 /// A map in one sorted vector, with the methods of a `BTreeMap` and its order. Finding is O(log n),
-/// inserting and removing are O(n): it is for what does not grow with the length of a run.
-///
-/// A `BTreeMap` is some 15 kB of machine code for each pair of types, and a lab has fifty.
+/// inserting and removing are O(n). Testimony itself uses `BTreeMap`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SmallMap<K, V>(Vec<(K, V)>);
 

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use testimony_engine::NodeName;
 use tokio::time::timeout;
-
-use crate::os::together::join_all;
 
 /// What was seen of an injection or a heal; on failure, why it is not as it should be.
 pub(crate) type Seen = Result<Option<String>, String>;

@@ -8,7 +8,6 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::scenario::{External, InCommand, Template, UserFault};
 use testimony_engine::{
@@ -69,7 +68,7 @@ struct ExternalCluster {
     host: Arc<LabHost>,
     verify_timeout: Duration,
     /// What was injected and is not seen to be undone: the fault and its node.
-    active: Mutex<SmallMap<u64, (UserFault, NodeName)>>,
+    active: Mutex<BTreeMap<u64, (UserFault, NodeName)>>,
 }
 
 impl ExternalCluster {
@@ -95,7 +94,7 @@ impl ExternalCluster {
             secrets,
             host,
             verify_timeout: plan.verify_timeout,
-            active: Mutex::new(SmallMap::new()),
+            active: Mutex::new(BTreeMap::new()),
         })
     }
 
@@ -159,7 +158,7 @@ impl ExternalCluster {
         timeout(limit, seeing).await.unwrap_or_else(late)
     }
 
-    fn active(&self) -> MutexGuard<'_, SmallMap<u64, (UserFault, NodeName)>> {
+    fn active(&self) -> MutexGuard<'_, BTreeMap<u64, (UserFault, NodeName)>> {
         self.active.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

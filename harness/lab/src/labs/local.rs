@@ -6,9 +6,9 @@ mod equipment;
 pub(crate) mod faults;
 pub(crate) mod nodes;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, FaultKind, NodeName, NodeStatus, Plan,
@@ -126,7 +126,7 @@ impl Lab for Processes {
         Box::pin(self.site.status(node))
     }
 
-    fn client_threads(&self, plan: &Plan) -> Result<SmallMap<NodeName, ClientThread>, LabError> {
+    fn client_threads(&self, plan: &Plan) -> Result<BTreeMap<NodeName, ClientThread>, LabError> {
         self.site.client_threads(plan)
     }
 

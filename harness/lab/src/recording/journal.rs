@@ -1,10 +1,10 @@
 //! What was done to the cluster, written down as it happens: the history's nemesis events and
 //! `injections.jsonl`.
 
+use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{Action, FaultKind, InjectionRecord, Nanos};
 use testimony_history::{InjectionState, Recorder, Value};
 
@@ -14,7 +14,7 @@ use crate::lab::verification::Seen;
 pub(crate) struct Journal<W: Write + Send> {
     out: W,
     recorder: Arc<Recorder<W>>,
-    open: SmallMap<u64, InjectionRecord>,
+    open: BTreeMap<u64, InjectionRecord>,
 }
 
 impl<W: Write + Send> Journal<W> {
@@ -23,7 +23,7 @@ impl<W: Write + Send> Journal<W> {
         Journal {
             out,
             recorder,
-            open: SmallMap::new(),
+            open: BTreeMap::new(),
         }
     }
 

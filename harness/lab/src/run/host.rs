@@ -3,10 +3,10 @@
 pub(crate) mod command;
 mod conversation;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use testimony_consensus::SmallMap;
 use testimony_engine::target::host::{Conversation, Host};
 use testimony_engine::{BoxFuture, NodeName, Plan, Target};
 use tokio::sync::mpsc;
@@ -27,7 +27,7 @@ pub(crate) struct LabHost {
     /// Whether every node has an address of its own.
     is_bridged: bool,
     /// The nodes' network namespaces, once they exist.
-    pub(crate) spaces: OnceLock<SmallMap<NodeName, Option<PathBuf>>>,
+    pub(crate) spaces: OnceLock<BTreeMap<NodeName, Option<PathBuf>>>,
     breaks: mpsc::UnboundedSender<LabError>,
     held: Mutex<Held>,
 }

@@ -1,12 +1,12 @@
 //! Asks every node ten times a second what it takes itself for.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{ClusterStatus, Nanos, NodeName, NodeStatus, StatusSample};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -27,7 +27,7 @@ pub(crate) struct Observer {
     path: PathBuf,
     file: File,
     output: OutputWatch,
-    latest: SmallMap<NodeName, watch::Receiver<NodeStatus>>,
+    latest: BTreeMap<NodeName, watch::Receiver<NodeStatus>>,
     _askers: JoinSet<()>,
 }
 
@@ -41,7 +41,7 @@ impl Observer {
         let path = folder.file("status.jsonl");
         let file = File::create(&path).map_err(LabError::write(&path))?;
         let mut askers = JoinSet::new();
-        let mut latest = SmallMap::new();
+        let mut latest = BTreeMap::new();
         for node in nodes {
             let (answers, answer) = watch::channel(NodeStatus::default());
             latest.insert(node.clone(), answer);

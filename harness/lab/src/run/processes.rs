@@ -1,10 +1,10 @@
 //! The client processes: one task each, which makes one call at a time and writes down both ends.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{ClientOptions, NodeName, Plan, ProcessId, Signal};
 use testimony_history::{Call, Ending, Recorder, Reply};
@@ -27,13 +27,13 @@ pub(crate) struct Processes {
     options: ClientOptions,
     recorder: Arc<Recorder<File>>,
     signals: mpsc::UnboundedSender<Signal>,
-    open: SmallMap<ProcessId, mpsc::UnboundedSender<(NodeName, Call)>>,
+    open: BTreeMap<ProcessId, mpsc::UnboundedSender<(NodeName, Call)>>,
     tasks: JoinSet<()>,
     plan: Plan,
     secrets: Arc<Secrets>,
     /// Where the clients of each node are, if not all in one place. Dropped when all tasks have
     /// ended.
-    client_threads: SmallMap<NodeName, ClientThread>,
+    client_threads: BTreeMap<NodeName, ClientThread>,
 }
 
 impl Processes {
@@ -43,7 +43,7 @@ impl Processes {
         recorder: Arc<Recorder<File>>,
         signals: mpsc::UnboundedSender<Signal>,
     ) -> Result<Self, LabError> {
-        let (open, tasks) = (SmallMap::new(), JoinSet::new());
+        let (open, tasks) = (BTreeMap::new(), JoinSet::new());
         let client_threads = lab.client_threads(plan)?;
         let options = ClientOptions {
             timeout: plan.call_timeout,
@@ -66,7 +66,7 @@ impl Processes {
 
     /// Lets a process make a call; a new process comes to life.
     pub(crate) fn invoke(&mut self, process: ProcessId, node: NodeName, call: Call) {
-        let calls = self.open.get_or_insert_with(process, || {
+        let calls = self.open.entry(process).or_insert_with(|| {
             let (calls, inbox) = mpsc::unbounded_channel();
             let task = Task {
                 process,

@@ -43,7 +43,6 @@ use super::{Position, Snapshot, Synod};
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
-use crate::small_map::SmallMap;
 
 pub use audit::LogAudit;
 pub use disk::{LogDisk, LogRecord};
@@ -77,8 +76,8 @@ pub struct Paxos<M: StateMachine> {
     /// What this node has to propose, in the order of its requests.
     queue: Vec<Entry<M::Command>>,
     /// The reads among it, by ticket.
-    queries: SmallMap<u64, M::Query>,
-    polls: SmallMap<u64, Poll<M>>,
+    queries: BTreeMap<u64, M::Query>,
+    polls: BTreeMap<u64, Poll<M>>,
     /// When it may propose again.
     ready_at: u64,
     rounds: u64,

@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 use super::{Index, Term};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output, Replica, Role, View};
-use crate::small_map::SmallMap;
 
 /// What can be seen of a node that runs Raft.
 pub trait Insight: Replica {
@@ -38,7 +37,7 @@ pub struct RaftAudit<E> {
     entries: BTreeMap<(Index, Term), Saved<E>>,
     /// Everything that was ever committed; entry 1 first.
     ledger: Vec<Committed<E>>,
-    seen: SmallMap<NodeId, Seen>,
+    seen: BTreeMap<NodeId, Seen>,
 }
 
 /// An entry, and the term of the one before it.
@@ -75,7 +74,7 @@ impl<E> Default for RaftAudit<E> {
             leaders: BTreeMap::new(),
             entries: BTreeMap::new(),
             ledger: Vec::new(),
-            seen: SmallMap::new(),
+            seen: BTreeMap::new(),
         }
     }
 }

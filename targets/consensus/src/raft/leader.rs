@@ -6,17 +6,16 @@ pub(super) mod reads;
 pub(super) mod replication;
 pub(super) mod transfer;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::log::entry::Index;
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
-use crate::small_map::SmallMap;
 
 /// A leader's view of its term.
 #[derive(Clone, Debug)]
 pub(super) struct Leader<M: StateMachine> {
-    pub(super) followers: SmallMap<NodeId, Follower>,
+    pub(super) followers: BTreeMap<NodeId, Follower>,
     /// The entry that reads wait for: it began the term.
     pub(super) began: Index,
     pub(super) rounds: Rounds,
@@ -123,7 +122,7 @@ impl Follower {
 impl<M: StateMachine> Leader<M> {
     pub(super) fn new(began: Index, now: u64) -> Self {
         Leader {
-            followers: SmallMap::new(),
+            followers: BTreeMap::new(),
             began,
             rounds: Rounds::default(),
             reads: VecDeque::new(),
@@ -137,7 +136,8 @@ impl<M: StateMachine> Leader<M> {
         self.followers.retain(|id, _| voters.contains(id));
         for id in voters.iter().filter(|id| **id != own) {
             self.followers
-                .get_or_insert_with(*id, || Follower::new(next, now));
+                .entry(*id)
+                .or_insert_with(|| Follower::new(next, now));
         }
     }
 

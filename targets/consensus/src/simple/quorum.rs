@@ -23,7 +23,7 @@
 //! lives, which consensus cannot promise (Fischer, Lynch and Paterson, 1985). So every other
 //! command is refused.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,6 @@ use crate::replica::node_id::NodeId;
 use crate::replica::{
     Description, Input, Output, Replica, Reply, Request, Setup, StartError, View,
 };
-use crate::small_map::SmallMap;
 
 mod audit;
 mod cells;
@@ -62,7 +61,7 @@ pub struct Quorum {
     /// Whether the disk knows of this life.
     life_saved: bool,
     /// By their number.
-    operations: SmallMap<u64, Operation>,
+    operations: BTreeMap<u64, Operation>,
     begun: u64,
     /// Ticks since the start.
     now: u64,
@@ -129,7 +128,7 @@ impl Replica for Quorum {
             bug: setup.bug,
             cells: disk.next_life(),
             life_saved: false,
-            operations: SmallMap::new(),
+            operations: BTreeMap::new(),
             begun: 0,
             now: 0,
         })

@@ -1,11 +1,11 @@
 //! A local cluster: its nodes, the network between them, and the observer of their status.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{ClientPlace, Cluster, ClusterNode, NodeName, NodeStatus, Plan, Target};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
@@ -93,10 +93,10 @@ impl LocalCluster {
     pub(crate) fn client_threads(
         &self,
         plan: &Plan,
-    ) -> Result<SmallMap<NodeName, ClientThread>, LabError> {
+    ) -> Result<BTreeMap<NodeName, ClientThread>, LabError> {
         let (Wires::Bridge(network), Some(ClientPlace::Beside)) = (&self.wires, plan.clients_at)
         else {
-            return Ok(SmallMap::new());
+            return Ok(BTreeMap::new());
         };
         let names = plan.node_names().into_iter();
         let client_threads = names.map(|name| Ok((name.clone(), network.client_thread(&name)?)));
@@ -178,12 +178,12 @@ async fn proxied(names: &[NodeName], seed: u64, folder: &Folder) -> io::Result<W
 /// Gives every node an address of its own.
 async fn bridged(names: &[NodeName], switched: Option<u64>, folder: &Folder) -> io::Result<Wired> {
     let network = Network::build(names, switched).await?;
-    let addresses: SmallMap<_, _> = names
+    let addresses: BTreeMap<_, _> = names
         .iter()
         .filter_map(|name| Some((name.clone(), network.address(name)?)))
         .collect();
     let peers = |own: &NodeName| {
-        let others = addresses.iter().filter(|(name, _)| name != own);
+        let others = addresses.iter().filter(|(name, _)| *name != own);
         let listens = others.map(|(name, ip)| (name.clone(), (*ip, PEER_PORT).into()));
         listens.collect()
     };

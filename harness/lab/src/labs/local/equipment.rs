@@ -3,10 +3,10 @@
 //! A run whose plan has no such fault has none of it: no packet passes a program of ours, no save
 //! is asked about, and data lie on the machine's own disk.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{FaultKind, NodeName, Plan};
 
 use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
@@ -20,8 +20,8 @@ const DISK_BYTES: u64 = 512 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct Equipment {
     /// One for each node, so that no sync waits for the copying of another node.
-    supervisors: SmallMap<NodeName, Arc<Supervisor>>,
-    disks: SmallMap<NodeName, SmallDisk>,
+    supervisors: BTreeMap<NodeName, Arc<Supervisor>>,
+    disks: BTreeMap<NodeName, SmallDisk>,
 }
 
 /// What decides on which packets are treated how, if any are to be.

@@ -10,11 +10,10 @@ mod processes;
 mod quality;
 mod starvation;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Link, NodeName};
 use tokio::sync::{Mutex as Turn, OwnedMutexGuard};
 
@@ -34,11 +33,11 @@ pub(crate) struct Faults {
     site: Arc<LocalCluster>,
     pub(super) verify_timeout: VerifyTimeout,
     /// Injections that are in effect, or may be in part.
-    active: Mutex<SmallMap<u64, Active>>,
+    active: Mutex<BTreeMap<u64, Active>>,
     /// Clocks that are wrong, also those of nodes that do not run at the moment.
-    skews: Mutex<SmallMap<NodeName, Skew>>,
+    skews: Mutex<BTreeMap<NodeName, Skew>>,
     /// Whose it is to stop and continue the processes of a node: one at a time.
-    turns: SmallMap<NodeName, Arc<Turn<()>>>,
+    turns: BTreeMap<NodeName, Arc<Turn<()>>>,
     power: Option<Arc<Power>>,
 }
 
@@ -55,13 +54,13 @@ struct Active {
     /// The same of a cut in the bridge.
     counts: Option<Counts>,
     /// What had been done to packets before it began.
-    treated: SmallMap<Link, Treated>,
+    treated: BTreeMap<Link, Treated>,
     /// What keeps nodes from running.
     starvers: Vec<Starver>,
     /// How often each node had complained of its disk before it began.
-    complaints: SmallMap<NodeName, usize>,
+    complaints: BTreeMap<NodeName, usize>,
     /// What became of nodes whose disk was mended.
-    fates: SmallMap<NodeName, String>,
+    fates: BTreeMap<NodeName, String>,
 }
 
 impl Faults {
@@ -71,7 +70,7 @@ impl Faults {
         Faults {
             site,
             verify_timeout: VerifyTimeout::new(verify_timeout),
-            active: Mutex::new(SmallMap::new()),
+            active: Mutex::new(BTreeMap::new()),
             skews: Mutex::default(),
             turns,
             power: None,
@@ -216,10 +215,10 @@ impl Faults {
                 has_left_links: false,
                 evidence,
                 counts: None,
-                treated: SmallMap::new(),
+                treated: BTreeMap::new(),
                 starvers: Vec::new(),
                 complaints: disks::complaints(&self.site, action),
-                fates: SmallMap::new(),
+                fates: BTreeMap::new(),
             },
         );
     }
@@ -253,12 +252,12 @@ impl Faults {
         Ok(())
     }
 
-    fn active(&self) -> MutexGuard<'_, SmallMap<u64, Active>> {
+    fn active(&self) -> MutexGuard<'_, BTreeMap<u64, Active>> {
         self.active.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn composed(active: &SmallMap<u64, Active>, link: &Link) -> Shape {
+fn composed(active: &BTreeMap<u64, Active>, link: &Link) -> Shape {
     let on_links = active.values().filter(|active| !active.has_left_links);
     let shapes = on_links.map(|active| shape(&active.action, link));
     shapes.fold(Shape::default(), Shape::with)

@@ -2,18 +2,18 @@
 
 mod node;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
+use futures_util::future::join_all;
 use testimony_engine::{NodeName, NodeSpec, Program};
 use tokio::sync::mpsc;
 
 use crate::lab::death::{Death, watch};
 use crate::os::process::{Exit, Spawner};
-use crate::os::together::join_all;
 use node::Node;
 pub(crate) use node::Place;
 pub use node::command_line;
@@ -27,7 +27,7 @@ const STOP_PATIENCE: Duration = Duration::from_secs(3);
 #[derive(Debug)]
 pub(crate) struct Nodes {
     spawner: Spawner,
-    nodes: SmallMap<NodeName, Node>,
+    nodes: BTreeMap<NodeName, Node>,
     deaths: mpsc::UnboundedSender<Death>,
 }
 
@@ -35,7 +35,7 @@ impl Nodes {
     /// Prepares the nodes, of which none runs yet. Unexpected ends are told on `deaths`.
     pub(crate) fn new(
         spawner: Spawner,
-        specs: SmallMap<NodeName, (NodeSpec, Place)>,
+        specs: BTreeMap<NodeName, (NodeSpec, Place)>,
         deaths: mpsc::UnboundedSender<Death>,
     ) -> Self {
         let nodes = specs

@@ -1,9 +1,10 @@
 //! The place of a run: the nodes, the network between them, and what is broken at present.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
+use futures_util::future::join_all;
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, Plan, ProcessId,
 };
@@ -17,7 +18,6 @@ use crate::lab::error::LabError;
 use crate::lab::verification::{Seen, VerifyTimeout};
 use crate::lab::{Lab, Notes};
 use crate::os::process::{Launcher, Spawner};
-use crate::os::together::join_all;
 use crate::recording::folder::Folder;
 
 /// How long a node may take to end by itself before it is killed.
@@ -26,10 +26,10 @@ const STOP_PATIENCE: Duration = Duration::from_secs(3);
 /// All nodes of a run. Dropping it ends them.
 pub(crate) struct Cluster {
     pub(super) network: Arc<Network>,
-    pub(super) nodes: SmallMap<NodeName, Node>,
+    pub(super) nodes: BTreeMap<NodeName, Node>,
     pub(super) spawner: Spawner,
     pub(super) verify_timeout: VerifyTimeout,
-    pub(super) active: Mutex<SmallMap<u64, Active>>,
+    pub(super) active: Mutex<BTreeMap<u64, Active>>,
     notes: Notes,
     delivery: JoinHandle<()>,
 }
@@ -62,7 +62,7 @@ impl Cluster {
             nodes: names.iter().enumerate().map(node).collect(),
             spawner: Spawner::for_plan(launcher, plan).map_err(LabError::Network)?,
             verify_timeout: VerifyTimeout::new(plan.verify_timeout),
-            active: Mutex::new(SmallMap::new()),
+            active: Mutex::new(BTreeMap::new()),
             delivery: tokio::spawn(Arc::clone(&network).deliver()),
             network,
             notes,

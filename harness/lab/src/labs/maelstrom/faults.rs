@@ -1,10 +1,9 @@
 //! Breaks things, sees that they are broken, mends them, sees that they are mended.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Flaws, Link, NodeName};
 use tokio::time::sleep;
 
@@ -143,12 +142,12 @@ impl Cluster {
         composed(&self.active(), link).0
     }
 
-    fn active(&self) -> MutexGuard<'_, SmallMap<u64, Active>> {
+    fn active(&self) -> MutexGuard<'_, BTreeMap<u64, Active>> {
         self.active.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn composed(active: &SmallMap<u64, Active>, link: &Link) -> (Shape, Flaws) {
+fn composed(active: &BTreeMap<u64, Active>, link: &Link) -> (Shape, Flaws) {
     let on_links = active.values().filter(|active| !active.has_left_links);
     let (mut shaped, mut flawed) = (Shape::default(), Flaws::default());
     for Active { action, .. } in on_links {

@@ -9,7 +9,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{Flaws, Link, Nanos, NodeName};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep_until;
@@ -37,7 +36,7 @@ struct State {
     letters: u64,
     /// Where the lines for each node go, if it is there.
     inboxes: Vec<Option<mpsc::UnboundedSender<String>>>,
-    clients: SmallMap<String, mpsc::UnboundedSender<Message>>,
+    clients: BTreeMap<String, mpsc::UnboundedSender<Message>>,
 }
 
 /// A message on its way.
@@ -71,7 +70,7 @@ impl Network {
             under_way: BTreeMap::new(),
             letters: 0,
             inboxes: vec![None; nodes.len()],
-            clients: SmallMap::new(),
+            clients: BTreeMap::new(),
         };
         Arc::new(Network {
             clock: Clock::start(),

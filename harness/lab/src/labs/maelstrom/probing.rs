@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use testimony_engine::{Action, Flaws, Link};
 use tokio::time::{sleep, timeout};
 
@@ -10,7 +11,6 @@ use super::cluster::Cluster;
 use super::network::Probe;
 use crate::lab::verification::Seen;
 use crate::link::shape;
-use crate::os::together::join_all;
 
 /// How long links are watched. Where nothing is broken, a message takes a few milliseconds.
 const WATCH: Duration = Duration::from_millis(40);

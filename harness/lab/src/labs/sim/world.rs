@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
-use testimony_consensus::SmallMap;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_engine::{
@@ -49,7 +48,7 @@ pub(super) struct World<'a> {
     pub(super) network: Network,
     pub(super) traffic: Traffic,
     pub(super) faults: Faults,
-    pub(super) clients: SmallMap<ProcessId, Client>,
+    pub(super) clients: BTreeMap<ProcessId, Client>,
     pub(super) rules: Rules,
     /// Who asked with each ticket, and whether an answer still counts.
     pub(super) askers: Vec<Asker>,
@@ -62,7 +61,7 @@ pub(super) struct World<'a> {
     pub(super) lies: Chance,
     pub(super) client_clocks: Moments,
     /// When each open call was made, and how long the completed ones took.
-    pub(super) called_at: SmallMap<ProcessId, Nanos>,
+    pub(super) called_at: BTreeMap<ProcessId, Nanos>,
     pub(super) latencies: BTreeMap<Site, Vec<Nanos>>,
     /// The node beside which each client is.
     pub(super) homes: Vec<usize>,
@@ -143,7 +142,7 @@ impl<'a> World<'a> {
             network: network(plan),
             traffic: Traffic::default(),
             faults: Faults::new(plan),
-            clients: SmallMap::new(),
+            clients: BTreeMap::new(),
             rules: rules(plan, cores.has_sessions()),
             names,
             askers: Vec::new(),
@@ -154,7 +153,7 @@ impl<'a> World<'a> {
             costs: Costs::default(),
             chance: Moments::new(plan.seed, "nodes"),
             lies: Chance::new(plan.seed, "lies"),
-            called_at: SmallMap::new(),
+            called_at: BTreeMap::new(),
             latencies: BTreeMap::new(),
             homes: homes(plan),
             client_clocks: Moments::new(plan.seed, "client clocks"),

@@ -1,5 +1,6 @@
 //! The thread that decides what becomes of the nodes' saves.
 
+use std::collections::BTreeMap;
 use std::io::{self, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
@@ -12,7 +13,6 @@ use rustix::net::{
     AddressFamily, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SocketFlags, SocketType,
     recvmsg, socketpair,
 };
-use testimony_consensus::SmallMap;
 use testimony_engine::NodeName;
 
 use super::volatile::VolatileDisk;
@@ -41,8 +41,8 @@ struct Shared {
 #[derive(Debug, Default)]
 struct Orders {
     /// What is decided at present, and how often anything was.
-    saves: SmallMap<NodeName, (Saves, u64)>,
-    counts: SmallMap<NodeName, SaveCounts>,
+    saves: BTreeMap<NodeName, (Saves, u64)>,
+    counts: BTreeMap<NodeName, SaveCounts>,
     /// Processes that nobody listens to yet.
     newcomers: Vec<Process>,
     /// How many of the expected programs still have a process.
@@ -136,9 +136,7 @@ impl Supervisor {
     /// Decides so on what a node saves, from now on and in every incarnation. What waits goes on.
     pub fn decide(&self, node: &NodeName, saves: Saves) {
         let mut orders = self.shared.orders();
-        let decided = orders
-            .saves
-            .get_or_insert_with(node.clone(), Default::default);
+        let decided = orders.saves.entry(node.clone()).or_default();
         *decided = (saves, decided.1 + 1);
         drop(orders);
         self.shared.ring();
@@ -315,9 +313,7 @@ impl Work {
             Saves::AsUsual
         };
         let stalled = orders.stalled;
-        let counts = orders
-            .counts
-            .get_or_insert_with(node.clone(), Default::default);
+        let counts = orders.counts.entry(node.clone()).or_default();
         counts.asked += u64::from(is_save(&call));
         match saves {
             Saves::AsUsual => {}

@@ -6,7 +6,7 @@ pub(super) mod netlink;
 pub(super) mod prober;
 pub(super) mod space;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -14,7 +14,6 @@ use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{Link, NodeName};
 
 use super::Counts;
@@ -40,7 +39,7 @@ const CONTROLLER: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 254);
 #[derive(Debug)]
 pub(crate) struct Network {
     _cables: Cables,
-    spaces: SmallMap<NodeName, Space>,
+    spaces: BTreeMap<NodeName, Space>,
     filter: Filter,
     prober: Prober,
     /// In every node's cable, if any packet is ever to be treated.
@@ -109,7 +108,7 @@ impl Network {
         cables.links.add_bridge("br0", BRIDGE)?;
         cables.indices.push(BRIDGE);
         cables.links.add_address(BRIDGE, CONTROLLER)?;
-        let mut spaces = SmallMap::new();
+        let mut spaces = BTreeMap::new();
         for (name, number) in names.iter().zip(1_u8..) {
             let space = Space::found(Ipv4Addr::new(10, 99, 0, number))?;
             cables.connect(&space, number, switched.is_some())?;
@@ -118,7 +117,7 @@ impl Network {
         let switch = switched
             .map(|seed| cables.switch(names.len(), seed))
             .transpose()?;
-        let address = |(name, space): &(NodeName, Space)| (name.clone(), space.address);
+        let address = |(name, space): (&NodeName, &Space)| (name.clone(), space.address);
         let filter = Filter::set_up(&spaces.iter().map(address).collect()).await?;
         let prober = Prober::new(probes(&spaces)?);
         Ok(Network {
@@ -218,10 +217,10 @@ impl Network {
     }
 }
 
-type Probes = SmallMap<NodeName, (tokio::net::UdpSocket, SocketAddr)>;
+type Probes = BTreeMap<NodeName, (tokio::net::UdpSocket, SocketAddr)>;
 
-fn probes(spaces: &SmallMap<NodeName, Space>) -> io::Result<Probes> {
-    let one = |(name, space): &(NodeName, Space)| {
+fn probes(spaces: &BTreeMap<NodeName, Space>) -> io::Result<Probes> {
+    let one = |(name, space): (&NodeName, &Space)| {
         let port = space.probe.local_addr()?.port();
         let socket = space.probe.try_clone()?;
         socket.set_nonblocking(true)?;

@@ -1,7 +1,7 @@
 //! The thread that stands in the nodes' cables.
 
 use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use std::collections::{BTreeMap, BinaryHeap};
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
@@ -10,7 +10,6 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use rustix::event::{EventfdFlags, PollFd, PollFlags, Timespec, eventfd, poll};
-use testimony_consensus::SmallMap;
 use testimony_engine::Chance;
 
 use super::line::{Counts, Line};
@@ -44,7 +43,7 @@ struct Shared {
 
 #[derive(Debug, Default)]
 struct Lines {
-    lines: SmallMap<Pair, Line>,
+    lines: BTreeMap<Pair, Line>,
     /// Whether some are treated otherwise than before.
     changed: bool,
     /// Why the thread has ended, or that it shall.
@@ -104,10 +103,7 @@ impl Switch {
     /// let go.
     pub fn treat(&self, from: Ipv4Addr, to: Ipv4Addr, treatment: Treatment) {
         let mut lines = self.shared.lines();
-        lines
-            .lines
-            .get_or_insert_with((from, to), Default::default)
-            .treat(treatment);
+        lines.lines.entry((from, to)).or_default().treat(treatment);
         lines.changed = true;
         drop(lines);
         self.shared.ring();

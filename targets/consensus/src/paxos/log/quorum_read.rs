@@ -1,5 +1,6 @@
 //! The naive read of a majority, which is not linearizable: `log.rs` says why.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Paxos;
@@ -8,7 +9,6 @@ use crate::machine::StateMachine;
 use crate::paxos::Position;
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
-use crate::small_map::SmallMap;
 
 /// Who has not answered after so many ticks is asked again.
 const PATIENCE: u64 = 10;
@@ -16,7 +16,7 @@ const PATIENCE: u64 = 10;
 /// A read that waits for a majority.
 pub(super) struct Poll<M: StateMachine> {
     query: M::Query,
-    answers: SmallMap<NodeId, (Position, M::Response)>,
+    answers: BTreeMap<NodeId, (Position, M::Response)>,
     ask_at: u64,
 }
 
@@ -24,7 +24,7 @@ impl<M: StateMachine> Paxos<M> {
     pub(super) fn poll(&mut self, ticket: u64, query: M::Query) {
         let poll = Poll {
             query,
-            answers: SmallMap::new(),
+            answers: BTreeMap::new(),
             ask_at: self.now,
         };
         self.polls.insert(ticket, poll);
@@ -74,7 +74,7 @@ impl<M: StateMachine> Paxos<M> {
         let answers = self.polls.remove(&ticket).map(|poll| poll.answers);
         let newest = answers
             .into_iter()
-            .flat_map(SmallMap::into_values)
+            .flat_map(BTreeMap::into_values)
             .max_by_key(|(applied, _)| *applied);
         if let Some((_, response)) = newest {
             self.reply(ticket, Reply::Answer(response));

@@ -1,5 +1,6 @@
 //! The log as a [`Replica`].
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,7 +12,6 @@ use crate::machine::StateMachine;
 use crate::paxos::snapshots::Snapshots;
 use crate::paxos::synod::Instance;
 use crate::replica::{Description, Input, Output, Replica, Setup, StartError, View};
-use crate::small_map::SmallMap;
 
 /// The mode in which a read asks a majority instead of the log.
 const QUORUM_READ: &str = "quorum-read";
@@ -49,8 +49,8 @@ impl<M: StateMachine> Replica for Paxos<M> {
             snapshots,
             open: open.collect(),
             queue: Vec::new(),
-            queries: SmallMap::new(),
-            polls: SmallMap::new(),
+            queries: BTreeMap::new(),
+            polls: BTreeMap::new(),
             ready_at: 0,
             rounds: 0,
             failures: 0,

@@ -5,17 +5,16 @@ pub(super) mod reads;
 pub(super) mod replication;
 pub(super) mod transfer;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::{Ballot, Position};
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
-use crate::small_map::SmallMap;
 
 /// A leader's view of its ballot.
 pub(super) struct Office<M: StateMachine> {
     pub(super) ballot: Ballot,
-    pub(super) followers: SmallMap<NodeId, Follower>,
+    pub(super) followers: BTreeMap<NodeId, Follower>,
     /// The last position that it has proposed, and accepted itself.
     pub(super) last: Position,
     /// The last position that it proposed again when it began: reads wait for it.
@@ -23,7 +22,7 @@ pub(super) struct Office<M: StateMachine> {
     /// Whether the last position changes the members: nothing may follow.
     pub(super) is_closed: bool,
     /// Who waits for which position.
-    pub(super) waiting: SmallMap<Position, u64>,
+    pub(super) waiting: BTreeMap<Position, u64>,
     pub(super) reads: VecDeque<Read<M>>,
     /// Messages to everybody are numbered: this is the newest.
     pub(super) beat: u64,
@@ -68,11 +67,11 @@ impl<M: StateMachine> Office<M> {
     ) -> Self {
         let mut office = Office {
             ballot,
-            followers: SmallMap::new(),
+            followers: BTreeMap::new(),
             last: commit,
             began: commit,
             is_closed: false,
-            waiting: SmallMap::new(),
+            waiting: BTreeMap::new(),
             reads: VecDeque::new(),
             beat: 0,
             confirmed: 0,

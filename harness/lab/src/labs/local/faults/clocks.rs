@@ -1,11 +1,10 @@
 //! Faults of clocks: they jump and drift, in every process of a node and after its restart.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use testimony_box::inside;
-use testimony_consensus::SmallMap;
 use testimony_engine::NodeName;
 use tokio::time::{Instant, sleep};
 
@@ -90,7 +89,7 @@ impl Faults {
         change(process, Some(skew)).await
     }
 
-    fn skews(&self) -> MutexGuard<'_, SmallMap<NodeName, Skew>> {
+    fn skews(&self) -> MutexGuard<'_, BTreeMap<NodeName, Skew>> {
         self.skews.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

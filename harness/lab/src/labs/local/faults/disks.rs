@@ -1,9 +1,8 @@
 //! Faults of disks: saves that are late or fail, disks that are full or cannot be written.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{Action, NodeName};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -181,11 +180,11 @@ async fn outlived(site: &LocalCluster, node: &NodeName) -> std::io::Result<&'sta
 }
 
 /// How often each node has written what the system says of such a disk. Nothing for other faults.
-pub(super) fn complaints(site: &LocalCluster, action: &Action) -> SmallMap<NodeName, usize> {
+pub(super) fn complaints(site: &LocalCluster, action: &Action) -> BTreeMap<NodeName, usize> {
     let (words, nodes) = match action {
         Action::FillDisk { nodes } => ("no space left on device", nodes),
         Action::LockDisk { nodes } => ("read-only file system", nodes),
-        _ => return SmallMap::new(),
+        _ => return BTreeMap::new(),
     };
     let count = |node: &NodeName| (node.clone(), site.nodes.lines_with(node, words));
     nodes.iter().map(count).collect()

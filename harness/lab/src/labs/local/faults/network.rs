@@ -1,18 +1,17 @@
 //! Faults of links that are proxies: cut, slowed, throttled, lossy, reset. Each is seen from
 //! outside, through probes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
+use futures_util::future::{join_all, try_join_all};
 use testimony_engine::{Action, Link};
 use tokio::time::{Instant, sleep};
 
 use super::Faults;
 use crate::lab::verification::Seen;
 use crate::link::{Links, Probe, RESEND, Traffic, losses, shape};
-use crate::os::together::{join_all, try_join_all};
 
 /// What is said of links that nobody uses.
 const UNUSED: &str = "no node has connected to another over the links of this lab, so the fault has no effect: let \
@@ -30,9 +29,9 @@ const THROTTLE_PIECES: u64 = 3;
 /// What was noted when a cut began.
 #[derive(Debug)]
 pub(super) struct Evidence {
-    traffic: SmallMap<Link, Traffic>,
+    traffic: BTreeMap<Link, Traffic>,
     /// Each has a byte waiting in the link.
-    probes: SmallMap<Link, Probe>,
+    probes: BTreeMap<Link, Probe>,
 }
 
 /// Drops the connections. Seen in effect when they are gone; without any there is no effect.
@@ -174,7 +173,7 @@ impl Faults {
         &self,
         proxies: &Links,
         links: &BTreeSet<Link>,
-    ) -> Result<SmallMap<Link, Probe>, String> {
+    ) -> Result<BTreeMap<Link, Probe>, String> {
         let probes = probes(proxies, links).await?;
         self.reshape(proxies, links)?;
         if probes.is_empty() {
@@ -257,7 +256,7 @@ async fn fresh(proxies: &Links, link: &Link) -> io::Result<Option<Probe>> {
 }
 
 /// What a fault of these links can be seen through, if it can do anything at all.
-async fn probes(proxies: &Links, links: &BTreeSet<Link>) -> Result<SmallMap<Link, Probe>, String> {
+async fn probes(proxies: &Links, links: &BTreeSet<Link>) -> Result<BTreeMap<Link, Probe>, String> {
     if !proxies.are_used() {
         return Err(UNUSED.to_owned());
     }
@@ -271,14 +270,14 @@ async fn probes(proxies: &Links, links: &BTreeSet<Link>) -> Result<SmallMap<Link
         .collect())
 }
 
-fn traffic(proxies: &Links, links: &BTreeSet<Link>) -> Result<SmallMap<Link, Traffic>, String> {
+fn traffic(proxies: &Links, links: &BTreeSet<Link>) -> Result<BTreeMap<Link, Traffic>, String> {
     let one = |link: &Link| Ok((link.clone(), proxies.traffic(link)?));
     let all: Result<_, crate::link::NoSuchLink> = links.iter().map(one).collect();
     all.map_err(|e| e.to_string())
 }
 
 /// That nothing has passed since; returns how many bytes have come and wait.
-fn check_silence(proxies: &Links, since: &SmallMap<Link, Traffic>) -> Result<u64, String> {
+fn check_silence(proxies: &Links, since: &BTreeMap<Link, Traffic>) -> Result<u64, String> {
     let mut waiting = 0;
     for (link, then) in since {
         let now = proxies.traffic(link).map_err(|e| e.to_string())?;

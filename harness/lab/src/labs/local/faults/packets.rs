@@ -1,16 +1,15 @@
 //! Faults of packets in the bridge between network namespaces: dropped, connections reset.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
+use futures_util::future::try_join_all;
 use testimony_engine::{Action, Link};
 use tokio::time::sleep;
 
 use super::Faults;
 use crate::lab::verification::Seen;
 use crate::namespaces::netns::{Counts, Network};
-use crate::os::together::try_join_all;
 
 /// How often the kernel is asked what it has dropped.
 const LOOK_INTERVAL: Duration = Duration::from_millis(5);
@@ -49,7 +48,7 @@ impl Faults {
             let number = network.probe(link).await?;
             std::io::Result::Ok((number, link))
         });
-        let mut probes: SmallMap<u64, &Link> = try_join_all(probes)
+        let mut probes: BTreeMap<u64, &Link> = try_join_all(probes)
             .await
             .map_err(said)?
             .into_iter()

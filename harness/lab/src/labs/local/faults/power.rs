@@ -2,14 +2,14 @@
 
 mod restart_check;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use serde::Serialize;
-use testimony_consensus::SmallMap;
 use testimony_engine::power::Outage;
 use testimony_engine::{Chance, Nanos, NodeName, Plan};
 use tokio::task::spawn_blocking;
@@ -22,7 +22,6 @@ use crate::lab::verification::{Seen, all};
 use crate::labs::local::cluster::LocalCluster;
 use crate::namespaces::disks::Loss;
 use crate::os::clock::Clock;
-use crate::os::together::join_all;
 use crate::recording::folder::Folder;
 
 /// The disks answer no sync for so long before the nodes die. A sync otherwise takes microseconds,
@@ -39,7 +38,7 @@ pub(crate) struct Power {
     clock: Clock,
     seed: u64,
     recovery: Duration,
-    latest: Mutex<SmallMap<NodeName, Latest>>,
+    latest: Mutex<BTreeMap<NodeName, Latest>>,
 }
 
 /// A node's latest power loss.
@@ -242,7 +241,7 @@ impl Power {
         }
     }
 
-    fn latest(&self) -> MutexGuard<'_, SmallMap<NodeName, Latest>> {
+    fn latest(&self) -> MutexGuard<'_, BTreeMap<NodeName, Latest>> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

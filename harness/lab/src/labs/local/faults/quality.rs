@@ -1,10 +1,10 @@
 //! Faults of single packets between network namespaces: late, lost, doubled, damaged, throttled.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
+use futures_util::future::try_join_all;
 use testimony_engine::{Action, Link};
 use tokio::time::{Instant, sleep};
 
@@ -12,7 +12,6 @@ use super::{Active, Faults, Treated};
 use crate::lab::verification::Seen;
 use crate::namespaces::netns::Network;
 use crate::namespaces::packets::{Treatment, wait_max};
-use crate::os::together::try_join_all;
 
 /// How often it is looked whether a packet has arrived.
 const LOOK_INTERVAL: Duration = Duration::from_millis(1);
@@ -193,7 +192,7 @@ impl Faults {
     }
 }
 
-fn composed(active: &SmallMap<u64, Active>, link: &Link) -> Treatment {
+fn composed(active: &BTreeMap<u64, Active>, link: &Link) -> Treatment {
     let on_links = active.values().filter(|active| !active.has_left_links);
     let treatments = on_links.map(|active| treatment(&active.action, link));
     treatments.fold(Treatment::default(), Treatment::with)
@@ -226,14 +225,14 @@ fn untouched(counts: Treated) -> Treated {
     Treated { came: 0, ..counts }
 }
 
-fn treated(network: &Network, links: &BTreeSet<Link>) -> Result<SmallMap<Link, Treated>, String> {
+fn treated(network: &Network, links: &BTreeSet<Link>) -> Result<BTreeMap<Link, Treated>, String> {
     let one = |link: &Link| Ok((link.clone(), network.treated(link)?));
     let all: io::Result<_> = links.iter().map(one).collect();
     all.map_err(|error| error.to_string())
 }
 
 /// What was done to packets meanwhile.
-fn words(before: &SmallMap<Link, Treated>, now: &SmallMap<Link, Treated>) -> String {
+fn words(before: &BTreeMap<Link, Treated>, now: &BTreeMap<Link, Treated>) -> String {
     let sum = |of: fn(&Treated) -> u64| -> u64 {
         let then = |link| before.get(link).map_or(0, of);
         now.iter()

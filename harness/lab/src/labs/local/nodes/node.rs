@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use futures_util::future::{join_all, try_join_all};
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeFile, NodeName, NodeSpec, Program};
 
@@ -15,7 +16,6 @@ use crate::lab::death::tail;
 use crate::namespaces::disks::Supervisor;
 use crate::os::process::{Child, Exit, Spawner, Start};
 use crate::os::shell::quoted;
-use crate::os::together::{join_all, try_join_all};
 
 /// A node and the processes that it runs as, if it runs.
 #[derive(Debug)]

@@ -24,7 +24,7 @@ impl World<'_> {
             node: node.to_string(),
             call: call_in_words(&call),
         });
-        let client = self.clients.get_or_insert_with(process, || {
+        let client = self.clients.entry(process).or_insert_with(|| {
             let mut clock = self.client_clocks.at(process.0, Nanos::ZERO);
             let ahead = clock.below(CLIENT_AHEAD_MAX);
             Client::new(process, Duration::from_nanos(ahead))

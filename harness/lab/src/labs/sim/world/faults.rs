@@ -5,11 +5,10 @@
 //! between two things that belong together. What only the cluster itself can do it is asked for, in
 //! `admin.rs`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
-use testimony_consensus::SmallMap;
 use testimony_engine::{Action, Flaws, Happening, Link, Moments, NodeName, Plan, Signal, Turn};
 
 use super::admin::{AdminTask, What};
@@ -34,13 +33,13 @@ pub(in crate::labs::sim) struct Faults {
     deaths: Moments,
     fuses: Moments,
     pub(in crate::labs::sim) verify_timeout: Duration,
-    pub(in crate::labs::sim) active: SmallMap<u64, Action>,
+    pub(in crate::labs::sim) active: BTreeMap<u64, Action>,
     /// Nodes that are still to die, by injection.
-    pub(in crate::labs::sim) dying: SmallMap<u64, BTreeSet<usize>>,
+    pub(in crate::labs::sim) dying: BTreeMap<u64, BTreeSet<usize>>,
     /// What an injection waits for, and at which nodes.
-    pub(in crate::labs::sim) ambushes: SmallMap<u64, (BTreeSet<usize>, Turn)>,
+    pub(in crate::labs::sim) ambushes: BTreeMap<u64, (BTreeSet<usize>, Turn)>,
     /// What the cluster was asked for and has not done yet, by injection.
-    pub(in crate::labs::sim) admin_tasks: SmallMap<u64, AdminTask>,
+    pub(in crate::labs::sim) admin_tasks: BTreeMap<u64, AdminTask>,
 }
 
 impl Faults {
@@ -49,10 +48,10 @@ impl Faults {
             deaths: Moments::new(plan.seed, "deaths"),
             fuses: Moments::new(plan.seed, "fuses"),
             verify_timeout: plan.verify_timeout,
-            active: SmallMap::new(),
-            dying: SmallMap::new(),
-            ambushes: SmallMap::new(),
-            admin_tasks: SmallMap::new(),
+            active: BTreeMap::new(),
+            dying: BTreeMap::new(),
+            ambushes: BTreeMap::new(),
+            admin_tasks: BTreeMap::new(),
         }
     }
 

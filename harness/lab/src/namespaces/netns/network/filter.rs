@@ -4,14 +4,13 @@
 //! begins and ends at one moment. The pairs of addresses have a direction, and the kernel counts
 //! for each of them what it drops and what it lets pass: that is how a cut is seen.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io;
 use std::net::Ipv4Addr;
 use std::process::Stdio;
 
 use serde_json::Value;
-use testimony_consensus::SmallMap;
 use testimony_engine::{Link, NodeName};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
@@ -25,15 +24,15 @@ const TABLE: &str = "bridge testimony";
 /// The rules of the bridge.
 #[derive(Debug)]
 pub(crate) struct Filter {
-    links: SmallMap<Link, String>,
+    links: BTreeMap<Link, String>,
 }
 
 impl Filter {
     /// Sets the rules up; everything passes.
-    pub(crate) async fn set_up(nodes: &SmallMap<NodeName, Ipv4Addr>) -> io::Result<Self> {
-        let mut links = SmallMap::new();
+    pub(crate) async fn set_up(nodes: &BTreeMap<NodeName, Ipv4Addr>) -> io::Result<Self> {
+        let mut links = BTreeMap::new();
         for (from, source) in nodes {
-            for (to, destination) in nodes.iter().filter(|(to, _)| to != from) {
+            for (to, destination) in nodes.iter().filter(|(to, _)| *to != from) {
                 links.insert(Link::new(from, to), format!("{source} . {destination}"));
             }
         }
@@ -70,7 +69,7 @@ impl Filter {
     pub(crate) async fn counts(&self) -> io::Result<Counts> {
         let listed = nft(&["-j", "list", "table", "bridge", "testimony"], "").await?;
         let listed: Value = serde_json::from_slice(&listed).map_err(io::Error::other)?;
-        let names: SmallMap<&str, &Link> = self
+        let names: BTreeMap<&str, &Link> = self
             .links
             .iter()
             .map(|(link, pair)| (pair.as_str(), link))

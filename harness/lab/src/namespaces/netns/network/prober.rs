@@ -1,13 +1,12 @@
 //! Packets of the lab's own between the nodes' namespaces, to see from outside what passes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use testimony_consensus::SmallMap;
 use testimony_engine::{Link, NodeName};
 use tokio::net::UdpSocket;
 use tokio::sync::watch;
@@ -20,7 +19,7 @@ const PATIENCE: Duration = Duration::from_millis(20);
 /// A socket in each node's namespace, which says and hears numbers.
 #[derive(Debug)]
 pub(crate) struct Prober {
-    sockets: SmallMap<NodeName, (Arc<UdpSocket>, SocketAddr)>,
+    sockets: BTreeMap<NodeName, (Arc<UdpSocket>, SocketAddr)>,
     next: AtomicU64,
     heard: watch::Sender<BTreeSet<u64>>,
     _ears: JoinSet<()>,
@@ -28,10 +27,10 @@ pub(crate) struct Prober {
 
 impl Prober {
     /// Hears on the sockets, which are reached at these addresses. Must be called within a runtime.
-    pub(crate) fn new(sockets: SmallMap<NodeName, (UdpSocket, SocketAddr)>) -> Self {
+    pub(crate) fn new(sockets: BTreeMap<NodeName, (UdpSocket, SocketAddr)>) -> Self {
         let heard = watch::Sender::new(BTreeSet::new());
         let mut ears = JoinSet::new();
-        let mut shared = SmallMap::new();
+        let mut shared = BTreeMap::new();
         for (node, (socket, address)) in sockets {
             let socket = Arc::new(socket);
             ears.spawn(hear(Arc::clone(&socket), heard.clone()));

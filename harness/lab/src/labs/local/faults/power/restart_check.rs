@@ -9,6 +9,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use testimony_engine::power::FailedRestart;
 use testimony_engine::{NodeName, span};
 use tokio::time::{Instant, sleep};
@@ -18,7 +19,6 @@ use crate::lab::death::last_lines;
 use crate::labs::local::faults::processes::answers;
 use crate::namespaces::disks::{Image, Loss};
 use crate::os::process::{Exit, family};
-use crate::os::together::join_all;
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(50);
 /// A node has started if it still runs so long after its first answer. An etcd with a short log
