@@ -47,7 +47,7 @@ use automaton::{Automaton, Problem, StateId};
 use breadth::Breadth;
 use candidates::Lister;
 use found::LOOKS_PER_STEP;
-pub(crate) use found::{Answer, Found, Work};
+pub(crate) use found::{Found, SearchAnswer, Work};
 pub(crate) use limits::{Limits, Prunings};
 use lookahead::Lookahead;
 pub(crate) use priced_unknowns::search_priced;
@@ -106,9 +106,9 @@ fn breadth_first(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) -
 }
 
 /// The answer, unless the model has broken its word.
-fn honest(automaton: &Automaton<'_>, answer: Answer) -> Answer {
+fn honest(automaton: &Automaton<'_>, answer: SearchAnswer) -> SearchAnswer {
     match automaton.dishonest() {
-        Some(how) => Answer::GaveUp(Reason::EvidenceFailed(how)),
+        Some(how) => SearchAnswer::GaveUp(Reason::EvidenceFailed(how)),
         None => answer,
     }
 }
@@ -150,12 +150,12 @@ struct Frame {
     applied: u32,
     /// The state before the optional operation that led here, where what follows must be affected.
     before: Option<StateId>,
-    stage: Stage,
+    stage: FrameProgress,
 }
 
 /// What a frame has tried.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum FrameProgress {
     Nothing,
     /// The operation that returns next.
     Returning,
@@ -200,7 +200,7 @@ impl<'a, 'm> Search<'a, 'm> {
         self.push(None);
         while !self.frames.is_empty() {
             if let Some(reason) = self.exhausted() {
-                return self.found(Answer::GaveUp(reason));
+                return self.found(SearchAnswer::GaveUp(reason));
             }
             let Some(op) = self.next_candidate() else {
                 self.bury();
@@ -222,17 +222,17 @@ impl<'a, 'm> Search<'a, 'm> {
             }
         }
         if self.lister.stopped {
-            return self.found(Answer::GaveUp(Reason::Stopped));
+            return self.found(SearchAnswer::GaveUp(Reason::Stopped));
         }
-        self.found(Answer::NoOrder)
+        self.found(SearchAnswer::NoOrder)
     }
 
     fn found_order(&mut self) -> Found {
         let order = std::mem::take(&mut self.trail);
-        self.found(Answer::Order(order))
+        self.found(SearchAnswer::Order(order))
     }
 
-    fn found(&self, answer: Answer) -> Found {
+    fn found(&self, answer: SearchAnswer) -> Found {
         let answer = honest(self.automaton, answer);
         let furthest = self.window.returns.get(self.furthest as usize).copied();
         Found {
@@ -269,8 +269,8 @@ impl<'a, 'm> Search<'a, 'm> {
     /// The next operation to try from the top frame: the one that returns next, then all others.
     fn next_candidate(&mut self) -> Option<u32> {
         let frame = self.frames.last_mut()?;
-        if frame.stage == Stage::Nothing {
-            frame.stage = Stage::Returning;
+        if frame.stage == FrameProgress::Nothing {
+            frame.stage = FrameProgress::Returning;
             let op = self.here.returning();
             let affected = frame.before.is_none_or(|before| {
                 let change = (before, frame.state);
@@ -281,8 +281,8 @@ impl<'a, 'm> Search<'a, 'm> {
                 return Some(op);
             }
         }
-        if frame.stage == Stage::Returning {
-            frame.stage = Stage::Others;
+        if frame.stage == FrameProgress::Returning {
+            frame.stage = FrameProgress::Others;
             let Search {
                 lister,
                 here,
@@ -386,7 +386,7 @@ impl<'a, 'm> Search<'a, 'm> {
             candidates: self.candidates.len(),
             applied: NONE,
             before,
-            stage: Stage::Nothing,
+            stage: FrameProgress::Nothing,
         });
     }
 

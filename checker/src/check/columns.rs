@@ -19,7 +19,7 @@ use crate::objects::object::Object;
 use crate::objects::register::columns;
 use crate::objects::register::columns::Columns;
 use crate::objects::register::zones::{Conflict, Zoned};
-use crate::search::Answer;
+use crate::search::SearchAnswer;
 use crate::shrink::log::{Pass, ShrinkLog};
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
@@ -107,12 +107,12 @@ impl<'a> ColumnCheck<'a> {
         for searched in searched.unwrap_or_default() {
             let (key, work) = (searched.key as usize, searched.found.work);
             match searched.found.answer {
-                Answer::Order(of_key) => order.push(of_key),
-                Answer::NoOrder => illegal.push(searched),
-                Answer::GaveUp(reason @ Reason::EvidenceFailed(_)) => {
+                SearchAnswer::Order(of_key) => order.push(of_key),
+                SearchAnswer::NoOrder => illegal.push(searched),
+                SearchAnswer::GaveUp(reason @ Reason::EvidenceFailed(_)) => {
                     return self.gave_up(&excused, reason);
                 }
-                Answer::GaveUp(_) => {
+                SearchAnswer::GaveUp(_) => {
                     stalls[key] = searched.found.furthest.map(|op| Stall {
                         op,
                         steps: work.steps,

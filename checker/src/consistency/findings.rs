@@ -10,7 +10,7 @@ use super::growing::Growing;
 use super::staleness::{Stale, histogram};
 use super::tally::{SEQUENTIAL, Tally};
 use super::time::{Moment, Span};
-use super::timeless::{Decider, Search, Timeless};
+use super::timeless::{Decider, Timeless, TimelessSearch};
 use crate::sorting::Sorting;
 use crate::spec::decode::{Decode, Decoded, decode};
 
@@ -29,7 +29,7 @@ pub(crate) struct Findings<'a> {
     missing: Missing,
     pub(crate) delta: LeastDelta,
     pub(crate) sessions: Tally,
-    timeless: Search<'a>,
+    timeless: TimelessSearch<'a>,
 }
 
 impl<'a> Findings<'a> {
@@ -47,7 +47,7 @@ impl<'a> Findings<'a> {
             delta: LeastDelta::default(),
             sessions: Tally::default(),
             spans,
-            timeless: Search::new(decide),
+            timeless: TimelessSearch::new(decide),
         }
     }
 

@@ -24,7 +24,7 @@ const HARD_STEPS: u64 = 20_000;
 pub(crate) type Decider<'a> = &'a dyn Fn(&RecordedHistory, &Budget, bool) -> (Option<Verdict>, u64);
 
 /// The searches, over all keys.
-pub(super) struct Search<'a> {
+pub(super) struct TimelessSearch<'a> {
     decide: Decider<'a>,
     steps_left: u64,
     /// Whether a key was found that has no such order. One example is enough: to make one small
@@ -44,9 +44,9 @@ pub(super) enum Timeless {
     Open,
 }
 
-impl<'a> Search<'a> {
+impl<'a> TimelessSearch<'a> {
     pub(super) fn new(decide: Decider<'a>) -> Self {
-        Search {
+        TimelessSearch {
             decide,
             steps_left: STEPS_MAX,
             has_example: false,

@@ -13,7 +13,7 @@
 //! What both leave open is for the general search.
 
 use super::hints::{Decided, Hints};
-use crate::search::{Answer, Found, Limits, Work};
+use crate::search::{Found, Limits, SearchAnswer, Work};
 use crate::sorting::Sorting;
 use crate::spec::model::Model;
 use crate::spec::partition::{Op, narrow};
@@ -84,15 +84,15 @@ pub(super) fn search_by<I: Clone, O: Clone>(
         work += found.work;
         let mut found = neighbour.numbered(Found { work, ..found });
         let speaks = match &found.answer {
-            Answer::Order(order) => neighbour.speaks_for(ops, Some(order)),
-            Answer::NoOrder => neighbour.speaks_for(ops, None),
-            Answer::GaveUp(_) => false,
+            SearchAnswer::Order(order) => neighbour.speaks_for(ops, Some(order)),
+            SearchAnswer::NoOrder => neighbour.speaks_for(ops, None),
+            SearchAnswer::GaveUp(_) => false,
         };
         if speaks {
             return Some((found, algorithm));
         }
-        if !matches!(found.answer, Answer::GaveUp(_)) {
-            found.answer = Answer::GaveUp(Reason::Steps);
+        if !matches!(found.answer, SearchAnswer::GaveUp(_)) {
+            found.answer = SearchAnswer::GaveUp(Reason::Steps);
         }
         last = Some((found, algorithm));
     }
@@ -109,7 +109,7 @@ pub(crate) fn search_plainly<M: Model>(
 ) -> Option<Found> {
     let looser: Vec<_> = numbered(ops).collect();
     let found = hints.search_plainly(model, &looser, limits)?;
-    let says_much = !is_linked(ops) || found.answer == Answer::NoOrder;
+    let says_much = !is_linked(ops) || found.answer == SearchAnswer::NoOrder;
     says_much.then_some(found)
 }
 
@@ -133,7 +133,7 @@ impl<I, O> Neighbour<I, O> {
     /// What was found here, with the numbers of the partition.
     fn numbered(&self, mut found: Found) -> Found {
         let number = |op: u32| self.ops[op as usize].source;
-        if let Answer::Order(order) = &mut found.answer {
+        if let SearchAnswer::Order(order) = &mut found.answer {
             order.iter_mut().for_each(|op| *op = number(*op));
         }
         found.furthest = found.furthest.map(number);

@@ -120,21 +120,21 @@ pub(crate) struct Decided {
 }
 
 /// What an algorithm made of a partition; operations by number in it.
-pub(crate) enum Judged {
+pub(crate) enum PartitionResult {
     Order(Vec<u32>),
     Contradiction,
     /// It is for another algorithm.
     NotCovered,
 }
 
-impl Judged {
+impl PartitionResult {
     /// The judgement in the terms of the history.
     pub(crate) fn decided<I, O>(self, algorithm: Algorithm, ops: &[Op<I, O>]) -> Option<Decided> {
         let source = |op: u32| ops[op as usize].source;
         let order = match self {
-            Judged::Order(order) => Some(order.into_iter().map(source).collect()),
-            Judged::Contradiction => None,
-            Judged::NotCovered => return None,
+            PartitionResult::Order(order) => Some(order.into_iter().map(source).collect()),
+            PartitionResult::Contradiction => None,
+            PartitionResult::NotCovered => return None,
         };
         Some(Decided {
             algorithm,
@@ -144,9 +144,9 @@ impl Judged {
     }
 }
 
-impl From<Option<Vec<u32>>> for Judged {
+impl From<Option<Vec<u32>>> for PartitionResult {
     fn from(order: Option<Vec<u32>>) -> Self {
-        order.map_or(Judged::Contradiction, Judged::Order)
+        order.map_or(PartitionResult::Contradiction, PartitionResult::Order)
     }
 }
 

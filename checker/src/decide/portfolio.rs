@@ -17,7 +17,7 @@ use super::hints::{Hints, Simplified};
 use super::refutation::Refuter;
 use crate::search::automaton::{Labelled, Problem};
 use crate::search::lazy::search_lazily;
-use crate::search::{Answer, Found, Limits, Prunings, Work, search, search_breadth};
+use crate::search::{Found, Limits, Prunings, SearchAnswer, Work, search, search_breadth};
 use crate::spec::model::Model;
 use crate::spec::partition::{Op, Stall, narrow, retain};
 use crate::spec::verdict::{Algorithm, Reason};
@@ -62,7 +62,9 @@ impl<M: Model> Portfolio<'_, M> {
     /// Operations in the answer are named by their number in the history.
     pub(crate) fn decide(&self, round: u32, all: u64, limits: Limits<'_>) -> Result {
         if let Some(decided) = equal_timestamps::decide(self.hints, self.model, self.ops) {
-            let answer = decided.order.map_or(Answer::NoOrder, Answer::Order);
+            let answer = decided
+                .order
+                .map_or(SearchAnswer::NoOrder, SearchAnswer::Order);
             let found = Found {
                 answer,
                 work: Work::steps(decided.steps),
@@ -164,7 +166,7 @@ impl<M: Model> Portfolio<'_, M> {
         algorithm: Algorithm,
     ) -> Result {
         let source = |op: u32| ops[op as usize].source;
-        if let Answer::Order(order) = &mut found.answer {
+        if let SearchAnswer::Order(order) = &mut found.answer {
             order.iter_mut().for_each(|op| *op = source(*op));
         }
         found.furthest = found.furthest.map(source);
@@ -209,11 +211,11 @@ impl<M: Model> Searches<'_, M> {
             by = Algorithm::ThriftySearch;
         }
         if refuted.is_some() {
-            found.answer = Answer::NoOrder;
+            found.answer = SearchAnswer::NoOrder;
             found.furthest = refuted;
             return (Found { work, ..found }, by);
         }
-        let out_of_memory = found.answer == Answer::GaveUp(Reason::Bytes);
+        let out_of_memory = found.answer == SearchAnswer::GaveUp(Reason::Bytes);
         if !out_of_memory && (round < BREADTH || work.steps >= self.all) {
             return (Found { work, ..found }, Algorithm::WindowedSearch);
         }
@@ -265,7 +267,10 @@ impl<M: Model> Searches<'_, M> {
 
 /// Whether more steps or less memory might help.
 fn is_stalled(found: &Found) -> bool {
-    matches!(found.answer, Answer::GaveUp(Reason::Steps | Reason::Bytes))
+    matches!(
+        found.answer,
+        SearchAnswer::GaveUp(Reason::Steps | Reason::Bytes)
+    )
 }
 
 /// Drops pure operations whose answer nobody learnt: whether they happened makes no difference.

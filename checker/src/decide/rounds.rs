@@ -11,7 +11,7 @@ use testimony_history::Value;
 use super::hints::Hints;
 use super::portfolio::{Portfolio, Result};
 use crate::parallel;
-use crate::search::{Answer, Limits, Work};
+use crate::search::{Limits, SearchAnswer, Work};
 use crate::sorting::sorted_once;
 use crate::spec::budget::Budget;
 use crate::spec::model::Model;
@@ -20,13 +20,13 @@ use crate::spec::verdict::{Algorithm, Difficulty, Exhausted, Reason};
 
 /// What became of all partitions.
 pub(crate) struct Outcome {
-    pub(crate) finding: Finding,
+    pub(crate) finding: RoundFinding,
     pub(crate) work: Work,
     pub(crate) algorithms: Vec<Algorithm>,
 }
 
 /// What was found; operations by number in the history.
-pub(crate) enum Finding {
+pub(crate) enum RoundFinding {
     /// An order for each partition.
     Orders(Vec<Vec<u32>>),
     /// This partition has none. The operation whose return nothing gets past, if it is known.
@@ -113,7 +113,7 @@ impl Schedule<'_> {
         });
         // Retry partitions that ran out of memory one at a time, with the full budget.
         for (&part, result) in parts.iter().zip(&mut results) {
-            if crowd > 1 && result.found.answer == Answer::GaveUp(Reason::Bytes) {
+            if crowd > 1 && result.found.answer == SearchAnswer::GaveUp(Reason::Bytes) {
                 let so_far = result.found.work;
                 *result = decide(part, spent[part].steps + so_far.steps, 1);
                 result.found.work += so_far;
@@ -137,7 +137,7 @@ impl Schedule<'_> {
                 let furthest = results[part]
                     .as_ref()
                     .and_then(|result| result.found.furthest);
-                Finding::Illegal(part, furthest)
+                RoundFinding::Illegal(part, furthest)
             }
             None => self.legal_or_undecided(results, spent),
         };
@@ -150,7 +150,7 @@ impl Schedule<'_> {
         }
     }
 
-    fn legal_or_undecided(&self, results: &[Option<Result>], spent: &[Work]) -> Finding {
+    fn legal_or_undecided(&self, results: &[Option<Result>], spent: &[Work]) -> RoundFinding {
         let mut orders = Vec::with_capacity(results.len());
         let mut undecided = results
             .iter()
@@ -160,14 +160,14 @@ impl Schedule<'_> {
             let others = undecided.count();
             let mut exhausted = self.exhausted(part, result, 1 + others);
             exhausted.steps = spent[part].steps;
-            return Finding::Undecided(exhausted);
+            return RoundFinding::Undecided(exhausted);
         }
         for result in results.iter().flatten() {
-            if let Answer::Order(order) = &result.found.answer {
+            if let SearchAnswer::Order(order) = &result.found.answer {
                 orders.push(order.clone());
             }
         }
-        Finding::Orders(orders)
+        RoundFinding::Orders(orders)
     }
 
     fn exhausted(&self, part: usize, result: &Option<Result>, partitions: usize) -> Exhausted {
@@ -189,13 +189,13 @@ impl Schedule<'_> {
 
 fn gave_up(result: &Option<Result>) -> Option<&Reason> {
     match &result.as_ref()?.found.answer {
-        Answer::GaveUp(reason) => Some(reason),
-        Answer::Order(_) | Answer::NoOrder => None,
+        SearchAnswer::GaveUp(reason) => Some(reason),
+        SearchAnswer::Order(_) | SearchAnswer::NoOrder => None,
     }
 }
 
 fn is_illegal(result: &Option<Result>) -> bool {
     result
         .as_ref()
-        .is_some_and(|result| result.found.answer == Answer::NoOrder)
+        .is_some_and(|result| result.found.answer == SearchAnswer::NoOrder)
 }

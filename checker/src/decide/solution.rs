@@ -4,7 +4,7 @@ use testimony_history::Value;
 
 use super::equal_timestamps;
 use super::hints::Hints;
-use super::rounds::{Finding, Rounds};
+use super::rounds::{RoundFinding, Rounds};
 use crate::search;
 use crate::search::found::{Found, Work};
 use crate::search::limits::{Limits, Prunings};
@@ -45,12 +45,12 @@ pub(crate) fn solve<M: Model>(
     .run();
     let key = |part: usize| partitions[part].key.clone();
     let decision = match outcome.finding {
-        Finding::Orders(orders) => {
+        RoundFinding::Orders(orders) => {
             let named = orders.into_iter().enumerate();
             Solved::Orders(named.map(|(part, order)| (key(part), order)).collect())
         }
-        Finding::Illegal(part, furthest) => Solved::Illegal(key(part), furthest),
-        Finding::Undecided(why) => Solved::Undecided(why),
+        RoundFinding::Illegal(part, furthest) => Solved::Illegal(key(part), furthest),
+        RoundFinding::Undecided(why) => Solved::Undecided(why),
     };
     let (work, algorithms) = (outcome.work, outcome.algorithms);
     Solution {

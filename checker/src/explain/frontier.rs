@@ -27,7 +27,7 @@ type Reached = HashSet<(Vec<usize>, u32)>;
 
 /// An order of some operations, as far as it gets.
 #[derive(Clone)]
-struct Attempt {
+struct PartialOrdering {
     order: Vec<usize>,
     /// Completed operations in it.
     completed: usize,
@@ -180,8 +180,8 @@ fn longest<I, O>(
     operations: &[Operation<I, O>],
     tried: &mut Reached,
     most: usize,
-) -> Attempt {
-    let start = Attempt {
+) -> PartialOrdering {
+    let start = PartialOrdering {
         order: Vec::new(),
         completed: 0,
         state: 0,
@@ -194,7 +194,8 @@ fn longest<I, O>(
         if tried.len() >= most || !tried.insert((set, attempt.state)) {
             continue;
         }
-        let rank = |attempt: &Attempt| (attempt.completed, usize::MAX - attempt.order.len());
+        let rank =
+            |attempt: &PartialOrdering| (attempt.completed, usize::MAX - attempt.order.len());
         if rank(&attempt) > rank(&best) {
             best = attempt.clone();
         }
@@ -211,16 +212,16 @@ fn longest<I, O>(
 fn followed_by<I, O>(
     model: Step<'_>,
     operations: &[Operation<I, O>],
-    attempt: &Attempt,
+    attempt: &PartialOrdering,
     op: usize,
-) -> Option<Attempt> {
+) -> Option<PartialOrdering> {
     let operation = &operations[op];
     let seen = answer(operation);
     let state = model(attempt.state, op)?;
     let mut order = attempt.order.clone();
     order.push(op);
     let completed = attempt.completed + usize::from(seen.is_some());
-    Some(Attempt {
+    Some(PartialOrdering {
         order,
         completed,
         state,

@@ -59,20 +59,25 @@ pub(crate) fn added(op: &Recorded) -> Option<i64> {
 
 /// When something was first called with a value, and when such a call first returned.
 #[derive(Clone, Copy)]
-pub(crate) struct Makers {
+pub(crate) struct FirstCalls {
     pub(super) called: Position,
     pub(super) returned: Position,
 }
 
 /// The first calls of a function, by their values. O(n).
-pub(crate) fn makers<'a>(operations: &[&'a Recorded], f: &Function) -> HashMap<&'a Value, Makers> {
-    let mut makers: HashMap<&Value, Makers> = HashMap::new();
+pub(crate) fn makers<'a>(
+    operations: &[&'a Recorded],
+    f: &Function,
+) -> HashMap<&'a Value, FirstCalls> {
+    let mut makers: HashMap<&Value, FirstCalls> = HashMap::new();
     for op in operations.iter().filter(|op| op.input.f == *f) {
         let Some(value) = &op.input.value else {
             continue;
         };
         let (called, returned) = (op.called, op.returned.unwrap_or(Position::MAX));
-        let first = makers.entry(value).or_insert(Makers { called, returned });
+        let first = makers
+            .entry(value)
+            .or_insert(FirstCalls { called, returned });
         first.called = first.called.min(called);
         first.returned = first.returned.min(returned);
     }

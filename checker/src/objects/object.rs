@@ -10,7 +10,7 @@ use crate::consistency::need::MakeReader;
 use crate::decide::hints::{Hints, NoHints};
 use crate::explain::wording::Wording;
 use crate::online::follow::Follow;
-use crate::online::keys::Keys;
+use crate::online::keys::WatchedKeys;
 use crate::online::review::reviewed;
 use crate::online::{StreamLimits, Watched};
 use crate::shrink::reductions::{NoReductions, Reductions};
@@ -43,7 +43,7 @@ pub(crate) trait Object: Follow {
 
     /// What follows its keys while a history is written.
     fn watcher(&self, limits: StreamLimits) -> Box<dyn Watched> {
-        let followed = Box::new(Keys::new(self.clone(), limits));
+        let followed = Box::new(WatchedKeys::new(self.clone(), limits));
         reviewed(followed, self.clone(), Self::hints(), limits)
     }
 

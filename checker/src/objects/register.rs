@@ -26,7 +26,7 @@ use crate::shrink::reductions::Reductions;
 use crate::spec::operations::Recorded;
 use decide::CellHints;
 use model::Cell;
-use online::Zoned;
+use online::ZonedRegister;
 use shrink::CellReductions;
 
 impl Object for Cell {
@@ -71,6 +71,6 @@ impl Object for Cell {
 
 impl Follow for Cell {
     fn fast_path(&self) -> Option<Box<dyn FastPath<Self>>> {
-        Some(Box::new(Zoned::new(self.initial().clone())))
+        Some(Box::new(ZonedRegister::new(self.initial().clone())))
     }
 }

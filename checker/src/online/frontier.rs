@@ -14,7 +14,7 @@
 mod closure;
 
 use super::follow::Follow;
-use super::machine::{Label, Move, Steps};
+use super::machine::{Label, Migration, Steps};
 use super::rows;
 use super::rows::{NONE, Rows};
 use closure::Closure;
@@ -48,7 +48,7 @@ pub(super) struct Link {
 #[derive(Clone, Debug)]
 pub(super) struct Frontier {
     slots: Vec<Option<Slot>>,
-    classes: Vec<Class>,
+    classes: Vec<FrontierClass>,
     rows: Rows,
 }
 
@@ -71,7 +71,7 @@ struct Slot {
 /// Optional operations that behave alike. Of two alike, the one called first can stand wherever the
 /// other can, so a count says which were used.
 #[derive(Clone, Debug)]
-struct Class {
+struct FrontierClass {
     label: Label,
     available: u32,
     after: Option<usize>,
@@ -105,7 +105,7 @@ impl Frontier {
     pub(super) fn bytes(&self) -> usize {
         self.rows.bytes()
             + self.slots.capacity() * size_of::<Option<Slot>>()
-            + self.classes.capacity() * size_of::<Class>()
+            + self.classes.capacity() * size_of::<FrontierClass>()
     }
 
     /// An operation is called that must happen, and returns at the event `returns`.
@@ -138,14 +138,14 @@ impl Frontier {
             return;
         }
         let after = after.and_then(|after| self.slot_of(after));
-        let alike = |class: &&mut Class| class.label == label && !class.alone;
+        let alike = |class: &&mut FrontierClass| class.label == label && !class.alone;
         if after.is_none()
             && let Some(class) = self.classes.iter_mut().find(alike)
         {
             class.available += 1;
             return;
         }
-        self.classes.push(Class {
+        self.classes.push(FrontierClass {
             label,
             available: 1,
             after,
@@ -227,7 +227,7 @@ impl Frontier {
     }
 
     /// Moves to another machine.
-    pub(super) fn move_to<M: Follow>(&mut self, to: &mut Move<'_, M>) {
+    pub(super) fn move_to<M: Follow>(&mut self, to: &mut Migration<'_, M>) {
         for slot in self.slots.iter_mut().flatten() {
             slot.label = to.label(slot.label);
             slot.ahead = to.label(slot.ahead);

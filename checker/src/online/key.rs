@@ -5,8 +5,8 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Origin, Outcome};
 
 use super::follow::{FastPath, Follow, Handover, Judged};
-use super::machine::{Machine, Move};
-use super::watch::{Standing, Watch};
+use super::machine::{Machine, Migration};
+use super::watch::{Watch, WatchState};
 use super::{EventId, StreamLimits};
 use crate::spec::model::Model;
 use crate::spec::verdict::Reason;
@@ -14,7 +14,7 @@ use crate::spec::verdict::Reason;
 /// An object that is watched.
 pub(crate) enum Key<M: Follow> {
     Fast(Box<dyn FastPath<M>>),
-    BySearch(Box<Watch<M>>, Numbers),
+    BySearch(Box<Watch<M>>, WatchNumbers),
 }
 
 /// An event: its number, and the caller's name for it.
@@ -25,13 +25,13 @@ impl<M: Follow> Key<M> {
     pub(super) fn new(fast: Option<Box<dyn FastPath<M>>>) -> Self {
         match fast {
             Some(fast) => Key::Fast(fast),
-            None => Key::BySearch(Box::new(Watch::new()), Numbers::default()),
+            None => Key::BySearch(Box::new(Watch::new()), WatchNumbers::default()),
         }
     }
 
-    pub(super) fn standing(&self) -> &Standing {
+    pub(super) fn standing(&self) -> &WatchState {
         match self {
-            Key::Fast(..) => &Standing::Fine,
+            Key::Fast(..) => &WatchState::Fine,
             Key::BySearch(watch, _) => watch.standing(),
         }
     }
@@ -46,7 +46,7 @@ impl<M: Follow> Key<M> {
 
     /// Whether nobody who only follows it can say that it is linearizable.
     pub(super) fn is_lost(&self) -> bool {
-        matches!(self.standing(), Standing::GivenUp(_)) || self.is_late()
+        matches!(self.standing(), WatchState::GivenUp(_)) || self.is_late()
     }
 
     /// Whether there is anything that catching up could find out.
@@ -120,7 +120,7 @@ impl<M: Follow> Key<M> {
         match numbers.end(op) {
             Number::Watched(op) => watch.end(machine, op, outcome, at, limits),
             Number::Done
-                if matches!(outcome, Outcome::Failed) && *watch.standing() == Standing::Fine =>
+                if matches!(outcome, Outcome::Failed) && *watch.standing() == WatchState::Fine =>
             {
                 watch.condemn(at);
             }
@@ -146,7 +146,7 @@ impl<M: Follow> Key<M> {
     }
 
     /// Moves to another machine.
-    pub(super) fn move_to(&mut self, to: &mut Move<'_, M>) {
+    pub(super) fn move_to(&mut self, to: &mut Migration<'_, M>) {
         match self {
             Key::Fast(..) => {}
             Key::BySearch(watch, _) => watch.move_to(to),
@@ -154,10 +154,10 @@ impl<M: Follow> Key<M> {
     }
 
     /// Hands over to the search, if that has not been done. All up to the event `last` is legal.
-    fn by_search(&mut self, last: EventId) -> (&mut Watch<M>, &mut Numbers) {
+    fn by_search(&mut self, last: EventId) -> (&mut Watch<M>, &mut WatchNumbers) {
         if let Key::Fast(fast) = self {
             let handover = fast.hand_over();
-            let numbers = Numbers::after(&handover, fast.is_late());
+            let numbers = WatchNumbers::after(&handover, fast.is_late());
             let earlier = handover.earlier.into_iter().map(|(_, it)| it).collect();
             *self = Key::BySearch(Box::new(Watch::resume(earlier, last)), numbers);
         }
@@ -177,11 +177,11 @@ fn confirm<M: Follow>(
 ) {
     watch.catch_up(machine, limits);
     match watch.standing() {
-        Standing::Illegal(..) => {}
+        WatchState::Illegal(..) => {}
         // The search finds it too hard; the fast path never does.
-        Standing::GivenUp(Reason::Steps) => watch.condemn(at),
-        Standing::GivenUp(_) => {}
-        Standing::Fine => watch.give_up(Reason::EvidenceFailed(
+        WatchState::GivenUp(Reason::Steps) => watch.condemn(at),
+        WatchState::GivenUp(_) => {}
+        WatchState::Fine => watch.give_up(Reason::EvidenceFailed(
             "the search does not find what the fast path calls a contradiction".to_owned(),
         )),
     }
@@ -189,7 +189,7 @@ fn confirm<M: Follow>(
 
 /// How the operations that a caller was told of are numbered by the watch that took over.
 #[derive(Debug, Default)]
-pub(crate) struct Numbers {
+pub(crate) struct WatchNumbers {
     /// Those that were open then; `None` if the watch takes them for done.
     open: FxHashMap<u64, Option<u64>>,
     /// The first that was called since, and its number.
@@ -208,7 +208,7 @@ enum Number {
     Gone,
 }
 
-impl Numbers {
+impl WatchNumbers {
     fn after<M: Model>(handover: &Handover<M>, late: bool) -> Self {
         let Handover {
             earlier,
@@ -218,7 +218,7 @@ impl Numbers {
         let watched = (0..)
             .zip(earlier)
             .filter_map(|(number, past)| Some((past.0?, Some(number))));
-        Numbers {
+        WatchNumbers {
             open: watched.chain(done.iter().map(|&op| (op, None))).collect(),
             since: *next,
             first: earlier.len() as u64,

@@ -4,22 +4,22 @@ use testimony_history::{Answer, Call, Origin, Outcome, Value};
 
 use super::follow::Follow;
 use super::key::Key;
-use super::machine::{Machine, Move};
-use super::watch::Standing;
+use super::machine::{Machine, Migration};
+use super::watch::WatchState;
 use super::{EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched};
 use crate::search::table::Interner;
 use crate::spec::values::canonical;
 use crate::spec::verdict::Reason;
 
 /// The objects of a stream.
-pub(crate) struct Keys<B: Follow> {
+pub(crate) struct WatchedKeys<B: Follow> {
     /// The model, if keys are to take its fast path.
     pub(crate) fast: Option<B>,
     machine: Machine<B>,
     limits: StreamLimits,
     names: Interner<Option<Value>>,
     pub(crate) objects: Vec<Key<B>>,
-    notes: Vec<Note>,
+    notes: Vec<KeyNote>,
     /// Keys of which something is held.
     lagging: Vec<u32>,
     /// Keys that were given up.
@@ -31,7 +31,7 @@ pub(crate) struct Keys<B: Follow> {
 
 /// What is noted of an object.
 #[derive(Clone, Copy, Default)]
-struct Note {
+struct KeyNote {
     /// It is among those of which something is held.
     lags: bool,
     /// It is among those that were given up.
@@ -40,9 +40,9 @@ struct Note {
     steps: u64,
 }
 
-impl<B: Follow> Keys<B> {
+impl<B: Follow> WatchedKeys<B> {
     pub(crate) fn new(model: B, limits: StreamLimits) -> Self {
-        Keys {
+        WatchedKeys {
             fast: Some(model.clone()),
             machine: Machine::new(model),
             limits,
@@ -61,7 +61,7 @@ impl<B: Follow> Keys<B> {
         if new {
             self.objects
                 .push(Key::new(self.fast.as_ref().and_then(B::fast_path)));
-            self.notes.push(Note::default());
+            self.notes.push(KeyNote::default());
         }
         key
     }
@@ -79,7 +79,7 @@ impl<B: Follow> Keys<B> {
 
     /// Remembers the violation that was found of a key, if it is the earliest.
     fn note_violation(&mut self, key: u32) {
-        let Standing::Illegal(at, event) = *self.objects[key as usize].standing() else {
+        let WatchState::Illegal(at, event) = *self.objects[key as usize].standing() else {
             return;
         };
         if self.found.as_ref().is_none_or(|(earlier, _)| at < *earlier) {
@@ -89,7 +89,7 @@ impl<B: Follow> Keys<B> {
     }
 
     fn forget_unused(&mut self) {
-        let mut to = Move::from(&self.machine);
+        let mut to = Migration::from(&self.machine);
         for object in &mut self.objects {
             object.move_to(&mut to);
         }
@@ -101,7 +101,7 @@ fn too_late() -> Reason {
     Reason::NotCovered("an operation was open for longer than a stream remembers".to_owned())
 }
 
-impl<B: Follow> Watched for Keys<B> {
+impl<B: Follow> Watched for WatchedKeys<B> {
     fn call(&mut self, process: u64, call: &Call, after: &[Ticket]) -> Ticket {
         let key = self.key(call);
         let after = after.iter().rev().find(|after| after.key == key);
@@ -134,7 +134,7 @@ impl<B: Follow> Watched for Keys<B> {
             Err(problem) => object.give_up(Reason::NotCovered(problem), self.ended),
         }
         self.notes[ticket.key as usize].steps += self.machine.taken() - before;
-        if matches!(object.standing(), Standing::Illegal(..)) && self.found.is_none() {
+        if matches!(object.standing(), WatchState::Illegal(..)) && self.found.is_none() {
             self.note_violation(ticket.key);
             self.catch_up();
         }
@@ -170,7 +170,7 @@ impl<B: Follow> Watched for Keys<B> {
     fn why_lost(&self, key: u32) -> Option<Lost> {
         let object = &self.objects[key as usize];
         let reason = match object.standing() {
-            Standing::GivenUp(reason) => reason.clone(),
+            WatchState::GivenUp(reason) => reason.clone(),
             _ if object.is_late() => too_late(),
             _ => return None,
         };
@@ -189,7 +189,7 @@ impl<B: Follow> Watched for Keys<B> {
     }
 }
 
-impl<B: Follow> Following for Keys<B> {
+impl<B: Follow> Following for WatchedKeys<B> {
     fn steps(&self, key: u32) -> u64 {
         self.notes[key as usize].steps
     }

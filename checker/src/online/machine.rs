@@ -179,18 +179,18 @@ impl<M: Follow> Steps for Machine<M> {
 }
 
 /// Moves what is in use to a machine that knows nothing else.
-pub(super) struct Move<'m, M: Follow> {
+pub(super) struct Migration<'m, M: Follow> {
     from: &'m Machine<M>,
     to: Machine<M>,
     states: FxHashMap<StateId, StateId>,
     labels: FxHashMap<Label, Label>,
 }
 
-impl<'m, M: Follow> Move<'m, M> {
+impl<'m, M: Follow> Migration<'m, M> {
     pub(super) fn from(from: &'m Machine<M>) -> Self {
         let mut to = Machine::knowing_nothing(Arc::clone(&from.model));
         to.state(from.states.get(0).clone());
-        Move {
+        Migration {
             from,
             to,
             states: FxHashMap::default(),
@@ -200,7 +200,7 @@ impl<'m, M: Follow> Move<'m, M> {
 
     /// The new number of a state.
     pub(super) fn state(&mut self, old: StateId) -> StateId {
-        let Move {
+        let Migration {
             from, to, states, ..
         } = self;
         *states
@@ -210,7 +210,7 @@ impl<'m, M: Follow> Move<'m, M> {
 
     /// The new number of a label.
     pub(super) fn label(&mut self, old: Label) -> Label {
-        let Move {
+        let Migration {
             from, to, labels, ..
         } = self;
         *labels.entry(old).or_insert_with(|| {

@@ -12,10 +12,10 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Answer, Call, Origin, Outcome, Position, Value};
 
 use super::follow::Fate;
-use super::watch::Standing;
+use super::watch::WatchState;
 use super::{EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched};
 use crate::decide::hints::Hints;
-use crate::decide::rounds::{Finding, Rounds};
+use crate::decide::rounds::{RoundFinding, Rounds};
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
 use crate::spec::decode::Decode;
@@ -63,7 +63,7 @@ struct Story<B: Decode> {
     /// Those that have not ended, by the number in their ticket.
     open: FxHashMap<u64, u32>,
     bytes: usize,
-    standing: Standing,
+    standing: WatchState,
     /// Everything until then is legal.
     legal: Position,
     /// So many events had been told when it was judged last.
@@ -210,7 +210,7 @@ impl<B: Decode> Reviewed<B> {
         if let Some(story) = &mut self.stories[key as usize] {
             story.judge(&self.object, &budget);
             note(&mut self.found, story);
-            if matches!(story.standing, Standing::GivenUp(_)) {
+            if matches!(story.standing, WatchState::GivenUp(_)) {
                 story.patience *= 4;
             } else {
                 story.patience = u64::MAX;
@@ -231,7 +231,7 @@ impl<B: Decode> Reviewed<B> {
 
 /// Notes the violation of a key, if it has one and it is the earliest.
 fn note<B: Decode>(found: &mut Option<(EventId, Violation)>, story: &Story<B>) {
-    if let Standing::Illegal(at, event) = story.standing
+    if let WatchState::Illegal(at, event) = story.standing
         && found.as_ref().is_none_or(|(first, _)| at < *first)
     {
         let key = story.key.clone();
@@ -253,7 +253,7 @@ impl<B: Decode> Story<B> {
             told: Vec::new(),
             open: FxHashMap::default(),
             bytes: 0,
-            standing: Standing::Fine,
+            standing: WatchState::Fine,
             legal: 0,
             judged: 0,
             patience: 1,
@@ -289,9 +289,9 @@ impl<B: Decode> Story<B> {
     fn is_due(&self, in_the_end: bool) -> bool {
         let grown = self.events() - self.judged;
         match self.standing {
-            Standing::Illegal(..) => false,
+            WatchState::Illegal(..) => false,
             // More may be spent then.
-            Standing::GivenUp(_) if in_the_end => true,
+            WatchState::GivenUp(_) if in_the_end => true,
             _ => grown > 0 && (in_the_end || grown >= self.judged / PARTS),
         }
     }
@@ -304,16 +304,16 @@ impl<B: Decode> Story<B> {
                 let ends = self.told.iter().map(|op| op.ended);
                 let last = ends.filter(|ended| *ended < Position::MAX).max();
                 self.legal = last.unwrap_or(self.legal);
-                Standing::Fine
+                WatchState::Fine
             }
             Ok(false) => self.first_illegal(object, budget),
-            Err(reason) => Standing::GivenUp(reason),
+            Err(reason) => WatchState::GivenUp(reason),
         };
     }
 
     /// The event that made it illegal. Where a prefix cannot be decided a later one is named, which
     /// is illegal for certain.
-    fn first_illegal(&self, object: &Reviewer<B>, budget: &Budget) -> Standing {
+    fn first_illegal(&self, object: &Reviewer<B>, budget: &Budget) -> WatchState {
         let is_new = |op: &&Told<_, _>| op.ended > self.legal && op.ended < Position::MAX;
         let mut ends: Vec<&Told<_, _>> = self.told.iter().filter(is_new).collect();
         ends.order_by(|op| op.ended);
@@ -326,8 +326,8 @@ impl<B: Decode> Story<B> {
             }
         }
         match ends.get(illegal) {
-            Some(op) => Standing::Illegal(EventId::from(op.ended / 2), op.event),
-            None => Standing::GivenUp(Reason::EvidenceFailed(
+            Some(op) => WatchState::Illegal(EventId::from(op.ended / 2), op.event),
+            None => WatchState::GivenUp(Reason::EvidenceFailed(
                 "what was legal became illegal without an event".to_owned(),
             )),
         }
@@ -352,9 +352,9 @@ impl<B: Decode> Story<B> {
             budget,
         };
         match rounds.run().finding {
-            Finding::Orders(_) => Ok(true),
-            Finding::Illegal(..) => Ok(false),
-            Finding::Undecided(why) => Err(why.reason),
+            RoundFinding::Orders(_) => Ok(true),
+            RoundFinding::Illegal(..) => Ok(false),
+            RoundFinding::Undecided(why) => Err(why.reason),
         }
     }
 
@@ -438,8 +438,8 @@ impl<B: Decode> Watched for Reviewed<B> {
         match &self.stories[key as usize] {
             None => Some(lost),
             Some(story) => match &story.standing {
-                Standing::Fine | Standing::Illegal(..) => None,
-                Standing::GivenUp(reason) => Some(Lost {
+                WatchState::Fine | WatchState::Illegal(..) => None,
+                WatchState::GivenUp(reason) => Some(Lost {
                     reason: reason.clone(),
                     ..lost
                 }),

@@ -10,7 +10,7 @@ use testimony_history::{
 };
 
 use super::key::Key;
-use super::keys::Keys;
+use super::keys::WatchedKeys;
 use super::*;
 use crate::objects::register::model::Cell;
 use crate::simulated::{Fault, Schedule, simulate};
@@ -90,7 +90,7 @@ fn told(history: &RecordedHistory) -> Vec<(Position, bool, usize)> {
 
 /// A stream that is told of a history.
 struct Telling<'a> {
-    keys: Keys<Cell>,
+    keys: WatchedKeys<Cell>,
     history: &'a RecordedHistory,
     tickets: Vec<Option<Ticket>>,
 }
@@ -98,7 +98,7 @@ struct Telling<'a> {
 impl<'a> Telling<'a> {
     fn new(schedule: &Schedule, history: &'a RecordedHistory, by_zones: bool) -> Self {
         let cell = Cell::starting_as(Some(&schedule.initial)).unwrap();
-        let mut keys = Keys::new(cell, StreamLimits::default());
+        let mut keys = WatchedKeys::new(cell, StreamLimits::default());
         if !by_zones {
             keys.fast = None;
         }
@@ -227,11 +227,11 @@ fn saw(value: i64) -> Outcome<Answer> {
 }
 
 /// A register, told of one operation after the other.
-struct Register(Keys<Cell>);
+struct Register(WatchedKeys<Cell>);
 
 impl Register {
     fn new() -> Self {
-        Register(Keys::new(Cell::default(), StreamLimits::default()))
+        Register(WatchedKeys::new(Cell::default(), StreamLimits::default()))
     }
 
     fn call(&mut self, call: &Call) -> Ticket {

@@ -42,7 +42,7 @@ use testimony_history::{Origin, Outcome};
 
 use super::follow::{Fate, Follow, Place};
 use super::frontier::{Frontier, Link, TooMany};
-use super::machine::{Machine, Move};
+use super::machine::{Machine, Migration};
 use super::{EventId, StreamLimits};
 use crate::spec::verdict::Reason;
 
@@ -51,14 +51,14 @@ const HELD: usize = 256;
 
 /// One object.
 pub(crate) struct Watch<M: Follow> {
-    standing: Standing,
+    standing: WatchState,
     /// Explains everything before the first event held, and rests on nothing that is not known to
     /// be part of a legal prefix.
     checkpoint: Frontier,
     /// Explains the events held up to `played`; `None` if that is none of them.
     settled: Option<Frontier>,
     played: usize,
-    events: VecDeque<Event>,
+    events: VecDeque<HeldEvent>,
     /// The operations called in the events held, in order.
     ops: VecDeque<Tracked<M::Input, M::Output>>,
     /// The number of the first of them.
@@ -72,7 +72,7 @@ pub(crate) struct Watch<M: Follow> {
 
 /// What is known of an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum WatchState {
     /// Legal so far, as far as it has been looked at.
     Fine,
     /// This event made the prefix illegal.
@@ -83,7 +83,7 @@ pub(super) enum Standing {
 
 /// An event that is held. The number is the event's in the whole history.
 #[derive(Clone, Copy, Debug)]
-enum Event {
+enum HeldEvent {
     Call(u64),
     End {
         op: u64,
@@ -122,7 +122,7 @@ impl<M: Follow> Watch<M> {
     /// An object that nobody has called.
     pub(super) fn new() -> Self {
         Watch {
-            standing: Standing::Fine,
+            standing: WatchState::Fine,
             checkpoint: Frontier::start(),
             settled: None,
             played: 0,
@@ -135,7 +135,7 @@ impl<M: Follow> Watch<M> {
         }
     }
 
-    pub(super) fn standing(&self) -> &Standing {
+    pub(super) fn standing(&self) -> &WatchState {
         &self.standing
     }
 
@@ -162,7 +162,7 @@ impl<M: Follow> Watch<M> {
     pub(super) fn bytes(&self) -> usize {
         self.checkpoint.bytes()
             + self.settled.as_ref().map_or(0, Frontier::bytes)
-            + self.events.capacity() * size_of::<Event>()
+            + self.events.capacity() * size_of::<HeldEvent>()
             + self.ops.capacity() * size_of::<Tracked<M::Input, M::Output>>()
     }
 
@@ -170,7 +170,7 @@ impl<M: Follow> Watch<M> {
     /// of an earlier one that the same process completes at the same time.
     pub(super) fn call(&mut self, input: M::Input, after: Option<u64>, since: EventId) -> u64 {
         let op = self.first + self.ops.len() as u64;
-        if self.standing != Standing::Fine {
+        if self.standing != WatchState::Fine {
             // Whoever else follows the object counts on as well.
             self.first += 1;
             return op;
@@ -186,7 +186,7 @@ impl<M: Follow> Watch<M> {
             after,
             before_another: false,
         });
-        self.events.push_back(Event::Call(op));
+        self.events.push_back(HeldEvent::Call(op));
         op
     }
 
@@ -199,7 +199,7 @@ impl<M: Follow> Watch<M> {
         (at, origin): (EventId, Origin),
         limits: &StreamLimits,
     ) {
-        if self.standing != Standing::Fine {
+        if self.standing != WatchState::Fine {
             return;
         }
         let is_unknown = matches!(outcome, Outcome::Unknown);
@@ -213,7 +213,7 @@ impl<M: Follow> Watch<M> {
             Outcome::Failed => Fate::Failed,
             Outcome::Unknown => Fate::Unknown,
         };
-        self.events.push_back(Event::End {
+        self.events.push_back(HeldEvent::End {
             op,
             at,
             origin,
@@ -241,8 +241,8 @@ impl<M: Follow> Watch<M> {
     fn settle(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
         let may_play = |watch: &Self| match watch.events.get(watch.played) {
             None => false,
-            Some(Event::End { .. }) => true,
-            Some(Event::Call(op)) => watch.tracked(*op).is_some_and(|op| !op.is_open()),
+            Some(HeldEvent::End { .. }) => true,
+            Some(HeldEvent::Call(op)) => watch.tracked(*op).is_some_and(|op| !op.is_open()),
         };
         if !may_play(self) {
             return;
@@ -267,23 +267,23 @@ impl<M: Follow> Watch<M> {
         &self,
         machine: &mut Machine<M>,
         frontier: &mut Frontier,
-        event: Event,
+        event: HeldEvent,
         limit: EventId,
         limits: &StreamLimits,
     ) -> Result<(), Trouble> {
         match event {
-            Event::Call(op) => {
+            HeldEvent::Call(op) => {
                 let Some(tracked) = self.tracked(op) else {
                     return Ok(());
                 };
                 self.play_call(machine, frontier, op, tracked, limit);
             }
-            Event::End {
+            HeldEvent::End {
                 op,
                 completed: true,
                 ..
             } => frontier.end(machine, op, limits.bounds())?,
-            Event::End { .. } => {}
+            HeldEvent::End { .. } => {}
         }
         if frontier.is_dead() {
             return Err(Trouble::Dead);
@@ -333,7 +333,7 @@ impl<M: Follow> Watch<M> {
         limits: &StreamLimits,
     ) -> Result<(), Trouble> {
         for event in self.events.iter().skip(from) {
-            if matches!(event, Event::End { at, .. } if *at > limit) {
+            if matches!(event, HeldEvent::End { at, .. } if *at > limit) {
                 break;
             }
             self.play(machine, &mut frontier, *event, limit, limits)?;
@@ -344,8 +344,8 @@ impl<M: Follow> Watch<M> {
     /// Finds out whether everything so far is legal.
     pub(super) fn catch_up(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
         let last = self.events.iter().rev().find_map(|event| match event {
-            Event::End { at, .. } => Some(*at),
-            Event::Call(_) => None,
+            HeldEvent::End { at, .. } => Some(*at),
+            HeldEvent::Call(_) => None,
         });
         let Some(last) = last.filter(|&last| last > self.legal) else {
             return;
@@ -372,8 +372,8 @@ impl<M: Follow> Watch<M> {
         let mut calls = 0;
         for event in self.events.drain(..self.played) {
             match event {
-                Event::Call(_) => calls += 1,
-                Event::End { at, .. } => self.legal = self.legal.max(at),
+                HeldEvent::Call(_) => calls += 1,
+                HeldEvent::End { at, .. } => self.legal = self.legal.max(at),
             }
         }
         self.played = 0;
@@ -386,14 +386,14 @@ impl<M: Follow> Watch<M> {
 
     /// Takes operations that have been open for too long as unknown for good.
     fn let_go(&mut self, machine: &mut Machine<M>, limits: &StreamLimits) {
-        while self.standing == Standing::Fine && self.events.len() > limits.window / 2 {
+        while self.standing == WatchState::Fine && self.events.len() > limits.window / 2 {
             let Some(hanging) = self.ops.iter_mut().find(|op| op.is_open()) else {
                 return;
             };
             hanging.fate = Fate::Unknown;
             hanging.ended = 0;
             self.settle(machine, limits);
-            if self.standing == Standing::Fine {
+            if self.standing == WatchState::Fine {
                 self.move_checkpoint();
             }
         }
@@ -402,19 +402,19 @@ impl<M: Follow> Watch<M> {
     /// A frontier has come to an end: says at which event, or gives up.
     fn stop(&mut self, machine: &mut Machine<M>, trouble: Trouble, limits: &StreamLimits) {
         self.standing = match trouble {
-            Trouble::TooMany => Standing::GivenUp(Reason::Steps),
+            Trouble::TooMany => WatchState::GivenUp(Reason::Steps),
             Trouble::Dead => self.first_illegal(machine, limits),
         };
         self.forget();
     }
 
-    fn first_illegal(&self, machine: &mut Machine<M>, limits: &StreamLimits) -> Standing {
+    fn first_illegal(&self, machine: &mut Machine<M>, limits: &StreamLimits) -> WatchState {
         let ends: Vec<(EventId, Origin)> = self
             .events
             .iter()
             .filter_map(|event| match event {
-                Event::End { at, origin, .. } if *at > self.legal => Some((*at, *origin)),
-                Event::End { .. } | Event::Call(_) => None,
+                HeldEvent::End { at, origin, .. } if *at > self.legal => Some((*at, *origin)),
+                HeldEvent::End { .. } | HeldEvent::Call(_) => None,
             })
             .collect();
         let (mut legal, mut illegal) = (0, ends.len());
@@ -429,14 +429,14 @@ impl<M: Follow> Watch<M> {
             };
             let from = (self.checkpoint.clone(), 0);
             match self.probe(machine, from, ends[middle].0, limits) {
-                Err(Trouble::TooMany) => return Standing::GivenUp(Reason::Steps),
+                Err(Trouble::TooMany) => return WatchState::GivenUp(Reason::Steps),
                 Err(Trouble::Dead) => (illegal, known_illegal) = (middle, true),
                 Ok(()) => legal = middle + 1,
             }
         }
         match ends.get(illegal) {
-            Some(&(at, origin)) => Standing::Illegal(at, origin),
-            None => Standing::GivenUp(Reason::EvidenceFailed(
+            Some(&(at, origin)) => WatchState::Illegal(at, origin),
+            None => WatchState::GivenUp(Reason::EvidenceFailed(
                 "a violation was not confirmed from the last checkpoint".to_owned(),
             )),
         }
@@ -444,14 +444,14 @@ impl<M: Follow> Watch<M> {
 
     /// Calls the object illegal from an event on, which is known from elsewhere.
     pub(super) fn condemn(&mut self, (at, origin): (EventId, Origin)) {
-        self.standing = Standing::Illegal(at, origin);
+        self.standing = WatchState::Illegal(at, origin);
         self.forget();
     }
 
     /// Gives up, saying why.
     pub(super) fn give_up(&mut self, reason: Reason) {
-        if self.standing == Standing::Fine {
-            self.standing = Standing::GivenUp(reason);
+        if self.standing == WatchState::Fine {
+            self.standing = WatchState::GivenUp(reason);
             self.forget();
         }
     }
@@ -463,7 +463,7 @@ impl<M: Follow> Watch<M> {
     }
 
     /// Moves to another machine.
-    pub(super) fn move_to(&mut self, to: &mut Move<'_, M>) {
+    pub(super) fn move_to(&mut self, to: &mut Migration<'_, M>) {
         self.checkpoint.move_to(to);
         if let Some(settled) = &mut self.settled {
             settled.move_to(to);

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use testimony_history::Promise;
 
 use super::attempt::predecessors;
-use super::needs::Facts;
+use super::needs::OperationFacts;
 use crate::consistency::need::{Ending, Need};
 use crate::spec::explanation::{CycleEdge, Why};
 use crate::spec::operations::{Recorded, precedes};
@@ -20,7 +20,7 @@ type Reasons = Vec<Vec<Option<Why>>>;
 pub(super) fn shortest(
     promise: Promise,
     all: &[Recorded],
-    facts: &[Facts],
+    facts: &[OperationFacts],
 ) -> Option<Vec<CycleEdge>> {
     let is_total = matches!(promise, Promise::Sequential | Promise::Linearizable);
     if all.len() > OPERATIONS_MAX || !(is_total || promise == Promise::Causal) {
@@ -68,7 +68,7 @@ pub(super) fn shortest(
 /// What completed operations need to have seen.
 fn endings<'a>(
     all: &'a [Recorded],
-    facts: &'a [Facts],
+    facts: &'a [OperationFacts],
 ) -> impl Iterator<Item = (usize, &'a Ending)> {
     let completed = facts
         .iter()
@@ -83,7 +83,7 @@ fn endings<'a>(
 }
 
 /// The orders of clients and of real time, and the updates that an answer certainly shows.
-fn seen(promise: Promise, all: &[Recorded], facts: &[Facts]) -> Reasons {
+fn seen(promise: Promise, all: &[Recorded], facts: &[OperationFacts]) -> Reasons {
     let mut reasons = vec![vec![None; all.len()]; all.len()];
     for (op, before) in predecessors(all).into_iter().enumerate() {
         for first in (0..op).filter(|&it| promise == Promise::Linearizable && precedes(all, it, op))

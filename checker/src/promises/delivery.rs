@@ -40,7 +40,7 @@ pub fn undelivered(
     let (all, mut sum) = (history.operations(), Undelivered::default());
     for key in by_key(all) {
         let key = key.into_iter().map(|op| op as usize);
-        let queue = Queue::of(initial, promise, all, key).ok()?;
+        let queue = QueueOperations::of(initial, promise, all, key).ok()?;
         let is_acknowledged = |op: usize| answer(&all[op]).is_some();
         let missing = queue.missing(&is_acknowledged) as u64;
         let unknown = queue.unknown.len() as u64;
@@ -85,13 +85,13 @@ impl fmt::Display for Undelivered {
 
 /// What happened to one value.
 #[derive(Default)]
-struct Fate {
+struct ValueFate {
     initially: usize,
     enqueues: Vec<usize>,
     dequeues: Vec<usize>,
 }
 
-impl Fate {
+impl ValueFate {
     /// How many copies the queue had, of those whose enqueue counts.
     fn owed(&self, counts: &dyn Fn(usize) -> bool) -> usize {
         self.initially + self.enqueues.iter().filter(|&&op| counts(op)).count()
@@ -105,22 +105,22 @@ impl Fate {
 
 /// The operations on one queue, sorted by what they did.
 #[derive(Default)]
-struct Queue {
-    fates: FxHashMap<Value, Fate>,
+struct QueueOperations {
+    fates: FxHashMap<Value, ValueFate>,
     /// The dequeues of unknown outcome, if they may have taken an element.
     unknown: Vec<usize>,
     /// The dequeues that found nothing, and after which no dequeue found anything.
     empty: Vec<usize>,
 }
 
-impl Queue {
+impl QueueOperations {
     fn of(
         initial: Option<&Value>,
         promise: Promise,
         all: &[Recorded],
         numbers: impl Iterator<Item = usize>,
     ) -> Result<Self, String> {
-        let mut queue = Queue::default();
+        let mut queue = QueueOperations::default();
         for value in starting_elements(initial)? {
             queue.fates.entry(value).or_default().initially += 1;
         }
@@ -156,7 +156,7 @@ pub(super) fn decide(
     promise: Promise,
     all: &[Recorded],
 ) -> Result<(), Failure> {
-    let queue = Queue::of(attempt.initial, promise, all, 0..all.len())?;
+    let queue = QueueOperations::of(attempt.initial, promise, all, 0..all.len())?;
     let fates: Vec<_> = sorted_once(queue.fates.keys().cloned())
         .into_iter()
         .map(|it| (&queue.fates[&it], it))
@@ -194,7 +194,7 @@ const ENDS_MAX: usize = 16;
 /// Fails if more elements are missing at a final empty dequeue than unknown dequeues can take.
 fn loss(
     all: &[Recorded],
-    fates: &[(&Fate, Value)],
+    fates: &[(&ValueFate, Value)],
     unknown: &[usize],
     end: usize,
 ) -> Result<(), Failure> {

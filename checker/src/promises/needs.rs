@@ -10,7 +10,7 @@ use crate::spec::operations::Recorded;
 
 /// What is known of one operation.
 #[derive(Clone, Default)]
-pub(super) struct Facts {
+pub(super) struct OperationFacts {
     pub(super) needs: Vec<Rc<Need>>,
     /// The operations on its key.
     pub(super) neighbours: Rc<[u32]>,
@@ -22,7 +22,7 @@ pub(super) struct Facts {
     pub(super) height: Option<i128>,
 }
 
-impl Facts {
+impl OperationFacts {
     /// Whether no choice of updates gives its answer.
     pub(super) fn is_impossible(&self) -> bool {
         self.needs.iter().any(
@@ -46,11 +46,11 @@ pub(super) fn facts(
     attempt: &Attempt<'_>,
     all: &[Recorded],
     is_wanted: &dyn Fn(u32) -> bool,
-) -> Result<Vec<Facts>, Failure> {
+) -> Result<Vec<OperationFacts>, Failure> {
     let make_reader = for_object!(attempt.model, B => B::NEEDS)
         .ok_or_else(|| format!("the model {} has no views", attempt.model))?;
     let is_update = attempt.updates(all);
-    let mut facts = vec![Facts::default(); all.len()];
+    let mut facts = vec![OperationFacts::default(); all.len()];
     for key in by_key(all) {
         let updates = key.iter().copied().filter(|&op| is_update[op as usize]);
         let updates: Rc<[u32]> = updates.collect();
@@ -76,7 +76,7 @@ pub(super) fn facts(
             if let Some(Need::Ending(ending)) = known.needs.first().map(|it| &**it) {
                 attempt.store(4 * (ending.bases.len() + ending.tail.len()));
             }
-            attempt.store(2 * size_of::<Facts>() + 8 * known.needs.len());
+            attempt.store(2 * size_of::<OperationFacts>() + 8 * known.needs.len());
             attempt.may_go_on()?;
         }
     }

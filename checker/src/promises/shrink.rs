@@ -7,7 +7,7 @@ use testimony_history::{Promise, RecordedHistory};
 
 use super::attempt::{Attempt, Failure, Suspects, blind, excerpt};
 use super::decide::Decider;
-use super::needs::{Facts, facts};
+use super::needs::{OperationFacts, facts};
 use super::timed::{holds, is_refusal};
 use super::views::rules::heeds_real_time;
 use crate::spec::operations::Recorded;
@@ -17,7 +17,7 @@ use crate::spec::partition::narrow;
 const STEPS_MAX: u64 = 5_000_000;
 
 /// A history that breaks a promise.
-pub(super) struct Shrunk {
+pub(super) struct BrokenPromise {
     pub(super) history: RecordedHistory,
     /// The invocations of the operations that are there for their own sake.
     pub(super) core: Vec<u64>,
@@ -30,7 +30,7 @@ pub(super) fn shrink(
     decider: Decider<'_>,
     history: &RecordedHistory,
     suspects: Suspects,
-) -> Shrunk {
+) -> BrokenPromise {
     let all = history.operations();
     for core in [
         suspects.operations.clone(),
@@ -54,7 +54,7 @@ pub(super) fn shrink(
             return shrunk;
         }
     }
-    Shrunk {
+    BrokenPromise {
         history: history.clone(),
         core: indices(all, &suspects.operations),
         suspects,
@@ -72,12 +72,12 @@ struct Cutter<'a> {
     attempt: &'a Attempt<'a>,
     decider: Decider<'a>,
     all: &'a [Recorded],
-    facts: Vec<Facts>,
+    facts: Vec<OperationFacts>,
 }
 
 impl Cutter<'_> {
     /// Drops ever shorter runs of the core, if it breaks the promise.
-    fn least(&self, mut core: Vec<u32>) -> Option<Shrunk> {
+    fn least(&self, mut core: Vec<u32>) -> Option<BrokenPromise> {
         let total = self.attempt.within(STEPS_MAX);
         let judge = |core: &[u32], explains| {
             let history = self.around(core);
@@ -92,7 +92,7 @@ impl Cutter<'_> {
             let Err(Failure::Broken(suspects)) = decided else {
                 return None;
             };
-            Some(Shrunk {
+            Some(BrokenPromise {
                 history,
                 core: indices(self.all, core),
                 suspects,
@@ -150,7 +150,7 @@ impl Cutter<'_> {
             for source in self
                 .facts
                 .get(number as usize)
-                .map(Facts::sources)
+                .map(OperationFacts::sources)
                 .unwrap_or_default()
             {
                 is_source[source as usize] |= end.is_none_or(|end| op(source).called <= end);

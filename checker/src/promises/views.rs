@@ -21,9 +21,9 @@ use crate::spec::decode::{Decode, decode_one};
 use crate::spec::operations::{Recorded, answer};
 use crate::spec::partition::narrow;
 use crate::spec::verdict::Reason;
-use choices::{Choices, Clause, Step};
-use graph::{Edge, Graph};
-use rules::Rules;
+use choices::{Clause, ClauseStep, ViewChoices};
+use graph::{ViewEdge, ViewGraph};
+use rules::PromiseRules;
 use sight::{Repair, Sight};
 
 /// Whether the effects of some updates, in order, give an operation's answer.
@@ -38,7 +38,7 @@ pub(super) fn decide(
     order: Vec<u32>,
     pairs: Option<&[Pair]>,
 ) -> Result<(), Failure> {
-    let rules = Rules {
+    let rules = PromiseRules {
         promise,
         all,
         facts: facts(attempt, all, &|_| true)?,
@@ -47,11 +47,11 @@ pub(super) fn decide(
         answer(&all[op as usize]).is_some() && !rules.facts[op as usize].needs.is_empty()
     };
     let judged: Vec<u32> = order.iter().copied().filter(is_judged).collect();
-    let mut search = Search {
+    let mut search = ViewSearch {
         graph: rules.graph(attempt, order, pairs),
         replay: for_object!(attempt.model, B => replay::<B>(attempt.initial, all)?),
         rules,
-        choices: Choices::default(),
+        choices: ViewChoices::default(),
     };
     for may_guess in [false, true] {
         while search.sweep(&judged, may_guess)? {}
@@ -89,14 +89,14 @@ fn replay<B: Decode>(initial: Option<&Value>, all: &[Recorded]) -> Result<Replay
     }))
 }
 
-struct Search<'a> {
-    rules: Rules<'a>,
-    graph: Graph<'a>,
-    choices: Choices,
+struct ViewSearch<'a> {
+    rules: PromiseRules<'a>,
+    graph: ViewGraph<'a>,
+    choices: ViewChoices,
     replay: Replay,
 }
 
-impl Search<'_> {
+impl ViewSearch<'_> {
     /// Repairs each answer in turn; whether that changed anything.
     fn sweep(&mut self, judged: &[u32], may_guess: bool) -> Result<bool, Failure> {
         let mut open: Vec<u32> = judged.iter().rev().copied().collect();
@@ -104,31 +104,31 @@ impl Search<'_> {
         while let Some(op) = open.pop() {
             self.graph.attempt.may_go_on()?;
             match self.repair(op, may_guess)? {
-                Step::Nothing => continue,
-                Step::Added => open.push(op),
+                ClauseStep::Nothing => continue,
+                ClauseStep::Added => open.push(op),
                 // The owner loses a shown update at once, but its place only when `op` has moved.
-                Step::Retracted(owner) => open.extend([owner, op, owner]),
+                ClauseStep::Retracted(owner) => open.extend([owner, op, owner]),
             }
             has_changed = true;
         }
         Ok(has_changed)
     }
 
-    fn repair(&mut self, op: u32, may_guess: bool) -> Result<Step, Failure> {
+    fn repair(&mut self, op: u32, may_guess: bool) -> Result<ClauseStep, Failure> {
         let (clauses, shortcut) = self.flaws(op);
         let ventured = shortcut
             .into_iter()
             .take_while(|&edge| may_guess && self.choices.venture(&mut self.graph, edge, op));
         if ventured.count() > 0 {
-            return Ok(Step::Added);
+            return Ok(ClauseStep::Added);
         }
-        let mut step = Step::Nothing;
+        let mut step = ClauseStep::Nothing;
         for clause in clauses {
             match self.choices.settle(&mut self.graph, clause, may_guess)? {
-                Step::Nothing => {}
-                Step::Added => step = Step::Added,
+                ClauseStep::Nothing => {}
+                ClauseStep::Added => step = ClauseStep::Added,
                 // The other clauses may rest on that guess.
-                retracted @ Step::Retracted(_) => return Ok(retracted),
+                retracted @ ClauseStep::Retracted(_) => return Ok(retracted),
             }
         }
         Ok(step)
@@ -136,7 +136,7 @@ impl Search<'_> {
 
     /// The clauses that an answer violates, and edges that are likely to satisfy them. If the
     /// answer rests on a compare-and-set of unknown outcome, that must have matched too.
-    fn flaws(&mut self, mut op: u32) -> (Vec<Clause>, Vec<Edge>) {
+    fn flaws(&mut self, mut op: u32) -> (Vec<Clause>, Vec<ViewEdge>) {
         let mut unless = Clause::default();
         loop {
             let sight = Sight::of(&self.rules, &mut self.graph, op);

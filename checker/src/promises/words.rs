@@ -4,8 +4,8 @@ use testimony_history::{Function, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, by_key};
 use super::cycle;
-use super::needs::{Facts, facts};
-use super::shrink::Shrunk;
+use super::needs::{OperationFacts, facts};
+use super::shrink::BrokenPromise;
 use super::timed::is_refusal;
 use crate::explain::words::Words;
 use crate::explain::words::values::short;
@@ -61,10 +61,10 @@ pub fn meaning(promise: Promise) -> String {
 pub(super) fn counterexample(
     attempt: &Attempt<'_>,
     promise: Promise,
-    shrunk: Shrunk,
+    shrunk: BrokenPromise,
     original: &RecordedHistory,
 ) -> Counterexample {
-    let Shrunk {
+    let BrokenPromise {
         history,
         core,
         suspects,
@@ -174,7 +174,7 @@ fn of_cycle(cycle: &[CycleEdge], all: &[Recorded], words: &Words<'_>) -> Option<
 fn unwritten(
     attempt: &Attempt<'_>,
     words: &Words<'_>,
-    known: &[Facts],
+    known: &[OperationFacts],
     told: &[usize],
 ) -> Option<String> {
     let (op, cas) = told

@@ -18,7 +18,7 @@ use super::table::DeadTable;
 use super::trails::Trails;
 use super::window::configuration::Configuration;
 use super::window::{NONE, Window};
-use super::{Answer, Found, Limits, Prunings, Work, honest};
+use super::{Found, Limits, Prunings, SearchAnswer, Work, honest};
 use crate::spec::verdict::Reason;
 
 /// The search for an order in breadth.
@@ -31,9 +31,9 @@ pub(super) struct Breadth<'a, 'm> {
     lister: Lister<'a>,
     lookahead: Lookahead,
     /// Configurations at the present position that are to be gone on from.
-    work: Rows,
+    work: ConfigurationRows,
     /// Configurations at the next position.
-    next: Rows,
+    next: ConfigurationRows,
     /// Configurations at the present position that were gone on from.
     seen: DeadTable,
     trails: Trails,
@@ -60,7 +60,7 @@ struct Head {
 
 /// Configurations: heads, and the sets of operations that have happened.
 #[derive(Default)]
-struct Rows {
+struct ConfigurationRows {
     heads: Vec<Head>,
     done: Vec<u64>,
     used: Vec<u64>,
@@ -83,8 +83,8 @@ impl<'a, 'm> Breadth<'a, 'm> {
             lister: Lister::new(window, prunings, limits.budget, automaton.labels()),
             lookahead: Lookahead::new(window, automaton, prunings),
             automaton,
-            work: Rows::default(),
-            next: Rows::default(),
+            work: ConfigurationRows::default(),
+            next: ConfigurationRows::default(),
             seen: DeadTable::new(1 + slot_words, used_words, prunings.dominance),
             trails: Trails::default(),
             candidates: Vec::new(),
@@ -108,10 +108,10 @@ impl<'a, 'm> Breadth<'a, 'm> {
         }
         while !self.here.at_end() {
             if let Some(reason) = self.position() {
-                return self.found(Answer::GaveUp(reason));
+                return self.found(SearchAnswer::GaveUp(reason));
             }
             if self.next.heads.is_empty() {
-                return self.found(Answer::NoOrder);
+                return self.found(SearchAnswer::NoOrder);
             }
             self.here.pass();
             std::mem::swap(&mut self.work, &mut self.next);
@@ -123,8 +123,8 @@ impl<'a, 'm> Breadth<'a, 'm> {
             }
         }
         let order = self.work.heads.first();
-        let order = order.map_or(Answer::NoOrder, |head| {
-            Answer::Order(self.trails.trail(head.trail))
+        let order = order.map_or(SearchAnswer::NoOrder, |head| {
+            SearchAnswer::Order(self.trails.trail(head.trail))
         });
         self.found(order)
     }
@@ -258,7 +258,7 @@ impl<'a, 'm> Breadth<'a, 'm> {
         (rows + tables + self.window.bytes()) as u64
     }
 
-    fn found(&self, answer: Answer) -> Found {
+    fn found(&self, answer: SearchAnswer) -> Found {
         let position = self.here.position.max(self.never) as usize;
         Found {
             answer: honest(self.automaton, answer),
@@ -272,7 +272,7 @@ impl<'a, 'm> Breadth<'a, 'm> {
     }
 }
 
-impl Rows {
+impl ConfigurationRows {
     fn push(&mut self, head: Head, done: &[u64], used: &[u64]) {
         self.heads.push(head);
         self.done.extend_from_slice(done);

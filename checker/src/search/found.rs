@@ -7,7 +7,7 @@ use crate::spec::verdict::Reason;
 /// What a search found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Found {
-    pub(crate) answer: Answer,
+    pub(crate) answer: SearchAnswer,
     pub(crate) work: Work,
     /// The operation whose return was the furthest not got past.
     pub(crate) furthest: Option<u32>,
@@ -17,7 +17,7 @@ pub(crate) struct Found {
 
 /// Whether there is an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub(crate) enum SearchAnswer {
     /// This one: the operations that happened, by number in the partition.
     Order(Vec<u32>),
     /// There is none.
@@ -29,18 +29,19 @@ pub(crate) enum Answer {
 impl Found {
     /// Whether it is known if there is an order.
     pub(crate) fn is_decided(&self) -> bool {
-        !matches!(self.answer, Answer::GaveUp(_))
+        !matches!(self.answer, SearchAnswer::GaveUp(_))
     }
 
     /// The operation whose return nothing gets past, if there is no order.
     pub(crate) fn refuted(&self) -> Option<u32> {
-        self.furthest.filter(|_| self.answer == Answer::NoOrder)
+        self.furthest
+            .filter(|_| self.answer == SearchAnswer::NoOrder)
     }
 
     /// Nothing was found, for a reason.
     pub(crate) fn gave_up(furthest: Option<u32>, reason: Reason) -> Self {
         Found {
-            answer: Answer::GaveUp(reason),
+            answer: SearchAnswer::GaveUp(reason),
             furthest,
             ..Found::impossible()
         }
@@ -49,7 +50,7 @@ impl Found {
     /// If it gave up: with the place where an earlier search did, if that one got further. The last
     /// one may have been stopped as it began.
     pub(crate) fn after(mut self, earlier: &Found) -> Self {
-        if matches!(self.answer, Answer::GaveUp(_)) && earlier.furthest > self.furthest {
+        if matches!(self.answer, SearchAnswer::GaveUp(_)) && earlier.furthest > self.furthest {
             (self.furthest, self.states) = (earlier.furthest, earlier.states);
         }
         self
@@ -58,7 +59,7 @@ impl Found {
     /// Nothing happened, in any order.
     pub(crate) fn nothing_to_do() -> Self {
         Found {
-            answer: Answer::Order(Vec::new()),
+            answer: SearchAnswer::Order(Vec::new()),
             ..Found::impossible()
         }
     }
@@ -66,7 +67,7 @@ impl Found {
     /// There is no order, for a reason that needs no search.
     pub(crate) fn impossible() -> Self {
         Found {
-            answer: Answer::NoOrder,
+            answer: SearchAnswer::NoOrder,
             work: Work::default(),
             furthest: None,
             states: 0,

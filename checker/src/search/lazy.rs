@@ -44,7 +44,7 @@ mod trail;
 use testimony_history::compact::NEVER;
 
 use super::automaton::{Automaton, Labelled};
-use super::{Answer, Found, Limits, Work, honest};
+use super::{Found, Limits, SearchAnswer, Work, honest};
 use crate::spec::partition::narrow;
 use crate::spec::verdict::Reason;
 use arithmetic::{Arithmetic, Formula};
@@ -115,7 +115,7 @@ fn with_patience<R: Rules>(
     patience: u64,
     smallest: u32,
 ) -> Option<Found> {
-    let mut search = Search {
+    let mut search = LazySearch {
         walker: Walker::new(rules, rows)?,
         limits,
         dead: Dead::default(),
@@ -135,20 +135,20 @@ fn with_patience<R: Rules>(
         furthest: search.walker.returning_at(search.furthest),
         states: 0,
         answer: match end {
-            End::Through => Answer::Order(search.walker.trail.order()),
-            End::Dead => Answer::NoOrder,
-            End::Stalled => Answer::GaveUp(Reason::Steps),
-            End::Exhausted(reason) => Answer::GaveUp(reason),
+            End::Through => SearchAnswer::Order(search.walker.trail.order()),
+            End::Dead => SearchAnswer::NoOrder,
+            End::Stalled => SearchAnswer::GaveUp(Reason::Steps),
+            End::Exhausted(reason) => SearchAnswer::GaveUp(reason),
         },
     })
 }
 
-struct Search<'a, R: Rules> {
+struct LazySearch<'a, R: Rules> {
     walker: Walker<'a, R>,
     limits: Limits<'a>,
     dead: Dead,
     /// Only configurations that may have another move.
-    frames: Vec<Frame>,
+    frames: Vec<LazyFrame>,
     /// The moves that are left to the frames, the next one last.
     moves: Vec<Move>,
     steps: u64,
@@ -159,7 +159,7 @@ struct Search<'a, R: Rules> {
 }
 
 #[derive(Clone, Copy)]
-struct Frame {
+struct LazyFrame {
     here: Here,
     trail: u32,
     moves: u32,
@@ -176,7 +176,7 @@ enum End {
     Exhausted(Reason),
 }
 
-impl<R: Rules> Search<'_, R> {
+impl<R: Rules> LazySearch<'_, R> {
     fn decide(&mut self, first: u64, smallest: u32) -> End {
         let (mut patience, mut stalled_at) = (first, 0);
         loop {
@@ -228,7 +228,7 @@ impl<R: Rules> Search<'_, R> {
             if !self.dead.contains(&self.walker.here) {
                 let guess = self.walker.guess(slot);
                 if guess.is_none() || self.walker.has_choice(slot) {
-                    self.frames.push(Frame {
+                    self.frames.push(LazyFrame {
                         here: self.walker.here,
                         trail: self.walker.trail.len(),
                         moves: narrow(self.moves.len()),
@@ -335,8 +335,8 @@ impl<R: Rules> Search<'_, R> {
 
     /// Memory in use, counting what growing would add.
     fn bytes(&self) -> u64 {
-        let stacks =
-            self.frames.capacity() * size_of::<Frame>() + self.moves.capacity() * size_of::<Move>();
+        let stacks = self.frames.capacity() * size_of::<LazyFrame>()
+            + self.moves.capacity() * size_of::<Move>();
         (3 * stacks + self.dead.bytes() + self.walker.bytes()) as u64
     }
 }

@@ -20,12 +20,12 @@ mod walk;
 
 use super::automaton::Problem;
 use super::window::{Alike, Window};
-use super::{Answer, Found, Limits, Prunings, honest};
+use super::{Found, Limits, Prunings, SearchAnswer, honest};
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Reason;
 use prices::Prices;
-use walk::{End, MOST_OPEN, Walk};
+use walk::{MOST_OPEN, Walk, WalkEnd};
 
 /// Shows that the operations have no order that begins in one of some states, or gives up. For
 /// models of which repeated operations lead to few states. Of the prunings two matter: the eager
@@ -57,12 +57,12 @@ fn raise_prices(problem: Problem<'_>, prunings: Prunings, limits: Limits<'_>) ->
         let (end, work) = walk.run(&problem.starts);
         found.work += work;
         match end {
-            End::GaveUp(reason) => found.answer = Answer::GaveUp(reason),
-            End::TooDear(returning) => {
+            WalkEnd::GaveUp(reason) => found.answer = SearchAnswer::GaveUp(reason),
+            WalkEnd::TooDear(returning) => {
                 found.furthest = Some(returning);
-                found.answer = honest(&automaton, Answer::NoOrder);
+                found.answer = honest(&automaton, SearchAnswer::NoOrder);
             }
-            End::Paid(uses) => {
+            WalkEnd::Paid(uses) => {
                 if prices.adapt(uses) {
                     continue;
                 }

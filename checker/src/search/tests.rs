@@ -31,7 +31,7 @@ fn answers<M: Model>(
     model: &M,
     ops: &[Op<M::Input, M::Output>],
     prunings: Prunings,
-) -> [Answer; 2] {
+) -> [SearchAnswer; 2] {
     let budget = Budget::for_tests();
     let limits = Limits {
         steps: budget.steps,
@@ -57,9 +57,9 @@ fn agrees<B: Object>(kind: Kind, history: &RecordedHistory, seed: u64) {
             let answers = answers(&model, &part.ops, prunings);
             for (found, answer) in found.iter_mut().zip(answers) {
                 *found &= match answer {
-                    Answer::Order(order) => explains(&model, &part.ops, &order),
-                    Answer::NoOrder => false,
-                    Answer::GaveUp(why) => panic!("{why}"),
+                    SearchAnswer::Order(order) => explains(&model, &part.ops, &order),
+                    SearchAnswer::NoOrder => false,
+                    SearchAnswer::GaveUp(why) => panic!("{why}"),
                 };
             }
         }
@@ -158,9 +158,9 @@ fn agree<B: Object>(history: &RecordedHistory, faulty: bool, seed: u64) -> usize
     let mut decided = Vec::new();
     for prunings in all_prunings() {
         match search(&model, ops, prunings, limits()).answer {
-            Answer::Order(order) => decided.push(explains(&model, ops, &order)),
-            Answer::NoOrder => decided.push(false),
-            Answer::GaveUp(_) => {}
+            SearchAnswer::Order(order) => decided.push(explains(&model, ops, &order)),
+            SearchAnswer::NoOrder => decided.push(false),
+            SearchAnswer::GaveUp(_) => {}
         }
     }
     let alike = decided.iter().all(|it| *it == decided[0]);
@@ -269,7 +269,7 @@ fn the_search_in_breadth_finds_its_way_back_through_a_long_history() {
     let parts = judge.split(&history.finish());
     let [deep, wide] = answers(&Counter::new(0), &parts[0].ops, Prunings::ALL);
     for answer in [deep, wide] {
-        let Answer::Order(order) = answer else {
+        let SearchAnswer::Order(order) = answer else {
             panic!("{answer:?}")
         };
         assert!(explains(&Counter::new(0), &parts[0].ops, &order));
@@ -321,8 +321,8 @@ fn looking_ahead_saves_most_of_the_steps_where_texts_grow() {
         };
         let [with, without] =
             [Prunings::ALL, blind].map(|prunings| search(&model, ops, prunings, limits));
-        assert_eq!(with.answer == Answer::NoOrder, wrong);
-        assert_eq!(without.answer == Answer::NoOrder, wrong);
+        assert_eq!(with.answer == SearchAnswer::NoOrder, wrong);
+        assert_eq!(without.answer == SearchAnswer::NoOrder, wrong);
         let (with, without) = (with.work.steps, without.work.steps);
         assert!(with * 5 < without, "{with} steps, and {without} without");
     }

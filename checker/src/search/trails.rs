@@ -6,13 +6,13 @@ use crate::spec::partition::narrow;
 /// Which operations led to each configuration, as chains that share their beginnings.
 #[derive(Debug, Default)]
 pub(super) struct Trails {
-    links: Vec<Link>,
+    links: Vec<TrailLink>,
     /// How many links there may be before those that lead nowhere are dropped.
     room: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Link {
+struct TrailLink {
     before: u32,
     op: u32,
 }
@@ -23,7 +23,7 @@ impl Trails {
 
     /// A chain that goes on with an operation; the other one stays.
     pub(super) fn push(&mut self, before: u32, op: u32) -> u32 {
-        self.links.push(Link { before, op });
+        self.links.push(TrailLink { before, op });
         narrow(self.links.len() - 1)
     }
 
@@ -57,14 +57,14 @@ impl Trails {
         let mut kept = 0;
         for at in 0..self.links.len() {
             if place[at] != NONE {
-                let Link { before, op } = self.links[at];
+                let TrailLink { before, op } = self.links[at];
                 // Links lead backwards, so what is before has its place already.
                 let before = if before == NONE {
                     NONE
                 } else {
                     place[before as usize]
                 };
-                self.links[kept] = Link { before, op };
+                self.links[kept] = TrailLink { before, op };
                 place[at] = narrow(kept);
                 kept += 1;
             }
@@ -78,6 +78,6 @@ impl Trails {
 
     /// Bytes, counting what growing and dropping would add.
     pub(super) fn bytes(&self) -> usize {
-        self.links.capacity() * (size_of::<Link>() * 3 + size_of::<u32>())
+        self.links.capacity() * (size_of::<TrailLink>() * 3 + size_of::<u32>())
     }
 }

@@ -3,7 +3,7 @@
 use testimony_history::{History, Position};
 
 use super::judge::Judge;
-use crate::search::Answer;
+use crate::search::SearchAnswer;
 use crate::search::limits::Limits;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::ConfirmedBy;
@@ -60,11 +60,11 @@ pub(super) fn confirm<I, O>(
             .judge_again(history, by, limits)
             .ok_or("the counterexample is not of one key".to_owned())?;
         match found.answer {
-            Answer::NoOrder => return Ok(by),
+            SearchAnswer::NoOrder => return Ok(by),
             // The check was stopped; later searches would stop as well.
-            Answer::GaveUp(_) if budget.stopped() => break,
-            Answer::GaveUp(_) => {}
-            Answer::Order(_) => return Err("a plain search explains it".to_owned()),
+            SearchAnswer::GaveUp(_) if budget.stopped() => break,
+            SearchAnswer::GaveUp(_) => {}
+            SearchAnswer::Order(_) => return Err("a plain search explains it".to_owned()),
         }
     }
     Ok(ConfirmedBy::Finder)

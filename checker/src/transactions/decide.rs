@@ -20,16 +20,16 @@ use meter::{Meter, Setback};
 use versions::Versions;
 
 /// Decides the levels of one history, and shares between them what it has recovered.
-pub(super) struct Decider<'a> {
+pub(super) struct LevelDecider<'a> {
     pub(super) history: &'a Transactions,
     has_real_time: bool,
     /// With the rows that predicates missed, and without.
     versions: [OnceCell<Versions<'a>>; 2],
 }
 
-impl<'a> Decider<'a> {
+impl<'a> LevelDecider<'a> {
     pub(super) fn new(history: &'a Transactions, has_real_time: bool) -> Self {
-        Decider {
+        LevelDecider {
             history,
             has_real_time,
             versions: Default::default(),

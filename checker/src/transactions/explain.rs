@@ -9,7 +9,7 @@ mod words;
 use testimony_history::{History, Level, Outcome, RecordedHistory, Transaction, Transactions};
 
 use super::assessment::{Contradiction, Dependency};
-use super::decide::Decider;
+use super::decide::LevelDecider;
 use super::oracle;
 use crate::spec::budget::Budget;
 use crate::spec::explanation::{CycleEdge, Explanation};
@@ -24,7 +24,7 @@ const STEPS_MAX: usize = 200;
 /// # Errors
 /// Says that the evidence did not hold.
 pub(super) fn contradiction(
-    decider: &Decider<'_>,
+    decider: &LevelDecider<'_>,
     level: Level,
     suspects: &[Vec<u32>],
     budget: &Budget,
@@ -89,7 +89,7 @@ pub(super) fn contradiction(
 }
 
 fn account(history: &Transactions, level: Level) -> Account {
-    let decider = Decider::new(history, true);
+    let decider = LevelDecider::new(history, true);
     let versions = decider.versions(level.rule());
     let flaw = versions.flaws.against(level.rule()).next();
     let is_cycle = flaw.is_none_or(|it| it.kind.is_cycle());

@@ -13,7 +13,7 @@ use testimony_history::{
     Level, Micro, Origin, Outcome, Paired, Position, Transaction, Transactions, Value, Verb,
 };
 
-use super::decide::Decider;
+use super::decide::LevelDecider;
 use super::decide::meter::{Meter, Setback};
 use super::decide::spines::reads;
 use super::erase::Eraser;
@@ -21,7 +21,7 @@ use super::verify::verify;
 use crate::online::{StreamVerdict, Violation};
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Exhausted, Reason};
-use settled::Settled;
+use settled::SettledDatabase;
 
 /// So many events stay in the window: time for reads to show the order of their writes.
 const LAG: Position = 2_000;
@@ -40,7 +40,7 @@ pub struct Follower {
     now: Position,
     judged_at: Position,
     /// `None` once the window slides.
-    settled: Option<Settled>,
+    settled: Option<SettledDatabase>,
     /// Whether the settled value of a register may be a guess.
     has_blind_writes: bool,
     /// Whether an answer showed a write; otherwise nothing was tested.
@@ -52,7 +52,7 @@ pub struct Follower {
 }
 
 /// What the window shows.
-enum Finding {
+enum WindowFinding {
     Holds(Box<Transactions>, Vec<u32>),
     Violation,
     Nothing,
@@ -68,7 +68,7 @@ impl Follower {
             open: FxHashMap::default(),
             now: 0,
             judged_at: 0,
-            settled: Some(Settled::default()),
+            settled: Some(SettledDatabase::default()),
             has_blind_writes: false,
             eraser: Eraser::default(),
             has_given_up: false,
@@ -186,14 +186,14 @@ impl Follower {
             return;
         }
         match self.judge(self.now) {
-            Finding::Holds(columns, order) => self.settle(&columns, &order),
-            Finding::Violation => {
+            WindowFinding::Holds(columns, order) => self.settle(&columns, &order),
+            WindowFinding::Violation => {
                 self.violation = Some(Violation {
                     key: None,
                     event: self.first_illegal(),
                 });
             }
-            Finding::Nothing => {
+            WindowFinding::Nothing => {
                 self.settled = None;
                 let oldest = self.now.saturating_sub(self.lag);
                 self.window
@@ -203,7 +203,7 @@ impl Follower {
     }
 
     /// Judges the window as it was at a position.
-    fn judge(&self, then: Position) -> Finding {
+    fn judge(&self, then: Position) -> WindowFinding {
         let as_it_was = || {
             let mut part =
                 self.window[..self.window.partition_point(|it| it.called <= then)].to_vec();
@@ -223,27 +223,28 @@ impl Follower {
             let is_certain = match reads.try_for_each(|read| settled.rebase(read)) {
                 Err(mismatch) => !mismatch.rests_on_a_guess,
                 Ok(()) => match decide(&part, Level::StrictSerializable) {
-                    Finding::Violation => !self.has_blind_writes || settled.keys() == 0,
-                    Finding::Nothing => false,
+                    WindowFinding::Violation => !self.has_blind_writes || settled.keys() == 0,
+                    WindowFinding::Nothing => false,
                     strict => return strict,
                 },
             };
             if is_certain && self.level == Level::StrictSerializable {
-                return Finding::Violation;
+                return WindowFinding::Violation;
             }
         }
         // Erasing may make a forked key agree, and read uncommitted does not judge such keys.
         let can_refute = self.level.implies(Level::ReadCommitted);
         match decide(&self.eraser.erase(&as_it_was()), self.level) {
-            Finding::Violation if can_refute => Finding::Violation,
-            _ => Finding::Nothing,
+            WindowFinding::Violation if can_refute => WindowFinding::Violation,
+            _ => WindowFinding::Nothing,
         }
     }
 
     fn first_illegal(&self) -> Origin {
         let mut ends: Vec<Position> = self.window.iter().filter_map(|it| it.returned).collect();
         ends.sort_unstable();
-        let legal = ends.partition_point(|&end| !matches!(self.judge(end), Finding::Violation));
+        let legal =
+            ends.partition_point(|&end| !matches!(self.judge(end), WindowFinding::Violation));
         let end = ends.get(legal).or(ends.last()).copied();
         self.window
             .iter()
@@ -326,9 +327,9 @@ impl Follower {
     }
 }
 
-fn decide(part: &[Transaction], level: Level) -> Finding {
+fn decide(part: &[Transaction], level: Level) -> WindowFinding {
     let Ok(columns) = Transactions::of(part) else {
-        return Finding::Nothing;
+        return WindowFinding::Nothing;
     };
     let budget = Budget {
         steps: STEPS,
@@ -336,12 +337,12 @@ fn decide(part: &[Transaction], level: Level) -> Finding {
         stop: None,
         threads: 1,
     };
-    let decided = Decider::new(&columns, true).decide(level, &mut Meter::new(&budget, STEPS));
+    let decided = LevelDecider::new(&columns, true).decide(level, &mut Meter::new(&budget, STEPS));
     match decided {
         Ok(order) if verify(&columns, level, &order).is_ok() => {
-            Finding::Holds(Box::new(columns), order)
+            WindowFinding::Holds(Box::new(columns), order)
         }
-        Err(Setback::Broken(_)) => Finding::Violation,
-        _ => Finding::Nothing,
+        Err(Setback::Broken(_)) => WindowFinding::Violation,
+        _ => WindowFinding::Nothing,
     }
 }

@@ -3,7 +3,7 @@
 use testimony_history::{Level, Precedence, Rule, Transactions};
 
 use super::assessment::{Question, Standing};
-use super::decide::Decider;
+use super::decide::LevelDecider;
 use super::decide::meter::{Meter, Setback};
 use super::verify::verify;
 use crate::spec::budget::Budget;
@@ -15,7 +15,7 @@ const GLANCE: (u64, u64) = (30_000_000, 200);
 
 /// What is known of each level.
 pub(super) struct Ladder<'a> {
-    pub(super) decider: Decider<'a>,
+    pub(super) decider: LevelDecider<'a>,
     pub(super) question: &'a Question,
     /// The levels that were tried, each with its verified order or what stands against one.
     tried: Vec<(Level, Result<Vec<u32>, Setback>)>,
@@ -48,7 +48,7 @@ fn family(level: Level) -> Family {
 
 impl<'a> Ladder<'a> {
     pub(super) fn new(history: &'a Transactions, question: &'a Question) -> Self {
-        let decider = Decider::new(history, question.has_real_time);
+        let decider = LevelDecider::new(history, question.has_real_time);
         Ladder {
             decider,
             question,

@@ -8,7 +8,7 @@ use crate::objects::object::rows::{KeyRows, OnRows};
 use crate::parallel;
 use crate::search::lazy::arithmetic::States;
 use crate::search::lazy::search_formulas;
-use crate::search::{Answer, Found, Limits};
+use crate::search::{Found, Limits, SearchAnswer};
 use crate::spec::budget::Budget;
 use crate::spec::partition::{narrow, too_many};
 use crate::spec::verdict::Reason;
@@ -64,13 +64,13 @@ pub(super) fn search(
 fn search_key(object: &dyn OnRows, key: KeyRows<'_>, limits: Limits<'_>) -> Option<Found> {
     let (arithmetic, rows) = object.formulas(key)?;
     let mut found = search_formulas(arithmetic, &rows, limits)?;
-    if let Answer::Order(order) = &mut found.answer {
+    if let SearchAnswer::Order(order) = &mut found.answer {
         match object.replay(key, order) {
             Ok(()) => order
                 .iter_mut()
                 .for_each(|op| *op = key.numbers[*op as usize]),
             Err(_) if arithmetic.states == States::Hashes => return None,
-            Err(why) => found.answer = Answer::GaveUp(Reason::EvidenceFailed(why)),
+            Err(why) => found.answer = SearchAnswer::GaveUp(Reason::EvidenceFailed(why)),
         }
     }
     Some(found)

@@ -3,7 +3,7 @@
 use testimony_history::{Answer, Call, Outcome, RecordedHistory, Value};
 
 use super::late_start::late_starts;
-use super::states::{START, States};
+use super::states::{OwnStates, START};
 use super::transitions::OwnModel;
 use crate::check::typed::TypedJudge;
 use crate::decide::solution::Solution;
@@ -17,14 +17,14 @@ use crate::spec::model::Model;
 use crate::spec::operations::{Recorded, answer};
 use crate::spec::verdict::{ConfirmedBy, Witness};
 
-pub(super) struct OwnJudge<'m>(States<'m>);
+pub(super) struct OwnJudge<'m>(OwnStates<'m>);
 
 impl<'m> OwnJudge<'m> {
     pub(super) fn of(model: &'m OwnModel) -> Self {
-        OwnJudge(States::of(model, false))
+        OwnJudge(OwnStates::of(model, false))
     }
 
-    fn typed(&self) -> TypedJudge<'_, States<'m>> {
+    fn typed(&self) -> TypedJudge<'_, OwnStates<'m>> {
         TypedJudge { model: &self.0 }
     }
 
@@ -39,7 +39,7 @@ impl Judge<Call, Answer> for OwnJudge<'_> {
     }
 
     fn solve(&self, history: &RecordedHistory, budget: &Budget) -> Result<Solution, String> {
-        let model = &States::of(self.0.model, true);
+        let model = &OwnStates::of(self.0.model, true);
         let first = TypedJudge { model }.solve(history, budget)?;
         let has_reads = || {
             history

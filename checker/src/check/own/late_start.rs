@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Outcome, Position, Value};
 
-use super::states::{START, States};
+use super::states::{OwnStates, START};
 use crate::decide::timeline::NEVER;
 use crate::sorting::{Sorting, sorted_once};
 use crate::spec::budget::Budget;
@@ -38,7 +38,7 @@ struct Cut {
 }
 
 struct Sweep<'a> {
-    states: &'a States<'a>,
+    states: &'a OwnStates<'a>,
     operations: &'a [Recorded],
     budget: &'a Budget,
     called: usize,
@@ -49,7 +49,7 @@ struct Sweep<'a> {
 
 /// See [`Reductions::endings`](crate::shrink::reductions::Reductions::endings).
 pub(super) fn late_starts(
-    states: &States<'_>,
+    states: &OwnStates<'_>,
     operations: &[Recorded],
     budget: &Budget,
 ) -> Vec<(u64, Vec<Recorded>)> {
@@ -200,7 +200,11 @@ impl Sweep<'_> {
 
 impl Cut {
     /// The operations from here on, and the index of the one that stands for the others.
-    fn since(&self, states: &States<'_>, operations: &[Recorded]) -> Option<(u64, Vec<Recorded>)> {
+    fn since(
+        &self,
+        states: &OwnStates<'_>,
+        operations: &[Recorded],
+    ) -> Option<(u64, Vec<Recorded>)> {
         let mut operations = operations.to_vec();
         let mut keep: Vec<bool> = (0..operations.len()).map(|op| op >= self.called).collect();
         for (slot, &op) in self.open.iter().enumerate() {

@@ -12,7 +12,7 @@ use crate::spec::model::Model;
 /// object into any of the states in its argument.
 pub(super) const START: &str = "testimony/start";
 
-pub(super) struct States<'m> {
+pub(super) struct OwnStates<'m> {
     pub(super) model: &'m OwnModel,
     /// Whether reads count as pure. A read narrows a set of several states, so that is only right
     /// as long as no step has forked.
@@ -20,9 +20,9 @@ pub(super) struct States<'m> {
     has_forked: AtomicBool,
 }
 
-impl<'m> States<'m> {
+impl<'m> OwnStates<'m> {
     pub(super) fn of(model: &'m OwnModel, trusts_reads: bool) -> Self {
-        States {
+        OwnStates {
             model,
             trusts_reads,
             has_forked: AtomicBool::new(false),
@@ -57,7 +57,7 @@ fn told(answer: &Answer) -> Value {
     answer.swapped.map(Value::Bool).or(told).unwrap_or_default()
 }
 
-impl Model for States<'_> {
+impl Model for OwnStates<'_> {
     type Input = Call;
     type Output = Answer;
     type State = Vec<u32>;

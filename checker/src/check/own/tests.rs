@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Call, History, Operation, Origin, Outcome, Value};
 
 use super::late_start::late_starts;
-use super::states::States;
+use super::states::OwnStates;
 use super::*;
 use crate::seeds::seeds;
 use crate::spec::operations::{Recorded, answer, ranked};
@@ -140,7 +140,7 @@ fn every_late_start_of_a_legal_history_is_legal() {
     let mut tried = 0;
     for seed in seeds(1_000, 40) {
         let model = model(seed);
-        let states = States::of(&model, false);
+        let states = OwnStates::of(&model, false);
         for (_, ending) in late_starts(
             &states,
             history(seed, 20, 0.0).operations(),

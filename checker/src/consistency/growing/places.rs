@@ -9,14 +9,14 @@ use crate::consistency::time::{DAWN, Moment};
 use crate::sorting::Sorting;
 
 /// At which offset each entry is.
-pub(super) struct Places {
+pub(super) struct EntryOffsets {
     /// Nothing for those that were put at the end, or never.
     pub(super) of: Vec<Option<u64>>,
     /// The act that has seen the most entries.
     pub(super) longest: Option<u32>,
 }
 
-impl Places {
+impl EntryOffsets {
     /// Nothing for a set, and for a log whose answers do not agree. O(n), and the length of all
     /// answers.
     pub(super) fn of(key: &Growing) -> Option<Self> {
@@ -45,7 +45,7 @@ impl Places {
         let on_line = (initial..).zip(line).map(|(place, &entry)| (entry, place));
         let places = on_line.chain(told.filter_map(|act| act.place));
         let of = placed(key, initial, places)?;
-        Some(Places { of, longest })
+        Some(EntryOffsets { of, longest })
     }
 
     /// Whether one order of all acts explains every answer and keeps the order of each session.

@@ -14,14 +14,14 @@
 //! An answer that shows all entries is a proof by itself of what it lacks. One that shows a single
 //! entry of a set breaks nothing else: there is always a set with that entry, what must be there
 //! with it, and nothing else. One that shows a single entry of a log, or how long it is, leaves
-//! open what else was there. Where the whole log has one order ([`Places`]) it was a beginning of
+//! open what else was there. Where the whole log has one order ([`EntryOffsets`]) it was a beginning of
 //! that, so the question is whether the beginning is long enough; otherwise such answers could
 //! not be checked, and no promise is said to hold.
 
 use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
-use super::places::Places;
+use super::places::EntryOffsets;
 use super::{Act, Growing, Observation, Shown};
 use crate::consistency::examination::Doubt;
 use crate::consistency::tally::{
@@ -41,7 +41,7 @@ const LOOKS_MAX: usize = 1 << 27;
 
 /// What a session has put there or seen.
 #[derive(Default)]
-struct Past {
+struct SessionPast {
     /// Each entry, and by which act.
     entries: FxHashMap<u32, u32>,
     /// How long the log must be at least, and by which act that is known.
@@ -60,7 +60,7 @@ struct Put {
 
 /// A session, as those who see what it put there have to.
 #[derive(Default)]
-struct Trail {
+struct SessionTrail {
     puts: Vec<Put>,
     /// The entries that it saw, each once, and in which act first.
     seen: Vec<(u32, u32)>,
@@ -77,16 +77,16 @@ impl Growing {
     /// session where they do not agree on one order.
     pub(crate) fn judge(&self, name: &Option<Value>, tally: &mut Tally) -> bool {
         let sessions = self.sessions();
-        let mut judge = Judge {
+        let mut judge = SessionJudge {
             key: self,
             name,
-            places: Places::of(self),
+            places: EntryOffsets::of(self),
             listed: Listed(vec![(0, 0); self.entries.len()]),
             broken: [false; 5],
             tally,
         };
         judge.hide();
-        let trails: Vec<Trail> = sessions.iter().map(|acts| judge.session(acts)).collect();
+        let trails: Vec<SessionTrail> = sessions.iter().map(|acts| judge.session(acts)).collect();
         judge.lists(&trails);
         let places = judge.places.as_ref();
         let explained = places.is_some_and(|places| places.explain(self, &sessions));
@@ -94,17 +94,17 @@ impl Growing {
     }
 }
 
-struct Judge<'a> {
+struct SessionJudge<'a> {
     key: &'a Growing,
     name: &'a Option<Value>,
-    places: Option<Places>,
+    places: Option<EntryOffsets>,
     listed: Listed,
     /// The promises that were found broken.
     broken: [bool; 5],
     tally: &'a mut Tally,
 }
 
-impl<'a> Judge<'a> {
+impl<'a> SessionJudge<'a> {
     fn act(&self, number: u32) -> &'a Act {
         &self.key.acts[number as usize]
     }
@@ -146,9 +146,9 @@ impl<'a> Judge<'a> {
     }
 
     /// Asks the answers of a session whether they show what it had put there and seen.
-    fn session(&mut self, acts: &[u32]) -> Trail {
-        let (mut own, mut seen) = (Past::default(), Past::default());
-        let (mut put, mut trail) = (Vec::new(), Trail::default());
+    fn session(&mut self, acts: &[u32]) -> SessionTrail {
+        let (mut own, mut seen) = (SessionPast::default(), SessionPast::default());
+        let (mut put, mut trail) = (Vec::new(), SessionTrail::default());
         // How long the log must be, and whether elements were put there that are hidden.
         let (mut needs, mut hidden) = (self.key.log.unwrap_or(0), false);
         for (step, &number) in acts.iter().enumerate() {
@@ -195,7 +195,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Asks an answer whether it shows what had been there.
-    fn ask(&mut self, promise: usize, past: &Past, number: u32, shown: &Shown) {
+    fn ask(&mut self, promise: usize, past: &SessionPast, number: u32, shown: &Shown) {
         let all = shown.all.is_some() && !past.entries.is_empty();
         let one = shown.one.and_then(|(entry, there)| {
             let by = past.entries.get(&entry)?;
@@ -237,7 +237,7 @@ impl<'a> Judge<'a> {
 
     /// Notes what whoever sees an entry has to see before it. Places that are told contradict it by
     /// themselves.
-    fn puts(&mut self, number: u32, trail: &mut Trail) {
+    fn puts(&mut self, number: u32, trail: &mut SessionTrail) {
         let Some(entry) = self.act(number).entry else {
             return;
         };
@@ -264,7 +264,7 @@ impl<'a> Judge<'a> {
 
     /// Asks the answers that show everything whether they show what has to come before what they
     /// show. Where all agree on one order the longest of them is enough.
-    fn lists(&mut self, trails: &[Trail]) {
+    fn lists(&mut self, trails: &[SessionTrail]) {
         let longest = match &self.places {
             Some(places) => places.longest,
             None => None,
@@ -291,7 +291,13 @@ impl<'a> Judge<'a> {
     }
 
     /// Asks one list about one session; `false` if that takes too long.
-    fn list(&mut self, number: u32, trail: &Trail, tested: &mut [bool], looks: &mut usize) -> bool {
+    fn list(
+        &mut self,
+        number: u32,
+        trail: &SessionTrail,
+        tested: &mut [bool],
+        looks: &mut usize,
+    ) -> bool {
         let place = |listed: &Listed, entry: u32| listed.place(number + 1, entry);
         let ordered = self.key.log.is_some();
         let (mut next, mut worst): (usize, Option<(Option<u32>, u32)>) = (0, None);

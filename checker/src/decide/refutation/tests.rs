@@ -8,12 +8,12 @@ use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
 use crate::check::typed::TypedJudge;
-use crate::decide::rounds::{Finding, Rounds};
+use crate::decide::rounds::{RoundFinding, Rounds};
 use crate::objects::counter::model::{Counter, CounterInput, CounterOutput};
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::objects::register::model::Cell;
-use crate::search::{Answer, search};
+use crate::search::{SearchAnswer, search};
 use crate::seeds::seeds;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::budget::Budget;
@@ -70,7 +70,8 @@ fn refuted<B: Object>(schedule: &Schedule, history: &RecordedHistory, name: &str
         steps: 100_000,
         ..limits
     };
-    let has_order = search(&model, &part.ops, Prunings::ALL, enough).answer != Answer::NoOrder;
+    let has_order =
+        search(&model, &part.ops, Prunings::ALL, enough).answer != SearchAnswer::NoOrder;
     let limits = Limits {
         steps: 20_000,
         ..limits
@@ -218,7 +219,7 @@ fn a_stale_read_of_a_counter_with_different_adds_and_many_unknown_outcomes_is_fo
         }
         .run();
         assert!(
-            matches!(outcome.finding, Finding::Illegal(..)),
+            matches!(outcome.finding, RoundFinding::Illegal(..)),
             "seed {seed}"
         );
         assert!(
@@ -249,7 +250,7 @@ fn a_local_contradiction_takes_few_steps_however_long_the_history() {
         };
         let budget = Budget::for_tests();
         let exhaustive = search(&model, &part.ops, Prunings::ALL, limits(&budget));
-        let (Answer::NoOrder, Some(last)) = (exhaustive.answer, exhaustive.furthest) else {
+        let (SearchAnswer::NoOrder, Some(last)) = (exhaustive.answer, exhaustive.furthest) else {
             continue;
         };
         let refuter = Refuter {

@@ -23,7 +23,7 @@ type Op = Operation<KeyedInput<CounterInput>, CounterOutput>;
 
 /// An operation that may have happened.
 #[derive(Clone, Copy, Debug)]
-struct Act {
+struct CounterAct {
     source: u32,
     process: u64,
     start: Moment,
@@ -38,14 +38,14 @@ struct Act {
 
 /// One counter.
 #[derive(Debug)]
-pub(crate) struct Sum {
+pub(crate) struct CounterKey {
     /// In the order of their calls.
-    acts: Vec<Act>,
+    acts: Vec<CounterAct>,
     /// Whether it goes both ways, so that nothing can be asked.
     wavers: bool,
 }
 
-impl Sum {
+impl CounterKey {
     /// The counter whose operations have these numbers, in the order of their calls.
     pub(super) fn of(
         counter: &Counter,
@@ -60,7 +60,7 @@ impl Sum {
         let act = |&source: &u32| {
             let (start, end) = spans[source as usize];
             let operation = operation(source);
-            Act {
+            CounterAct {
                 source,
                 process: operation.process,
                 start,
@@ -70,7 +70,7 @@ impl Sum {
                 wrong: false,
             }
         };
-        let mut sum = Sum {
+        let mut sum = CounterKey {
             acts: numbers.iter().map(act).collect(),
             wavers: grows && shrinks,
         };
@@ -87,7 +87,7 @@ impl Sum {
             called.push(sum);
         }
         for number in 0..self.acts.len() {
-            let Act {
+            let CounterAct {
                 found, end, amount, ..
             } = self.acts[number];
             let (Some(found), Some(end), false) = (found, end, self.wavers) else {
@@ -113,7 +113,7 @@ impl Sum {
     }
 
     /// What was found, if it can be asked about.
-    fn asked(&self, act: &Act) -> Option<i128> {
+    fn asked(&self, act: &CounterAct) -> Option<i128> {
         act.found.filter(|_| !act.wrong && !self.wavers)
     }
 
@@ -165,9 +165,9 @@ impl Sum {
     pub(super) fn judge(&self, name: &Option<Value>, tally: &mut Tally) -> bool {
         let mut adds = self.acts.iter().filter(|act| act.amount > 0);
         let unit = adds.next().map_or(1, |act| act.amount);
-        let told = |act: &Act| act.amount > 0 && act.found.is_some();
+        let told = |act: &CounterAct| act.amount > 0 && act.found.is_some();
         let plain = adds.all(|act| act.amount == unit) && !self.acts.iter().any(told);
-        let fits = |act: &Act| act.found.is_none_or(|found| found % unit == 0);
+        let fits = |act: &CounterAct| act.found.is_none_or(|found| found % unit == 0);
         if !plain || !self.acts.iter().all(fits) {
             tally.doubt(READ_YOUR_WRITES, Doubt::SumsOnly);
             tally.doubt(MONOTONIC_READS, Doubt::SumsOnly);
@@ -268,7 +268,7 @@ pub(super) fn examine(
 ) -> Result<Counted, String> {
     let counter = Counter::starting_as(initial)?;
     found.each_key::<Counter>(|found, key, all, numbers| {
-        let sum = Sum::of(&counter, all, numbers, found.spans);
+        let sum = CounterKey::of(&counter, all, numbers, found.spans);
         found.add_answers(key, &sum.answers(), sum.stale());
         if sum.judge(key, &mut found.sessions) {
             found.without_times(key, numbers);

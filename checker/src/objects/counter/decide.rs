@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 
 use super::divisor;
 use super::model::{Counter, CounterInput, CounterOutput};
-use crate::decide::hints::{Decided, Hints, Judged, Simplified};
+use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified};
 use crate::decide::monotone::{By, Height, MonotoneObject, Role, Step, climb};
 use crate::decide::stretch::{MOST_STATES, Stretch};
 use crate::decide::timeline::Timeline;
@@ -42,7 +42,7 @@ impl Hints<Counter> for CounterHints {
         let judged = if is_unreachable(model.initial(), ops)
             || bounds::broken(model.initial(), ops, &timeline)
         {
-            Judged::Contradiction
+            PartitionResult::Contradiction
         } else {
             judge(model.initial(), ops, &timeline)
         };
@@ -107,14 +107,14 @@ fn added(input: CounterInput) -> i128 {
     }
 }
 
-fn judge(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Judged {
+fn judge(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> PartitionResult {
     let Some((object, certain)) = object(initial, ops) else {
-        return Judged::NotCovered;
+        return PartitionResult::NotCovered;
     };
     match climb(&object, timeline) {
-        Some(order) => Judged::Order(order),
-        None if certain => Judged::Contradiction,
-        None => Judged::NotCovered,
+        Some(order) => PartitionResult::Order(order),
+        None if certain => PartitionResult::Contradiction,
+        None => PartitionResult::NotCovered,
     }
 }
 

@@ -3,14 +3,14 @@
 use testimony_history::{Function, Value};
 
 use super::divisor;
-use super::leap::Bounds;
+use super::leap::LeapBounds;
 use super::model::number;
 use crate::explain::scene::Scene;
 use crate::explain::words::Words;
 use crate::spec::explanation::Explanation;
 
 pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
-    let counter = Counter::new(scene)?;
+    let counter = CounterScene::new(scene)?;
     counter
         .told
         .iter()
@@ -32,20 +32,20 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
 
 /// The value after an operation.
 #[derive(Clone, Copy)]
-struct Told {
+struct ValueAfter {
     op: usize,
     value: i128,
 }
 
-struct Counter<'a> {
+struct CounterScene<'a> {
     scene: &'a Scene<'a>,
     initial: i128,
     /// Each possible addition and its amount.
     adds: Vec<(usize, i128)>,
-    told: Vec<Told>,
+    told: Vec<ValueAfter>,
 }
 
-impl<'a> Counter<'a> {
+impl<'a> CounterScene<'a> {
     fn new(scene: &'a Scene<'a>) -> Option<Self> {
         let initial = match scene.initial {
             Value::Null => 0,
@@ -63,9 +63,9 @@ impl<'a> Counter<'a> {
         let told = reads.filter_map(read).chain(results);
         let told = told.filter_map(|(op, value)| {
             let value = number(value).ok()?;
-            Some(Told { op, value })
+            Some(ValueAfter { op, value })
         });
-        Some(Counter {
+        Some(CounterScene {
             scene,
             initial,
             adds: adds?,
@@ -74,7 +74,7 @@ impl<'a> Counter<'a> {
     }
 
     /// A number that is no whole number of steps away from the start.
-    fn between_steps(&self, told: Told) -> Option<Explanation> {
+    fn between_steps(&self, told: ValueAfter) -> Option<Explanation> {
         let divisor = divisor::of_additions(self.scene.words.original());
         if !divisor::separates(divisor, self.initial, told.value) {
             return None;
@@ -89,9 +89,9 @@ impl<'a> Counter<'a> {
 
     /// The bounds of the value after an operation, from the start or from an earlier value, and the
     /// additions that count.
-    fn bounds(&self, since: Option<Told>, then: usize) -> (Bounds, Vec<usize>) {
+    fn bounds(&self, since: Option<ValueAfter>, then: usize) -> (LeapBounds, Vec<usize>) {
         let scene = self.scene;
-        let mut bounds = Bounds::at(since.map_or(self.initial, |told| told.value));
+        let mut bounds = LeapBounds::at(since.map_or(self.initial, |told| told.value));
         let mut adds = Vec::new();
         for &(add, amount) in &self.adds {
             let over = since.is_some_and(|told| told.op == add || scene.precedes(add, told.op));
@@ -109,14 +109,14 @@ impl<'a> Counter<'a> {
     /// The least and the most that an operation can have been told, by all that was recorded.
     /// Additions that would take the value past what was told are left out of a counterexample, so
     /// its own bounds can be too narrow.
-    fn recorded_bounds(&self, since: Option<Told>, then: usize) -> Option<Bounds> {
+    fn recorded_bounds(&self, since: Option<ValueAfter>, then: usize) -> Option<LeapBounds> {
         let words = self.scene.words;
         let then = words.recorded(then);
         let (from, start) = match since {
             Some(told) => (Some(words.recorded(told.op)), told.value),
             None => (words.anchor(), self.initial + self.anchored()),
         };
-        let mut bounds = Bounds::at(start);
+        let mut bounds = LeapBounds::at(start);
         for add in words
             .since_anchor()
             .filter(|add| add.input.f == Function::Add)
@@ -142,13 +142,13 @@ impl<'a> Counter<'a> {
         anchored.map_or(0, |(_, amount)| *amount)
     }
 
-    fn out_of_bounds(&self, since: Option<Told>, told: Told) -> Option<Explanation> {
+    fn out_of_bounds(&self, since: Option<ValueAfter>, told: ValueAfter) -> Option<Explanation> {
         let (bounds, adds) = self.bounds(since, told.op);
         if bounds.contains(told.value) {
             return None;
         }
         let deed = self.scene.deed_at(told.op);
-        let Bounds { least, most } = self.recorded_bounds(since, told.op)?;
+        let LeapBounds { least, most } = self.recorded_bounds(since, told.op)?;
         let because = match (least, most) {
             (least, most) if least == most => format!("it must be {least}"),
             (least, _) if told.value < least => format!("it must be {least} or more"),

@@ -13,7 +13,7 @@ const EARLIER: usize = 4;
 
 /// An operation that was told the value after it.
 #[derive(Clone, Copy)]
-struct Told {
+struct CounterReading {
     place: usize,
     value: i128,
     called: Position,
@@ -22,7 +22,7 @@ struct Told {
 
 /// An operation that adds.
 #[derive(Clone, Copy)]
-struct Addition {
+struct LeapAddition {
     place: usize,
     amount: i128,
     called: Position,
@@ -33,15 +33,15 @@ struct Addition {
 
 /// Where a value must be.
 #[derive(Clone, Copy)]
-pub(crate) struct Bounds {
+pub(crate) struct LeapBounds {
     pub(crate) least: i128,
     pub(crate) most: i128,
 }
 
-impl Bounds {
+impl LeapBounds {
     /// Those of a value that is known.
     pub(super) fn at(value: i128) -> Self {
-        Bounds {
+        LeapBounds {
             least: value,
             most: value,
         }
@@ -61,7 +61,7 @@ impl Bounds {
 /// The places of an answer, and of a later one that is too far from it, among operations on one key
 /// in the order of their calls: those with the fewest additions between them. O(n · processes).
 pub(super) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
-    let counter = Counter::of(operations);
+    let counter = LeapCounter::of(operations);
     let mut by_return = counter.told.clone();
     by_return.order_by(|told| told.returned);
     let leaps = counter.told.iter().flat_map(|then| {
@@ -76,17 +76,17 @@ pub(super) fn leap(operations: &[Recorded]) -> Option<(usize, usize)> {
     leaps.min().map(|(_, first, then)| (first, then))
 }
 
-struct Counter {
-    told: Vec<Told>,
+struct LeapCounter {
+    told: Vec<CounterReading>,
     /// Those that ended.
-    added: Vec<Addition>,
+    added: Vec<LeapAddition>,
     /// The calls of unknown ones, with what they may have made of 0 by then.
-    unknown: Vec<(Position, Bounds)>,
+    unknown: Vec<(Position, LeapBounds)>,
 }
 
-impl Counter {
+impl LeapCounter {
     fn of(operations: &[Recorded]) -> Self {
-        let mut counter = Counter {
+        let mut counter = LeapCounter {
             told: Vec::new(),
             added: Vec::new(),
             unknown: Vec::new(),
@@ -105,14 +105,15 @@ impl Counter {
             sums.add(amount.unwrap_or_default(), false);
             return self.unknown.push((called, sums));
         };
-        self.told.extend(told(operation).map(|value| Told {
-            place,
-            value,
-            called,
-            returned,
-        }));
+        self.told
+            .extend(told(operation).map(|value| CounterReading {
+                place,
+                value,
+                called,
+                returned,
+            }));
         let latest = self.added.last().map_or(0, |last| last.latest);
-        self.added.extend(amount.map(|amount| Addition {
+        self.added.extend(amount.map(|amount| LeapAddition {
             place,
             amount,
             called,
@@ -122,14 +123,14 @@ impl Counter {
     }
 
     /// What unknown ones may have made of 0 that were called by a moment, and how many they are.
-    fn unknown(&self, by: Position) -> (Bounds, usize) {
+    fn unknown(&self, by: Position) -> (LeapBounds, usize) {
         let called = self.unknown.partition_point(|it| it.0 <= by);
         let last = called.checked_sub(1).map(|last| self.unknown[last].1);
-        (last.unwrap_or(Bounds::at(0)), called)
+        (last.unwrap_or(LeapBounds::at(0)), called)
     }
 
     /// The bounds of what the later of two can have been told, and how many additions say so.
-    fn between(&self, first: &Told, then: &Told) -> (Bounds, usize) {
+    fn between(&self, first: &CounterReading, then: &CounterReading) -> (LeapBounds, usize) {
         let (mut bounds, mut additions) = self.unknown(then.returned);
         bounds.add(first.value, true);
         let called = self.added.partition_point(|it| it.called <= then.returned);

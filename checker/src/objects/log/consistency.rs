@@ -16,16 +16,16 @@ type Op = Operation<KeyedInput<LogInput>, LogOutput>;
 
 /// Who can have appended an element.
 #[derive(Clone, Copy)]
-enum Maker {
+enum Appender {
     One(u32),
     /// Several appends, or it was there from the start.
     Several,
 }
 
 /// What there is to look up.
-struct Elements<'a> {
+struct LogIndex<'a> {
     initial: &'a [Value],
-    makers: FxHashMap<&'a Value, Maker>,
+    makers: FxHashMap<&'a Value, Appender>,
     /// When appends were called, in order.
     calls: Vec<Moment>,
     /// For each entry in which list it was met last.
@@ -46,7 +46,7 @@ impl Growing {
             log: Some(log.initial().len() as u64),
             toggled: None,
         };
-        let mut elements = Elements::of(log.initial());
+        let mut elements = LogIndex::of(log.initial());
         for &source in numbers {
             let operation = &history.operations()[source as usize];
             let act = Act::new(source, operation.process, spans[source as usize]);
@@ -71,7 +71,7 @@ impl Growing {
     }
 
     /// The last act appends an element.
-    fn append<'a>(&mut self, element: &'a Value, elements: &mut Elements<'a>) {
+    fn append<'a>(&mut self, element: &'a Value, elements: &mut LogIndex<'a>) {
         let number = narrow(self.acts.len() - 1);
         let act = &mut self.acts[number as usize];
         act.puts = true;
@@ -79,23 +79,23 @@ impl Growing {
         match elements.makers.get_mut(element) {
             None => {
                 let entry = self.new_entry(number);
-                elements.makers.insert(element, Maker::One(entry));
+                elements.makers.insert(element, Appender::One(entry));
             }
-            Some(maker @ Maker::One(_)) => {
-                if let Maker::One(entry) = std::mem::replace(maker, Maker::Several) {
+            Some(maker @ Appender::One(_)) => {
+                if let Appender::One(entry) = std::mem::replace(maker, Appender::Several) {
                     self.forget(entry);
                 }
             }
-            Some(Maker::Several) => {}
+            Some(Appender::Several) => {}
         }
     }
 }
 
-impl<'a> Elements<'a> {
+impl<'a> LogIndex<'a> {
     fn of(initial: &'a [Value]) -> Self {
-        Elements {
+        LogIndex {
             initial,
-            makers: initial.iter().map(|it| (it, Maker::Several)).collect(),
+            makers: initial.iter().map(|it| (it, Appender::Several)).collect(),
             calls: Vec::new(),
             met: Vec::new(),
         }
@@ -145,8 +145,8 @@ impl<'a> Elements<'a> {
                 Some(maker) => {
                     shown.least = offset + 1;
                     match maker {
-                        Maker::One(entry) => shown.one = Some((*entry, true)),
-                        Maker::Several => shown.hides = true,
+                        Appender::One(entry) => shown.one = Some((*entry, true)),
+                        Appender::Several => shown.hides = true,
                     }
                 }
             },
@@ -163,8 +163,8 @@ impl<'a> Elements<'a> {
         for element in grown {
             match self.makers.get(element) {
                 None => return Observation::Wrong { ever: true },
-                Some(Maker::Several) => hides = true,
-                Some(Maker::One(entry)) => {
+                Some(Appender::Several) => hides = true,
+                Some(Appender::One(entry)) => {
                     let met = &mut self.met[*entry as usize];
                     if std::mem::replace(met, list) == list {
                         return Observation::Wrong { ever: true };

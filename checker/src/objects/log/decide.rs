@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::{Position, Value};
 
 use super::model::{Log, LogInput, LogOutput, LogState};
-use crate::decide::hints::{Decided, Hints, Judged, Simplified, close};
+use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, close};
 use crate::decide::monotone::climb;
 use crate::decide::stretch::{MOST_STATES, Stretch};
 use crate::decide::timeline::Timeline;
@@ -81,25 +81,25 @@ impl Hints<Log> for LogHints {
     }
 }
 
-fn judge(model: &Log, ops: &[LogOp]) -> Judged {
+fn judge(model: &Log, ops: &[LogOp]) -> PartitionResult {
     if null_is_an_element(model.initial(), ops) {
-        return Judged::NotCovered;
+        return PartitionResult::NotCovered;
     }
     let Ok(contents) = contents(model, ops) else {
-        return Judged::Contradiction;
+        return PartitionResult::Contradiction;
     };
     match growth(&contents, model.initial().len(), ops) {
-        Growth::FromNowhere => Judged::Contradiction,
+        Growth::FromNowhere => PartitionResult::Contradiction,
         Growth::MonotoneObject(mut object, certain) => {
             let timeline = Timeline::of(ops);
             if let Some(order) = climb(&object, &timeline) {
-                return Judged::Order(order);
+                return PartitionResult::Order(order);
             }
             if certain {
-                return Judged::Contradiction;
+                return PartitionResult::Contradiction;
             }
             object.saves = true;
-            climb(&object, &timeline).map_or(Judged::NotCovered, Judged::Order)
+            climb(&object, &timeline).map_or(PartitionResult::NotCovered, PartitionResult::Order)
         }
     }
 }

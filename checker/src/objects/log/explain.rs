@@ -25,7 +25,7 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         operations: &recorded,
         ..*scene
     };
-    let log = Log::new(scene);
+    let log = LogScene::new(scene);
     log.out_of_nothing()
         .or_else(|| log.same_offset())
         .or_else(|| log.missing())
@@ -36,34 +36,34 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
         .or_else(|| log.elsewhere())
 }
 
-struct Log<'a> {
+struct LogScene<'a> {
     scene: &'a Scene<'a>,
     appends: Vec<usize>,
     /// All that happened.
     certain: Vec<usize>,
     /// What stands where, and who says so.
-    facts: Vec<Fact<'a>>,
+    facts: Vec<OffsetFact<'a>>,
     /// Everybody's appends, also of those that are not shown.
     all: Appends<'a>,
 }
 
-struct Fact<'a> {
+struct OffsetFact<'a> {
     op: usize,
     offset: u64,
     element: &'a Value,
 }
 
-impl<'a> Log<'a> {
+impl<'a> LogScene<'a> {
     fn new(scene: &'a Scene<'a>) -> Self {
         let reads = scene.certain(&Function::Read);
         let appends = scene.certain(&Function::Append);
         let certain: Vec<usize> = reads.into_iter().chain(appends).collect();
         let appends = scene.possible(&Function::Append);
-        let facts: Vec<Fact<'_>> = certain.iter().flat_map(|&op| facts(scene, op)).collect();
+        let facts: Vec<OffsetFact<'_>> = certain.iter().flat_map(|&op| facts(scene, op)).collect();
         let asked = appends.iter().map(|&op| scene.argument(op));
         let elements = asked.chain(facts.iter().map(|fact| fact.element));
         let all = Appends::of(scene.words.original(), elements);
-        Log {
+        LogScene {
             scene,
             appends,
             certain,
@@ -128,7 +128,7 @@ impl<'a> Log<'a> {
     fn disagree(&self) -> Option<Explanation> {
         let scene = self.scene;
         self.facts.iter().find_map(|a| {
-            let differs = |b: &&Fact<'_>| b.offset == a.offset && b.element != a.element;
+            let differs = |b: &&OffsetFact<'_>| b.offset == a.offset && b.element != a.element;
             let b = self.facts.iter().find(differs)?;
             let headline = format!(
                 "{}, but {}: offset {} cannot hold both {} and {}",
@@ -301,11 +301,11 @@ fn told_offset(scene: &Scene<'_>, op: usize) -> Option<u64> {
 }
 
 /// What an operation says of which offset.
-fn facts<'a>(scene: &'a Scene<'_>, op: usize) -> Vec<Fact<'a>> {
+fn facts<'a>(scene: &'a Scene<'_>, op: usize) -> Vec<OffsetFact<'a>> {
     if let Some(elements) = elements(scene, op) {
         let facts = (0..).zip(elements);
         return facts
-            .map(|(offset, element)| Fact {
+            .map(|(offset, element)| OffsetFact {
                 op,
                 offset,
                 element,
@@ -317,7 +317,7 @@ fn facts<'a>(scene: &'a Scene<'_>, op: usize) -> Vec<Fact<'a>> {
         (None, Some(offset)) => Some((offset, scene.argument(op))),
         (None, None) => None,
     };
-    let fact = fact.map(|(offset, element)| Fact {
+    let fact = fact.map(|(offset, element)| OffsetFact {
         op,
         offset,
         element,

@@ -17,7 +17,7 @@ use crate::spec::values::{
 #[derive(Clone, Debug, Default)]
 pub struct Log {
     initial: Vec<Value>,
-    abstraction: Option<Arc<Abstraction>>,
+    abstraction: Option<Arc<LogAbstraction>>,
 }
 
 /// What is asked of a [`Log`].
@@ -46,18 +46,18 @@ pub enum LogOutput {
 
 /// The elements of a [`Log`], sharing their beginning with the log they were appended to.
 #[derive(Clone, Default)]
-pub struct LogState(Option<Arc<Node>>);
+pub struct LogState(Option<Arc<LogNode>>);
 
 /// Logs that no operation can tell apart, taken for one; see [`crate::objects::log::decide`].
 #[derive(Debug)]
-pub(crate) struct Abstraction {
+pub(crate) struct LogAbstraction {
     /// Logs that must be kept apart from all others.
     pub(crate) kept: FxHashSet<LogState>,
     /// By length, what stands for all others; the last also stands for those that are longer.
     pub(crate) others: Vec<LogState>,
 }
 
-pub(crate) struct Node {
+pub(crate) struct LogNode {
     before: LogState,
     /// An earlier state, so that any is reached in O(log n) jumps (Myers 1983).
     jump: LogState,
@@ -75,7 +75,7 @@ impl Log {
         }
     }
 
-    pub(crate) fn with_abstraction(&self, abstraction: Abstraction) -> Self {
+    pub(crate) fn with_abstraction(&self, abstraction: LogAbstraction) -> Self {
         Log {
             initial: self.initial.clone(),
             abstraction: Some(Arc::new(abstraction)),
@@ -103,7 +103,7 @@ impl Log {
     }
 }
 
-impl Abstraction {
+impl LogAbstraction {
     /// What stands for a log.
     fn blur(&self, log: &LogState) -> LogState {
         let length = usize::try_from(log.length()).unwrap_or(usize::MAX);
@@ -134,7 +134,7 @@ impl LogState {
         let jump = self.jump();
         let farther = jump.jump();
         let as_far = self.length() - jump.length() == jump.length() - farther.length();
-        LogState(Some(Arc::new(Node {
+        LogState(Some(Arc::new(LogNode {
             before: self.clone(),
             jump: if as_far { farther } else { self.clone() },
             element,
@@ -144,7 +144,7 @@ impl LogState {
     }
 
     /// The elements, the last first.
-    pub(crate) fn backwards(&self) -> impl Iterator<Item = &Node> {
+    pub(crate) fn backwards(&self) -> impl Iterator<Item = &LogNode> {
         std::iter::successors(self.0.as_deref(), |node| node.before.0.as_deref())
     }
 
@@ -226,7 +226,7 @@ impl Hash for LogState {
 
 /// Frees a long log in a loop: one call per element would overflow the stack. What a node jumps to
 /// is held by those before it, so letting go of the jump first never frees anything.
-impl Drop for Node {
+impl Drop for LogNode {
     fn drop(&mut self) {
         drop(self.jump.0.take());
         let mut next = self.before.0.take();
@@ -305,7 +305,7 @@ impl Model for Log {
     fn state_bytes(&self, state: &LogState) -> usize {
         size_of::<LogState>()
             + state.0.as_ref().map_or(0, |node| {
-                32 + size_of::<Node>() + owned_bytes(&node.element)
+                32 + size_of::<LogNode>() + owned_bytes(&node.element)
             })
     }
 }

@@ -14,20 +14,20 @@ pub(super) fn reader(
     all: &[Recorded],
     updates: &Rc<[u32]>,
 ) -> Result<Box<dyn Reader>, String> {
-    Ok(Box::new(Entries::of(initial, all, updates)?))
+    Ok(Box::new(LogAppends::of(initial, all, updates)?))
 }
 
 /// The appends to one log.
-struct Entries {
+struct LogAppends {
     log: Log,
     updates: Rc<[u32]>,
     appenders: ByElement,
 }
 
-impl Entries {
+impl LogAppends {
     fn of(initial: Option<&Value>, all: &[Recorded], updates: &Rc<[u32]>) -> Result<Self, String> {
         let (log, appenders) = (Log::starting_as(initial)?, by_element(all, updates)?);
-        Ok(Entries {
+        Ok(LogAppends {
             log,
             appenders,
             updates: updates.clone(),
@@ -81,7 +81,7 @@ impl Entries {
     }
 }
 
-impl Reader for Entries {
+impl Reader for LogAppends {
     fn needs(&self, op: &Recorded) -> Result<Vec<Rc<Need>>, String> {
         Ok(Vec::from_iter(self.need(op)?.map(Rc::new)))
     }

@@ -10,7 +10,7 @@ use crate::spec::operations::Recorded;
 
 /// A contradiction in the history of one mutex. Operations are numbers in that history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Anomaly {
+pub(super) enum MutexAnomaly {
     /// Neither hold can have ended before the other began.
     HeldTwice(Held, Held),
     /// The later hold has no higher fencing token, or both have the same.
@@ -40,20 +40,21 @@ const NEVER_RELEASED: &str =
 const REENTRANT: &str = "A mutex does not let its holder acquire it again. A reentrant lock needs \
                          another model: give it with `--model-program`.";
 
-impl Anomaly {
+impl MutexAnomaly {
     /// Whether a process acquired the mutex while it held it.
     pub(super) fn is_reentrant(self, operations: &[Recorded]) -> bool {
-        matches!(self, Anomaly::HeldTwice(first, then)
+        matches!(self, MutexAnomaly::HeldTwice(first, then)
             if operations[first.grant].process == operations[then.grant].process)
     }
 
     /// The completed operations whose answers cannot all be true; the last one is blamed.
     pub(super) fn answers(self) -> Vec<usize> {
         match self {
-            Anomaly::HeldTwice(first, then) | Anomaly::StaleToken(first, then) => {
+            MutexAnomaly::HeldTwice(first, then) | MutexAnomaly::StaleToken(first, then) => {
                 vec![first.grant, then.grant]
             }
-            Anomaly::NotHeld { release: op, .. } | Anomaly::NotBusy { refusal: op, .. } => vec![op],
+            MutexAnomaly::NotHeld { release: op, .. }
+            | MutexAnomaly::NotBusy { refusal: op, .. } => vec![op],
         }
     }
 
@@ -61,19 +62,19 @@ impl Anomaly {
     /// the mutex is free before and after each hold, and fewer tokens still rise.
     pub(super) fn lead(self) -> Option<Lead> {
         match self {
-            Anomaly::HeldTwice(first, then) | Anomaly::StaleToken(first, then) => {
+            MutexAnomaly::HeldTwice(first, then) | MutexAnomaly::StaleToken(first, then) => {
                 let releases = first.release.into_iter().chain(then.release);
                 Some(Lead::Only(releases.chain(self.answers()).collect()))
             }
-            Anomaly::NotHeld { release, .. } => Some(Lead::Only(vec![release])),
-            Anomaly::NotBusy { .. } => None,
+            MutexAnomaly::NotHeld { release, .. } => Some(Lead::Only(vec![release])),
+            MutexAnomaly::NotBusy { .. } => None,
         }
     }
 
     /// The sentence, with `words` for each operation.
     fn headline<'a>(self, words: impl Fn(usize) -> Words<'a>) -> String {
         match self {
-            Anomaly::HeldTwice(first, then)
+            MutexAnomaly::HeldTwice(first, then)
                 if words(first.grant).process(0) == words(then.grant).process(0) =>
             {
                 let (first, then) = (words(first.grant), words(then.grant));
@@ -85,7 +86,7 @@ impl Anomaly {
                     first.returned(0)
                 )
             }
-            Anomaly::HeldTwice(first, then) => {
+            MutexAnomaly::HeldTwice(first, then) => {
                 let until = first
                     .release
                     .map_or("had not released it".to_owned(), |release| {
@@ -100,7 +101,7 @@ impl Anomaly {
                     first.returned(0)
                 )
             }
-            Anomaly::StaleToken(first, then) => {
+            MutexAnomaly::StaleToken(first, then) => {
                 let (first, then) = (words(first.grant), words(then.grant));
                 format!(
                     "{}, but {} {}, and tokens must increase",
@@ -109,7 +110,7 @@ impl Anomaly {
                     first.returned(0)
                 )
             }
-            Anomaly::NotHeld { release, since } => {
+            MutexAnomaly::NotHeld { release, since } => {
                 let release = words(release);
                 let because = since.map_or("never acquired it".to_owned(), |since| {
                     format!(
@@ -123,7 +124,7 @@ impl Anomaly {
                     release.process(0)
                 )
             }
-            Anomaly::NotBusy { refusal, since } => {
+            MutexAnomaly::NotBusy { refusal, since } => {
                 let last = since.map(&words).map_or(String::new(), |last| {
                     format!(": the last holder, {}, had released it", last.process(0))
                 });
@@ -151,7 +152,7 @@ impl Anomaly {
         let shown = shown?;
         let mut told = scene.tell(self.headline(words), &shown);
         let may_hold = |&op: &usize| scene.words.recorded(op).returned.is_none();
-        if matches!(self, Anomaly::NotBusy { .. })
+        if matches!(self, MutexAnomaly::NotBusy { .. })
             && scene.possible(&Function::Acquire).iter().any(may_hold)
         {
             told.sentences.push(NEVER_RELEASED.to_owned());

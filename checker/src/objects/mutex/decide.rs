@@ -14,9 +14,9 @@ mod holds;
 
 use rustc_hash::FxHashSet;
 
-use super::anomaly::Anomaly;
+use super::anomaly::MutexAnomaly;
 use super::model::{Mutex, MutexInput, MutexOutput, MutexState};
-use crate::decide::hints::{Decided, Hints, Judged, Simplified};
+use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified};
 use crate::decide::stretch::{MOST_STATES, Stretch};
 use crate::sorting::{Sorting, sorted_once};
 use crate::spec::budget::Budget;
@@ -62,9 +62,11 @@ impl Hints<Mutex> for MutexHints {
         let holds = Holds::of(ops);
         // Tokens rise also where a process does several things at once, and holds say nothing.
         let judged = if tokens_rise(ops) && holds.anomalies().is_empty() {
-            holds.order().map_or(Judged::NotCovered, Judged::Order)
+            holds
+                .order()
+                .map_or(PartitionResult::NotCovered, PartitionResult::Order)
         } else {
-            Judged::Contradiction
+            PartitionResult::Contradiction
         };
         judged.decided(Algorithm::MutexHolds, ops)
     }
@@ -108,7 +110,7 @@ fn tokens_rise(ops: &[MutexOp]) -> bool {
 /// The anomalies that decide the recorded operations of one mutex. A holder's second acquire comes
 /// first, since it causes others, and then a release without a hold, since it stands alone; the
 /// others in the order in which they show.
-pub(super) fn anomalies(operations: &[Recorded]) -> Vec<Anomaly> {
+pub(super) fn anomalies(operations: &[Recorded]) -> Vec<MutexAnomaly> {
     let mut anomalies = Holds::of(&decode_key::<Mutex>(operations)).anomalies();
     anomalies.order_by_key(|anomaly| {
         let shows = anomaly
@@ -116,7 +118,7 @@ pub(super) fn anomalies(operations: &[Recorded]) -> Vec<Anomaly> {
             .into_iter()
             .map(|op| operations[op].returned)
             .max();
-        let is_alone = matches!(anomaly, Anomaly::NotHeld { .. });
+        let is_alone = matches!(anomaly, MutexAnomaly::NotHeld { .. });
         (!anomaly.is_reentrant(operations), !is_alone, shows)
     });
     anomalies

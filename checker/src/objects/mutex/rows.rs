@@ -14,16 +14,16 @@ const TOKEN_BITS: u32 = 44;
 const TOKENS: u64 = (1 << TOKEN_BITS) - 1;
 
 /// Reads the rows of a history.
-struct Reader<'a> {
+struct MutexReader<'a> {
     history: &'a CompactHistory,
     yes: Option<ValueId>,
     no: Option<ValueId>,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> MutexReader<'a> {
     fn of(history: &'a CompactHistory) -> Self {
         let [yes, no] = [true, false].map(|truth| history.values().find(&Value::Bool(truth)));
-        Reader { history, yes, no }
+        MutexReader { history, yes, no }
     }
 
     #[inline(always)]
@@ -72,7 +72,7 @@ fn formula(input: MutexInput, seen: Option<MutexOutput>) -> Option<Formula> {
 
 impl OnRows for Mutex {
     fn formulas(&self, key: KeyRows<'_>) -> Option<(Arithmetic, Vec<Row<Formula>>)> {
-        let reader = Reader::of(key.history);
+        let reader = MutexReader::of(key.history);
         let rows = key.translate(|number, row| {
             let (input, seen) = reader.read(number, row)?;
             formula(input, seen)
@@ -82,7 +82,7 @@ impl OnRows for Mutex {
     }
 
     fn replay(&self, key: KeyRows<'_>, order: &[u32]) -> Result<(), String> {
-        let (reader, mut state) = (Reader::of(key.history), self.init());
+        let (reader, mut state) = (MutexReader::of(key.history), self.init());
         key.replay(order, |number, row| {
             reader
                 .read(number, row)

@@ -8,11 +8,11 @@ use crate::spec::values::distinct;
 
 /// A dequeue whose answer no order explains. Operations are numbers in their partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Anomaly {
+pub(super) struct QueueAnomaly {
     pub(super) dequeue: u32,
     pub(super) cause: Cause,
     /// The values that were in its way.
-    pub(super) values: Vec<Entry>,
+    pub(super) values: Vec<Arrival>,
 }
 
 /// Why a dequeue cannot have answered as it did.
@@ -27,34 +27,38 @@ pub(super) enum Cause {
     NotEmpty,
     /// The values had to leave by its return, and one dequeue of unknown outcome too few had been
     /// called. `behind` is the last value that is known to have left by then.
-    Lost { behind: Entry },
+    Lost { behind: Arrival },
 }
 
 /// How a value came into the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Entry {
+pub(super) enum Arrival {
     /// It was at this place from the start.
     Initial(u32),
     /// By this operation.
     Enqueue(u32),
 }
 
-impl Entry {
+impl Arrival {
     pub(super) fn value<'a>(
         self,
         initial: &'a [Value],
         operations: &'a [Recorded],
     ) -> Option<&'a Value> {
         match self {
-            Entry::Initial(place) => initial.get(place as usize),
-            Entry::Enqueue(op) => moved(&operations[op as usize]),
+            Arrival::Initial(place) => initial.get(place as usize),
+            Arrival::Enqueue(op) => moved(&operations[op as usize]),
         }
     }
 }
 
-impl Anomaly {
-    pub(super) fn new(dequeue: u32, cause: Cause, values: impl IntoIterator<Item = Entry>) -> Self {
-        Anomaly {
+impl QueueAnomaly {
+    pub(super) fn new(
+        dequeue: u32,
+        cause: Cause,
+        values: impl IntoIterator<Item = Arrival>,
+    ) -> Self {
+        QueueAnomaly {
             dequeue,
             cause,
             values: values.into_iter().collect(),

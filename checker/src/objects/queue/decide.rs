@@ -16,9 +16,9 @@ mod turns;
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::Value;
 
-use super::anomaly::{Anomaly, Cause};
+use super::anomaly::{Cause, QueueAnomaly};
 use super::model::{Queue, QueueInput, QueueOutput};
-use crate::decide::hints::{Decided, Hints, Judged, Simplified, close};
+use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, close};
 use crate::decide::timeline::{Event, Timeline};
 use crate::search::{Found, Limits};
 use crate::spec::budget::Budget;
@@ -127,25 +127,24 @@ fn makes_sense(op: &QueueOp) -> bool {
     }
 }
 
-fn judge(initial: &[Value], ops: &[QueueOp]) -> Judged {
+fn judge(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
     let timeline = Timeline::of(ops);
     if surplus(initial, ops, &timeline).is_some() {
-        return Judged::Contradiction;
+        return PartitionResult::Contradiction;
     }
     let repeated = repeated(initial, ops);
     if !repeated.is_empty() {
-        return Judged::NotCovered;
+        return PartitionResult::NotCovered;
     }
     match sweep::sweep(initial, ops, timeline, &repeated) {
-        Err(_) => Judged::Contradiction,
-        Ok((values, empties)) => {
-            order::order(&values, &empties).map_or(Judged::NotCovered, Judged::Order)
-        }
+        Err(_) => PartitionResult::Contradiction,
+        Ok((values, empties)) => order::order(&values, &empties)
+            .map_or(PartitionResult::NotCovered, PartitionResult::Order),
     }
 }
 
 /// The anomaly that decides the recorded operations of one queue, links left aside.
-pub(super) fn anomaly(initial: &[Value], operations: &[Recorded]) -> Option<Anomaly> {
+pub(super) fn anomaly(initial: &[Value], operations: &[Recorded]) -> Option<QueueAnomaly> {
     let ops = &decode_key::<Queue>(operations);
     let timeline = Timeline::of(ops);
     surplus(initial, ops, &timeline).or_else(|| {
@@ -156,7 +155,7 @@ pub(super) fn anomaly(initial: &[Value], operations: &[Recorded]) -> Option<Anom
 }
 
 /// The first dequeue by whose return its value had been dequeued more often than enqueued.
-fn surplus(initial: &[Value], ops: &[QueueOp], timeline: &Timeline) -> Option<Anomaly> {
+fn surplus(initial: &[Value], ops: &[QueueOp], timeline: &Timeline) -> Option<QueueAnomaly> {
     let mut stock: FxHashMap<&Value, i32> = FxHashMap::default();
     stock.reserve(ops.len() / 2);
     let mut add = |value, more| {
@@ -176,7 +175,7 @@ fn surplus(initial: &[Value], ops: &[QueueOp], timeline: &Timeline) -> Option<An
             _ => 0,
         };
         if count < 0 {
-            return Some(Anomaly::new(number, Cause::Surplus, []));
+            return Some(QueueAnomaly::new(number, Cause::Surplus, []));
         }
     }
     None

@@ -3,7 +3,7 @@
 use rustc_hash::FxHashSet;
 use testimony_history::{Answer, Call, Function, Operation, Value};
 
-use super::anomaly::{Anomaly, Cause, Entry};
+use super::anomaly::{Arrival, Cause, QueueAnomaly};
 use super::decide::anomaly;
 use super::model::moved;
 use super::shrink::turns::enqueued_in_turn;
@@ -61,7 +61,7 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
 fn because(
     scene: &Scene<'_>,
     operations: &[Recorded],
-    anomaly: &Anomaly,
+    anomaly: &QueueAnomaly,
     is_excerpt: bool,
     has_unknown: bool,
 ) -> Option<String> {
@@ -73,8 +73,8 @@ fn because(
     let values = values.map(short).collect::<Vec<_>>().join(", ");
     let entered = |entry| {
         Some(match entry {
-            Entry::Initial(_) => "it was there from the start".to_owned(),
-            Entry::Enqueue(op) => {
+            Arrival::Initial(_) => "it was there from the start".to_owned(),
+            Arrival::Enqueue(op) => {
                 let op = scene.place_of(&operations[op as usize])?;
                 match scene.answer(op) {
                     Some(_) => format!(

@@ -8,7 +8,7 @@ mod loose;
 use testimony_history::{Answer, Call, Origin, Outcome};
 
 use super::model::Queue;
-use crate::online::keys::Keys;
+use crate::online::keys::WatchedKeys;
 use crate::online::{
     EventId, Following, Lost, StreamLimits, StreamSize, Ticket, Violation, Watched,
 };
@@ -20,8 +20,8 @@ const PART: usize = 4;
 /// All queues of a stream.
 pub(crate) struct Queues {
     /// Until positions do not say all about the order.
-    loose: Option<Keys<LooseQueue>>,
-    proper: Keys<Queue>,
+    loose: Option<WatchedKeys<LooseQueue>>,
+    proper: WatchedKeys<Queue>,
 }
 
 impl Queues {
@@ -32,8 +32,8 @@ impl Queues {
             ..limits
         };
         Queues {
-            loose: Some(Keys::new(LooseQueue(queue.clone()), limits)),
-            proper: Keys::new(queue.clone(), less),
+            loose: Some(WatchedKeys::new(LooseQueue(queue.clone()), limits)),
+            proper: WatchedKeys::new(queue.clone(), less),
         }
     }
 
@@ -87,7 +87,11 @@ impl Watched for Queues {
 
     fn size(&self) -> StreamSize {
         let proper = self.proper.size();
-        let loose = self.loose.as_ref().map(Keys::size).unwrap_or_default();
+        let loose = self
+            .loose
+            .as_ref()
+            .map(WatchedKeys::size)
+            .unwrap_or_default();
         StreamSize {
             keys: proper.keys,
             events: proper.events + loose.events,

@@ -9,7 +9,7 @@ use std::ops::Range;
 use testimony_history::compact;
 use testimony_history::compact::{Action, CompactHistory, Fate, ValueId};
 
-use super::zones::{Cut, INITIAL, Row, Stretch, Times, Zones};
+use super::zones::{INITIAL, StretchBorder, Times, ZoneRow, ZoneStretch, Zones};
 use crate::decide::keys::Keys;
 use crate::parallel;
 use crate::spec::partition::narrow;
@@ -67,7 +67,7 @@ pub(crate) fn is_plainly_not_covered(history: &CompactHistory, keys: &Keys) -> b
 }
 
 /// Where threads begin: everything that was said by then is among the values before.
-fn cuts(history: &CompactHistory, threads: usize) -> Vec<Cut> {
+fn cuts(history: &CompactHistory, threads: usize) -> Vec<StretchBorder> {
     let mut stretches = parallel::ranges(history.len(), threads);
     stretches.pop();
     // Each stretch in as many parts as there are threads, so that all have something to do.
@@ -84,7 +84,7 @@ fn cuts(history: &CompactHistory, threads: usize) -> Vec<Cut> {
     let mut values = 0;
     let cut = |(stretch, said): (&Range<usize>, &[u32])| {
         values = said.iter().copied().fold(values, u32::max);
-        Cut {
+        StretchBorder {
             rows: stretch.end,
             values: values as usize,
         }
@@ -113,7 +113,7 @@ struct Teller<'a> {
 
 impl Teller<'_> {
     /// Tells a stretch its operations. Answers those that are not for it.
-    fn tell(&self, mut stretch: Stretch<'_>) -> Vec<u32> {
+    fn tell(&self, mut stretch: ZoneStretch<'_>) -> Vec<u32> {
         let mut left = Vec::new();
         let rows = stretch.rows.clone();
         for (number, row) in (narrow(rows.start)..).zip(&self.history.rows()[rows]) {
@@ -134,12 +134,12 @@ impl Teller<'_> {
         }
     }
 
-    fn row(&self, row: &compact::Row, (saw, made): (ValueId, ValueId)) -> Row {
+    fn row(&self, row: &compact::Row, (saw, made): (ValueId, ValueId)) -> ZoneRow {
         let id = |value: ValueId| {
             let id = narrow(value.at());
             if id == self.initial { INITIAL } else { id }
         };
-        Row {
+        ZoneRow {
             called: row.called + 1,
             returned: row.returned.saturating_add(1),
             register: self.keys.number(row.key),

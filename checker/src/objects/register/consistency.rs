@@ -17,7 +17,7 @@ use crate::consistency::examination::Counted;
 use crate::consistency::findings::Findings;
 use crate::spec::decode::Decode;
 use attribution::Rule;
-use versions::Versions;
+use versions::KeyVersions;
 
 /// Examines every key.
 pub(super) fn examine(
@@ -34,7 +34,7 @@ pub(super) fn examine(
         return Err(ADDS.to_owned());
     }
     found.each_key::<Cell>(|found, key, history, numbers| {
-        let versions = &Versions::of(cell.initial(), history, numbers, found.spans);
+        let versions = &KeyVersions::of(cell.initial(), history, numbers, found.spans);
         let here = versions.answers();
         found.count(&here);
         for stale in staleness::stale_reads(versions) {
@@ -44,7 +44,7 @@ pub(super) fn examine(
         let open = here.ambiguous + here.partial > 0;
         let rules = [Rule::Latest, Rule::Settled].into_iter().filter(|_| open);
         let attributed = rules.filter_map(|rule| versions.attributed(history, rule));
-        let attributed: Vec<Versions> = attributed.collect();
+        let attributed: Vec<KeyVersions> = attributed.collect();
         found.sessions.add(key, versions, &here, &attributed);
     })?;
     Ok(Counted::Versions)

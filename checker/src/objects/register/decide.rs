@@ -16,7 +16,7 @@ mod zones;
 use rustc_hash::FxHashSet;
 use testimony_history::Value;
 
-use super::model::{Abstraction, Cell, CellInput, CellOutput};
+use super::model::{Cell, CellInput, CellOutput, RegisterAbstraction};
 use crate::decide::hints::{Decided, Hints, Simplified};
 use crate::decide::stretch::Stretch;
 use crate::spec::budget::Budget;
@@ -122,7 +122,7 @@ fn appends(ops: &[CellOp]) -> bool {
         .any(|op| matches!(op.input, CellInput::Append(_)))
 }
 
-fn abstraction(ops: &[CellOp]) -> Abstraction {
+fn abstraction(ops: &[CellOp]) -> RegisterAbstraction {
     let mentioned = mentioned(ops);
     let texts_matter = appends(ops);
     let mut texts: Vec<_> = mentioned
@@ -141,7 +141,7 @@ fn abstraction(ops: &[CellOp]) -> Abstraction {
         .map(Value::Int)
         .find(|value| !mentioned.contains(value));
     let something = something.expect("a partition mentions fewer values than there are numbers");
-    let mut abstraction = Abstraction {
+    let mut abstraction = RegisterAbstraction {
         mentioned,
         texts,
         some_text: something.clone(),
@@ -159,7 +159,7 @@ fn abstraction(ops: &[CellOp]) -> Abstraction {
 }
 
 /// Writes what stands for a value in its place, so that operations that behave alike look alike.
-fn blur(op: &mut CellOp, abstraction: &Abstraction) {
+fn blur(op: &mut CellOp, abstraction: &RegisterAbstraction) {
     match &mut op.input {
         CellInput::Write(value) => {
             *value = abstraction.blur(value.clone());

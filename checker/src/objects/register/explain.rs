@@ -271,7 +271,7 @@ fn edge(operations: &[Operation<Call, Answer>], from: usize, to: usize, why: Why
 
 /// Why one group stands before another.
 #[derive(Clone, Copy)]
-enum Reason {
+enum Precedence {
     /// The first is that of the initial value, which comes before everything.
     Initial,
     /// Somebody in the first ended before somebody in the second began.
@@ -281,24 +281,27 @@ enum Reason {
 }
 
 /// One step of a cycle of groups.
-struct Step {
+struct CycleStep {
     from: usize,
     to: usize,
-    why: Reason,
+    why: Precedence,
 }
 
-impl Reason {
+impl Precedence {
     fn before(self) -> Option<Before> {
         match self {
-            Reason::Time(before) => Some(before),
-            Reason::Initial | Reason::Swap(_) => None,
+            Precedence::Time(before) => Some(before),
+            Precedence::Initial | Precedence::Swap(_) => None,
         }
     }
 }
 
 /// The fewest groups that go round in a circle.
-fn shortest_cycle(groups: &[Group], operations: &[Operation<Call, Answer>]) -> Option<Vec<Step>> {
-    let mut graph: DiGraph<(), Reason> = DiGraph::new();
+fn shortest_cycle(
+    groups: &[Group],
+    operations: &[Operation<Call, Answer>],
+) -> Option<Vec<CycleStep>> {
+    let mut graph: DiGraph<(), Precedence> = DiGraph::new();
     let nodes: Vec<NodeIndex> = groups.iter().map(|_| graph.add_node(())).collect();
     for (from, first) in groups.iter().enumerate() {
         for (to, second) in groups.iter().enumerate().filter(|(to, _)| *to != from) {
@@ -324,7 +327,7 @@ fn stands_before(
     first: &Group,
     second: &Group,
     operations: &[Operation<Call, Answer>],
-) -> Option<Reason> {
+) -> Option<Precedence> {
     let pairs =
         members(first).flat_map(|ended| members(second).map(move |began| Before { ended, began }));
     let real = pairs
@@ -343,9 +346,9 @@ fn stands_before(
         let call = &operations[maker].input;
         call.f == Function::Cas && pair(call).is_some_and(|(old, _)| old == first.value)
     });
-    let initial = (first.maker.is_none() && happened.is_some()).then_some(Reason::Initial);
-    real.map(Reason::Time)
-        .or(swap.map(Reason::Swap))
+    let initial = (first.maker.is_none() && happened.is_some()).then_some(Precedence::Initial);
+    real.map(Precedence::Time)
+        .or(swap.map(Precedence::Swap))
         .or(initial)
 }
 
@@ -354,14 +357,14 @@ fn members(group: &Group) -> impl Iterator<Item = usize> {
 }
 
 /// The edge, and the shortest way back.
-fn steps(graph: &DiGraph<(), Reason>, from: NodeIndex, to: NodeIndex) -> Vec<Step> {
+fn steps(graph: &DiGraph<(), Precedence>, from: NodeIndex, to: NodeIndex) -> Vec<CycleStep> {
     let mut steps = Vec::new();
     let (mut at, mut next) = (from, to);
     loop {
         let Some(edge) = graph.find_edge(at, next) else {
             return steps;
         };
-        steps.push(Step {
+        steps.push(CycleStep {
             from: at.index(),
             to: next.index(),
             why: graph[edge],

@@ -16,7 +16,7 @@ use crate::spec::values::{
 #[derive(Clone, Debug, Default)]
 pub struct Cell {
     initial: Value,
-    abstraction: Option<Arc<Abstraction>>,
+    abstraction: Option<Arc<RegisterAbstraction>>,
 }
 
 /// What is asked of a [`Cell`]. Later releases may have more of it.
@@ -56,7 +56,7 @@ pub enum CellOutput {
 /// Values that no operation can tell apart, taken for one. It makes a search faster and changes no
 /// answer; see [`crate::objects::register::decide`].
 #[derive(Debug)]
-pub(crate) struct Abstraction {
+pub(crate) struct RegisterAbstraction {
     /// Values that some operation mentions, and that must be kept apart from all others.
     pub(crate) mentioned: FxHashSet<Value>,
     /// Texts among them, sorted, where texts may grow: what begins one of them must be kept as
@@ -81,7 +81,7 @@ impl Cell {
         &self.initial
     }
 
-    pub(crate) fn with_abstraction(&self, abstraction: Abstraction) -> Self {
+    pub(crate) fn with_abstraction(&self, abstraction: RegisterAbstraction) -> Self {
         Cell {
             initial: self.initial.clone(),
             abstraction: Some(Arc::new(abstraction)),
@@ -102,7 +102,7 @@ impl Cell {
     }
 }
 
-impl Abstraction {
+impl RegisterAbstraction {
     /// Whether a value must be kept apart from all others.
     pub(crate) fn keeps(&self, value: &Value) -> bool {
         self.mentioned.contains(value) || matches!(value, Value::Str(text) if self.begins(text))

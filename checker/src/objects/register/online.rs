@@ -48,7 +48,7 @@
 //! A value that is written while an equal one is not closed; compare-and-sets and whatever else is
 //! neither read nor write; positions that do not tell which of two operations of a process was
 //! first. Then the [search](crate::online::watch) takes over. By the above it needs no history: of
-//! each value that is held a write and a read are made up with the same zone ([`Zoned::past`]).
+//! each value that is held a write and a read are made up with the same zone ([`ZonedRegister::past`]).
 
 mod line;
 
@@ -62,10 +62,10 @@ use crate::online::StreamSize;
 use crate::online::follow::{Earlier, FastPath, Fate, Handover, Judged};
 use crate::sorting::Sorting;
 use crate::spec::verdict::Reason;
-use line::{Line, Moment, Zone};
+use line::{Line, Moment, WrittenZone};
 
 /// A register whose values are told apart by when they were written.
-pub(crate) struct Zoned {
+pub(crate) struct ZonedRegister {
     /// The last event.
     now: Moment,
     /// The number of the next operation.
@@ -122,7 +122,7 @@ pub(crate) enum Did {
     Read(Option<Value>),
 }
 
-impl Zoned {
+impl ZonedRegister {
     /// A register that nobody has called.
     pub(super) fn new(initial: Value) -> Self {
         let start = Written {
@@ -130,7 +130,7 @@ impl Zoned {
             called: 0,
             began: Some(0),
         };
-        Zoned {
+        ZonedRegister {
             now: 0,
             next: 0,
             open: FxHashMap::default(),
@@ -206,7 +206,7 @@ impl Zoned {
 
     /// Forgets what nobody can speak of any more.
     fn move_horizon(&mut self) {
-        let Zoned {
+        let ZonedRegister {
             open,
             reads,
             values,
@@ -240,7 +240,7 @@ impl Zoned {
     /// and the open writes that it takes for done, since their values were read.
     fn past(&self) -> (Vec<Past>, Vec<u64>) {
         let mut past = Vec::new();
-        for Zone { f, s, value } in self.line.iter() {
+        for WrittenZone { f, s, value } in self.line.iter() {
             // Of the initial value nobody wrote more than that it was there from the start.
             if *f > 0 {
                 past.push(Past::done(Did::Write(value.clone()), *f.min(s), *f));
@@ -287,7 +287,7 @@ impl Past {
     }
 }
 
-impl FastPath<Cell> for Zoned {
+impl FastPath<Cell> for ZonedRegister {
     fn call(&mut self, input: &CellInput, after: Option<u64>) -> Option<u64> {
         if after.is_some_and(|after| self.open.contains_key(&after)) {
             return None;

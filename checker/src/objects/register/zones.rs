@@ -31,7 +31,7 @@
 //!
 //! Many registers are judged at once, in the order of time and not one after the other, so that
 //! what is looked at lies together in memory. For the same reason time is what several threads
-//! share: each takes a [`Stretch`] of it, whatever registers are used there.
+//! share: each takes a [`ZoneStretch`] of it, whatever registers are used there.
 
 mod blocks;
 mod cluster;
@@ -45,10 +45,10 @@ use rustc_hash::FxHashMap;
 
 use crate::parallel;
 use crate::spec::partition::narrow;
-use blocks::{Block, Laid};
+use blocks::{ClusterChain, Laid};
 use cluster::{Cluster, START};
 pub(crate) use conflict::Conflict;
-pub(crate) use stretch::{Cut, Stretch};
+pub(crate) use stretch::{StretchBorder, ZoneStretch};
 
 /// No value, no row, no return.
 pub(crate) const NONE: u32 = u32::MAX;
@@ -58,7 +58,7 @@ pub(crate) const INITIAL: u32 = NONE - 1;
 
 /// One operation on a register. Times are positions raised by one, so that 0 is before everything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Row {
+pub(crate) struct ZoneRow {
     pub(crate) called: u32,
     /// [`NONE`] if nobody knows whether it happened.
     pub(crate) returned: u32,
@@ -82,7 +82,7 @@ pub(crate) struct Zoned {
     pub(crate) excused: Vec<bool>,
 }
 
-/// The times of rows, by number, as in [`Row`].
+/// The times of rows, by number, as in [`ZoneRow`].
 pub(crate) trait Times: Sync {
     fn called(&self, row: u32) -> u32;
     fn returned(&self, row: u32) -> u32;
@@ -99,7 +99,7 @@ pub(crate) struct Zones {
     earlier: Vec<u32>,
     swaps: Vec<Swap>,
     /// What compare-and-sets do to each cluster; empty if there are none.
-    links: Vec<Link>,
+    links: Vec<ClusterLink>,
     /// Registers that zones say nothing of, or that have clashed.
     out_of_play: Vec<bool>,
     clashes: Vec<Clash>,
@@ -115,7 +115,7 @@ struct Swap {
 
 /// What compare-and-sets do to a cluster.
 #[derive(Clone, Copy, Debug)]
-struct Link {
+struct ClusterLink {
     /// Whether one wrote it.
     is_target: bool,
     /// The cluster that one put behind it.
@@ -169,9 +169,9 @@ impl Zones {
         !self.out_of_play.contains(&false)
     }
 
-    /// Takes the next row that no [`Stretch`] took; one that neither saw nor made anything is not
+    /// Takes the next row that no [`ZoneStretch`] took; one that neither saw nor made anything is not
     /// to be told. A value that is written twice puts its register out of play.
-    pub(super) fn tell(&mut self, number: u32, row: Row) {
+    pub(super) fn tell(&mut self, number: u32, row: ZoneRow) {
         let mut cluster = |value| (value != NONE).then(|| self.cluster(row.register, value));
         let (made, saw) = (cluster(row.made), cluster(row.saw));
         let Some(at) = made.or(saw) else { return };
@@ -257,7 +257,7 @@ impl Zones {
         if self.swaps.is_empty() {
             return;
         }
-        self.links.resize(self.clusters.len(), Link::NONE);
+        self.links.resize(self.clusters.len(), ClusterLink::NONE);
         for swap in &self.swaps {
             self.links[swap.to as usize].is_target = true;
         }
@@ -294,7 +294,7 @@ impl Zones {
     }
 
     /// Makes a block of each chain, in order.
-    fn lay_out(&mut self, times: &impl Times, threads: usize) -> Vec<Block> {
+    fn lay_out(&mut self, times: &impl Times, threads: usize) -> Vec<ClusterChain> {
         let parts = parallel::ranges(self.clusters.len(), threads);
         let parts = parallel::side_by_side(parts, |part| {
             // The first will take all the others.
@@ -320,7 +320,7 @@ impl Zones {
 
     /// The block that begins with a cluster, if one does: its value was written, not by a
     /// compare-and-set, and somebody noticed.
-    fn block(&self, times: &impl Times, first: u32) -> Result<Option<Block>, Clash> {
+    fn block(&self, times: &impl Times, first: u32) -> Result<Option<ClusterChain>, Clash> {
         let &Cluster {
             f,
             s,
@@ -344,7 +344,7 @@ impl Zones {
         if link.is_target || ((f == NONE || writer == START) && !seen) {
             return Ok(None);
         }
-        let block = Block {
+        let block = ClusterChain {
             f,
             s,
             first,
@@ -354,7 +354,7 @@ impl Zones {
     }
 
     /// A block with all that compare-and-sets put behind its first cluster.
-    fn with_chain(&self, mut block: Block, mut next: u32) -> Result<Block, Clash> {
+    fn with_chain(&self, mut block: ClusterChain, mut next: u32) -> Result<ClusterChain, Clash> {
         while next != NONE {
             let &Cluster { f, s, .. } = self.at(next);
             if block.s > f {
@@ -367,9 +367,9 @@ impl Zones {
         Ok(block)
     }
 
-    fn link(&self, cluster: u32) -> Link {
+    fn link(&self, cluster: u32) -> ClusterLink {
         let link = self.links.get(cluster as usize);
-        link.copied().unwrap_or(Link::NONE)
+        link.copied().unwrap_or(ClusterLink::NONE)
     }
 
     /// The clusters of a chain, from one on.
@@ -382,7 +382,7 @@ impl Zones {
     }
 
     /// Compare-and-sets whose chain has no beginning.
-    fn find_circles(&mut self, blocks: &[Block]) {
+    fn find_circles(&mut self, blocks: &[ClusterChain]) {
         let mut in_chain = vec![false; self.clusters.len()];
         for block in blocks {
             self.chain_from(block.first)
@@ -397,13 +397,13 @@ impl Zones {
     }
 
     /// The rows, block after block; each value's writer, then its readers as they were called.
-    fn order(&self, blocks: &[Block], threads: usize) -> Vec<Vec<u32>> {
+    fn order(&self, blocks: &[ClusterChain], threads: usize) -> Vec<Vec<u32>> {
         let pieces = parallel::ranges(blocks.len(), threads);
         parallel::side_by_side(pieces, |piece| self.order_of(&blocks[piece]))
     }
 
     /// The rows of some blocks. Readers are linked backwards, so it is put together from the end.
-    fn order_of(&self, blocks: &[Block]) -> Vec<u32> {
+    fn order_of(&self, blocks: &[ClusterChain]) -> Vec<u32> {
         let mut backwards = Vec::with_capacity(3 * blocks.len());
         let mut rest = Vec::new();
         for block in blocks.iter().rev() {
@@ -431,8 +431,8 @@ impl Zones {
     }
 }
 
-impl Link {
-    const NONE: Link = Link {
+impl ClusterLink {
+    const NONE: ClusterLink = ClusterLink {
         is_target: false,
         successor: NONE,
     };

@@ -19,7 +19,7 @@ use toggles::Effect;
 pub(super) type Op = Operation<KeyedInput<SetInput>, SetOutput>;
 
 /// What there is to look up.
-struct Elements<'a> {
+struct SetIndex<'a> {
     added: FxHashMap<&'a Value, u32>,
     /// Those that may have been removed.
     removed: FxHashSet<&'a Value>,
@@ -36,7 +36,7 @@ impl Growing {
         spans: &[Span],
     ) -> Self {
         let operation = |source: u32| &history.operations()[source as usize];
-        let mut elements = Elements::of(set.initial(), numbers.iter().map(|&it| operation(it)));
+        let mut elements = SetIndex::of(set.initial(), numbers.iter().map(|&it| operation(it)));
         let deeds = numbers
             .iter()
             .map(|&it| (it, operation(it), spans[it as usize]));
@@ -64,7 +64,7 @@ impl Growing {
     }
 
     /// The last act adds an element.
-    fn add<'a>(&mut self, element: &'a Value, elements: &mut Elements<'a>) {
+    fn add<'a>(&mut self, element: &'a Value, elements: &mut SetIndex<'a>) {
         if elements.constant.binary_search(&element).is_ok() {
             return;
         }
@@ -91,7 +91,7 @@ pub(super) fn says(operation: &Op, was: bool) -> bool {
     operation.outcome == Outcome::Completed(SetOutput::Was(was))
 }
 
-impl<'a> Elements<'a> {
+impl<'a> SetIndex<'a> {
     fn of(initial: &'a [Value], operations: impl Iterator<Item = &'a Op> + Clone) -> Self {
         let mut added: FxHashMap<&Value, Position> = FxHashMap::default();
         for operation in operations.clone() {
@@ -115,7 +115,7 @@ impl<'a> Elements<'a> {
             .map(|(element, _)| element)
             .collect();
         let stays = |element: &&Value| !removed.contains(*element);
-        Elements {
+        SetIndex {
             added: FxHashMap::default(),
             constant: initial.iter().filter(stays).collect(),
             removed,

@@ -15,7 +15,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Position, Value};
 
 use super::model::{Set, SetInput, SetOutput, SetState};
-use crate::decide::hints::{Decided, Hints, Judged, Simplified, close};
+use crate::decide::hints::{Decided, Hints, PartitionResult, Simplified, close};
 use crate::decide::stretch::Stretch;
 use crate::decide::timeline::Timeline;
 use crate::search::{Found, Limits};
@@ -24,7 +24,7 @@ use crate::spec::model::Model;
 use crate::spec::partition::{Op, narrow, retain};
 use crate::spec::verdict::Algorithm;
 use apart::search_each;
-use elements::{Effect, Elements, deed};
+use elements::{Elements, SetEffect, deed};
 use growing::grow;
 use toggles::toggle;
 
@@ -102,12 +102,12 @@ impl Hints<Set> for SetHints {
     }
 }
 
-fn judge(model: &Set, ops: &[SetOp], elements: &Elements<'_>) -> Judged {
+fn judge(model: &Set, ops: &[SetOp], elements: &Elements<'_>) -> PartitionResult {
     let Some(covers) = covers(ops, elements) else {
         return if seen_from_nowhere(ops, elements) {
-            Judged::Contradiction
+            PartitionResult::Contradiction
         } else {
-            Judged::NotCovered
+            PartitionResult::NotCovered
         };
     };
     let by = |algorithm| -> Vec<bool> { covers.iter().map(|by| *by == algorithm).collect() };
@@ -117,7 +117,7 @@ fn judge(model: &Set, ops: &[SetOp], elements: &Elements<'_>) -> Judged {
     let explained = grow(model, ops, elements, &growing, &timeline, &mut points)
         && (elements.together || toggle(ops, elements, &toggling, &timeline, &mut points));
     if !explained {
-        return Judged::Contradiction;
+        return PartitionResult::Contradiction;
     }
     search_each(
         ops,
@@ -138,10 +138,10 @@ enum Covered {
 
 /// What each element is judged by; `None` if they cannot be judged one by one.
 fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
-    let mut facts = vec![Facts::default(); elements.count()];
+    let mut facts = vec![ElementUsage::default(); elements.count()];
     for (number, op) in ops.iter().enumerate() {
         let deed = deed(op);
-        if deed == Effect::Nonsense {
+        if deed == SetEffect::Nonsense {
             return None;
         }
         if let Some(element) = elements.about(narrow(number)) {
@@ -149,7 +149,7 @@ fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
         }
     }
     let together = elements.together;
-    let covered = |facts: &Facts| match facts {
+    let covered = |facts: &ElementUsage| match facts {
         _ if facts.grows(together) => Some(Covered::Growing),
         _ if together => None,
         _ if facts.silent => Some(Covered::Searched),
@@ -160,7 +160,7 @@ fn covers(ops: &[SetOp], elements: &Elements<'_>) -> Option<Vec<Covered>> {
 
 /// What the operations on one element are like.
 #[derive(Clone, Copy, Default)]
-struct Facts {
+struct ElementUsage {
     /// A completed operation changed it, or not, and was not told which.
     silent: bool,
     /// A completed operation removed it, or may have.
@@ -171,20 +171,20 @@ struct Facts {
     missed: bool,
 }
 
-impl Facts {
-    fn note(&mut self, deed: Effect) {
+impl ElementUsage {
+    fn note(&mut self, deed: SetEffect) {
         match deed {
-            Effect::Saw(there) => self.missed |= !there,
-            Effect::Changed(there) => {
+            SetEffect::Saw(there) => self.missed |= !there,
+            SetEffect::Changed(there) => {
                 self.missed |= there;
                 self.removed |= !there;
             }
-            Effect::Made(there) => {
+            SetEffect::Made(there) => {
                 self.silent = true;
                 self.removed |= !there;
             }
-            Effect::MayHaveMade(there) => self.maybe_removed |= !there,
-            Effect::Nothing | Effect::Nonsense => {}
+            SetEffect::MayHaveMade(there) => self.maybe_removed |= !there,
+            SetEffect::Nothing | SetEffect::Nonsense => {}
         }
     }
 
@@ -205,7 +205,7 @@ fn seen_from_nowhere(ops: &[SetOp], elements: &Elements<'_>) -> bool {
     for (number, op) in ops.iter().enumerate() {
         let adds = matches!(
             deed(op),
-            Effect::Changed(true) | Effect::Made(true) | Effect::MayHaveMade(true)
+            SetEffect::Changed(true) | SetEffect::Made(true) | SetEffect::MayHaveMade(true)
         );
         if let (true, Some(element)) = (adds, elements.about(narrow(number))) {
             let from = &mut added_from[element as usize];
@@ -221,7 +221,7 @@ fn seen_from_nowhere(ops: &[SetOp], elements: &Elements<'_>) -> bool {
             read.windows(2).any(|pair| pair[0] == pair[1])
                 || read.iter().any(|element| by(op, elements.number(element)))
         }
-        _ => deed(op) == Effect::Saw(true) && by(op, elements.about(narrow(number))),
+        _ => deed(op) == SetEffect::Saw(true) && by(op, elements.about(narrow(number))),
     })
 }
 

@@ -15,9 +15,11 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
     let twice = reads.iter().find_map(|&op| listed_twice(scene, op));
     twice.or_else(|| {
         let elements = elements(scene);
-        let elements = elements.iter().map(|element| Element::new(scene, element));
-        let elements: Vec<Element<'_>> = elements.collect();
-        let alone = elements.iter().find_map(Element::explain);
+        let elements = elements
+            .iter()
+            .map(|element| ElementFacts::new(scene, element));
+        let elements: Vec<ElementFacts<'_>> = elements.collect();
+        let alone = elements.iter().find_map(ElementFacts::explain);
         alone
             .or_else(|| neither_first(scene, &reads, &elements))
             .or_else(|| {
@@ -32,7 +34,7 @@ pub(super) fn explain(scene: &Scene<'_>) -> Option<Explanation> {
 fn neither_first(
     scene: &Scene<'_>,
     reads: &[usize],
-    elements: &[Element<'_>],
+    elements: &[ElementFacts<'_>],
 ) -> Option<Explanation> {
     let lacks = |first, then| elements.iter().find_map(|it| it.lacks_change(first, then));
     pairs(reads).find_map(|(one, other)| {
@@ -50,7 +52,7 @@ fn neither_first(
 }
 
 /// A read that one element puts before a moment, and another after it.
-fn no_time(scene: &Scene<'_>, read: usize, elements: &[Element<'_>]) -> Option<Explanation> {
+fn no_time(scene: &Scene<'_>, read: usize, elements: &[ElementFacts<'_>]) -> Option<Explanation> {
     let (one, before) = elements
         .iter()
         .filter_map(|it| Some((it, it.is_before(read)?)))
@@ -112,7 +114,7 @@ fn elements(scene: &Scene<'_>) -> Vec<Value> {
 }
 
 /// What is known of one element.
-struct Element<'a> {
+struct ElementFacts<'a> {
     scene: &'a Scene<'a>,
     element: &'a Value,
     /// All that was recorded and may have taken it out, and put it in: also what is not shown.
@@ -123,7 +125,7 @@ struct Element<'a> {
     left: Vec<(usize, bool)>,
 }
 
-impl<'a> Element<'a> {
+impl<'a> ElementFacts<'a> {
     fn new(scene: &'a Scene<'a>, element: &'a Value) -> Self {
         let about = |f: Function| {
             let all = scene.possible(&f).into_iter();
@@ -147,7 +149,7 @@ impl<'a> Element<'a> {
             let all = scene.words.original().iter();
             all.filter(|op| may_change(op, f, element)).collect()
         };
-        Element {
+        ElementFacts {
             scene,
             element,
             changes: [changes(&Function::Remove), changes(&Function::Add)],

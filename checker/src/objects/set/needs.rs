@@ -15,13 +15,13 @@ pub(super) fn reader(
     all: &[Recorded],
     updates: &Rc<[u32]>,
 ) -> Result<Box<dyn Reader>, String> {
-    Ok(Box::new(Members::of(initial, all, updates)?))
+    Ok(Box::new(PossibleMembers::of(initial, all, updates)?))
 }
 
 /// The elements that a set may have, sorted, with the needs of finding each absent and present.
-struct Members(Vec<(Value, [Rc<Need>; 2])>);
+struct PossibleMembers(Vec<(Value, [Rc<Need>; 2])>);
 
-impl Members {
+impl PossibleMembers {
     fn of(initial: Option<&Value>, all: &[Recorded], updates: &[u32]) -> Result<Self, String> {
         let (set, elements) = (Set::starting_as(initial)?, by_element(all, updates)?);
         let member = |element: Value| {
@@ -38,11 +38,11 @@ impl Members {
             (element, needs)
         };
         let possible = sorted_once(elements.keys().chain(set.initial()).cloned());
-        Ok(Members(possible.into_iter().map(member).collect()))
+        Ok(PossibleMembers(possible.into_iter().map(member).collect()))
     }
 }
 
-impl Reader for Members {
+impl Reader for PossibleMembers {
     fn needs(&self, op: &Recorded) -> Result<Vec<Rc<Need>>, String> {
         let impossible = || vec![Rc::new(Need::impossible())];
         let place = |element: &Value| self.0.binary_search_by(|it| it.0.cmp(element)).ok();

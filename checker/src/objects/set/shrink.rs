@@ -46,7 +46,7 @@ impl Reductions for Set {
     }
 
     fn elements(&self, operations: &[Recorded]) -> Vec<Value> {
-        let mut elements = Elements::beginning_with(self.initial());
+        let mut elements = FoundElements::beginning_with(self.initial());
         for operation in operations {
             match (element(operation), returned_value(operation)) {
                 (Some(element), _) => elements.find(element),
@@ -111,7 +111,7 @@ fn only_of_a_set(only: &Value, call: &Call, answer: &Answer) -> Option<Anchor<Ca
 }
 
 /// Elements as they are found, each once.
-struct Elements {
+struct FoundElements {
     /// Those that are there from the start.
     from_start: FxHashSet<Value>,
     /// Of these, the ones that nothing was found about yet. What a set starts with is found when
@@ -121,10 +121,10 @@ struct Elements {
     found: Vec<Value>,
 }
 
-impl Elements {
+impl FoundElements {
     fn beginning_with(start: &[Value]) -> Self {
         let from_start: FxHashSet<Value> = start.iter().map(canonical).collect();
-        Elements {
+        FoundElements {
             quiet: from_start.clone(),
             from_start,
             seen: FxHashSet::default(),

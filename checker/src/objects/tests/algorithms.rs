@@ -22,7 +22,7 @@ use crate::objects::for_object;
 use crate::objects::mutex::decide::MutexHints;
 use crate::objects::mutex::model::{Mutex, MutexInput, MutexOutput};
 use crate::objects::object::Object;
-use crate::search::{Answer, Limits, Prunings, search};
+use crate::search::{Limits, Prunings, SearchAnswer, search};
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Decode, decode_by_key};
 use crate::spec::model::Model;
@@ -65,11 +65,11 @@ fn decided_within(steps: u64, mix: &Mix, history: &RecordedHistory) -> Option<De
             let (found, algorithm) = equal_timestamps::search(hints, &model, &ops, limits)?;
             let steps = found.work.steps;
             let order = match found.answer {
-                Answer::Order(order) => {
+                SearchAnswer::Order(order) => {
                     Some(order.into_iter().map(|op| ops[op as usize].source).collect())
                 }
-                Answer::NoOrder => None,
-                Answer::GaveUp(_) => return None,
+                SearchAnswer::NoOrder => None,
+                SearchAnswer::GaveUp(_) => return None,
             };
             Some(Decided { algorithm, order, steps })
         })
@@ -87,9 +87,9 @@ fn searched(mix: &Mix, history: &RecordedHistory, steps: u64) -> Option<bool> {
     for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
         match search(&model, &ops::<B>(history), Prunings::ALL, limits).answer {
-            Answer::Order(_) => Some(true),
-            Answer::NoOrder => Some(false),
-            Answer::GaveUp(_) => None,
+            SearchAnswer::Order(_) => Some(true),
+            SearchAnswer::NoOrder => Some(false),
+            SearchAnswer::GaveUp(_) => None,
         }
     })
 }
@@ -103,9 +103,9 @@ fn searched_plainly<M: Model>(model: &M, ops: &[Op<M::Input, M::Output>]) -> boo
         budget: &budget,
     };
     match search(model, ops, Prunings::NONE, limits).answer {
-        Answer::Order(_) => true,
-        Answer::NoOrder => false,
-        Answer::GaveUp(why) => panic!("{why}"),
+        SearchAnswer::Order(_) => true,
+        SearchAnswer::NoOrder => false,
+        SearchAnswer::GaveUp(why) => panic!("{why}"),
     }
 }
 

@@ -13,7 +13,7 @@
 //!   two such sights is about one part, and can be moved in front of it. So nobody has to try every
 //!   selection of the changes that are open.
 
-use super::{Bounds, Class, Frontier, Slot, TooMany, absorb, may_happen};
+use super::{Bounds, Frontier, FrontierClass, Slot, TooMany, absorb, may_happen};
 use crate::online::machine::{Label, StateId, Steps};
 use crate::online::rows;
 use crate::online::rows::{NONE, Rows};
@@ -21,7 +21,7 @@ use crate::online::rows::{NONE, Rows};
 /// The configurations reachable before one return.
 pub(super) struct Closure<'f> {
     slots: &'f [Option<Slot>],
-    classes: &'f [Class],
+    classes: &'f [FrontierClass],
     machine: &'f mut dyn Steps,
     /// The slot that returns.
     returning: usize,
@@ -126,7 +126,7 @@ impl<'f> Closure<'f> {
     }
 
     /// Whether an optional operation of a class may happen.
-    fn is_left(&self, row: &[u32], number: usize, class: &Class) -> bool {
+    fn is_left(&self, row: &[u32], number: usize, class: &FrontierClass) -> bool {
         self.used(row, number) < class.available
             && class.after.is_none_or(|after| rows::has(row, after))
     }
@@ -174,7 +174,7 @@ impl<'f> Closure<'f> {
         self.reach(&after);
     }
 
-    fn apply_optional(&mut self, row: &[u32], number: usize, class: &Class) {
+    fn apply_optional(&mut self, row: &[u32], number: usize, class: &FrontierClass) {
         self.steps += 1;
         let state = rows::state(row);
         let Some(next) = self.machine.step(state, class.label) else {

@@ -2,7 +2,7 @@
 
 use testimony_history::Origin;
 
-use super::{Event, HELD, Tracked, Watch};
+use super::{HELD, HeldEvent, Tracked, Watch};
 use crate::online::EventId;
 use crate::online::follow::{Earlier, Fate, Follow};
 use crate::sorting::Sorting;
@@ -15,9 +15,9 @@ impl<M: Follow> Watch<M> {
         watch.legal = legal;
         let mut events = Vec::new();
         for (op, earlier) in (0..).zip(earlier) {
-            events.push((earlier.called, Event::Call(op)));
+            events.push((earlier.called, HeldEvent::Call(op)));
             events.extend(earlier.returned.map(|returned| {
-                let end = Event::End {
+                let end = HeldEvent::End {
                     op,
                     at: legal,
                     origin: Origin::default(),
@@ -35,7 +35,7 @@ impl<M: Follow> Watch<M> {
             });
         }
         // A write and its return may have one time.
-        events.order_by_key(|(time, event)| (*time, matches!(event, Event::End { .. })));
+        events.order_by_key(|(time, event)| (*time, matches!(event, HeldEvent::End { .. })));
         watch
             .events
             .extend(events.into_iter().map(|(_, event)| event));

@@ -3,7 +3,7 @@
 use testimony_history::compact::{Action, Fate};
 use testimony_history::{CompactHistory, Value};
 
-use super::key::{Key, Tally};
+use super::key::{KeyOperations, LossTally};
 
 pub(super) fn only_increments(history: &CompactHistory) -> bool {
     let mut adds = history.rows().iter().filter(|it| it.action == Action::Add);
@@ -11,16 +11,16 @@ pub(super) fn only_increments(history: &CompactHistory) -> bool {
 }
 
 /// Counts amounts, since a sum does not say which adds are in it.
-pub(super) fn count(key: &Key<'_>) -> Tally {
+pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let integer = |id| key.history.values().integer(id).map(i128::from);
     let adds = key.rows().filter(|(_, row)| row.action == Action::Add);
     let adds: Vec<_> = adds
         .filter_map(|(_, row)| Some((row, integer(row.argument)?)))
         .collect();
     let acknowledged = adds.iter().filter(|(row, _)| row.fate.happened());
-    let mut tally = Tally {
+    let mut tally = LossTally {
         acknowledged: positive(acknowledged.map(|(_, amount)| *amount.max(&0)).sum()),
-        ..Tally::default()
+        ..LossTally::default()
     };
     let initial = match key.setting.initial {
         None | Some(Value::Null) => 0,

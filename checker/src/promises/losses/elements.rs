@@ -3,12 +3,12 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::compact::{Action, Fate, Row, ValueId};
 
-use super::key::{FinalReads, Key, Tally, returned};
+use super::key::{FinalReads, KeyOperations, LossTally, returned};
 use crate::spec::values::{canonical, items};
 
 /// An add is lost if no final read has its element, and no remove can have come after it.
-pub(super) fn count_set(key: &Key<'_>) -> Tally {
-    let mut tally = Tally::of(key.completed(Action::Add).count());
+pub(super) fn count_set(key: &KeyOperations<'_>) -> LossTally {
+    let mut tally = LossTally::of(key.completed(Action::Add).count());
     let Some(reads) = key.final_reads(1) else {
         return tally;
     };
@@ -42,8 +42,8 @@ pub(super) fn count_set(key: &Key<'_>) -> Tally {
 }
 
 /// An append is lost if no final read has its value at any offset.
-pub(super) fn count_log(key: &Key<'_>) -> Tally {
-    let mut tally = Tally::of(key.completed(Action::Append).count());
+pub(super) fn count_log(key: &KeyOperations<'_>) -> LossTally {
+    let mut tally = LossTally::of(key.completed(Action::Append).count());
     let Some(reads) = read_one_by_one(key).or_else(|| key.final_reads(1)) else {
         return tally;
     };
@@ -67,7 +67,7 @@ pub(super) fn count_log(key: &Key<'_>) -> Tally {
 }
 
 /// The reads after the last update, if they went through every offset up to one that was empty.
-fn read_one_by_one<'a>(key: &Key<'a>) -> Option<FinalReads<'a>> {
+fn read_one_by_one<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
     let reads = key.completed(Action::Read);
     let reads: Vec<_> = reads.filter(|it| it.1.called > key.quiet_from).collect();
     let empty = reads.iter().filter(|it| returned(it.1) == ValueId::NULL);
@@ -77,12 +77,12 @@ fn read_one_by_one<'a>(key: &Key<'a>) -> Option<FinalReads<'a>> {
     FinalReads::of(&reads).filter(|_| is_whole)
 }
 
-fn offset(key: &Key<'_>, read: &Row) -> Option<usize> {
+fn offset(key: &KeyOperations<'_>, read: &Row) -> Option<usize> {
     usize::try_from(key.history.values().integer(read.argument)?).ok()
 }
 
 /// The elements of a whole read that any operation names, each with its offset.
-fn elements(key: &Key<'_>, read: &Row) -> Vec<(usize, ValueId)> {
+fn elements(key: &KeyOperations<'_>, read: &Row) -> Vec<(usize, ValueId)> {
     let values = key.history.values();
     let list = values.get(returned(read));
     let all = items(&list).iter().enumerate();

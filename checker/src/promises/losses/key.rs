@@ -18,7 +18,7 @@ pub struct Setting<'a> {
 }
 
 /// The operations on one key that did not fail.
-pub(super) struct Key<'a> {
+pub(super) struct KeyOperations<'a> {
     pub(super) history: &'a CompactHistory,
     pub(super) setting: Setting<'a>,
     pub(super) numbers: Vec<u32>,
@@ -37,7 +37,7 @@ pub(super) struct FinalReads<'a> {
 
 /// The counts of one key, or of several.
 #[derive(Clone, Copy, Default)]
-pub(super) struct Tally {
+pub(super) struct LossTally {
     pub(super) acknowledged: u64,
     pub(super) checked: u64,
     pub(super) lost: u64,
@@ -48,7 +48,7 @@ pub(super) struct Tally {
     pub(super) example: Option<[u32; 2]>,
 }
 
-impl<'a> Key<'a> {
+impl<'a> KeyOperations<'a> {
     /// Each operation with its number, in the order of their calls.
     pub(super) fn rows(&self) -> impl DoubleEndedIterator<Item = (u32, &'a Row)> {
         let rows = self.history.rows();
@@ -103,12 +103,12 @@ impl<'a> FinalReads<'a> {
     }
 }
 
-impl Tally {
+impl LossTally {
     /// Of a key with so many acknowledged updates, before any of them is checked.
     pub(super) fn of(acknowledged: usize) -> Self {
-        Tally {
+        LossTally {
             acknowledged: acknowledged as u64,
-            ..Tally::default()
+            ..LossTally::default()
         }
     }
 
@@ -117,8 +117,8 @@ impl Tally {
         self.example.get_or_insert([update, reads.last]);
     }
 
-    pub(super) fn and(self, other: Tally) -> Tally {
-        Tally {
+    pub(super) fn and(self, other: LossTally) -> LossTally {
+        LossTally {
             acknowledged: self.acknowledged.saturating_add(other.acknowledged),
             checked: self.checked.saturating_add(other.checked),
             lost: self.lost.saturating_add(other.lost),

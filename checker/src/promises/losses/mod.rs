@@ -21,7 +21,7 @@ use testimony_history::{Answer, Call, CompactHistory, Contents, Operation, Promi
 
 use crate::spec::partition::narrow;
 pub use key::Setting;
-use key::{Key, Tally};
+use key::{KeyOperations, LossTally};
 
 /// What [`Losses`] counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,7 +68,7 @@ pub struct Losses {
 pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> {
     let rows = history.rows();
     let model = history.model();
-    let (updates, count): (_, fn(&Key<'_>) -> Tally) = match model.contents() {
+    let (updates, count): (_, fn(&KeyOperations<'_>) -> LossTally) = match model.contents() {
         _ if model.spans_keys() || model.needs_program() => return None,
         _ if Promise::AtLeastOnce.fitting(model).is_ok() => (Updates::Enqueues, queues::count),
         Contents::Value => (Updates::Writes, registers::count),
@@ -91,14 +91,14 @@ pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> 
         }
     }
     let tallies = keys.into_values().map(|numbers| {
-        count(&Key {
+        count(&KeyOperations {
             history,
             setting,
             numbers,
             quiet_from,
         })
     });
-    let sum = tallies.fold(Tally::default(), Tally::and);
+    let sum = tallies.fold(LossTally::default(), LossTally::and);
     let operation = |number: u32| history.operation(number as usize);
     Some(Losses {
         updates,

@@ -3,13 +3,13 @@
 use testimony_history::Promise;
 use testimony_history::compact::{Action, ValueId};
 
-use super::key::{Key, Tally, returned};
+use super::key::{KeyOperations, LossTally, returned};
 use crate::promises::delivery::undelivered;
 
 /// Only a queue that was found empty in the end has lost what it never delivered.
-pub(super) fn count(key: &Key<'_>) -> Tally {
+pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let enqueues = || key.completed(Action::Enqueue);
-    let mut tally = Tally::of(enqueues().count());
+    let mut tally = LossTally::of(enqueues().count());
     let last = key.completed(Action::Dequeue).next_back();
     let is_emptied = last.is_some_and(|(_, last)| {
         returned(last) == ValueId::NULL && enqueues().all(|(_, row)| row.returned < last.called)

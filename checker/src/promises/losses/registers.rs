@@ -5,13 +5,13 @@ use rustc_hash::FxHashSet;
 use testimony_history::Value;
 use testimony_history::compact::{Action, Fate, Row, ValueId};
 
-use super::key::{FinalReads, Key, Tally, returned};
+use super::key::{FinalReads, KeyOperations, LossTally, returned};
 use crate::spec::values::canonical;
 
 /// Each piece is searched for in the whole text, so a text of more pieces stays unchecked.
 const APPENDS_MAX: u64 = 10_000;
 
-pub(super) fn count(key: &Key<'_>) -> Tally {
+pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     let is_text = |(_, row): (u32, &Row)| matches!(row.action, Action::Append | Action::Read);
     match key.rows().all(is_text) {
         true => count_appends(key),
@@ -20,8 +20,8 @@ pub(super) fn count(key: &Key<'_>) -> Tally {
 }
 
 /// A text that is only appended to has lost a piece that no final read contains.
-fn count_appends(key: &Key<'_>) -> Tally {
-    let mut tally = Tally::of(key.completed(Action::Append).count());
+fn count_appends(key: &KeyOperations<'_>) -> LossTally {
+    let mut tally = LossTally::of(key.completed(Action::Append).count());
     let reads = final_reads(key).filter(|_| tally.acknowledged <= APPENDS_MAX);
     let Some(reads) = reads else {
         return tally;
@@ -44,15 +44,15 @@ fn count_appends(key: &Key<'_>) -> Tally {
     tally
 }
 
-fn final_reads<'a>(key: &Key<'a>) -> Option<FinalReads<'a>> {
+fn final_reads<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
     key.final_reads(if key.setting.has_final_reads { 1 } else { 2 })
 }
 
 /// A write is lost if every final read returns a value from before it.
-fn count_writes(key: &Key<'_>) -> Tally {
+fn count_writes(key: &KeyOperations<'_>) -> LossTally {
     let writes = || key.rows().filter(|(_, row)| written(key, row).is_some());
     let acknowledged = || writes().filter(|(_, row)| row.fate.happened());
-    let mut tally = Tally::of(acknowledged().count());
+    let mut tally = LossTally::of(acknowledged().count());
     // These make values that no argument names.
     let computes = |(_, row): (u32, &Row)| matches!(row.action, Action::Append | Action::Add);
     let Some(reads) = final_reads(key).filter(|_| !key.rows().any(computes)) else {
@@ -94,7 +94,7 @@ fn count_writes(key: &Key<'_>) -> Tally {
 }
 
 /// The value that an operation leaves, if it changes any.
-fn written(key: &Key<'_>, row: &Row) -> Option<ValueId> {
+fn written(key: &KeyOperations<'_>, row: &Row) -> Option<ValueId> {
     match row.action {
         Action::Write if row.argument == ValueId::ABSENT => Some(ValueId::NULL),
         Action::Write => Some(row.argument),

@@ -6,7 +6,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::graph::{Edge, Graph, Ground};
+use super::graph::{EdgeReason, ViewEdge, ViewGraph};
 use crate::promises::attempt::{Failure, Suspects};
 use crate::sorting::sorted_once;
 use crate::spec::partition::narrow;
@@ -15,8 +15,8 @@ use crate::spec::partition::narrow;
 #[derive(Clone, Default)]
 pub(super) struct Clause {
     /// The most plausible first.
-    pub(super) edges: Vec<Edge>,
-    pub(super) given: Vec<Ground>,
+    pub(super) edges: Vec<ViewEdge>,
+    pub(super) given: Vec<EdgeReason>,
     /// The operations that it follows from; first the one whose answer is wrong.
     pub(super) operations: Vec<u32>,
     /// See [`Suspects::missed`].
@@ -24,7 +24,7 @@ pub(super) struct Clause {
 }
 
 /// What settling a clause did.
-pub(super) enum Step {
+pub(super) enum ClauseStep {
     Nothing,
     Added,
     /// A guess for this operation was taken back.
@@ -39,32 +39,32 @@ struct Lemma {
 }
 
 struct Guess {
-    edge: Edge,
+    edge: ViewEdge,
     /// When it was made and for which operation, while it is in the graph.
     made: Option<(u64, u32)>,
     lemmas: Vec<u32>,
 }
 
 #[derive(Default)]
-pub(super) struct Choices {
+pub(super) struct ViewChoices {
     lemmas: Vec<Lemma>,
     guesses: Vec<Guess>,
-    numbers: FxHashMap<Edge, u32>,
+    numbers: FxHashMap<ViewEdge, u32>,
     clock: u64,
 }
 
-impl Choices {
+impl ViewChoices {
     /// Adds an edge of the clause, or takes back a guess in its way.
     pub(super) fn settle(
         &mut self,
-        graph: &mut Graph<'_>,
+        graph: &mut ViewGraph<'_>,
         mut clause: Clause,
         may_guess: bool,
-    ) -> Result<Step, Failure> {
+    ) -> Result<ClauseStep, Failure> {
         let mut free = Vec::new();
         for &edge in &clause.edges {
             if graph.has(edge) {
-                return Ok(Step::Nothing);
+                return Ok(ClauseStep::Nothing);
             }
             match self.obstacle(graph, edge) {
                 Some(grounds) => clause.given.extend(grounds),
@@ -78,11 +78,13 @@ impl Choices {
         let is_certain = !clause
             .given
             .iter()
-            .any(|it| matches!(it, Ground::Guessed(_)));
+            .any(|it| matches!(it, EdgeReason::Guessed(_)));
         match free[..] {
-            [only] if is_certain => graph.insert(only, Ground::Proved(self.learn(graph, clause))),
+            [only] if is_certain => {
+                graph.insert(only, EdgeReason::Proved(self.learn(graph, clause)))
+            }
             [first, ..] if may_guess => self.guess(graph, first, owner),
-            [_, ..] => return Ok(Step::Nothing),
+            [_, ..] => return Ok(ClauseStep::Nothing),
             [] => {
                 let lemma = self.learn(graph, clause);
                 return self.retract(graph, lemma).ok_or_else(|| {
@@ -94,11 +96,16 @@ impl Choices {
                 });
             }
         }
-        Ok(Step::Added)
+        Ok(ClauseStep::Added)
     }
 
     /// Guesses an edge that no clause demands, if it fits.
-    pub(super) fn venture(&mut self, graph: &mut Graph<'_>, edge: Edge, owner: u32) -> bool {
+    pub(super) fn venture(
+        &mut self,
+        graph: &mut ViewGraph<'_>,
+        edge: ViewEdge,
+        owner: u32,
+    ) -> bool {
         let fits = !graph.has(edge) && self.obstacle(graph, edge).is_none();
         if fits {
             self.guess(graph, edge, owner);
@@ -107,7 +114,7 @@ impl Choices {
     }
 
     /// What rules an edge out. Of several lemmas, the one with the oldest guesses leads furthest.
-    fn obstacle(&self, graph: &mut Graph<'_>, edge: Edge) -> Option<Vec<Ground>> {
+    fn obstacle(&self, graph: &mut ViewGraph<'_>, edge: ViewEdge) -> Option<Vec<EdgeReason>> {
         graph.attempt.visit(8);
         let Some(&number) = self.numbers.get(&edge) else {
             return graph.cycle(edge);
@@ -131,15 +138,15 @@ impl Choices {
         {
             Some((_, lemma)) => Some(
                 others(lemma)
-                    .map(Ground::Guessed)
-                    .chain([Ground::Proved(lemma)])
+                    .map(EdgeReason::Guessed)
+                    .chain([EdgeReason::Proved(lemma)])
                     .collect(),
             ),
             None => graph.cycle(edge),
         }
     }
 
-    fn guess(&mut self, graph: &mut Graph<'_>, edge: Edge, owner: u32) {
+    fn guess(&mut self, graph: &mut ViewGraph<'_>, edge: ViewEdge, owner: u32) {
         let number = *self.numbers.entry(edge).or_insert_with(|| {
             graph.attempt.store(3 * size_of::<Guess>());
             self.guesses.push(Guess {
@@ -151,17 +158,17 @@ impl Choices {
         });
         self.clock += 1;
         self.guesses[number as usize].made = Some((self.clock, owner));
-        graph.insert(edge, Ground::Guessed(number));
+        graph.insert(edge, EdgeReason::Guessed(number));
     }
 
-    fn learn(&mut self, graph: &Graph<'_>, clause: Clause) -> u32 {
+    fn learn(&mut self, graph: &ViewGraph<'_>, clause: Clause) -> u32 {
         let (mut premises, mut guesses) = (Vec::new(), Vec::new());
         graph.attempt.visit(16 + 4 * clause.given.len());
         for ground in clause.given {
             match ground {
-                Ground::Promised => {}
-                Ground::Proved(lemma) => premises.push(lemma),
-                Ground::Guessed(guess) => guesses.push(guess),
+                EdgeReason::Promised => {}
+                EdgeReason::Proved(lemma) => premises.push(lemma),
+                EdgeReason::Guessed(guess) => guesses.push(guess),
             }
         }
         for numbers in [&mut premises, &mut guesses] {
@@ -181,7 +188,7 @@ impl Choices {
     }
 
     /// Takes back the latest of a lemma's guesses, if it has any.
-    fn retract(&mut self, graph: &mut Graph<'_>, lemma: u32) -> Option<Step> {
+    fn retract(&mut self, graph: &mut ViewGraph<'_>, lemma: u32) -> Option<ClauseStep> {
         let guesses = &self.lemmas[lemma as usize].guesses;
         for &guess in guesses {
             self.guesses[guess as usize].lemmas.push(lemma);
@@ -192,7 +199,7 @@ impl Choices {
         let guess = &mut self.guesses[*latest as usize];
         graph.remove(guess.edge);
         let (_, owner) = guess.made.take().expect("an obstacle is in the graph");
-        Some(Step::Retracted(owner))
+        Some(ClauseStep::Retracted(owner))
     }
 
     /// The operations that a lemma's proof mentions.

@@ -5,7 +5,7 @@ use crate::spec::partition::narrow;
 
 /// `from` comes before `to`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(super) struct Edge {
+pub(super) struct ViewEdge {
     pub(super) from: u32,
     pub(super) to: u32,
     /// Whether `to` also sees `from`, and all that `from` sees.
@@ -14,7 +14,7 @@ pub(super) struct Edge {
 
 /// Why an edge is in the graph.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Ground {
+pub(super) enum EdgeReason {
     /// The promise demands it.
     Promised,
     /// The lemma with this number proves it.
@@ -23,25 +23,25 @@ pub(super) enum Ground {
     Guessed(u32),
 }
 
-pub(super) struct Graph<'a> {
+pub(super) struct ViewGraph<'a> {
     pub(super) attempt: &'a Attempt<'a>,
-    incoming: Vec<Vec<(Edge, Ground)>>,
+    incoming: Vec<Vec<(ViewEdge, EdgeReason)>>,
     order: Vec<u32>,
     places: Vec<u32>,
     /// The nodes that the last walk reached, its start first.
     reached: Vec<u32>,
     /// For each of those, the next node on the way to the start.
-    onward: Vec<Option<(u32, Ground)>>,
+    onward: Vec<Option<(u32, EdgeReason)>>,
 }
 
-impl<'a> Graph<'a> {
+impl<'a> ViewGraph<'a> {
     pub(super) fn new(attempt: &'a Attempt<'a>, order: Vec<u32>) -> Self {
         let mut places = vec![0; order.len()];
         for (place, &node) in (0..).zip(&order) {
             places[node as usize] = place;
         }
         let (incoming, onward) = (vec![Vec::new(); order.len()], vec![None; order.len()]);
-        Graph {
+        ViewGraph {
             attempt,
             incoming,
             order,
@@ -55,7 +55,7 @@ impl<'a> Graph<'a> {
         self.places[node as usize]
     }
 
-    pub(super) fn has(&self, edge: Edge) -> bool {
+    pub(super) fn has(&self, edge: ViewEdge) -> bool {
         self.incoming[edge.to as usize]
             .iter()
             .any(|it| it.0 == edge)
@@ -72,14 +72,14 @@ impl<'a> Graph<'a> {
         for node in self.reached.drain(..) {
             self.onward[node as usize] = None;
         }
-        let first = Edge {
+        let first = ViewEdge {
             from: start,
             to: start,
             shows: true,
         };
-        let (mut waiting, mut taken) = ([vec![(first, Ground::Promised)], Vec::new()], [0, 0]);
+        let (mut waiting, mut taken) = ([vec![(first, EdgeReason::Promised)], Vec::new()], [0, 0]);
         while let Some(line) = (0..2).find(|&line| taken[line] < waiting[line].len()) {
-            let (Edge { from: node, to, .. }, ground) = waiting[line][taken[line]];
+            let (ViewEdge { from: node, to, .. }, ground) = waiting[line][taken[line]];
             taken[line] += 1;
             if self.has_reached(node) {
                 continue;
@@ -93,7 +93,8 @@ impl<'a> Graph<'a> {
             for &(edge, ground) in &self.incoming[node as usize] {
                 let is_new = self.place(edge.from) >= floor && !self.has_reached(edge.from);
                 if is_new && (edge.shows || !only_shown) {
-                    waiting[usize::from(matches!(ground, Ground::Guessed(_)))].push((edge, ground));
+                    waiting[usize::from(matches!(ground, EdgeReason::Guessed(_)))]
+                        .push((edge, ground));
                 }
             }
         }
@@ -104,18 +105,18 @@ impl<'a> Graph<'a> {
     }
 
     /// The proved and guessed edges by which the last walk reached a node.
-    pub(super) fn grounds(&self, mut node: u32) -> Vec<Ground> {
+    pub(super) fn grounds(&self, mut node: u32) -> Vec<EdgeReason> {
         let mut grounds = Vec::new();
         while let Some((next, ground)) = self.onward[node as usize].filter(|it| it.0 != node) {
             self.attempt.visit(1);
-            grounds.extend((ground != Ground::Promised).then_some(ground));
+            grounds.extend((ground != EdgeReason::Promised).then_some(ground));
             node = next;
         }
         grounds
     }
 
     /// The grounds of a cycle that the edge would close.
-    pub(super) fn cycle(&mut self, edge: Edge) -> Option<Vec<Ground>> {
+    pub(super) fn cycle(&mut self, edge: ViewEdge) -> Option<Vec<EdgeReason>> {
         if self.place(edge.from) < self.place(edge.to) {
             return None;
         }
@@ -125,7 +126,7 @@ impl<'a> Graph<'a> {
 
     /// Adds an edge that closes no cycle. Its source moves back with its ancestors, as a stale read
     /// should, and all other nodes keep their order.
-    pub(super) fn insert(&mut self, edge: Edge, ground: Ground) {
+    pub(super) fn insert(&mut self, edge: ViewEdge, ground: EdgeReason) {
         let (low, high) = (self.place(edge.to) as usize, self.place(edge.from) as usize);
         if low < high {
             self.walk(edge.from, narrow(low), false);
@@ -140,7 +141,7 @@ impl<'a> Graph<'a> {
         self.incoming[edge.to as usize].push((edge, ground));
     }
 
-    pub(super) fn remove(&mut self, edge: Edge) {
+    pub(super) fn remove(&mut self, edge: ViewEdge) {
         self.incoming[edge.to as usize].retain(|it| it.0 != edge);
     }
 }

@@ -6,18 +6,18 @@
 
 use testimony_history::{Contents, Promise};
 
-use super::graph::{Edge, Graph, Ground};
+use super::graph::{EdgeReason, ViewEdge, ViewGraph};
 use crate::promises::attempt::{Attempt, predecessors};
 use crate::promises::joint::{Pair, in_real_time};
-use crate::promises::needs::Facts;
+use crate::promises::needs::OperationFacts;
 use crate::spec::operations::{Recorded, precedes};
 use crate::spec::partition::narrow;
 
 /// A promise, and the history that it is applied to.
-pub(super) struct Rules<'a> {
+pub(super) struct PromiseRules<'a> {
     pub(super) promise: Promise,
     pub(super) all: &'a [Recorded],
-    pub(super) facts: Vec<Facts>,
+    pub(super) facts: Vec<OperationFacts>,
 }
 
 pub(crate) fn spans_keys(promise: Promise) -> bool {
@@ -34,7 +34,7 @@ pub(crate) fn heeds_real_time(promise: Promise) -> bool {
     )
 }
 
-impl Rules<'_> {
+impl PromiseRules<'_> {
     pub(super) fn view(&self, op: u32) -> u32 {
         op + u32::from(!spans_keys(self.promise)) * narrow(self.all.len())
     }
@@ -58,15 +58,16 @@ impl Rules<'_> {
         attempt: &'a Attempt<'a>,
         mut order: Vec<u32>,
         pairs: Option<&[Pair]>,
-    ) -> Graph<'a> {
+    ) -> ViewGraph<'a> {
         if !spans_keys(self.promise) {
             order = order
                 .iter()
                 .flat_map(|&op| [self.session(op), self.view(op), op])
                 .collect();
         }
-        let mut graph = Graph::new(attempt, order);
-        let mut link = |from, to, shows| graph.insert(Edge { from, to, shows }, Ground::Promised);
+        let mut graph = ViewGraph::new(attempt, order);
+        let mut link =
+            |from, to, shows| graph.insert(ViewEdge { from, to, shows }, EdgeReason::Promised);
         if let Some(pairs) = pairs {
             // If the budget ends, the search gives up at its first step, for the same reason.
             for &(first, then) in pairs.iter().take_while(|_| attempt.may_go_on().is_ok()) {

@@ -3,10 +3,10 @@
 use testimony_history::Promise;
 
 use super::choices::Clause;
-use super::graph::{Edge, Graph};
-use super::rules::{Rules, heeds_real_time};
+use super::graph::{ViewEdge, ViewGraph};
+use super::rules::{PromiseRules, heeds_real_time};
 use crate::consistency::need::{Ending, Sum};
-use crate::promises::needs::Facts;
+use crate::promises::needs::OperationFacts;
 use crate::sorting::Sorting;
 
 /// A change to a view. Each list of repairs is complete: every right view has one of them.
@@ -19,14 +19,14 @@ pub(super) enum Repair {
 
 /// What one operation sees at present.
 pub(super) struct Sight<'a> {
-    rules: &'a Rules<'a>,
-    graph: &'a Graph<'a>,
-    facts: &'a Facts,
+    rules: &'a PromiseRules<'a>,
+    graph: &'a ViewGraph<'a>,
+    facts: &'a OperationFacts,
     op: u32,
 }
 
 impl<'a> Sight<'a> {
-    pub(super) fn of(rules: &'a Rules<'a>, graph: &'a mut Graph<'_>, op: u32) -> Self {
+    pub(super) fn of(rules: &'a PromiseRules<'a>, graph: &'a mut ViewGraph<'_>, op: u32) -> Self {
         let facts = &rules.facts[op as usize];
         graph.attempt.visit(16 + 2 * facts.updates.len());
         if rules.promise != Promise::Sequential {
@@ -205,7 +205,7 @@ impl<'a> Sight<'a> {
 
     /// The edges that make a wrong sum right as a replica would have: by the next updates in order,
     /// or without the last ones.
-    pub(super) fn shortcut(&self, need: &Sum) -> Vec<Edge> {
+    pub(super) fn shortcut(&self, need: &Sum) -> Vec<ViewEdge> {
         let run = |updates: &[u32], mut rest: i128| {
             updates.iter().position(|&it| {
                 rest -= self.amount(it);
@@ -235,7 +235,7 @@ impl<'a> Sight<'a> {
         hidden.chain(shown).chain(swapped).collect()
     }
 
-    fn edge(&self, repair: Repair) -> Option<Edge> {
+    fn edge(&self, repair: Repair) -> Option<ViewEdge> {
         let promise = self.rules.promise;
         let is_total = promise == Promise::Sequential;
         let (from, to, shows) = match repair {
@@ -247,7 +247,7 @@ impl<'a> Sight<'a> {
             Repair::Hide(_) => return None,
             Repair::Before(first, then) => (first, then, is_total),
         };
-        Some(Edge { from, to, shows })
+        Some(ViewEdge { from, to, shows })
     }
 
     /// The clause that one of the repairs is made, or else `unless` is met.

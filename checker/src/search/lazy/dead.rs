@@ -16,12 +16,12 @@ const MOST_COMPARED: usize = 48;
 pub(super) struct Dead {
     /// The latest entry for each position, state and set of updates done.
     latest: FxHashMap<(u32, u64, u64), usize>,
-    entries: Vec<Entry>,
+    entries: Vec<DeadEntry>,
     /// No position from this one on has an entry.
     end: u32,
 }
 
-struct Entry {
+struct DeadEntry {
     done: u64,
     past: u64,
     used: u64,
@@ -33,7 +33,7 @@ fn key(here: &Here) -> (u32, u64, u64) {
     (here.position, here.state, here.done & here.updates)
 }
 
-impl Entry {
+impl DeadEntry {
     fn dominates(&self, other: &Here) -> bool {
         let lacks = other.done & !self.done & (other.pure | !self.past);
         let has_spent = self.done & !other.done & other.writes;
@@ -61,7 +61,7 @@ impl Dead {
     pub(super) fn insert(&mut self, here: &Here) {
         self.end = self.end.max(here.position + 1);
         let earlier = self.latest.insert(key(here), self.entries.len());
-        self.entries.push(Entry {
+        self.entries.push(DeadEntry {
             done: here.done,
             past: here.past,
             used: here.used,
@@ -76,6 +76,6 @@ impl Dead {
 
     /// Memory in use, counting what growing would add.
     pub(super) fn bytes(&self) -> usize {
-        3 * (self.entries.capacity() + self.latest.capacity()) * size_of::<Entry>()
+        3 * (self.entries.capacity() + self.latest.capacity()) * size_of::<DeadEntry>()
     }
 }

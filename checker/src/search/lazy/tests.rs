@@ -106,7 +106,7 @@ fn lazily(
     history: &History<usize, ()>,
     budget: &Budget,
     patience: u64,
-) -> Option<Answer> {
+) -> Option<SearchAnswer> {
     let parts = TypedJudge { model }.split(history);
     let mut problem = Problem::of(model, Vec::new(), &parts[0].ops);
     let limits = Limits {
@@ -132,7 +132,7 @@ fn agrees(usual: u64, sizes: Range<u32>, is_legal: impl Fn(&Table, &History<usiz
         )
         .unwrap()
         {
-            Answer::Order(order) => {
+            SearchAnswer::Order(order) => {
                 let order = order.into_iter().map(u64::from).collect();
                 let witness = Witness {
                     partitions: vec![PartitionWitness { key: None, order }],
@@ -140,11 +140,11 @@ fn agrees(usual: u64, sizes: Range<u32>, is_legal: impl Fn(&Table, &History<usiz
                 assert_eq!(verify_witness(&model, &history, &witness), Ok(()), "{seed}");
                 legal += 1;
             }
-            Answer::NoOrder => {
+            SearchAnswer::NoOrder => {
                 assert!(!is_legal(&model, &history), "{seed}");
                 illegal += 1;
             }
-            Answer::GaveUp(_) => undecided += 1,
+            SearchAnswer::GaveUp(_) => undecided += 1,
         }
     }
     assert!(
@@ -170,7 +170,8 @@ fn longer_histories_are_judged_as_by_the_general_search() {
             budget,
         };
         let parts = TypedJudge { model }.split(history);
-        crate::search::search(model, &parts[0].ops, Prunings::ALL, limits).answer != Answer::NoOrder
+        crate::search::search(model, &parts[0].ops, Prunings::ALL, limits).answer
+            != SearchAnswer::NoOrder
     });
 }
 
@@ -204,7 +205,7 @@ fn more_than_64_open_or_unknown_operations_are_left_to_others() {
                 PATIENCE,
             )
         };
-        assert!(matches!(answer(64), Some(Answer::Order(_))));
+        assert!(matches!(answer(64), Some(SearchAnswer::Order(_))));
         assert_eq!(answer(65), None);
     }
 }
@@ -221,7 +222,7 @@ fn each_limit_ends_it() {
     ] {
         assert_eq!(
             lazily(&model, &writes(9, true), &budget, PATIENCE),
-            Some(Answer::GaveUp(reason))
+            Some(SearchAnswer::GaveUp(reason))
         );
     }
 }
@@ -232,7 +233,7 @@ fn a_write_that_depends_on_the_state_is_caught() {
     let answer = lazily(&model, &writes(2, true), &Budget::for_tests(), PATIENCE);
     assert!(matches!(
         answer,
-        Some(Answer::GaveUp(Reason::EvidenceFailed(_)))
+        Some(SearchAnswer::GaveUp(Reason::EvidenceFailed(_)))
     ));
     assert_eq!(
         breach(&model, &[1], &[1], &[()]),

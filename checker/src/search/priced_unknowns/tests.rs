@@ -38,7 +38,7 @@ fn is_refuted<B: Object>(history: &RecordedHistory) -> bool {
         parts.iter().any(|part| {
             let start = vec![model.init()];
             let found = search_priced(&model, start, &part.ops, prunings, limits(&budget));
-            found.answer == Answer::NoOrder
+            found.answer == SearchAnswer::NoOrder
         })
     });
     assert_eq!(refuted, [refuted[0]; 3], "{history:#?}");
@@ -103,9 +103,9 @@ fn searched(history: &History<CellInput, CellOutput>) -> Found {
 fn one_wrong_read_more_than_there_are_unknown_writes_is_refuted() {
     for writes in [1, 4, 100] {
         let enough = searched(&wrong_reads(writes, 0, writes)).answer;
-        assert!(matches!(enough, Answer::GaveUp(_)), "{enough:?}");
+        assert!(matches!(enough, SearchAnswer::GaveUp(_)), "{enough:?}");
         let too_few = searched(&wrong_reads(writes, 0, writes + 1)).answer;
-        assert_eq!(too_few, Answer::NoOrder);
+        assert_eq!(too_few, SearchAnswer::NoOrder);
     }
 }
 
@@ -114,7 +114,7 @@ fn one_wrong_read_more_than_there_are_unknown_writes_is_refuted() {
 #[test]
 fn operations_that_nobody_needs_become_cheap() {
     let found = searched(&wrong_reads(3, 60, 4));
-    assert_eq!(found.answer, Answer::NoOrder);
+    assert_eq!(found.answer, SearchAnswer::NoOrder);
     assert!(found.work.steps < 1000, "{:?}", found.work);
 }
 
@@ -146,7 +146,7 @@ fn limits_are_looked_at_where_every_return_is_passed_at_once() {
         ..limits(&budget)
     };
     let found = search_priced(&model, vec![model.init()], ops, Prunings::ALL, few);
-    assert_eq!(found.answer, Answer::GaveUp(Reason::Steps));
+    assert_eq!(found.answer, SearchAnswer::GaveUp(Reason::Steps));
     assert!(found.work.steps < 20_000, "{:?}", found.work);
 }
 
@@ -173,7 +173,7 @@ fn operations_that_are_alike_but_for_their_links_have_one_price() {
         operations.push(op);
     }
     let found = searched(&History::from_operations(operations));
-    assert_eq!(found.answer, Answer::NoOrder);
+    assert_eq!(found.answer, SearchAnswer::NoOrder);
 }
 
 /// There are as many unknown writes as wrong reads, but some of them are called too late.
@@ -195,5 +195,5 @@ fn an_operation_cannot_be_used_before_its_call() {
         let read = history.invoke(0, CellInput::Read);
         history.complete(read, CellOutput::Value(Value::Int(1)));
     }
-    assert_eq!(searched(&history.finish()).answer, Answer::NoOrder);
+    assert_eq!(searched(&history.finish()).answer, SearchAnswer::NoOrder);
 }

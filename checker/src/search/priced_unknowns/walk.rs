@@ -19,7 +19,7 @@ pub(super) const MOST_OPEN: usize = u128::BITS as usize;
 const WAYS_PER_STEP: u64 = 4;
 
 /// How a walk ended.
-pub(super) enum End {
+pub(super) enum WalkEnd {
     /// Past every return, having used each operation so often, for itself and those before it that
     /// are alike.
     Paid(Vec<i64>),
@@ -123,13 +123,13 @@ impl<'a, 'm> Walk<'a, 'm> {
     }
 
     /// Walks from these states.
-    pub(super) fn run(mut self, starts: &[StateId]) -> (End, Work) {
+    pub(super) fn run(mut self, starts: &[StateId]) -> (WalkEnd, Work) {
         let free = Way {
             cost: 0,
             uses: NONE,
         };
         self.next = starts.iter().map(|&state| ((state, 0), free)).collect();
-        let end = self.walk().unwrap_or_else(End::GaveUp);
+        let end = self.walk().unwrap_or_else(WalkEnd::GaveUp);
         let work = Work {
             steps: self.steps(),
             stored: self.stored,
@@ -137,7 +137,7 @@ impl<'a, 'm> Walk<'a, 'm> {
         (end, work)
     }
 
-    fn walk(&mut self) -> Result<End, Reason> {
+    fn walk(&mut self) -> Result<WalkEnd, Reason> {
         while let Some(&returning) = self.window.returns.get(self.position) {
             self.arrive();
             self.begin()?;
@@ -148,13 +148,15 @@ impl<'a, 'm> Walk<'a, 'm> {
                 }
             }
             if self.next.is_empty() {
-                return Ok(End::TooDear(returning));
+                return Ok(WalkEnd::TooDear(returning));
             }
             self.close(returning);
             self.position += 1;
         }
         let cheapest = self.next.values().min();
-        Ok(End::Paid(self.uses(cheapest.map_or(NONE, |way| way.uses))))
+        Ok(WalkEnd::Paid(
+            self.uses(cheapest.map_or(NONE, |way| way.uses)),
+        ))
     }
 
     /// Opens what was called since the last return.

@@ -5,7 +5,7 @@ use std::collections::BinaryHeap;
 
 use testimony_history::compact::transactions::NONE;
 
-use super::graph::{FROM, Graph, Move, TO, Walk};
+use super::graph::{BreadthFirst, EdgeAction, FROM, Graph, TO};
 use super::meter::{Setback, number};
 
 /// So many cycles are handed on, for a choice of the smallest counterexample.
@@ -51,7 +51,7 @@ pub(super) fn topological(graph: &Graph, times: &[u32]) -> Option<Vec<u32>> {
 pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
     let components = components(graph);
     let is_commit = |node| graph.owner(node) == Some(node);
-    let (mut walk, mut cycles, mut most) = (Walk::of(graph), Vec::new(), u32::MAX);
+    let (mut walk, mut cycles, mut most) = (BreadthFirst::of(graph), Vec::new(), u32::MAX);
     let mut ties = 0;
     for start in graph.nodes().take_while(|&node| is_commit(node)) {
         let is_inside = |node: u32| components[node as usize] == components[start as usize];
@@ -60,11 +60,11 @@ pub(super) fn short_cycles(graph: &Graph) -> Vec<Vec<u32>> {
         }
         // Each cycle is found from its first commit.
         let choose = |_, node: u32, price| match node {
-            _ if node == start => Move::Arrive,
-            _ if node < start || !is_inside(node) => Move::Skip,
-            _ if graph.owner(node).is_none() => Move::Free,
-            _ if price < most => Move::Paid,
-            _ => Move::Skip,
+            _ if node == start => EdgeAction::Arrive,
+            _ if node < start || !is_inside(node) => EdgeAction::Skip,
+            _ if graph.owner(node).is_none() => EdgeAction::Free,
+            _ if price < most => EdgeAction::Paid,
+            _ => EdgeAction::Skip,
         };
         if let Some(cycle) = walk.path(graph, (start, FROM), choose) {
             let others = number(graph.owners(&cycle).len() / 2 - 1);

@@ -126,7 +126,7 @@ impl Graph {
 }
 
 /// A breadth-first search, which keeps its memory from one use to the next.
-pub(super) struct Walk {
+pub(super) struct BreadthFirst {
     /// By node: the edge that reached it.
     by: Vec<u32>,
     /// The start, and every node that was reached.
@@ -137,7 +137,7 @@ pub(super) struct Walk {
 }
 
 /// What a walk does at an edge.
-pub(super) enum Move {
+pub(super) enum EdgeAction {
     Skip,
     /// Follows it before all edges that have a price.
     Free,
@@ -145,9 +145,9 @@ pub(super) enum Move {
     Arrive,
 }
 
-impl Walk {
+impl BreadthFirst {
     pub(super) fn of(graph: &Graph) -> Self {
-        Walk {
+        BreadthFirst {
             by: vec![NONE; graph.first.len()],
             reached: Vec::new(),
             queue: Default::default(),
@@ -161,7 +161,7 @@ impl Walk {
         &mut self,
         graph: &Graph,
         (start, end): (u32, usize),
-        choose: impl Fn(u32, u32, u32) -> Move,
+        choose: impl Fn(u32, u32, u32) -> EdgeAction,
     ) -> Option<Vec<u32>> {
         for node in self.reached.drain(..) {
             self.by[node as usize] = NONE;
@@ -176,10 +176,10 @@ impl Walk {
                     continue;
                 }
                 match choose(edge, next, price) {
-                    Move::Skip => continue,
-                    Move::Free => self.queue.push_front((next, price)),
-                    Move::Paid => self.queue.push_back((next, price + 1)),
-                    Move::Arrive => {
+                    EdgeAction::Skip => continue,
+                    EdgeAction::Free => self.queue.push_front((next, price)),
+                    EdgeAction::Paid => self.queue.push_back((next, price + 1)),
+                    EdgeAction::Arrive => {
                         let back = |&edge: &u32| {
                             let node = graph.edges[edge as usize].ends[end];
                             (node != start).then(|| self.by[node as usize])

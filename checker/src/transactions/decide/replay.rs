@@ -19,15 +19,15 @@ const TRIES: usize = 32;
 
 /// A version, and the transactions that wait for it to come or to lose a reader.
 #[derive(Clone, Copy)]
-struct Slot {
+struct VersionSlot {
     /// The reads of it that have not happened.
     left: u32,
     waiting: u32,
 }
 
-struct Replay<'a> {
+struct TransactionReplay<'a> {
     history: &'a Transactions,
-    slots: Vec<Slot>,
+    slots: Vec<VersionSlot>,
     /// By version: whether an answer shows an element behind it.
     is_followed: Vec<bool>,
     /// By key.
@@ -46,7 +46,7 @@ struct Replay<'a> {
 
 /// A serial order that explains every answer, unless the replay stalls.
 pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<Vec<u32>> {
-    let mut replay = (!history.has_odd_answers()).then(|| Replay::new(history))?;
+    let mut replay = (!history.has_odd_answers()).then(|| TransactionReplay::new(history))?;
     let mut last = vec![NONE; history.sessions()];
     let mut due = BinaryHeap::new();
     let mut committed = 0;
@@ -84,11 +84,11 @@ pub(super) fn replay(history: &Transactions, precedence: Precedence) -> Option<V
     (replay.order.len() == committed).then_some(replay.order)
 }
 
-impl<'a> Replay<'a> {
+impl<'a> TransactionReplay<'a> {
     fn new(history: &'a Transactions) -> Self {
         let (count, versions) = (history.spans().len(), history.versions());
         let mut slots = vec![
-            Slot {
+            VersionSlot {
                 left: 0,
                 waiting: NONE
             };
@@ -101,7 +101,7 @@ impl<'a> Replay<'a> {
         for version in versions.iter().filter(|it| it.previous != NONE) {
             is_followed[version.previous as usize] = true;
         }
-        Replay {
+        TransactionReplay {
             history,
             slots,
             is_followed,

@@ -19,7 +19,7 @@ use super::versions::Versions;
 use crate::sorting::Sorting;
 use crate::spec::verdict::{Algorithm, Reason};
 use grounds::Grounds;
-use order::Order;
+use order::RankedGraph;
 
 #[derive(Clone, Copy)]
 struct Chain {
@@ -31,7 +31,7 @@ struct Chain {
 }
 
 /// That one chain comes before another.
-struct Choice {
+struct ChainOrder {
     chains: [Chain; 2],
     ground: u32,
     /// None once it is taken back.
@@ -40,12 +40,12 @@ struct Choice {
     dependents: Vec<u32>,
 }
 
-struct Search<'a, 'b> {
+struct VersionSearch<'a, 'b> {
     versions: &'a Versions<'a>,
     /// Consistent view allows cycles of several anti-dependencies, so its graph has none of them.
     has_anti_edges: bool,
-    order: Order<'a>,
-    choices: Vec<Choice>,
+    order: RankedGraph<'a>,
+    choices: Vec<ChainOrder>,
     /// The grounds of the choices that stand, by the last versions of their chains.
     standing: FxHashMap<[u32; 2], u32>,
     grounds: Grounds,
@@ -66,10 +66,10 @@ pub(super) fn order(
         last: versions.last_of_chain(access.made),
     });
     let mut chains: Vec<Chain> = chains.collect();
-    let mut search = Search {
+    let mut search = VersionSearch {
         versions,
         has_anti_edges: rule != Rule::ConsistentView,
-        order: Order::new(graph, sorted),
+        order: RankedGraph::new(graph, sorted),
         choices: Vec::new(),
         standing: FxHashMap::default(),
         grounds: Grounds::default(),
@@ -82,7 +82,7 @@ pub(super) fn order(
     Ok(search.order.nodes)
 }
 
-impl Search<'_, '_> {
+impl VersionSearch<'_, '_> {
     /// Parts all neighbours that overlap. Whether anything changed.
     fn sweep(&mut self, chains: &mut [Chain], may_guess: bool) -> Result<bool, Setback> {
         let known = self.choices.len();
@@ -198,7 +198,7 @@ impl Search<'_, '_> {
             .into_iter()
             .map(|ends| self.order.add(ends, choice))
             .collect();
-        self.choices.push(Choice {
+        self.choices.push(ChainOrder {
             chains,
             ground,
             edges,

@@ -37,11 +37,11 @@ pub(crate) struct Versions<'a> {
     pub(super) next: Vec<u32>,
     /// By version: an access that found it.
     found_by: Vec<u32>,
-    stages: Vec<Stage>,
+    stages: Vec<WriteStage>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum WriteStage {
     Unwritten,
     /// Its transaction wrote the key again.
     Intermediate,
@@ -60,7 +60,7 @@ impl<'a> Versions<'a> {
             starts: vec![0],
             next: vec![NONE; count],
             found_by: vec![NONE; count],
-            stages: vec![Stage::Unwritten; count],
+            stages: vec![WriteStage::Unwritten; count],
         };
         let is_phantom =
             |it: &Step| it.verb() == Verb::Select && history.writer(it.version) == NONE;
@@ -95,18 +95,18 @@ impl<'a> Versions<'a> {
                 if made == NONE {
                     replaced = previous;
                 } else {
-                    self.stages[made as usize] = Stage::Intermediate;
+                    self.stages[made as usize] = WriteStage::Intermediate;
                     if previous != NONE && previous != made {
                         let suspects = [transaction, history.writer(previous)];
                         self.flaws.note(Kind::Torn, key, version, &suspects);
                     }
                 }
-                self.stages[version as usize] = Stage::Final;
+                self.stages[version as usize] = WriteStage::Final;
                 made = version;
                 continue;
             }
             let is_own = history.writer(version) == transaction;
-            if is_own && self.stages[version as usize] == Stage::Unwritten {
+            if is_own && self.stages[version as usize] == WriteStage::Unwritten {
                 self.flaws.note(Kind::Future, key, version, &[transaction]);
             } else if made != NONE && version != made {
                 self.flaws.note(Kind::OwnUnseen, key, made, &[transaction]);
@@ -175,7 +175,8 @@ impl<'a> Versions<'a> {
             .filter(|it| history.keys()[it.key as usize].is_list);
         let replaced = lists.map(|it| (Kind::Torn, it.transaction, it.key as usize, it.replaced));
         for (kind, transaction, key, version) in read.chain(replaced) {
-            let is_intermediate = self.stages.get(version as usize) == Some(&Stage::Intermediate);
+            let is_intermediate =
+                self.stages.get(version as usize) == Some(&WriteStage::Intermediate);
             if is_intermediate && history.writer(version) != transaction {
                 self.flaws
                     .note(kind, key, version, &[transaction, history.writer(version)]);

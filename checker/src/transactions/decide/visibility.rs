@@ -11,12 +11,12 @@ use testimony_history::{Level, Precedence, Rule};
 
 use super::cycles::{short_cycles, topological};
 use super::dependencies::link_sessions;
-use super::graph::{Edge, FROM, Graph, Move, TO, Walk};
+use super::graph::{BreadthFirst, Edge, EdgeAction, FROM, Graph, TO};
 use super::meter::{Meter, Setback};
 use super::versions::{Access, Versions};
 use crate::spec::verdict::Reason;
 
-struct Sight<'a> {
+struct VisibilityEdges<'a> {
     versions: &'a Versions<'a>,
     /// The cause of each edge that is added here is the reader.
     graph: &'a mut Graph,
@@ -32,7 +32,7 @@ pub(super) fn order(
     meter: &mut Meter<'_>,
 ) -> Result<Vec<u32>, Setback> {
     let causes = (level.rule() == Rule::Causal).then(|| causes(versions));
-    let mut sight = Sight {
+    let mut sight = VisibilityEdges {
         versions,
         graph,
         causes: causes.as_ref(),
@@ -84,7 +84,7 @@ fn causes(versions: &Versions<'_>) -> Graph {
     graph
 }
 
-impl Sight<'_> {
+impl VisibilityEdges<'_> {
     /// A read that found this version must not miss that write.
     fn require(&mut self, write: &Access, reader: u32, found: u32) -> Result<(), Setback> {
         let (history, places) = (self.versions.history, &self.versions.spines.places);
@@ -107,12 +107,12 @@ impl Sight<'_> {
         let path = self.causes.filter(|_| reader != NONE).and_then(|causes| {
             let choose = |_, node, _| {
                 if node == reader {
-                    Move::Arrive
+                    EdgeAction::Arrive
                 } else {
-                    Move::Paid
+                    EdgeAction::Paid
                 }
             };
-            Some(causes.owners(&Walk::of(causes).path(causes, (writer, FROM), choose)?))
+            Some(causes.owners(&BreadthFirst::of(causes).path(causes, (writer, FROM), choose)?))
         });
         path.unwrap_or_else(|| vec![writer, reader])
     }

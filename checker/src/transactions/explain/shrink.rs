@@ -6,7 +6,7 @@ use testimony_history::compact::transactions::NONE;
 use testimony_history::{Level, Transaction, Transactions};
 
 use crate::spec::budget::Budget;
-use crate::transactions::decide::Decider;
+use crate::transactions::decide::LevelDecider;
 use crate::transactions::decide::flaw::Kind;
 use crate::transactions::decide::meter::{Meter, Setback};
 use crate::transactions::decide::versions::Versions;
@@ -19,7 +19,7 @@ const EFFORT: u64 = 5_000_000;
 /// time must not be lost.
 const GRACE: u64 = 200_000;
 
-struct Shrinker<'a> {
+struct TransactionShrinker<'a> {
     versions: &'a Versions<'a>,
     level: Level,
     /// The flaw that must stay. Without the read that shows that an element was lost, the same
@@ -46,7 +46,7 @@ pub(super) fn shrink(
         garbage,
         ..Eraser::default()
     };
-    let mut shrinker = Shrinker {
+    let mut shrinker = TransactionShrinker {
         versions,
         level,
         kind,
@@ -72,7 +72,7 @@ pub(super) fn shrink(
     shrinker.reduce(whole)
 }
 
-impl Shrinker<'_> {
+impl TransactionShrinker<'_> {
     /// Adds the writers of what the suspects read, and a reader of what they wrote. The order of a
     /// register's versions may also need the whole chain that leads to them.
     fn with_witnesses(&self, suspects: &[u32], with_chains: bool) -> Vec<u32> {
@@ -141,7 +141,7 @@ impl Shrinker<'_> {
             ..*self.budget
         };
         let mut meter = Meter::new(&budget, EFFORT);
-        let (decider, rule) = (Decider::new(&columns, true), self.level.rule());
+        let (decider, rule) = (LevelDecider::new(&columns, true), self.level.rule());
         let is_broken = match self.kind {
             Some(kind) => decider
                 .versions(rule)

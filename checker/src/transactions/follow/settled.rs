@@ -7,7 +7,7 @@ use testimony_history::{Micro, Value, Verb};
 
 /// A list, or a register as a list of its last value.
 #[derive(Clone, Copy, Default)]
-struct State {
+struct SettledValue {
     length: u32,
     /// So many elements were read; the order of the others is a guess.
     confirmed: u32,
@@ -16,7 +16,7 @@ struct State {
 
 /// The database after the settled transactions.
 #[derive(Default)]
-pub(super) struct Settled(FxHashMap<Value, State>);
+pub(super) struct SettledDatabase(FxHashMap<Value, SettledValue>);
 
 /// An answer that does not go on from the settled state.
 pub(super) struct Mismatch {
@@ -30,7 +30,7 @@ fn chained(hash: u64, value: &Value) -> u64 {
     hasher.finish()
 }
 
-impl Settled {
+impl SettledDatabase {
     pub(super) fn keys(&self) -> usize {
         self.0.len()
     }

@@ -32,11 +32,11 @@ use super::CounterOp;
 use crate::decide::monotone::Height;
 use crate::decide::timeline::{Point, Timeline};
 use crate::search::table::Settled;
-use crate::search::{Answer, Found, Limits, Work};
+use crate::search::{Found, Limits, SearchAnswer, Work};
 use crate::sorting::Sorting;
 use choices::{Choice, Choices};
-use stages::{Effect, Stages};
-use state::State;
+use stages::{BlindAdd, Stages};
+use state::LevelState;
 
 /// Looks for an order of the operations of a counter that starts at `initial`. Those that change it
 /// all have this sign. `None` if it grows by too much at once.
@@ -51,7 +51,7 @@ pub(super) fn search(
         return Some(Found::impossible());
     };
     let covered = stages.all.iter().all(|stage| Choices::cover(stage.rise));
-    let search = Search {
+    let search = LevelSearch {
         dead: Settled::new(stages.spares.len()),
         stages: &stages,
         frames: Vec::new(),
@@ -61,25 +61,25 @@ pub(super) fn search(
     covered.then(|| search.run(&timeline, limits))
 }
 
-struct Search<'a> {
+struct LevelSearch<'a> {
     stages: &'a Stages,
     dead: Settled,
     /// One for each stage that was reached.
-    frames: Vec<Frame>,
+    frames: Vec<LevelFrame>,
     work: Work,
     furthest: usize,
 }
 
 /// A state before a stage, the way that was taken from it, and those still to be tried.
-struct Frame {
-    state: State,
+struct LevelFrame {
+    state: LevelState,
     taken: Choice,
     choices: Choices,
 }
 
-impl Search<'_> {
+impl LevelSearch<'_> {
     fn run(mut self, timeline: &Timeline, limits: Limits<'_>) -> Found {
-        let mut state = State::start(self.stages);
+        let mut state = LevelState::start(self.stages);
         let mut turns = 0;
         while self.frames.len() < self.stages.all.len() {
             self.enter(state);
@@ -87,25 +87,25 @@ impl Search<'_> {
                 turns += 1;
                 let bytes = || self.dead.bytes();
                 if let Some(reason) = limits.exhausted(self.work.steps, turns, bytes) {
-                    return self.found(Answer::GaveUp(reason));
+                    return self.found(SearchAnswer::GaveUp(reason));
                 }
                 match self.next() {
                     Next::State(state) => break state,
                     Next::Nothing if self.frames.is_empty() => {
-                        return self.found(Answer::NoOrder);
+                        return self.found(SearchAnswer::NoOrder);
                     }
                     Next::Nothing => {}
                 }
             };
         }
         let order = self.order(&state, timeline);
-        self.found(Answer::Order(order))
+        self.found(SearchAnswer::Order(order))
     }
 
-    fn enter(&mut self, state: State) {
+    fn enter(&mut self, state: LevelState) {
         let stage = self.frames.len();
         self.furthest = self.furthest.max(stage);
-        self.frames.push(Frame {
+        self.frames.push(LevelFrame {
             choices: Choices::of(&state, &self.stages.all[stage], self.stages),
             taken: Choice::default(),
             state,
@@ -135,12 +135,12 @@ impl Search<'_> {
 
     /// There is no way on from the last state.
     fn bury(&mut self) {
-        if let Some(Frame { state, .. }) = self.frames.pop() {
+        if let Some(LevelFrame { state, .. }) = self.frames.pop() {
             self.dead.insert(state.key(self.frames.len()), &state.used);
         }
     }
 
-    fn found(&self, answer: Answer) -> Found {
+    fn found(&self, answer: SearchAnswer) -> Found {
         let furthest = self.stages.all.get(self.furthest);
         Found {
             answer,
@@ -154,7 +154,7 @@ impl Search<'_> {
     }
 
     /// The order that the ways taken stand for.
-    fn order(&self, last: &State, timeline: &Timeline) -> Vec<u32> {
+    fn order(&self, last: &LevelState, timeline: &Timeline) -> Vec<u32> {
         let mut points = self.stages.indifferent.clone();
         for (stage, frame) in self.stages.all.iter().zip(&self.frames) {
             let chosen = frame
@@ -167,7 +167,7 @@ impl Search<'_> {
                 .spares
                 .iter()
                 .map(|&at| self.stages.spares[at as usize]);
-            let mut adds: Vec<Effect> = chosen.chain(spares).collect();
+            let mut adds: Vec<BlindAdd> = chosen.chain(spares).collect();
             adds.order_by(|add| add.call);
             let mut from = frame.state.from;
             let standing = stage.told.iter().chain(&stage.seers).copied();
@@ -184,7 +184,7 @@ impl Search<'_> {
 
 /// What a way led to.
 enum Next {
-    State(State),
+    State(LevelState),
     /// Nothing, or nothing new.
     Nothing,
 }

@@ -11,7 +11,7 @@ use crate::decide::timeline::{Event, Timeline};
 use crate::objects::counter::model::{CounterInput, CounterOutput};
 
 /// What a sum seen leaves open, of adds that may have come before.
-struct Observation {
+struct SumObservation {
     /// The place of its return.
     until: u32,
     /// How much more, and how much less, there may be before it than there surely was.
@@ -43,7 +43,7 @@ pub(super) fn noticed(initial: i128, ops: &[CounterOp]) -> Vec<bool> {
 }
 
 /// Every sum that was seen, in the order of the returns.
-fn sights(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<Observation> {
+fn sights(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<SumObservation> {
     // What was added and taken away by the calls so far, and by the returns so far.
     let (mut called_up, mut called_down) = (initial, initial);
     let (mut certain_up, mut certain_down) = (0, 0);
@@ -61,7 +61,7 @@ fn sights(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<Observat
             Event::Return(op) => {
                 let (up, down) = floors[op as usize];
                 if let Some(CounterOutput::Value(seen)) = ops[op as usize].seen {
-                    sights.push(Observation {
+                    sights.push(SumObservation {
                         until: place,
                         more: seen - (called_down + up),
                         less: (called_up + down) - seen,
@@ -78,7 +78,7 @@ fn sights(initial: i128, ops: &[CounterOp], timeline: &Timeline) -> Vec<Observat
 }
 
 /// From each sight on, the most that any of them leaves open; nothing after the last.
-fn room_from(sights: &[Observation]) -> Vec<(Height, Height)> {
+fn room_from(sights: &[SumObservation]) -> Vec<(Height, Height)> {
     let mut room = vec![(0, 0); sights.len() + 1];
     for (at, sight) in sights.iter().enumerate().rev() {
         let (more, less) = room[at + 1];

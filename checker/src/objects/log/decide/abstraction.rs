@@ -11,14 +11,14 @@ use rustc_hash::FxHashSet;
 use testimony_history::Value;
 
 use super::LogOp;
-use crate::objects::log::model::{Abstraction, LogOutput, LogState};
+use crate::objects::log::model::{LogAbstraction, LogOutput, LogState};
 
 /// The longest logs of which one stands for all.
 const LONGEST: u64 = 1 << 16;
 
 /// Which logs these operations can tell apart. `None` if an element was read by its offset, or an
 /// offset is large.
-pub(super) fn abstraction(ops: &[LogOp]) -> Option<Abstraction> {
+pub(super) fn abstraction(ops: &[LogOp]) -> Option<LogAbstraction> {
     let mut read: Vec<&Arc<[Value]>> = Vec::new();
     let mut longest = 0;
     for op in ops {
@@ -38,7 +38,7 @@ pub(super) fn abstraction(ops: &[LogOp]) -> Option<Abstraction> {
         .find(|value| !all.contains(value))?;
     let nothings = vec![nothing; usize::try_from(longest).ok()?.max(1)];
     let beginnings = read.into_iter().flat_map(|read| LogState::beginnings(read));
-    Some(Abstraction {
+    Some(LogAbstraction {
         kept: beginnings.collect(),
         others: LogState::beginnings(&nothings).collect(),
     })

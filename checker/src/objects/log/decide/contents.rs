@@ -12,7 +12,7 @@ use crate::spec::partition::narrow;
 
 /// What is known of each offset.
 #[derive(Debug, Default)]
-pub(super) struct Contents<'a> {
+pub(super) struct LogContents<'a> {
     /// From offset 0; `None` where nobody knows.
     pub(super) elements: Vec<Option<&'a Value>>,
     /// The append that was told an offset.
@@ -21,17 +21,17 @@ pub(super) struct Contents<'a> {
 
 /// Two operations that contradict each other, or one that cannot be.
 #[derive(Debug)]
-pub(super) struct Contradiction;
+pub(super) struct LogContradiction;
 
 /// Collects what is known.
 pub(super) fn contents<'a>(
     model: &'a Log,
     ops: &'a [LogOp],
-) -> Result<Contents<'a>, Contradiction> {
+) -> Result<LogContents<'a>, LogContradiction> {
     let start = model.initial();
     let appends = ops.iter().filter(|op| is_append(op)).count();
     let most = start.len() + appends;
-    let mut contents = Contents {
+    let mut contents = LogContents {
         elements: start.iter().map(Some).collect(),
         told: FxHashMap::default(),
     };
@@ -39,7 +39,7 @@ pub(super) fn contents<'a>(
         match (&op.input, &op.seen) {
             (LogInput::Read, Some(LogOutput::Elements(read))) => {
                 if read.len() < start.len() || read.len() > most {
-                    return Err(Contradiction);
+                    return Err(LogContradiction);
                 }
                 contents.is_beginning(read)?;
             }
@@ -47,7 +47,7 @@ pub(super) fn contents<'a>(
                 let offset = within(*offset, most)?;
                 let taken = contents.told.insert(offset as u64, narrow(number));
                 if taken.is_some() || offset < start.len() {
-                    return Err(Contradiction);
+                    return Err(LogContradiction);
                 }
                 contents.has(offset, element)?;
             }
@@ -67,35 +67,35 @@ pub(super) fn is_append(op: &LogOp) -> bool {
 }
 
 /// An offset that the log can have: it is no longer than its start and all appends.
-fn within(offset: u64, most: usize) -> Result<usize, Contradiction> {
+fn within(offset: u64, most: usize) -> Result<usize, LogContradiction> {
     usize::try_from(offset)
         .ok()
         .filter(|offset| *offset < most)
-        .ok_or(Contradiction)
+        .ok_or(LogContradiction)
 }
 
-impl<'a> Contents<'a> {
+impl<'a> LogContents<'a> {
     /// The log begins with these elements.
-    fn is_beginning(&mut self, read: &'a [Value]) -> Result<(), Contradiction> {
+    fn is_beginning(&mut self, read: &'a [Value]) -> Result<(), LogContradiction> {
         if self.elements.len() < read.len() {
             self.elements.resize(read.len(), None);
         }
         for (known, element) in self.elements.iter_mut().zip(read) {
             if *known.get_or_insert(element) != element {
-                return Err(Contradiction);
+                return Err(LogContradiction);
             }
         }
         Ok(())
     }
 
-    fn has(&mut self, offset: usize, element: &'a Value) -> Result<(), Contradiction> {
+    fn has(&mut self, offset: usize, element: &'a Value) -> Result<(), LogContradiction> {
         if self.elements.len() <= offset {
             self.elements.resize(offset + 1, None);
         }
         if *self.elements[offset].get_or_insert(element) == element {
             Ok(())
         } else {
-            Err(Contradiction)
+            Err(LogContradiction)
         }
     }
 }

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
 use super::LogOp;
-use super::contents::Contents;
+use super::contents::LogContents;
 use crate::decide::monotone::{By, Height, MonotoneObject, Role, Step};
 use crate::objects::log::model::{LogInput, LogOutput};
 use crate::spec::partition::narrow;
@@ -51,7 +51,7 @@ pub(super) fn null_is_an_element(start: &[Value], ops: &[LogOp]) -> bool {
 }
 
 /// How the log grows, given what it is known to hold and how long it is at first.
-pub(super) fn growth(contents: &Contents<'_>, start: usize, ops: &[LogOp]) -> Growth {
+pub(super) fn growth(contents: &LogContents<'_>, start: usize, ops: &[LogOp]) -> Growth {
     let silence = Silence::of(contents, start, ops);
     if silence
         .of
@@ -92,7 +92,7 @@ impl Silent {
 }
 
 impl<'a> Silence<'a> {
-    fn of(contents: &Contents<'a>, start: usize, ops: &'a [LogOp]) -> Self {
+    fn of(contents: &LogContents<'a>, start: usize, ops: &'a [LogOp]) -> Self {
         let mut silence = Silence {
             of: FxHashMap::default(),
             classes: 0,

@@ -5,20 +5,20 @@ use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Va
 
 /// The appends of a whole history, those of some elements and all together.
 pub(super) struct Appends<'a> {
-    all: Times,
-    of: FxHashMap<&'a Value, Element<'a>>,
+    all: AppendTimes,
+    of: FxHashMap<&'a Value, ElementAppends<'a>>,
 }
 
 /// The appends of an element.
 #[derive(Default)]
-struct Element<'a> {
-    times: Times,
+struct ElementAppends<'a> {
+    times: AppendTimes,
     first: Option<&'a Operation<Call, Answer>>,
 }
 
 /// When appends were called, and when they returned, in order.
 #[derive(Default)]
-struct Times {
+struct AppendTimes {
     calls: Vec<Position>,
     returns: Vec<Position>,
 }
@@ -29,9 +29,9 @@ impl<'a> Appends<'a> {
         history: &'a [Operation<Call, Answer>],
         elements: impl Iterator<Item = &'a Value>,
     ) -> Self {
-        let mut all = Times::default();
-        let mut of: FxHashMap<&Value, Element<'_>> = elements
-            .map(|element| (element, Element::default()))
+        let mut all = AppendTimes::default();
+        let mut of: FxHashMap<&Value, ElementAppends<'_>> = elements
+            .map(|element| (element, ElementAppends::default()))
             .collect();
         for operation in history {
             let append = operation.input.f == Function::Append;
@@ -80,7 +80,7 @@ impl<'a> Appends<'a> {
         }
     }
 
-    fn times(&self, element: Option<&Value>) -> Option<&Times> {
+    fn times(&self, element: Option<&Value>) -> Option<&AppendTimes> {
         match element {
             Some(element) => self.of.get(element).map(|element| &element.times),
             None => Some(&self.all),
@@ -88,7 +88,7 @@ impl<'a> Appends<'a> {
     }
 }
 
-impl Times {
+impl AppendTimes {
     fn add(&mut self, append: &Operation<Call, Answer>) {
         self.calls.push(append.called);
         let completed = matches!(append.outcome, Outcome::Completed(_));

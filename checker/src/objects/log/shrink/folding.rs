@@ -25,10 +25,10 @@ pub(crate) type Recorded = Operation<Call, Answer>;
 
 /// Folds the operations of a log that starts with `start` elements. O(n log n).
 pub(super) fn folded(start: usize, operations: &[Recorded]) -> Option<Folded<Call, Answer>> {
-    Log { start, operations }.without_beginning()
+    FoldedLog { start, operations }.without_beginning()
 }
 
-struct Log<'a> {
+struct FoldedLog<'a> {
     /// How many elements there are from the start.
     start: usize,
     operations: &'a [Recorded],
@@ -43,7 +43,7 @@ struct Beginning<'a> {
     by: Position,
 }
 
-impl<'a> Log<'a> {
+impl<'a> FoldedLog<'a> {
     fn without_beginning(&self) -> Option<Folded<Call, Answer>> {
         let beginning = self.beginning()?;
         let mut spare = self.spare(&beginning);

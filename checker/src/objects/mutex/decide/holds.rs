@@ -4,7 +4,7 @@ use rustc_hash::FxHashMap;
 
 use super::MutexOp;
 use crate::decide::timeline::{NEVER, Point, Timeline};
-use crate::objects::mutex::anomaly::{Anomaly, Held};
+use crate::objects::mutex::anomaly::{Held, MutexAnomaly};
 use crate::objects::mutex::model::{MutexInput, MutexOutput};
 use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
@@ -67,7 +67,7 @@ pub(super) struct Holds<'a> {
     holds: Vec<Hold>,
     refused: Vec<u32>,
     /// Contradictions, if every process did one thing after the other.
-    suspected: Vec<Anomaly>,
+    suspected: Vec<MutexAnomaly>,
     /// Whether each completed operation returned before its process called the next, and made
     /// sense.
     is_covered: bool,
@@ -128,7 +128,7 @@ impl<'a> Holds<'a> {
         match (op.input, op.seen) {
             (MutexInput::Acquire { .. }, Some(MutexOutput::Granted(token))) => {
                 if let Some(held) = process.holding.replace(self.holds.len()) {
-                    self.suspected.push(Anomaly::HeldTwice(
+                    self.suspected.push(MutexAnomaly::HeldTwice(
                         self.holds[held].held(),
                         hold(token).held(),
                     ));
@@ -149,7 +149,8 @@ impl<'a> Holds<'a> {
                     let hold = &mut self.holds[hold];
                     (hold.release, hold.certain_until, hold.until) = (Some(number), call, end);
                 } else if op.seen.is_some() {
-                    self.suspected.push(Anomaly::NotHeld { release, since });
+                    self.suspected
+                        .push(MutexAnomaly::NotHeld { release, since });
                 }
             }
             (_, Some(_)) => self.is_covered = false,
@@ -164,13 +165,13 @@ impl<'a> Holds<'a> {
                 longest.filter(|first| first.precedes(hold) && hold.precedes(first))
             {
                 self.suspected
-                    .push(Anomaly::HeldTwice(first.held(), hold.held()));
+                    .push(MutexAnomaly::HeldTwice(first.held(), hold.held()));
             } else if let Some(first) = highest
                 && hold.token.is_some()
                 && (hold.token == first.token || hold.token < first.token && first.precedes(hold))
             {
                 self.suspected
-                    .push(Anomaly::StaleToken(first.held(), hold.held()));
+                    .push(MutexAnomaly::StaleToken(first.held(), hold.held()));
             }
             longest = longest
                 .filter(|it| it.certain_until > hold.certain_until)
@@ -180,7 +181,7 @@ impl<'a> Holds<'a> {
     }
 
     /// The first refusal at whose time the mutex was free.
-    fn needless_refusal(&self) -> Option<Anomaly> {
+    fn needless_refusal(&self) -> Option<MutexAnomaly> {
         let unheld = self.refused.iter().filter(|&&op| self.held(op).is_none());
         let refusal = *unheld.min_by_key(|&&op| self.timeline.returns[op as usize])? as usize;
         let (call, end) = (self.timeline.calls[refusal], self.timeline.returns[refusal]);
@@ -192,19 +193,19 @@ impl<'a> Holds<'a> {
             .and_then(|hold| self.holds[hold].held().release);
         begun
             .all(|hold| self.last(hold) < call)
-            .then_some(Anomaly::NotBusy { refusal, since })
+            .then_some(MutexAnomaly::NotBusy { refusal, since })
     }
 
     /// The contradictions that show while their processes do one thing after the other.
-    pub(super) fn anomalies(&self) -> Vec<Anomaly> {
-        let is_proven = |anomaly: &Anomaly| {
+    pub(super) fn anomalies(&self) -> Vec<MutexAnomaly> {
+        let is_proven = |anomaly: &MutexAnomaly| {
             let answers = anomaly.answers();
             let shows = answers.iter().map(|&op| self.timeline.returns[op]).max();
             let is_plain =
                 |process: &Process| process.overlaps_from.is_none_or(|from| shows < Some(from));
             match anomaly {
                 // Later holds tell how long earlier ones can have lasted.
-                Anomaly::NotBusy { .. } => {
+                MutexAnomaly::NotBusy { .. } => {
                     self.processes.values().all(|it| it.overlaps_from.is_none())
                 }
                 _ => answers

@@ -47,9 +47,9 @@ use super::QueueOp;
 use crate::decide::agenda::Agenda;
 use crate::decide::timeline::Timeline;
 use crate::search::table::Settled;
-use crate::search::{Answer, Found, Limits, Work};
+use crate::search::{Found, Limits, SearchAnswer, Work};
 use lane::{Lanes, NONE};
-use moves::{Move, State};
+use moves::{DequeueMove, PairState};
 
 /// Which ways to go on are tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,7 +64,7 @@ pub(super) enum Ways {
 pub(super) fn search(initial: &[Value], ops: &[QueueOp], ways: Ways, limits: Limits<'_>) -> Found {
     let timeline = Timeline::of(ops);
     let lanes = Lanes::of(initial, ops, &timeline);
-    Search {
+    PairSearch {
         met: Settled::new(lanes.unknown),
         lanes: &lanes,
         ways,
@@ -77,11 +77,11 @@ pub(super) fn search(initial: &[Value], ops: &[QueueOp], ways: Ways, limits: Lim
 }
 
 /// The search, by [agenda](crate::decide::agenda).
-struct Search<'a> {
+struct PairSearch<'a> {
     lanes: &'a Lanes,
     ways: Ways,
     met: Settled,
-    nodes: Vec<Node>,
+    nodes: Vec<PairNode>,
     agenda: Agenda,
     steps: u64,
     /// The latest return that had to be got past, and whose it is.
@@ -89,24 +89,24 @@ struct Search<'a> {
 }
 
 /// A state, and the move that led to it from another node.
-struct Node {
-    state: State,
-    by: Option<(u32, Move)>,
+struct PairNode {
+    state: PairState,
+    by: Option<(u32, DequeueMove)>,
 }
 
-impl Search<'_> {
+impl PairSearch<'_> {
     fn run(mut self, timeline: &Timeline, limits: Limits<'_>) -> Found {
-        self.meet(State::start(self.lanes), None);
+        self.meet(PairState::start(self.lanes), None);
         let mut turns = 0;
         while let Some(node) = self.agenda.next() {
             turns += 1;
             if let Some(reason) = limits.exhausted(self.steps, turns, || self.bytes()) {
-                return self.found(Answer::GaveUp(reason));
+                return self.found(SearchAnswer::GaveUp(reason));
             }
             let state = &self.nodes[node as usize].state;
             if state.is_final() {
                 let order = self.order(timeline, node);
-                return self.found(Answer::Order(order));
+                return self.found(SearchAnswer::Order(order));
             }
             self.furthest = self.furthest.max(state.returns_next(self.lanes));
             let moves = match self.ways {
@@ -123,26 +123,26 @@ impl Search<'_> {
                 }
             }
         }
-        self.found(Answer::NoOrder)
+        self.found(SearchAnswer::NoOrder)
     }
 
     /// Keeps a state to go on from, if it is new.
-    fn meet(&mut self, state: State, by: Option<(u32, Move)>) {
+    fn meet(&mut self, state: PairState, by: Option<(u32, DequeueMove)>) {
         if self.met.contains(state.key(), &state.used) {
             return;
         }
         self.met.insert(state.key(), &state.used);
         let used: u32 = state.used.iter().map(|word| word.count_ones()).sum();
         self.agenda.add(state.dequeued, used);
-        self.nodes.push(Node { state, by });
+        self.nodes.push(PairNode { state, by });
     }
 
     fn bytes(&self) -> u64 {
-        let nodes: usize = self.nodes.capacity() * (size_of::<Node>() + State::USUAL_BYTES);
+        let nodes: usize = self.nodes.capacity() * (size_of::<PairNode>() + PairState::USUAL_BYTES);
         self.met.bytes() + (nodes + self.agenda.bytes()) as u64
     }
 
-    fn found(&self, answer: Answer) -> Found {
+    fn found(&self, answer: SearchAnswer) -> Found {
         let (_, furthest) = self.furthest;
         Found {
             answer,
@@ -157,12 +157,12 @@ impl Search<'_> {
 
     /// The order that the moves to a node stand for.
     fn order(&self, timeline: &Timeline, last: u32) -> Vec<u32> {
-        let by = |&(node, _): &(u32, Move)| self.nodes[node as usize].by;
+        let by = |&(node, _): &(u32, DequeueMove)| self.nodes[node as usize].by;
         let moves = std::iter::successors(self.nodes[last as usize].by, by);
-        let mut moves: Vec<Move> = moves.map(|(_, made)| made).collect();
+        let mut moves: Vec<DequeueMove> = moves.map(|(_, made)| made).collect();
         moves.reverse();
         let mut points = Vec::new();
-        let mut state = State::start(self.lanes);
+        let mut state = PairState::start(self.lanes);
         for next in moves {
             state.make(next, self.lanes, &mut |point| points.push(point));
         }

@@ -12,9 +12,9 @@
 //! makes fewer values leave, and none sooner; and what it demands was called by then is no more
 //! than its own condition says. So one such place does not depend on another.
 
-use super::sweep::{Empty, Passage, Places, next_not_above_zero};
+use super::sweep::{Empty, EventPlaces, Passage, next_not_above_zero};
 use crate::decide::timeline::NEVER;
-use crate::objects::queue::anomaly::{Anomaly, Cause};
+use crate::objects::queue::anomaly::{Cause, QueueAnomaly};
 
 /// Gives one of the unknown dequeues, which are in the order of their calls, to every value that
 /// needs one.
@@ -22,8 +22,8 @@ pub(super) fn give_out(
     values: &mut [Passage],
     unknown: &[u32],
     emptied: &[Empty],
-    places: &Places,
-) -> Result<(), Anomaly> {
+    places: &EventPlaces,
+) -> Result<(), QueueAnomaly> {
     let mut emptied: Vec<u32> = emptied.iter().map(|empty| empty.place).collect();
     emptied.sort_unstable();
     let mut needy = needy(values, &emptied);
@@ -48,7 +48,7 @@ pub(super) fn give_out(
             let lost = needy[..=late]
                 .iter()
                 .map(|&(_, number)| values[number].entry());
-            return Err(Anomaly::new(dequeue, Cause::Lost { behind }, lost));
+            return Err(QueueAnomaly::new(dequeue, Cause::Lost { behind }, lost));
         }
     }
     for ((deadline, number), &taker) in needy.into_iter().zip(unknown) {
@@ -68,8 +68,8 @@ pub(super) fn emptied(
     values: &[Passage],
     unknown: &[u32],
     empties: &[u32],
-    places: &Places,
-) -> Result<Vec<Empty>, Anomaly> {
+    places: &EventPlaces,
+) -> Result<Vec<Empty>, QueueAnomaly> {
     if empties.is_empty() {
         return Ok(Vec::new());
     }
@@ -105,7 +105,7 @@ pub(super) fn emptied(
                 .clone()
                 .find(|it| it.in_until < call && end < it.leaves(spare));
             let inside = alone.map_or_else(|| inside.collect(), |alone| vec![alone]);
-            return Err(Anomaly::new(
+            return Err(QueueAnomaly::new(
                 op,
                 Cause::NotEmpty,
                 inside.into_iter().map(Passage::entry),
@@ -142,7 +142,7 @@ fn needy(values: &[Passage], emptied: &[u32]) -> Vec<(u32, usize)> {
 }
 
 /// Where the first unknown dequeue was called.
-pub(super) fn first_call(unknown: &[u32], places: &Places) -> u32 {
+pub(super) fn first_call(unknown: &[u32], places: &EventPlaces) -> u32 {
     unknown
         .first()
         .map_or(NEVER, |&op| places.calls[op as usize])

@@ -9,13 +9,13 @@ use testimony_history::Value;
 use super::spare::give_out;
 use super::{QueueOp, spare};
 use crate::decide::timeline::{NEVER, Timeline};
-use crate::objects::queue::anomaly::{Anomaly, Cause, Entry};
+use crate::objects::queue::anomaly::{Arrival, Cause, QueueAnomaly};
 use crate::objects::queue::model::{QueueInput, QueueOutput};
 use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
 
 /// The places of calls and returns, after those of the values that are there from the start.
-pub(super) struct Places {
+pub(super) struct EventPlaces {
     pub(super) calls: Vec<u32>,
     pub(super) returns: Vec<u32>,
     /// How many there are.
@@ -52,8 +52,8 @@ pub(super) fn sweep(
     ops: &[QueueOp],
     timeline: Timeline,
     repeated: &FxHashSet<&Value>,
-) -> Result<(Vec<Passage>, Vec<Empty>), Anomaly> {
-    let places = Places::of(initial.len(), timeline);
+) -> Result<(Vec<Passage>, Vec<Empty>), QueueAnomaly> {
+    let places = EventPlaces::of(initial.len(), timeline);
     let mut values = passages(initial, ops, repeated, &places);
     let empties = numbers(ops, |op| op.seen == Some(QueueOutput::Empty));
     let unknown = numbers(ops, |op| {
@@ -71,7 +71,7 @@ pub(super) fn sweep(
 }
 
 /// Fails if some value is enqueued for certain before another, and dequeued for certain after it.
-fn overtaken(values: &[Passage], spare: u32) -> Result<(), Anomaly> {
+fn overtaken(values: &[Passage], spare: u32) -> Result<(), QueueAnomaly> {
     let leaves = |value: &Passage| value.leaves(spare);
     let mut by_end: Vec<&Passage> = values.iter().collect();
     by_end.order_by(|value| value.in_until);
@@ -88,13 +88,13 @@ fn overtaken(values: &[Passage], spare: u32) -> Result<(), Anomaly> {
         if let (Some(ahead), Some(dequeue)) = (slowest, value.dequeue)
             && value.out_until < leaves(ahead)
         {
-            return Err(Anomaly::new(dequeue, Cause::Overtook, [ahead.entry()]));
+            return Err(QueueAnomaly::new(dequeue, Cause::Overtook, [ahead.entry()]));
         }
     }
     Ok(())
 }
 
-impl Places {
+impl EventPlaces {
     fn of(initial: usize, timeline: Timeline) -> Self {
         let Timeline {
             events,
@@ -106,7 +106,7 @@ impl Places {
         for place in returns.iter_mut().filter(|place| **place != NEVER) {
             *place += shift;
         }
-        Places {
+        EventPlaces {
             calls,
             returns,
             count: shift + narrow(events.len()),
@@ -125,7 +125,7 @@ fn passages(
     initial: &[Value],
     ops: &[QueueOp],
     repeated: &FxHashSet<&Value>,
-    places: &Places,
+    places: &EventPlaces,
 ) -> Vec<Passage> {
     let mut takers: FxHashMap<&Value, u32> = FxHashMap::default();
     takers.reserve(ops.len() / 2);
@@ -158,9 +158,9 @@ fn passages(
 }
 
 impl Passage {
-    pub(super) fn entry(&self) -> Entry {
+    pub(super) fn entry(&self) -> Arrival {
         self.enqueue
-            .map_or(Entry::Initial(self.in_from), Entry::Enqueue)
+            .map_or(Arrival::Initial(self.in_from), Arrival::Enqueue)
     }
 
     /// The first place at which it can leave. A value that no answer names has to wait for an
@@ -181,7 +181,7 @@ impl Passage {
         in_from: u32,
         in_until: u32,
         dequeue: Option<u32>,
-        places: &Places,
+        places: &EventPlaces,
     ) -> Self {
         let at = |places: &[u32]| dequeue.map_or(NEVER, |taker| places[taker as usize]);
         Passage {

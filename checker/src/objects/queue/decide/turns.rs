@@ -13,18 +13,18 @@ use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
 use super::{QueueOp, judge, repeated};
-use crate::decide::hints::Judged;
+use crate::decide::hints::PartitionResult;
 use crate::objects::queue::model::{QueueInput, QueueOutput};
 use crate::sorting::Sorting;
 
 /// Judges a queue in which every value is enqueued once, and all links are between dequeues.
 /// O(n log n).
-pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> Judged {
+pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> PartitionResult {
     let Some(turns) = turns(ops).filter(|_| repeated(initial, ops).is_empty()) else {
-        return Judged::NotCovered;
+        return PartitionResult::NotCovered;
     };
     let Some(enqueues) = enqueues(initial, ops, &turns) else {
-        return Judged::Contradiction;
+        return PartitionResult::Contradiction;
     };
     let mut rest: Vec<QueueOp> = ops.to_vec();
     for (number, op) in (0..).zip(&mut rest) {
@@ -34,11 +34,11 @@ pub(super) fn judge_linked(initial: &[Value], ops: &[QueueOp]) -> Judged {
     chains().for_each(|chain| cut(chain, &mut rest));
     let is_over = |op: &QueueOp| op.returned.is_some_and(|returned| returned < op.called);
     if rest.iter().any(is_over) {
-        return Judged::Contradiction;
+        return PartitionResult::Contradiction;
     }
     rest.order_by(|op| op.called);
     let mut judged = judge(initial, &rest);
-    if let Judged::Order(order) = &mut judged {
+    if let PartitionResult::Order(order) = &mut judged {
         order
             .iter_mut()
             .for_each(|op| *op = rest[*op as usize].source);

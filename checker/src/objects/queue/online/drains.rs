@@ -21,7 +21,7 @@ pub(crate) struct Drained {
     /// How many events are held at most.
     window: usize,
     /// What was told since the call of the oldest drain whose end is not known.
-    held: VecDeque<Told>,
+    held: VecDeque<HeldReport>,
     /// How many operations were held so far.
     numbers: u64,
     /// What became of the drains among them, as far as it is known.
@@ -29,11 +29,11 @@ pub(crate) struct Drained {
     /// What others know those by that have not ended.
     told: FxHashMap<u64, Vec<Ticket>>,
     /// What may be in each queue, by the number of its key.
-    contents: Vec<Contents>,
+    contents: Vec<DrainContents>,
 }
 
 /// Something that is held.
-enum Told {
+enum HeldReport {
     Call {
         number: u64,
         process: u64,
@@ -49,7 +49,7 @@ enum Told {
 }
 
 #[derive(Clone, Copy)]
-struct Contents {
+struct DrainContents {
     /// Elements that may have come and did not certainly go.
     most: u64,
     /// Whether a drain of the queue has an unknown outcome.
@@ -73,7 +73,7 @@ impl Drained {
         }
     }
 
-    fn hold(&mut self, told: Told) {
+    fn hold(&mut self, told: HeldReport) {
         self.held.push_back(told);
         while self.held.len() > self.window {
             self.let_go();
@@ -82,7 +82,7 @@ impl Drained {
 
     /// Takes the oldest drain as one whose outcome is unknown.
     fn let_go(&mut self) {
-        if let Some(Told::Call { number, .. }) = self.held.front()
+        if let Some(HeldReport::Call { number, .. }) = self.held.front()
             && let Some(end @ None) = self.drains.get_mut(number)
         {
             *end = Some(Outcome::Unknown);
@@ -94,10 +94,10 @@ impl Drained {
     fn release(&mut self) {
         while let Some(next) = self.held.pop_front() {
             match next {
-                Told::Call { number, .. } if self.drains.get(&number) == Some(&None) => {
+                HeldReport::Call { number, .. } if self.drains.get(&number) == Some(&None) => {
                     return self.held.push_front(next);
                 }
-                Told::Call {
+                HeldReport::Call {
                     number,
                     process,
                     call,
@@ -109,7 +109,7 @@ impl Drained {
                     };
                     self.told.insert(number, tickets);
                 }
-                Told::End {
+                HeldReport::End {
                     ticket,
                     call,
                     outcome,
@@ -136,7 +136,9 @@ impl Drained {
             }
         };
         let returns = match self.held.front() {
-            Some(Told::End { ticket, event, .. }) if ticket.is_held_as(number) => Some(*event),
+            Some(HeldReport::End { ticket, event, .. }) if ticket.is_held_as(number) => {
+                Some(*event)
+            }
             _ => None,
         };
         let mut after = after.to_vec();
@@ -240,10 +242,10 @@ impl Drained {
         self.queues.end(ticket, call, outcome, event);
     }
 
-    fn contents(&mut self, ticket: Ticket) -> &mut Contents {
+    fn contents(&mut self, ticket: Ticket) -> &mut DrainContents {
         let key = ticket.key as usize;
         if key >= self.contents.len() {
-            let begins = Contents {
+            let begins = DrainContents {
                 most: self.initial,
                 leaks: false,
             };
@@ -270,7 +272,7 @@ impl Watched for Drained {
         if is_drain {
             self.drains.insert(number, None);
         }
-        self.hold(Told::Call {
+        self.hold(HeldReport::Call {
             number,
             process,
             call: call.clone(),
@@ -296,7 +298,7 @@ impl Watched for Drained {
         if self.held.is_empty() {
             return self.tell_end(ticket, call, outcome, event);
         }
-        self.hold(Told::End {
+        self.hold(HeldReport::End {
             ticket,
             call: call.clone(),
             outcome: outcome.clone(),

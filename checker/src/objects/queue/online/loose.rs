@@ -65,7 +65,7 @@ pub(super) struct LooseQueue(pub(super) Queue);
 /// What is asked of it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum LooseInput {
-    Enqueue(Entry),
+    Enqueue(QueuedValue),
     Dequeue,
     /// The same, so that another finds the value gone.
     DequeueAhead,
@@ -73,13 +73,13 @@ pub(super) enum LooseInput {
 
 /// A value that is in the queue, or may get there.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct QueuedValue {
     value: Value,
     place: Place,
 }
 
 /// The number says nearly all.
-impl Hash for Entry {
+impl Hash for QueuedValue {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.place.op.hash(hasher);
     }
@@ -87,25 +87,25 @@ impl Hash for Entry {
 
 /// Values in the order of the calls of their enqueues.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Entries {
-    all: Vec<Entry>,
+pub(super) struct QueuedValues {
+    all: Vec<QueuedValue>,
     /// Of the numbers. Many states have the same entries, and are hashed often.
     digest: u64,
     /// What the values own.
     bytes: usize,
 }
 
-impl Hash for Entries {
+impl Hash for QueuedValues {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         self.digest.hash(hasher);
     }
 }
 
-impl From<Vec<Entry>> for Entries {
-    fn from(all: Vec<Entry>) -> Self {
+impl From<Vec<QueuedValue>> for QueuedValues {
+    fn from(all: Vec<QueuedValue>) -> Self {
         let mut hasher = FxHasher::default();
         all.iter().for_each(|entry| entry.hash(&mut hasher));
-        Entries {
+        QueuedValues {
             digest: hasher.finish(),
             bytes: list_bytes(all.iter().map(|entry| &entry.value)),
             all,
@@ -115,29 +115,29 @@ impl From<Vec<Entry>> for Entries {
 
 /// What is in the queue, and what is about to happen by operations with unknown outcomes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct Contents {
-    entries: Arc<Entries>,
+pub(super) struct QueueContents {
+    entries: Arc<QueuedValues>,
     /// So many are about to be taken.
     going: usize,
     /// This one is about to come and be taken.
-    coming: Option<Entry>,
+    coming: Option<QueuedValue>,
     /// These were taken ahead of time, and nobody has needed it so far.
-    ahead: Vec<Entry>,
+    ahead: Vec<QueuedValue>,
 }
 
-impl Entry {
+impl QueuedValue {
     /// Whether it is in front of another in every order.
-    fn precedes(&self, other: &Entry) -> bool {
+    fn precedes(&self, other: &QueuedValue) -> bool {
         let (place, later) = (&self.place, &other.place);
         place.op < later.op && place.until <= later.since
     }
 }
 
-impl Contents {
-    fn of(entries: Vec<Entry>) -> Self {
-        Contents {
+impl QueueContents {
+    fn of(entries: Vec<QueuedValue>) -> Self {
+        QueueContents {
             entries: Arc::new(entries.into()),
-            ..Contents::default()
+            ..QueueContents::default()
         }
     }
 
@@ -146,7 +146,7 @@ impl Contents {
     }
 
     /// Whether exactly those that are going have to be taken before an entry.
-    fn is_next(&self, entry: &Entry) -> bool {
+    fn is_next(&self, entry: &QueuedValue) -> bool {
         let before = self
             .entries
             .all
@@ -156,31 +156,31 @@ impl Contents {
     }
 
     /// With a value more, if nothing is about to happen.
-    fn with(&self, entry: &Entry) -> Option<Contents> {
+    fn with(&self, entry: &QueuedValue) -> Option<QueueContents> {
         if self.going > 0 || self.coming.is_some() || !self.ahead.is_empty() {
             return None;
         }
         let mut entries = self.entries.all.clone();
         let at = entries.partition_point(|other| other.place.op < entry.place.op);
         entries.insert(at, entry.clone());
-        Some(Contents::of(entries))
+        Some(QueueContents::of(entries))
     }
 
     /// With a value that is to be taken next.
-    fn expecting(&self, entry: &Entry) -> Option<Contents> {
-        self.coming.is_none().then(|| Contents {
+    fn expecting(&self, entry: &QueuedValue) -> Option<QueueContents> {
+        self.coming.is_none().then(|| QueueContents {
             coming: Some(entry.clone()),
             ..self.clone()
         })
     }
 
     /// With one more that is about to be taken. If all are, they are gone.
-    fn with_one_going(&self) -> Option<Contents> {
+    fn with_one_going(&self) -> Option<QueueContents> {
         let going = self.going + 1;
         match &self.coming {
             Some(_) => None,
-            None if going >= self.entries.all.len() => Some(Contents::default()),
-            None => Some(Contents {
+            None if going >= self.entries.all.len() => Some(QueueContents::default()),
+            None => Some(QueueContents {
                 going,
                 ..self.clone()
             }),
@@ -188,11 +188,12 @@ impl Contents {
     }
 
     /// Without a value, and without those that are going.
-    fn without(&self, value: &Value, is_ahead: bool) -> Option<Contents> {
+    fn without(&self, value: &Value, is_ahead: bool) -> Option<QueueContents> {
         let taken = self.next_equal(value)?;
-        let stays = |entry: &&Entry| !entry.precedes(taken) && entry.place.op != taken.place.op;
-        let left: Vec<Entry> = self.entries.all.iter().filter(stays).cloned().collect();
-        let mut ahead: Vec<Entry> = self.ahead.iter().filter(stays).cloned().collect();
+        let stays =
+            |entry: &&QueuedValue| !entry.precedes(taken) && entry.place.op != taken.place.op;
+        let left: Vec<QueuedValue> = self.entries.all.iter().filter(stays).cloned().collect();
+        let mut ahead: Vec<QueuedValue> = self.ahead.iter().filter(stays).cloned().collect();
         if is_ahead && left.is_empty() {
             // Somebody may find the queue empty.
             ahead.clear();
@@ -202,14 +203,14 @@ impl Contents {
         } else if !ahead.is_empty() {
             return None;
         }
-        Some(Contents {
+        Some(QueueContents {
             ahead,
-            ..Contents::of(left)
+            ..QueueContents::of(left)
         })
     }
 
     /// The first of those that are equal to a value and may be taken.
-    fn next_equal(&self, value: &Value) -> Option<&Entry> {
+    fn next_equal(&self, value: &Value) -> Option<&QueuedValue> {
         let all = match &self.coming {
             Some(coming) => std::slice::from_ref(coming),
             None => &self.entries.all,
@@ -223,25 +224,25 @@ impl Contents {
 impl Model for LooseQueue {
     type Input = LooseInput;
     type Output = QueueOutput;
-    type State = Contents;
+    type State = QueueContents;
 
-    fn init(&self) -> Contents {
-        let entry = |(op, value): (u64, &Value)| Entry {
+    fn init(&self) -> QueueContents {
+        let entry = |(op, value): (u64, &Value)| QueuedValue {
             value: value.clone(),
             place: Place {
                 op,
                 ..Place::default()
             },
         };
-        Contents::of((0..).zip(self.0.initial()).map(entry).collect())
+        QueueContents::of((0..).zip(self.0.initial()).map(entry).collect())
     }
 
     fn step(
         &self,
-        state: &Contents,
+        state: &QueueContents,
         input: &LooseInput,
         seen: Option<&QueueOutput>,
-    ) -> Option<Contents> {
+    ) -> Option<QueueContents> {
         match (input, seen) {
             (LooseInput::Enqueue(entry), Some(QueueOutput::Done)) => state.with(entry),
             (LooseInput::Enqueue(entry), None) => state.expecting(entry),
@@ -261,7 +262,7 @@ impl Model for LooseQueue {
         seen == Some(&QueueOutput::Empty)
     }
 
-    fn state_bytes(&self, state: &Contents) -> usize {
+    fn state_bytes(&self, state: &QueueContents) -> usize {
         state.entries.bytes + state.entries.all.len() * size_of::<Place>()
     }
 }
@@ -273,7 +274,7 @@ impl Decode for LooseQueue {
 
     fn decode_call(process: u64, call: &Call) -> Result<LooseInput, String> {
         Ok(match Queue::decode_call(process, call)? {
-            QueueInput::Enqueue(value) => LooseInput::Enqueue(Entry {
+            QueueInput::Enqueue(value) => LooseInput::Enqueue(QueuedValue {
                 value,
                 place: Place::default(),
             }),
@@ -306,7 +307,7 @@ impl Follow for LooseQueue {
             return Cow::Borrowed(input);
         };
         let first = self.0.initial().len() as u64;
-        Cow::Owned(LooseInput::Enqueue(Entry {
+        Cow::Owned(LooseInput::Enqueue(QueuedValue {
             value: entry.value.clone(),
             place: Place {
                 op: place.op + first,

@@ -25,7 +25,7 @@ pub(crate) struct Turns {
 
 /// What an operation does to the order of values.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Effect {
+enum QueueEffect {
     Enqueue,
     Dequeue,
     /// It found nothing.
@@ -35,11 +35,11 @@ enum Effect {
 impl Turns {
     /// The turns of operations that are in the order of their calls. O(n log n).
     pub(super) fn of(operations: &[Recorded]) -> Self {
-        let taken = ends(Effect::Dequeue, operations);
-        let mut starts = ends(Effect::Enqueue, operations);
+        let taken = ends(QueueEffect::Dequeue, operations);
+        let mut starts = ends(QueueEffect::Enqueue, operations);
         starts.retain(|end| *end > 0 && taken.binary_search(end).is_ok());
         let count = |kind| operations.iter().filter(|op| deed(op) == kind).count();
-        let all = count(Effect::Enqueue).max(count(Effect::Dequeue));
+        let all = count(QueueEffect::Enqueue).max(count(QueueEffect::Dequeue));
         starts.retain(|&end| end < all);
         starts.insert(0, 0);
         Turns { starts }
@@ -56,9 +56,9 @@ impl Turns {
         let (mut put, mut taken) = (0, 0);
         let mut belongs = |operation: &Recorded| {
             let count = match deed(operation) {
-                Effect::Enqueue => &mut put,
-                Effect::Dequeue => &mut taken,
-                Effect::Look => return false,
+                QueueEffect::Enqueue => &mut put,
+                QueueEffect::Dequeue => &mut taken,
+                QueueEffect::Look => return false,
             };
             *count += 1;
             (first..end).contains(&(*count - 1))
@@ -71,7 +71,9 @@ impl Turns {
 
 /// Whether some value went in more than once.
 pub(super) fn repeats(operations: &[Recorded]) -> bool {
-    let enqueues = operations.iter().filter(|op| deed(op) == Effect::Enqueue);
+    let enqueues = operations
+        .iter()
+        .filter(|op| deed(op) == QueueEffect::Enqueue);
     let mut seen = FxHashSet::default();
     let mut values = enqueues.filter_map(|op| op.input.value.as_ref());
     values.any(|value| !seen.insert(value))
@@ -81,7 +83,7 @@ pub(super) fn repeats(operations: &[Recorded]) -> bool {
 /// returned; by the index of its call. O(n log n).
 pub(crate) fn enqueued_in_turn(operations: &[Recorded], dequeue: u64) -> Vec<&Value> {
     let of = |kind| operations.iter().filter(move |op| deed(op) == kind);
-    let mut dequeues = of(Effect::Dequeue).enumerate();
+    let mut dequeues = of(QueueEffect::Dequeue).enumerate();
     let Some((number, dequeue)) = dequeues.find(|(_, op)| op.call.index == dequeue) else {
         return Vec::new();
     };
@@ -89,7 +91,7 @@ pub(crate) fn enqueued_in_turn(operations: &[Recorded], dequeue: u64) -> Vec<&Va
     let next = starts.partition_point(|&start| start <= number);
     let end = starts.get(next).copied().unwrap_or(usize::MAX);
     let start = starts[next - 1];
-    let enqueues = of(Effect::Enqueue).skip(start).take(end - start);
+    let enqueues = of(QueueEffect::Enqueue).skip(start).take(end - start);
     let enqueues = enqueues.filter(|op| dequeue.returned.is_none_or(|end| op.called <= end));
     enqueues.filter_map(|op| op.input.value.as_ref()).collect()
 }
@@ -104,12 +106,12 @@ fn keep_looks(operations: &[Recorded], keep: &mut [bool]) {
     let until = kept().map(|(op, _)| end(op)).max().unwrap_or(from);
     for (operation, keep) in operations.iter().zip(keep) {
         let overlaps = operation.called <= until && end(operation) >= from;
-        *keep |= deed(operation) == Effect::Look && overlaps;
+        *keep |= deed(operation) == QueueEffect::Look && overlaps;
     }
 }
 
 /// Each number of operations of a kind that had all ended when any other of it began, ascending.
-fn ends(kind: Effect, operations: &[Recorded]) -> Vec<usize> {
+fn ends(kind: QueueEffect, operations: &[Recorded]) -> Vec<usize> {
     let mut ends = Vec::new();
     let (mut count, mut last) = (0, 0);
     for operation in operations.iter().filter(|op| deed(op) == kind) {
@@ -126,13 +128,13 @@ fn ends(kind: Effect, operations: &[Recorded]) -> Vec<usize> {
     ends
 }
 
-fn deed(operation: &Recorded) -> Effect {
+fn deed(operation: &Recorded) -> QueueEffect {
     match (&operation.input.f, &operation.outcome) {
-        (Function::Enqueue, _) => Effect::Enqueue,
+        (Function::Enqueue, _) => QueueEffect::Enqueue,
         (_, Outcome::Completed(answer)) if answer.value.as_ref() == Some(&Value::Null) => {
-            Effect::Look
+            QueueEffect::Look
         }
-        _ => Effect::Dequeue,
+        _ => QueueEffect::Dequeue,
     }
 }
 

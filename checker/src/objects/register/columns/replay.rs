@@ -24,12 +24,12 @@ pub(crate) fn registers(
     excused: &[bool],
     order: &[Vec<u32>],
 ) -> Result<(), String> {
-    let mut whole = Replay::new(history, keys);
+    let mut whole = PartReplay::new(history, keys);
     for register in &mut whole.registers {
         register.left = initial.unwrap_or(ValueId::ABSENT);
     }
     for piece in parallel::side_by_side(order.iter().collect(), |piece| {
-        Replay::new(history, keys).with(piece)
+        PartReplay::new(history, keys).with(piece)
     }) {
         whole.go_on(&piece?)?;
     }
@@ -37,7 +37,7 @@ pub(crate) fn registers(
 }
 
 /// What happened in a part of an order.
-struct Replay<'a> {
+struct PartReplay<'a> {
     history: &'a CompactHistory,
     keys: &'a Keys,
     registers: Vec<Register>,
@@ -65,9 +65,9 @@ impl Register {
     };
 }
 
-impl<'a> Replay<'a> {
+impl<'a> PartReplay<'a> {
     fn new(history: &'a CompactHistory, keys: &'a Keys) -> Self {
-        Replay {
+        PartReplay {
             history,
             keys,
             registers: vec![Register::UNTOUCHED; keys.len() as usize],
@@ -109,7 +109,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Lets a piece of the order happen that was replayed by itself.
-    fn go_on(&mut self, piece: &Replay<'_>) -> Result<(), String> {
+    fn go_on(&mut self, piece: &PartReplay<'_>) -> Result<(), String> {
         for (placed, more) in self.placed.iter_mut().zip(&piece.placed) {
             if *placed & more != 0 {
                 return Err("an operation stands in two pieces of the order".to_owned());

@@ -10,7 +10,7 @@ use std::cmp::Reverse;
 use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Value};
 
-use super::versions::{Effect, Observation, Versions};
+use super::versions::{KeyVersions, RegisterEffect, VersionObservation};
 use crate::consistency::time::{Moment, NEVER};
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::spec::decode::Decoded;
@@ -28,24 +28,25 @@ pub(crate) enum Rule {
 }
 
 /// The versions in the order of a rule.
-struct Line {
+struct VersionLine {
     /// When each counts for the rule, and which it is.
     all: Vec<(Moment, u32)>,
     /// The same of each value.
     of: FxHashMap<Value, Vec<(Moment, u32)>>,
 }
 
-impl Versions {
+impl KeyVersions {
     /// The key with a version for every completed answer that shows a value, or which value it is
     /// not. Nothing if that cannot be had, or if there are appends.
     pub(super) fn attributed(&self, history: &Decoded<Cell>, rule: Rule) -> Option<Self> {
         if self.grows {
             return None;
         }
-        let line = Line::of(self, rule);
+        let line = VersionLine::of(self, rule);
         let mut chosen = self.clone();
         for (number, deed) in self.deeds.iter().enumerate() {
-            let (Some(end), Observation::Several | Observation::Part) = (deed.end, deed.sight)
+            let (Some(end), VersionObservation::Several | VersionObservation::Part) =
+                (deed.end, deed.sight)
             else {
                 continue;
             };
@@ -59,15 +60,15 @@ impl Versions {
                 !own(version) && shows(&operation.input.input, output, value)
             };
             let version = line.choose(shown(&operation.input.input, output), end, fits)?;
-            chosen.deeds[number].sight = Observation::Version(version);
+            chosen.deeds[number].sight = VersionObservation::Version(version);
         }
         chosen.look_again();
         Some(chosen)
     }
 }
 
-impl Line {
-    fn of(key: &Versions, rule: Rule) -> Self {
+impl VersionLine {
+    fn of(key: &KeyVersions, rule: Rule) -> Self {
         let mut all: Vec<(Moment, u32)> = (0..)
             .zip(&key.versions)
             .map(|(number, version)| match rule {
@@ -82,7 +83,7 @@ impl Line {
             let value = key.values[number as usize].clone();
             of.entry(value).or_default().push((moment, number));
         }
-        Line { all, of }
+        VersionLine { all, of }
     }
 
     /// The last version by a moment that fits; of this value, if it is known.
@@ -115,7 +116,7 @@ fn shows(input: &CellInput, output: &CellOutput, found: &Value) -> bool {
     }
 }
 
-impl Versions {
+impl KeyVersions {
     /// Finds out once more when each version was there.
     fn look_again(&mut self) {
         for version in self.versions.iter_mut().skip(1) {
@@ -124,7 +125,7 @@ impl Versions {
             version.effect = end.unwrap_or(NEVER);
             version.effect_by = version.maker.unwrap_or_default();
             version.happened = end.is_some();
-            version.before = maker.and_then(Effect::saw);
+            version.before = maker.and_then(RegisterEffect::saw);
         }
         self.find_effects();
     }

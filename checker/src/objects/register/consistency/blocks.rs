@@ -1,17 +1,17 @@
 //! Versions that stand together because each was made from the one before it.
 
-use super::versions::Versions;
+use super::versions::KeyVersions;
 use crate::spec::partition::narrow;
 
 /// Versions that follow one another without a gap.
-pub(super) struct Blocks {
+pub(super) struct VersionBlocks {
     /// For each version the first one of its block, and its place in it.
     pub(super) of: Vec<(u32, u32)>,
 }
 
-impl Blocks {
+impl VersionBlocks {
     /// An error is two deeds that replaced the same version, or deeds that saw each other's.
-    pub(super) fn of(key: &Versions) -> Result<Self, Vec<u32>> {
+    pub(super) fn of(key: &KeyVersions) -> Result<Self, Vec<u32>> {
         let versions = &key.versions;
         let mut next: Vec<Option<u32>> = vec![None; versions.len()];
         let before = |version: u32| {
@@ -37,7 +37,7 @@ impl Blocks {
         }
         let circular = numbers().find(|&version| of[version as usize].0 == u32::MAX);
         match circular {
-            None => Ok(Blocks { of }),
+            None => Ok(VersionBlocks { of }),
             Some(version) => Err(versions[version as usize].maker.into_iter().collect()),
         }
     }

@@ -7,14 +7,14 @@
 //! versions conflict so, there is one (Gibbons and Korach 1997, section 4). Calling reads earlier
 //! only takes conflicts away, so the least Δ is found by bisection.
 
-use super::versions::{Effect, Observation, Versions};
+use super::versions::{KeyVersions, RegisterEffect, VersionObservation};
 use crate::consistency::delta::LeastDelta;
 use crate::consistency::examination::Answers;
 use crate::consistency::time::{Moment, NEVER};
 
 /// When the operations of one version were under way.
 #[derive(Clone, Copy, Debug)]
-struct Zone {
+struct VersionZone {
     /// When its maker was called.
     made: Moment,
     /// When the last of those who saw it was called.
@@ -23,7 +23,7 @@ struct Zone {
     first_end: Moment,
 }
 
-impl Zone {
+impl VersionZone {
     fn last_call(&self, delta: Moment) -> Moment {
         self.made.max(self.last_read.saturating_sub(delta))
     }
@@ -32,7 +32,7 @@ impl Zone {
 impl LeastDelta {
     /// Looks at one more key. O(n log n), and as much again for each bit of Δ and every version
     /// that is part of a conflict.
-    pub(super) fn add(&mut self, key: &Versions, answers: &Answers) {
+    pub(super) fn add(&mut self, key: &KeyVersions, answers: &Answers) {
         self.hopeless |= answers.unexplained > 0;
         self.inexact |= answers.ambiguous + answers.partial + key.unattributed() > 0 || key.grows;
         let mut zones = zones(key);
@@ -63,10 +63,10 @@ impl LeastDelta {
 }
 
 /// The zones of all versions that were surely there.
-fn zones(key: &Versions) -> Vec<Zone> {
+fn zones(key: &KeyVersions) -> Vec<VersionZone> {
     let versions = key.versions.iter();
-    let mut zones: Vec<Zone> = versions
-        .map(|version| Zone {
+    let mut zones: Vec<VersionZone> = versions
+        .map(|version| VersionZone {
             made: version.start,
             last_read: Moment::MIN,
             first_end: version.effect,
@@ -83,9 +83,9 @@ fn zones(key: &Versions) -> Vec<Zone> {
 }
 
 /// What a compare-and-set of unknown outcome saw, if somebody saw what it made.
-fn seen_unnoticed(key: &Versions, deed: &Effect) -> Option<u32> {
+fn seen_unnoticed(key: &KeyVersions, deed: &RegisterEffect) -> Option<u32> {
     match (deed.end, deed.made, deed.sight) {
-        (None, Some(made), Observation::Version(version)) => {
+        (None, Some(made), VersionObservation::Version(version)) => {
             let made = &key.versions[made as usize];
             let known = made.effect < NEVER && key.versions[version as usize].effect < NEVER;
             (made.happened && known).then_some(version)
@@ -96,7 +96,7 @@ fn seen_unnoticed(key: &Versions, deed: &Effect) -> Option<u32> {
 
 /// The zones, sorted by their first ends, that conflict with another one if reads are called
 /// `delta` earlier.
-fn conflicting(zones: &[Zone], delta: Moment) -> Vec<Zone> {
+fn conflicting(zones: &[VersionZone], delta: Moment) -> Vec<VersionZone> {
     let mut latest = Vec::with_capacity(zones.len() + 1);
     latest.push([(Moment::MIN, usize::MAX); 2]);
     for (at, zone) in zones.iter().enumerate() {

@@ -12,22 +12,22 @@ pub(super) type Because = [Option<u32>; 2];
 
 /// A directed graph, collected edge by edge.
 #[derive(Debug, Default)]
-pub(super) struct Order {
+pub(super) struct VersionOrder {
     nodes: u32,
     edges: Vec<(u32, u32, Because)>,
 }
 
 /// The edges of a graph by where they start.
 struct Outgoing<'a> {
-    order: &'a Order,
+    order: &'a VersionOrder,
     first: Vec<u32>,
     sorted: Vec<u32>,
 }
 
-impl Order {
+impl VersionOrder {
     /// A graph with so many nodes and no edges.
     pub(super) fn of(nodes: u32) -> Self {
-        Order {
+        VersionOrder {
             nodes,
             edges: Vec::new(),
         }
@@ -99,7 +99,7 @@ impl Order {
 }
 
 impl<'a> Outgoing<'a> {
-    fn of(order: &'a Order) -> Self {
+    fn of(order: &'a VersionOrder) -> Self {
         let mut first = vec![0_u32; order.nodes as usize + 1];
         for (before, ..) in &order.edges {
             first[*before as usize + 1] += 1;

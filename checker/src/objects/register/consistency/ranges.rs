@@ -3,8 +3,8 @@
 
 use std::ops::Range;
 
-use super::order::Order;
-use super::sessions::{Step, Touch};
+use super::order::VersionOrder;
+use super::sessions::{SessionStep, Touch};
 
 /// Nodes that stand before all that a session saw in a range: `levels[k][i]` before the `2^k`
 /// versions from the `i`th on, so that two of them cover any range.
@@ -13,7 +13,7 @@ pub(super) struct Ranges {
 }
 
 impl Ranges {
-    pub(super) fn of(seen: &[Step], order: &mut Order) -> Self {
+    pub(super) fn of(seen: &[SessionStep], order: &mut VersionOrder) -> Self {
         let mut nodes = Vec::with_capacity(seen.len());
         for step in seen {
             let node = order.node();
@@ -31,7 +31,7 @@ impl Ranges {
         version: u32,
         range: Range<usize>,
         deed: u32,
-        order: &mut Order,
+        order: &mut VersionOrder,
     ) {
         let Some(level) = range.len().checked_ilog2() else {
             return;
@@ -45,7 +45,7 @@ impl Ranges {
         }
     }
 
-    fn grow(&mut self, order: &mut Order) {
+    fn grow(&mut self, order: &mut VersionOrder) {
         let half = 1 << (self.levels.len() - 1);
         let narrow = &self.levels[self.levels.len() - 1];
         let mut wide = Vec::new();

@@ -2,13 +2,13 @@
 
 use std::ops::RangeInclusive;
 
-use super::blocks::Blocks;
-use super::order::Order;
-use super::sessions::{Asked, Touch, deeds_of};
-use super::versions::{Effect, INITIAL};
+use super::blocks::VersionBlocks;
+use super::order::VersionOrder;
+use super::sessions::{SessionQuestion, Touch, deeds_of};
+use super::versions::{INITIAL, RegisterEffect};
 use crate::spec::partition::narrow;
 
-impl Asked<'_> {
+impl SessionQuestion<'_> {
     /// Effects that no one order explains, if sequential consistency is broken; and whether one
     /// process went back from the first to the second.
     ///
@@ -20,7 +20,7 @@ impl Asked<'_> {
         if all_hold && !linked {
             return None;
         }
-        let blocks = match Blocks::of(self.versions) {
+        let blocks = match VersionBlocks::of(self.versions) {
             Ok(blocks) => blocks,
             Err(deeds) => return Some((self.with_proofs(deeds), false)),
         };
@@ -29,7 +29,7 @@ impl Asked<'_> {
             let direct = back && deeds.len() == 2;
             return Some((if direct { pair.to_vec() } else { deeds }, direct));
         }
-        let mut order = Order::of(narrow(self.versions.versions.len()));
+        let mut order = VersionOrder::of(narrow(self.versions.versions.len()));
         let start = blocks.of[INITIAL as usize].0;
         for (number, version) in self.versions.versions.iter().enumerate() {
             let block = blocks.of[number].0;
@@ -47,7 +47,7 @@ impl Asked<'_> {
 
     /// Two steps of one process that contradict the order inside a block, and whether the second
     /// saw an older version than the first.
-    fn went_back_in_block(&self, blocks: &Blocks) -> Option<([u32; 2], bool)> {
+    fn went_back_in_block(&self, blocks: &VersionBlocks) -> Option<([u32; 2], bool)> {
         let pairs = self.sessions.iter().flat_map(|steps| steps.windows(2));
         pairs.into_iter().find_map(|pair| {
             let (Touch::Saw(a) | Touch::Made(a)) = pair[0].touch;
@@ -62,7 +62,7 @@ impl Asked<'_> {
 
     /// The deeds, in the order of their calls, and those that link what they touched: without the
     /// compare-and-set that made a value of another, nothing says that the two stand together.
-    fn with_links(&self, deeds: Vec<u32>, blocks: &Blocks, from_start: bool) -> Vec<u32> {
+    fn with_links(&self, deeds: Vec<u32>, blocks: &VersionBlocks, from_start: bool) -> Vec<u32> {
         let mut deeds = self.with_proofs(deeds);
         let mut touched: Vec<(u32, u32)> = Vec::new();
         for &deed in &deeds {
@@ -87,7 +87,7 @@ impl Asked<'_> {
         let mut at = 0;
         while let Some(&deed) = deeds.get(at) {
             at += 1;
-            let Effect { made, end, .. } = self.versions.deeds[deed as usize];
+            let RegisterEffect { made, end, .. } = self.versions.deeds[deed as usize];
             let (Some(made), None) = (made, end) else {
                 continue;
             };
@@ -111,7 +111,7 @@ impl Asked<'_> {
     }
 
     /// Who made the versions at these places of a block.
-    fn makers(&self, blocks: &Blocks, block: u32, places: RangeInclusive<u32>) -> Vec<u32> {
+    fn makers(&self, blocks: &VersionBlocks, block: u32, places: RangeInclusive<u32>) -> Vec<u32> {
         let versions = blocks.of.iter().zip(&self.versions.versions);
         versions
             .filter(|((of, place), _)| *of == block && places.contains(place))
@@ -119,7 +119,7 @@ impl Asked<'_> {
             .collect()
     }
 
-    fn between_blocks(&self, order: &mut Order, blocks: &Blocks) {
+    fn between_blocks(&self, order: &mut VersionOrder, blocks: &VersionBlocks) {
         for session in self.sessions {
             for pair in session.windows(2) {
                 let (Touch::Saw(a) | Touch::Made(a)) = pair[0].touch;

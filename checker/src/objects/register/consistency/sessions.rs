@@ -5,9 +5,9 @@
 use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
-use super::order::{Because, Order};
+use super::order::{Because, VersionOrder};
 use super::ranges::Ranges;
-use super::versions::{Effect, INITIAL, Observation, Versions};
+use super::versions::{INITIAL, KeyVersions, RegisterEffect, VersionObservation};
 use crate::consistency::examination::{Answers, Doubt};
 use crate::consistency::tally::{
     MONOTONIC_READS, MONOTONIC_WRITES, PROMISES, READ_YOUR_WRITES, SEQUENTIAL, Tally,
@@ -26,7 +26,7 @@ pub(super) enum Touch {
 
 /// What a process did, and by which deed. A compare-and-set first sees and then makes.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Step {
+pub(super) struct SessionStep {
     pub(super) touch: Touch,
     pub(super) deed: u32,
 }
@@ -37,21 +37,21 @@ impl Tally {
     pub(super) fn add(
         &mut self,
         key: &Option<Value>,
-        versions: &Versions,
+        versions: &KeyVersions,
         answers: &Answers,
-        attributed: &[Versions],
+        attributed: &[KeyVersions],
     ) {
         let sessions = sessions(versions);
         let tested = tested(&sessions);
         for (promise, tested) in tested.into_iter().enumerate() {
             self.test(promise, tested);
         }
-        let asked = Asked {
+        let asked = SessionQuestion {
             versions,
             sessions: &sessions,
         };
         self.hide_answers(versions, answers, attributed);
-        let unmade = |deed: &&Effect| deed.sight == Observation::Unmade;
+        let unmade = |deed: &&RegisterEffect| deed.sight == VersionObservation::Unmade;
         let all_hold = !asked.everything().has_circle();
         if let Some(deed) = versions.deeds.iter().find(unmade) {
             self.found(SEQUENTIAL, key, vec![deed.source], false);
@@ -73,10 +73,15 @@ impl Tally {
     }
 
     /// Counts the answers that could not be checked, for each promise that they might have broken.
-    fn hide_answers(&mut self, versions: &Versions, answers: &Answers, attributed: &[Versions]) {
+    fn hide_answers(
+        &mut self,
+        versions: &KeyVersions,
+        answers: &Answers,
+        attributed: &[KeyVersions],
+    ) {
         let unmade = versions.deeds.iter();
         let unmade = unmade
-            .filter(|deed| deed.sight == Observation::Unmade)
+            .filter(|deed| deed.sight == VersionObservation::Unmade)
             .count() as u64;
         let hidden = unmade + versions.unattributed();
         let kept: Vec<[bool; PROMISES]> = attributed.iter().map(kept).collect();
@@ -93,7 +98,12 @@ impl Tally {
         self.hide(SEQUENTIAL, u64::from(versions.unnamed));
     }
 
-    fn find_reads(&mut self, key: &Option<Value>, asked: &Asked<'_>, tested: [u64; PROMISES]) {
+    fn find_reads(
+        &mut self,
+        key: &Option<Value>,
+        asked: &SessionQuestion<'_>,
+        tested: [u64; PROMISES],
+    ) {
         for promise in [READ_YOUR_WRITES, MONOTONIC_READS] {
             if tested[promise] == 0 {
                 continue;
@@ -119,13 +129,13 @@ impl Tally {
 }
 
 /// Which promises a key surely keeps.
-fn kept(versions: &Versions) -> [bool; PROMISES] {
+fn kept(versions: &KeyVersions) -> [bool; PROMISES] {
     // Somebody may have been said to see what an update of unknown outcome cannot have made.
     if versions.unattributed() > 0 {
         return [false; PROMISES];
     }
     let sessions = sessions(versions);
-    let asked = Asked {
+    let asked = SessionQuestion {
         versions,
         sessions: &sessions,
     };
@@ -142,7 +152,7 @@ fn kept(versions: &Versions) -> [bool; PROMISES] {
 }
 
 /// The steps of each process on a key, in order.
-fn sessions(key: &Versions) -> Vec<Vec<Step>> {
+fn sessions(key: &KeyVersions) -> Vec<Vec<SessionStep>> {
     let mut order: Vec<u32> = (0..narrow(key.deeds.len())).collect();
     order.order_by(|&deed| key.deeds[deed as usize].process);
     let same = |a: &u32, b: &u32| key.deeds[*a as usize].process == key.deeds[*b as usize].process;
@@ -153,7 +163,7 @@ fn sessions(key: &Versions) -> Vec<Vec<Step>> {
         .collect()
 }
 
-fn steps(key: &Versions, deeds: &[u32]) -> Vec<Step> {
+fn steps(key: &KeyVersions, deeds: &[u32]) -> Vec<SessionStep> {
     let mut steps = Vec::new();
     for &number in deeds {
         let deed = &key.deeds[number as usize];
@@ -161,11 +171,13 @@ fn steps(key: &Versions, deeds: &[u32]) -> Vec<Step> {
             .made
             .filter(|&version| key.versions[version as usize].happened);
         let saw = match deed.sight {
-            Observation::Version(version) if deed.end.is_some() || made.is_some() => Some(version),
+            VersionObservation::Version(version) if deed.end.is_some() || made.is_some() => {
+                Some(version)
+            }
             _ => None,
         };
         let touches = saw.map(Touch::Saw).into_iter().chain(made.map(Touch::Made));
-        steps.extend(touches.map(|touch| Step {
+        steps.extend(touches.map(|touch| SessionStep {
             touch,
             deed: number,
         }));
@@ -174,7 +186,7 @@ fn steps(key: &Versions, deeds: &[u32]) -> Vec<Step> {
 }
 
 /// How many steps of a session could break each promise.
-fn tested(sessions: &[Vec<Step>]) -> [u64; PROMISES] {
+fn tested(sessions: &[Vec<SessionStep>]) -> [u64; PROMISES] {
     let mut tested = [0; PROMISES];
     for session in sessions {
         tested[SEQUENTIAL] += session.len() as u64 - 1;
@@ -209,12 +221,12 @@ pub(super) fn deeds_of(circle: &[Because]) -> Vec<u32> {
 }
 
 /// A key, and what is asked of it.
-pub(super) struct Asked<'a> {
-    pub(super) versions: &'a Versions,
-    pub(super) sessions: &'a [Vec<Step>],
+pub(super) struct SessionQuestion<'a> {
+    pub(super) versions: &'a KeyVersions,
+    pub(super) sessions: &'a [Vec<SessionStep>],
 }
 
-impl Asked<'_> {
+impl SessionQuestion<'_> {
     fn sources(&self, deeds: &[u32]) -> Vec<u32> {
         let deeds = deeds.iter();
         deeds
@@ -224,9 +236,9 @@ impl Asked<'_> {
 
     /// A graph of the versions with what every order must have: the initial version first, and what
     /// an update made after what it saw.
-    fn versions(&self) -> Order {
+    fn versions(&self) -> VersionOrder {
         let versions = &self.versions.versions;
-        let mut order = Order::of(narrow(versions.len()));
+        let mut order = VersionOrder::of(narrow(versions.len()));
         for (number, version) in (0..).zip(versions).skip(1) {
             if !version.happened {
                 continue;
@@ -242,7 +254,7 @@ impl Asked<'_> {
     /// The same, and the order that real time gives: a version that was there before the maker of
     /// another was called comes before it. A chain of nodes stands for the moments of the calls, so
     /// that O(n) edges do.
-    fn versions_in_time(&self) -> Order {
+    fn versions_in_time(&self) -> VersionOrder {
         let mut order = self.versions();
         let mut made = Vec::new();
         for (number, version) in (0..).zip(&self.versions.versions).skip(1) {
@@ -273,7 +285,7 @@ impl Asked<'_> {
 
     /// The same, but for real time where that contradicts itself: then it says nothing of what any
     /// process did.
-    fn versions_told(&self) -> Order {
+    fn versions_told(&self) -> VersionOrder {
         let in_time = self.versions_in_time();
         if in_time.has_circle() {
             self.versions()
@@ -284,14 +296,14 @@ impl Asked<'_> {
 
     /// All that any promise asks for: no process goes back to an earlier version, by reading or by
     /// making, and versions keep to real time. If that has no circle, every promise holds.
-    fn everything(&self) -> Order {
+    fn everything(&self) -> VersionOrder {
         let mut order = self.versions_in_time();
         self.in_sequence(&mut order, |version| version);
         order
     }
 
     /// The order of each process. The nodes of versions are given.
-    fn in_sequence(&self, order: &mut Order, node: impl Fn(u32) -> u32) {
+    fn in_sequence(&self, order: &mut VersionOrder, node: impl Fn(u32) -> u32) {
         for session in self.sessions {
             for pair in session.windows(2) {
                 let because = [Some(pair[0].deed), Some(pair[1].deed)];
@@ -307,13 +319,13 @@ impl Asked<'_> {
         }
     }
 
-    fn monotonic_reads(&self) -> Order {
+    fn monotonic_reads(&self) -> VersionOrder {
         let mut order = self.versions_told();
         self.reads_in_order(&mut order);
         order
     }
 
-    fn reads_in_order(&self, order: &mut Order) {
+    fn reads_in_order(&self, order: &mut VersionOrder) {
         for session in self.sessions {
             let mut last: Option<(u32, u32)> = None;
             for step in session {
@@ -330,10 +342,10 @@ impl Asked<'_> {
     }
 
     /// What a process made is not after whatever else it sees later.
-    fn read_your_writes(&self) -> Order {
+    fn read_your_writes(&self) -> VersionOrder {
         let mut order = self.versions_told();
         for session in self.sessions {
-            let mut seen: Vec<Step> = Vec::new();
+            let mut seen: Vec<SessionStep> = Vec::new();
             let mut places: FxHashMap<u32, Vec<usize>> = FxHashMap::default();
             for step in session {
                 if let Touch::Saw(version) = step.touch {
@@ -366,7 +378,7 @@ impl Asked<'_> {
     ///
     /// Since reads are in order it is enough to put a version before the next one seen, and the
     /// last one seen before the one made.
-    fn with_reads(&self, kind: fn(u32) -> Touch) -> Order {
+    fn with_reads(&self, kind: fn(u32) -> Touch) -> VersionOrder {
         let mut order = self.versions();
         self.reads_in_order(&mut order);
         let after_made = matches!(kind(0), Touch::Made(_));

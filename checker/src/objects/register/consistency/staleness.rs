@@ -9,7 +9,7 @@
 //! What others merely read is no evidence that a version was replaced: their answers may be the
 //! stale ones. That a value was seen at all is evidence that it had been made.
 
-use super::versions::Versions;
+use super::versions::KeyVersions;
 use crate::consistency::staleness::Stale;
 use crate::consistency::time::{Moment, NEVER};
 
@@ -23,7 +23,7 @@ struct Update {
 }
 
 /// The stale answers of a key, in the order of their calls. O(n log n).
-pub(super) fn stale_reads(key: &Versions) -> Vec<Stale> {
+pub(super) fn stale_reads(key: &KeyVersions) -> Vec<Stale> {
     let mut updates = updates(key);
     updates.sort_unstable_by_key(|update| (update.start, update.end, update.version));
     let earliest = earliest_from(&updates);
@@ -56,7 +56,7 @@ pub(super) fn stale_reads(key: &Versions) -> Vec<Stale> {
 }
 
 /// The updates that surely took effect and changed the value.
-fn updates(key: &Versions) -> Vec<Update> {
+fn updates(key: &KeyVersions) -> Vec<Update> {
     let made = (0..).zip(&key.versions).skip(1);
     made.filter(|(_, version)| version.effect < NEVER && version.changes)
         .map(|(number, version)| Update {
@@ -81,7 +81,7 @@ fn earliest_from(updates: &[Update]) -> Vec<Update> {
 
 /// For each pair of moments, how many versions were called after the first and surely there before
 /// the second. A sweep over the second moment, with a Fenwick tree over the first.
-fn newer_versions(key: &Versions, queries: &[(Moment, Moment)]) -> Vec<u64> {
+fn newer_versions(key: &KeyVersions, queries: &[(Moment, Moment)]) -> Vec<u64> {
     if queries.is_empty() {
         return Vec::new();
     }

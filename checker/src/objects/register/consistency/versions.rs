@@ -18,7 +18,7 @@ pub(super) const INITIAL: u32 = 0;
 
 /// What an answer shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Observation {
+pub(super) enum VersionObservation {
     /// Nothing of the value.
     Nothing,
     /// That there is a value, or which it is not.
@@ -34,27 +34,27 @@ pub(super) enum Observation {
 
 /// An operation that may have happened.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Effect {
+pub(super) struct RegisterEffect {
     /// Its number in the history.
     pub(super) source: u32,
     pub(super) process: u64,
     pub(super) start: Moment,
     /// `None` for an unknown outcome.
     pub(super) end: Option<Moment>,
-    pub(super) sight: Observation,
+    pub(super) sight: VersionObservation,
     /// The version that it makes if it takes effect.
     pub(super) made: Option<u32>,
 }
 
-impl Effect {
+impl RegisterEffect {
     /// The version that it saw, or sees if it takes effect.
     pub(super) fn saw(&self) -> Option<u32> {
         match self.sight {
-            Observation::Version(version) => Some(version),
-            Observation::Nothing
-            | Observation::Part
-            | Observation::Several
-            | Observation::Unmade => None,
+            VersionObservation::Version(version) => Some(version),
+            VersionObservation::Nothing
+            | VersionObservation::Part
+            | VersionObservation::Several
+            | VersionObservation::Unmade => None,
         }
     }
 }
@@ -81,9 +81,9 @@ pub(super) struct Version {
 
 /// One key.
 #[derive(Clone, Debug)]
-pub(crate) struct Versions {
+pub(crate) struct KeyVersions {
     /// In the order of their calls.
-    pub(super) deeds: Vec<Effect>,
+    pub(super) deeds: Vec<RegisterEffect>,
     pub(super) versions: Vec<Version>,
     /// Whether there are appends, and whether what one of them made, or found, is not known.
     pub(super) grows: bool,
@@ -94,7 +94,7 @@ pub(crate) struct Versions {
 
 type Op = Operation<KeyedInput<CellInput>, CellOutput>;
 
-impl Versions {
+impl KeyVersions {
     /// The key whose operations have these numbers, in the order of their calls.
     pub(super) fn of(
         initial: &Value,
@@ -108,12 +108,12 @@ impl Versions {
             let operation = &history.operations()[source as usize];
             let (start, end) = spans[source as usize];
             let deed = narrow(deeds.len());
-            deeds.push(Effect {
+            deeds.push(RegisterEffect {
                 source,
                 process: operation.process,
                 start,
                 end,
-                sight: Observation::Nothing,
+                sight: VersionObservation::Nothing,
                 made: makers.add(operation, deed, start, end),
             });
         }
@@ -122,13 +122,13 @@ impl Versions {
             for deed in deeds.iter_mut().filter(|deed| deed.end.is_some() == known) {
                 let operation = &history.operations()[deed.source as usize];
                 deed.sight = makers.sight(operation);
-                if let (Some(made), Observation::Version(before)) = (deed.made, deed.sight) {
+                if let (Some(made), VersionObservation::Version(before)) = (deed.made, deed.sight) {
                     makers.versions[made as usize].before = Some(before);
                 }
             }
         }
         let (grows, unnamed) = (makers.appends > 0, makers.appended_in_vain());
-        let mut versions = Versions {
+        let mut versions = KeyVersions {
             deeds,
             versions: makers.versions,
             grows,
@@ -143,14 +143,16 @@ impl Versions {
     pub(super) fn answers(&self) -> Answers {
         let mut answers = Answers::default();
         for deed in self.deeds.iter().filter(|deed| deed.end.is_some()) {
-            answers.all += u64::from(deed.sight != Observation::Nothing);
+            answers.all += u64::from(deed.sight != VersionObservation::Nothing);
             match deed.sight {
-                Observation::Nothing => {}
-                Observation::Part => answers.partial += 1,
-                Observation::Several => answers.ambiguous += 1,
-                Observation::Unmade => answers.unexplained += 1,
-                Observation::Version(_) if self.seen(deed).is_none() => answers.unexplained += 1,
-                Observation::Version(_) => answers.asked += 1,
+                VersionObservation::Nothing => {}
+                VersionObservation::Part => answers.partial += 1,
+                VersionObservation::Several => answers.ambiguous += 1,
+                VersionObservation::Unmade => answers.unexplained += 1,
+                VersionObservation::Version(_) if self.seen(deed).is_none() => {
+                    answers.unexplained += 1
+                }
+                VersionObservation::Version(_) => answers.asked += 1,
             }
         }
         answers
@@ -161,7 +163,10 @@ impl Versions {
     pub(super) fn unattributed(&self) -> u64 {
         let found = self.deeds.iter().filter(|deed| {
             let happened = |made: u32| self.versions[made as usize].happened;
-            let hidden = matches!(deed.sight, Observation::Several | Observation::Unmade);
+            let hidden = matches!(
+                deed.sight,
+                VersionObservation::Several | VersionObservation::Unmade
+            );
             hidden && deed.end.is_none() && deed.made.is_some_and(happened)
         });
         found.count() as u64
@@ -169,16 +174,16 @@ impl Versions {
 
     /// The version that a completed deed shows, unless its maker was called only later: such an
     /// answer is wrong, but says nothing of when its version was there.
-    pub(super) fn seen(&self, deed: &Effect) -> Option<u32> {
+    pub(super) fn seen(&self, deed: &RegisterEffect) -> Option<u32> {
         match deed.sight {
-            Observation::Version(version) => {
+            VersionObservation::Version(version) => {
                 let start = self.versions[version as usize].start;
                 deed.end.is_some_and(|end| start <= end).then_some(version)
             }
-            Observation::Nothing
-            | Observation::Part
-            | Observation::Several
-            | Observation::Unmade => None,
+            VersionObservation::Nothing
+            | VersionObservation::Part
+            | VersionObservation::Several
+            | VersionObservation::Unmade => None,
         }
     }
 
@@ -186,7 +191,7 @@ impl Versions {
     /// that other one was.
     pub(super) fn find_effects(&mut self) {
         for (number, deed) in (0..).zip(&self.deeds) {
-            if let (Some(end), Observation::Version(version)) = (deed.end, deed.sight) {
+            if let (Some(end), VersionObservation::Version(version)) = (deed.end, deed.sight) {
                 let seen = self.seen(deed).is_some();
                 let version = &mut self.versions[version as usize];
                 version.happened = true;
@@ -315,59 +320,61 @@ impl Makers {
     }
 
     /// What an operation saw, or sees if it takes effect.
-    fn sight(&mut self, op: &Op) -> Observation {
+    fn sight(&mut self, op: &Op) -> VersionObservation {
         let seen = match &op.outcome {
             testimony_history::Outcome::Completed(output) => Some(output),
             _ => None,
         };
         match (&op.input.input, seen) {
             (CellInput::Cas(old, _), Some(CellOutput::NotSwapped(Some(value)))) if old == value => {
-                Observation::Unmade
+                VersionObservation::Unmade
             }
             (CellInput::Read, Some(CellOutput::Value(value)))
             | (CellInput::Cas(..), Some(CellOutput::NotSwapped(Some(value))))
             | (CellInput::Cas(value, _), Some(CellOutput::Swapped)) => self.resolve(value),
             (CellInput::Cas(value, _), None) => self.named(value),
             (_, Some(CellOutput::Was(false))) => self.resolve(&Value::Null),
-            (_, Some(CellOutput::NotSwapped(None) | CellOutput::Was(true))) => Observation::Part,
-            _ => Observation::Nothing,
+            (_, Some(CellOutput::NotSwapped(None) | CellOutput::Was(true))) => {
+                VersionObservation::Part
+            }
+            _ => VersionObservation::Nothing,
         }
     }
 
     /// The version with this value.
-    fn resolve(&mut self, value: &Value) -> Observation {
+    fn resolve(&mut self, value: &Value) -> VersionObservation {
         match self.maker_of(value) {
-            None => Observation::Unmade,
-            Some((Maker::Several, _)) => Observation::Several,
-            Some((Maker::One(version), None)) => Observation::Version(version),
+            None => VersionObservation::Unmade,
+            Some((Maker::Several, _)) => VersionObservation::Several,
+            Some((Maker::One(version), None)) => VersionObservation::Version(version),
             Some((Maker::One(version), Some(rest))) => self.resolve_grown(version, value, rest),
         }
     }
 
     /// The version with this value, if that is known without anybody seeing it now.
-    fn named(&self, value: &Value) -> Observation {
+    fn named(&self, value: &Value) -> VersionObservation {
         match (self.maker_of(value), value) {
-            (Some((Maker::One(version), None)), _) => Observation::Version(version),
+            (Some((Maker::One(version), None)), _) => VersionObservation::Version(version),
             (Some((Maker::One(version), Some(_))), Value::Str(text))
                 if self.grown.get(&version) == Some(text) =>
             {
-                Observation::Version(version)
+                VersionObservation::Version(version)
             }
-            _ => Observation::Several,
+            _ => VersionObservation::Several,
         }
     }
 
     /// An append takes effect once, so it makes one text. Whatever was there before it is the
     /// version that it saw.
-    fn resolve_grown(&mut self, version: u32, value: &Value, rest: usize) -> Observation {
+    fn resolve_grown(&mut self, version: u32, value: &Value, rest: usize) -> VersionObservation {
         let Value::Str(text) = value else {
-            return Observation::Several;
+            return VersionObservation::Several;
         };
         let (mut text, mut rest, mut version) = (text.clone(), rest, version);
         let sight = match self.grown.get(&version) {
-            Some(known) if *known != text => return Observation::Several,
-            Some(_) => return Observation::Version(version),
-            None => Observation::Version(version),
+            Some(known) if *known != text => return VersionObservation::Several,
+            Some(_) => return VersionObservation::Version(version),
+            None => VersionObservation::Version(version),
         };
         loop {
             let before = text.get(..rest).unwrap_or_default().to_owned();

@@ -72,7 +72,7 @@ pub(super) enum Built {
 
 /// What is known of a value.
 #[derive(Clone, Copy)]
-struct Made {
+struct ValueFacts {
     by: u32,
     /// Whether several operations can have made it.
     often: bool,
@@ -87,7 +87,7 @@ struct Made {
 struct Builder<'a> {
     ops: &'a [CellOp],
     numbers: FxHashMap<&'a Value, u32>,
-    made: Vec<Made>,
+    made: Vec<ValueFacts>,
     /// The value that each operation sees, and the one that it makes.
     sees: Vec<u32>,
     makes: Vec<u32>,
@@ -97,7 +97,7 @@ struct Builder<'a> {
 }
 
 /// Why there are no blocks.
-enum Trouble {
+enum NoBlocks {
     Contradiction,
     NotCovered,
 }
@@ -124,8 +124,8 @@ pub(super) fn build(initial: &Value, ops: &[CellOp]) -> Built {
             };
             Built::Blocks(blocks, timeline)
         }
-        Err(Trouble::Contradiction) => Built::Contradiction,
-        Err(Trouble::NotCovered) => Built::NotCovered,
+        Err(NoBlocks::Contradiction) => Built::Contradiction,
+        Err(NoBlocks::NotCovered) => Built::NotCovered,
     }
 }
 
@@ -134,7 +134,7 @@ impl<'a> Builder<'a> {
         let new = narrow(self.made.len());
         let number = *self.numbers.entry(value).or_insert(new);
         if number == new {
-            self.made.push(Made {
+            self.made.push(ValueFacts {
                 by: NONE,
                 often: false,
                 seen: false,
@@ -146,7 +146,7 @@ impl<'a> Builder<'a> {
         number
     }
 
-    fn build(&mut self, starts_empty: bool) -> Result<Timeline, Trouble> {
+    fn build(&mut self, starts_empty: bool) -> Result<Timeline, NoBlocks> {
         for number in 0..self.ops.len() {
             let part = self.part(number)?;
             self.parts.push(part);
@@ -165,7 +165,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Understands an operation.
-    fn part(&mut self, number: usize) -> Result<Part, Trouble> {
+    fn part(&mut self, number: usize) -> Result<Part, NoBlocks> {
         let ops = self.ops;
         let part = match (&ops[number].input, &ops[number].seen) {
             (CellInput::Read, Some(CellOutput::Value(value))) => self.sees_value(number, value),
@@ -184,7 +184,7 @@ impl<'a> Builder<'a> {
             }
             (CellInput::Cas(old, _), Some(CellOutput::NotSwapped(Some(actual)))) => {
                 if actual == old {
-                    return Err(Trouble::Contradiction);
+                    return Err(NoBlocks::Contradiction);
                 }
                 self.sees_value(number, actual)
             }
@@ -193,7 +193,7 @@ impl<'a> Builder<'a> {
             }
             (CellInput::Contains, Some(CellOutput::Done)) => Part::Blind,
             (CellInput::Read | CellInput::Contains, None) => Part::Dropped,
-            _ => return Err(Trouble::NotCovered),
+            _ => return Err(NoBlocks::NotCovered),
         };
         Ok(part)
     }
@@ -208,10 +208,10 @@ impl<'a> Builder<'a> {
         Part::OfBlock
     }
 
-    fn swaps(&mut self, number: usize, old: &'a Value, new: &'a Value) -> Result<Part, Trouble> {
+    fn swaps(&mut self, number: usize, old: &'a Value, new: &'a Value) -> Result<Part, NoBlocks> {
         let swapped = self.ops[number].seen.is_some();
         if *old == Value::Null || *new == Value::Null {
-            return Err(Trouble::NotCovered);
+            return Err(NoBlocks::NotCovered);
         }
         if old == new {
             return Ok(if swapped {
@@ -232,7 +232,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Finds out who made what was seen, and which value follows which.
-    fn link(&mut self) -> Result<(), Trouble> {
+    fn link(&mut self) -> Result<(), NoBlocks> {
         for (number, &value) in self
             .makes
             .iter()
@@ -251,7 +251,7 @@ impl<'a> Builder<'a> {
         while let Some(value) = open.pop() {
             let made = self.made[value as usize];
             if made.often {
-                return Err(Trouble::NotCovered);
+                return Err(NoBlocks::NotCovered);
             }
             if made.by == NONE {
                 contradiction |= value != INITIAL;
@@ -268,13 +268,13 @@ impl<'a> Builder<'a> {
             }
         }
         if contradiction {
-            Err(Trouble::Contradiction)
+            Err(NoBlocks::Contradiction)
         } else {
             Ok(())
         }
     }
 
-    fn assemble(&mut self, starts_empty: bool, timeline: &Timeline) -> Result<(), Trouble> {
+    fn assemble(&mut self, starts_empty: bool, timeline: &Timeline) -> Result<(), NoBlocks> {
         let readers = self.readers_by_value();
         let mut assembled = 0;
         for value in 0..self.made.len() {
@@ -286,7 +286,7 @@ impl<'a> Builder<'a> {
         }
         if assembled < self.made.iter().filter(|made| made.seen).count() {
             // Values that were swapped in a circle, with no beginning.
-            return Err(Trouble::Contradiction);
+            return Err(NoBlocks::Contradiction);
         }
         if !starts_empty && !self.made[INITIAL as usize].seen {
             self.begin(true);
@@ -359,7 +359,7 @@ impl<'a> Builder<'a> {
         from: usize,
         readers: &[u32],
         timeline: &Timeline,
-    ) -> Result<usize, Trouble> {
+    ) -> Result<usize, NoBlocks> {
         let mut value = narrow(from);
         let mut values = 0;
         while value != NONE {
@@ -377,7 +377,7 @@ impl<'a> Builder<'a> {
             }
             // Whoever saw it did not return before it can have been there.
             if first_return < before.max(call) {
-                return Err(Trouble::Contradiction);
+                return Err(NoBlocks::Contradiction);
             }
             (value, values) = (made.to, values + 1);
         }

@@ -7,7 +7,7 @@ use testimony_history::Value;
 use super::CellOp;
 use crate::decide::hints::Decided;
 use crate::objects::register::model::{CellInput, CellOutput};
-use crate::objects::register::zones::{INITIAL, NONE, Row, Times, Zones};
+use crate::objects::register::zones::{INITIAL, NONE, Times, ZoneRow, Zones};
 use crate::spec::partition::narrow;
 use crate::spec::verdict::Algorithm;
 
@@ -47,17 +47,17 @@ fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
     values.insert(initial, INITIAL);
     for (number, op) in (0..).zip(ops) {
         let (saw, made) = match role(op) {
-            Role::Other => return None,
-            Role::Bystander => continue,
-            Role::Reader(value) => (Some(value), None),
-            Role::Writer(value) => (None, Some(value)),
-            Role::Both(old, new) => (Some(old), Some(new)),
+            ClusterRole::Other => return None,
+            ClusterRole::Bystander => continue,
+            ClusterRole::Reader(value) => (Some(value), None),
+            ClusterRole::Writer(value) => (None, Some(value)),
+            ClusterRole::Both(old, new) => (Some(old), Some(new)),
         };
         let mut id = |value: Option<_>| {
             let next = narrow(values.len() - 1);
             value.map_or(NONE, |value| *values.entry(value).or_insert(next))
         };
-        let row = Row {
+        let row = ZoneRow {
             called: times.called(number),
             returned: times.returned(number),
             register: 0,
@@ -73,7 +73,7 @@ fn zones(initial: &Value, ops: &[CellOp]) -> Option<Zones> {
 }
 
 /// What an operation does in a register.
-enum Role<'a> {
+enum ClusterRole<'a> {
     /// It saw a value.
     Reader(&'a Value),
     /// It made one, or perhaps did.
@@ -86,17 +86,17 @@ enum Role<'a> {
     Other,
 }
 
-fn role(op: &CellOp) -> Role<'_> {
+fn role(op: &CellOp) -> ClusterRole<'_> {
     let required = op.returned.is_some();
     match (&op.input, &op.seen) {
-        (CellInput::Read | CellInput::Contains, None) if !required => Role::Bystander,
-        (CellInput::Read, Some(CellOutput::Value(value))) => Role::Reader(value),
-        (CellInput::Write(value), _) => Role::Writer(value),
-        (CellInput::Cas(old, new), Some(CellOutput::Swapped)) => Role::Both(old, new),
-        (CellInput::Cas(old, new), None) if !required => Role::Both(old, new),
+        (CellInput::Read | CellInput::Contains, None) if !required => ClusterRole::Bystander,
+        (CellInput::Read, Some(CellOutput::Value(value))) => ClusterRole::Reader(value),
+        (CellInput::Write(value), _) => ClusterRole::Writer(value),
+        (CellInput::Cas(old, new), Some(CellOutput::Swapped)) => ClusterRole::Both(old, new),
+        (CellInput::Cas(old, new), None) if !required => ClusterRole::Both(old, new),
         (CellInput::Cas(old, _), Some(CellOutput::NotSwapped(Some(actual)))) if actual != old => {
-            Role::Reader(actual)
+            ClusterRole::Reader(actual)
         }
-        _ => Role::Other,
+        _ => ClusterRole::Other,
     }
 }

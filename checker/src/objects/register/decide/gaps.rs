@@ -23,7 +23,7 @@ use testimony_history::Value;
 
 use super::CellOp;
 use super::blocks::{Block, Blocks, Built, Part, build};
-use crate::decide::hints::Judged;
+use crate::decide::hints::PartitionResult;
 use crate::decide::timeline::{Event, NEVER, Point, Timeline};
 use crate::spec::partition::narrow;
 
@@ -46,13 +46,13 @@ enum Stuck {
 }
 
 /// Judges a cell that starts with a value.
-pub(super) fn judge(initial: &Value, ops: &[CellOp]) -> Judged {
+pub(super) fn judge(initial: &Value, ops: &[CellOp]) -> PartitionResult {
     let (blocks, timeline) = match build(initial, ops) {
         Built::Blocks(blocks, timeline) => (blocks, timeline),
-        Built::Contradiction => return Judged::Contradiction,
-        Built::NotCovered => return Judged::NotCovered,
+        Built::Contradiction => return PartitionResult::Contradiction,
+        Built::NotCovered => return PartitionResult::NotCovered,
     };
-    let mut greedy = Greedy {
+    let mut greedy = GapFiller {
         blocks: &blocks,
         timeline: &timeline,
         place: 0,
@@ -68,13 +68,13 @@ pub(super) fn judge(initial: &Value, ops: &[CellOp]) -> Judged {
         points: Vec::with_capacity(ops.len()),
     };
     match greedy.run() {
-        Ok(()) => Judged::Order(timeline.in_order(&greedy.points)),
-        Err(Stuck::Contradiction) if !greedy.guessed => Judged::Contradiction,
-        Err(Stuck::Contradiction | Stuck::NotCovered) => Judged::NotCovered,
+        Ok(()) => PartitionResult::Order(timeline.in_order(&greedy.points)),
+        Err(Stuck::Contradiction) if !greedy.guessed => PartitionResult::Contradiction,
+        Err(Stuck::Contradiction | Stuck::NotCovered) => PartitionResult::NotCovered,
     }
 }
 
-struct Greedy<'a> {
+struct GapFiller<'a> {
     blocks: &'a Blocks,
     timeline: &'a Timeline,
     place: u32,
@@ -96,7 +96,7 @@ struct Greedy<'a> {
     points: Vec<Point>,
 }
 
-impl Greedy<'_> {
+impl GapFiller<'_> {
     fn run(&mut self) -> Result<(), Stuck> {
         let turns = self.turns()?;
         for place in 0..narrow(self.timeline.events.len()) {

@@ -21,7 +21,7 @@
 use testimony_history::Value;
 
 use super::{CellOp, appends, mentioned};
-use crate::objects::register::model::{Abstraction, CellInput, CellOutput};
+use crate::objects::register::model::{CellInput, CellOutput, RegisterAbstraction};
 use crate::spec::partition::retain;
 
 /// Who may notice what, among the operations of a partition.
@@ -37,7 +37,7 @@ struct Witnesses {
     /// Someone may have replaced a certain value by nothing.
     erasing: bool,
     /// The values that someone mentions.
-    values: Abstraction,
+    values: RegisterAbstraction,
 }
 
 /// The operations without unknown ones that nobody can notice; others may be replaced by weaker

@@ -49,7 +49,7 @@ enum Writer {
 }
 
 /// An operation that made a value that only it can have made, or saw such a value.
-pub(super) struct Observation {
+pub(super) struct UniqueObservation {
     /// By number in the partition.
     pub(super) op: u32,
     pub(super) value: Value,
@@ -57,16 +57,19 @@ pub(super) struct Observation {
 
 /// Who made and saw values that were made once.
 #[derive(Default)]
-pub(super) struct Observations {
-    pub(super) all: Vec<Observation>,
+pub(super) struct UniqueObservations {
+    pub(super) all: Vec<UniqueObservation>,
     /// The initial value, if nothing can make it again.
     pub(super) initial: Option<Value>,
 }
 
 /// Closes the only writer of each value that was seen.
-pub(super) fn close_writers(initial: &Value, ops: &mut [CellOp]) -> Result<Observations, Nobody> {
+pub(super) fn close_writers(
+    initial: &Value,
+    ops: &mut [CellOp],
+) -> Result<UniqueObservations, Nobody> {
     let writers = Writers::of(initial, ops);
-    let mut sights = Observations::default();
+    let mut sights = UniqueObservations::default();
     if writers.of_initial() == Writer::Nobody {
         sights.initial = Some(initial.clone());
     }
@@ -83,7 +86,7 @@ pub(super) fn close_writers(initial: &Value, ops: &mut [CellOp]) -> Result<Obser
     let mut made: Vec<Option<Value>> = vec![None; ops.len()];
     while let Some(Reverse(seen)) = open.pop() {
         if sights.initial.as_ref() == Some(&seen.value) {
-            sights.all.push(Observation {
+            sights.all.push(UniqueObservation {
                 op: seen.reader,
                 value: seen.value,
             });
@@ -117,11 +120,11 @@ pub(super) fn close_writers(initial: &Value, ops: &mut [CellOp]) -> Result<Obser
                         reader: writer,
                     }));
                 }
-                sights.all.push(Observation {
+                sights.all.push(UniqueObservation {
                     op: seen.reader,
                     value: seen.value.clone(),
                 });
-                sights.all.push(Observation {
+                sights.all.push(UniqueObservation {
                     op: writer,
                     value: seen.value,
                 });

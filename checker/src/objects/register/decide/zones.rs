@@ -10,7 +10,7 @@ use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
 use super::CellOp;
-use super::writers::Observations;
+use super::writers::UniqueObservations;
 
 /// A time, with room for "before everything".
 type Time = i64;
@@ -26,7 +26,7 @@ struct Zone {
 
 /// An operation (by number in the history) of two values that cannot both be ordered, if there are
 /// any.
-pub(super) fn conflict(ops: &[CellOp], sights: &Observations) -> Option<u32> {
+pub(super) fn conflict(ops: &[CellOp], sights: &UniqueObservations) -> Option<u32> {
     let mut zones: FxHashMap<&Value, Zone> = FxHashMap::default();
     for sight in &sights.all {
         let op = &ops[sight.op as usize];

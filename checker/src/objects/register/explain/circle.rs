@@ -3,13 +3,13 @@
 use testimony_history::{Answer, Call, Operation, Outcome};
 
 use super::effects::made;
-use super::{Before, Group, Reason, Step, edge};
+use super::{Before, CycleStep, Group, Precedence, edge};
 use crate::explain::words::{Words, short};
 use crate::spec::explanation::{Accusation, CycleEdge, Explanation, Why};
 
 /// Says why the groups go round in a circle, step by step.
 pub(super) fn tell(
-    cycle: &[Step],
+    cycle: &[CycleStep],
     groups: &[Group],
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
@@ -44,12 +44,12 @@ pub(super) fn tell(
 
 /// The contradiction told of everybody who answered too late or too early for somebody else.
 fn accusations(
-    cycle: &[Step],
+    cycle: &[CycleStep],
     groups: &[Group],
     operations: &[Operation<Call, Answer>],
     words: &Words<'_>,
 ) -> Vec<Accusation> {
-    let accuse = |step: &Step| {
+    let accuse = |step: &CycleStep| {
         let Before { ended, began } = step.why.before()?;
         Some(Accusation {
             operation: operations[began].call.index,
@@ -61,8 +61,8 @@ fn accusations(
 }
 
 /// The step that says it best: one into a read or another answer, the last of them in time.
-fn accusation(cycle: &[Step], operations: &[Operation<Call, Answer>]) -> usize {
-    let rank = |step: &Step| {
+fn accusation(cycle: &[CycleStep], operations: &[Operation<Call, Answer>]) -> usize {
+    let rank = |step: &CycleStep| {
         let began = step.why.before().map(|pair| pair.began);
         let only_sees = began.is_some_and(|op| made(&operations[op]).is_none());
         (only_sees, began.map(|op| operations[op].called))
@@ -72,7 +72,7 @@ fn accusation(cycle: &[Step], operations: &[Operation<Call, Answer>]) -> usize {
         .unwrap_or(0)
 }
 
-fn headline(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
+fn headline(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
     let Some(Before { ended, began }) = step.why.before() else {
         return "the order of the values has a cycle".to_owned();
     };
@@ -91,20 +91,20 @@ fn headline(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
     )
 }
 
-fn told_step(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
+fn told_step(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
     let (first, then) = (&groups[step.from].value, &groups[step.to].value);
     match step.why {
-        Reason::Initial if words.anchor().is_some() => {
+        Precedence::Initial if words.anchor().is_some() => {
             format!(
                 "The value was {first} then, before it was {then}, and no operation had written it again."
             )
         }
-        Reason::Initial => {
+        Precedence::Initial => {
             format!(
                 "The initial value {first} came before {then}, and no operation had written it again."
             )
         }
-        Reason::Swap(op) => {
+        Precedence::Swap(op) => {
             let like_it = match words.recorded(op).outcome {
                 Outcome::Unknown => ", or one like it,",
                 Outcome::Completed(_) | Outcome::Failed => "",
@@ -112,7 +112,7 @@ fn told_step(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
             let swap = words.doing(op);
             format!("{swap}{like_it} replaced {first} by {then}, so {first} came before {then}.")
         }
-        Reason::Time(Before { ended, began }) => format!(
+        Precedence::Time(Before { ended, began }) => format!(
             "{} (returned at {}) before {} began at {}, so {first} came before {then}.",
             words.deed(ended),
             words.ended(ended),
@@ -124,7 +124,7 @@ fn told_step(step: &Step, groups: &[Group], words: &Words<'_>) -> String {
 
 /// Why the values cannot come one after the other all the same. Nothing is said of one that may
 /// have been there more often: it takes no part but as something in between.
-fn told_once(cycle: &[Step], groups: &[Group], words: &Words<'_>) -> Option<String> {
+fn told_once(cycle: &[CycleStep], groups: &[Group], words: &Words<'_>) -> Option<String> {
     let groups = cycle.iter().map(|step| &groups[step.from]);
     let once = groups.filter(|group| !group.seers.is_empty() && was_made_once(group, words));
     let once: Vec<String> = once.map(|group| short(&group.value)).collect();
@@ -148,7 +148,7 @@ fn told_once(cycle: &[Step], groups: &[Group], words: &Words<'_>) -> Option<Stri
 }
 
 /// The same of two values, of which one may have been made several times, but not after the other.
-fn told_over(cycle: &[Step], groups: &[Group], words: &Words<'_>) -> Option<String> {
+fn told_over(cycle: &[CycleStep], groups: &[Group], words: &Words<'_>) -> Option<String> {
     let [one, other] = cycle else { return None };
     let is_over = |(before, after): &(&Group, &Group)| {
         let begins = makers(after, words).map(|op| op.called).min();
@@ -182,13 +182,13 @@ fn makers<'a>(
 /// The cycle by operations: from the accusing pair, which real time orders, back to its start by
 /// the order of the values.
 fn edges(
-    cycle: &[Step],
+    cycle: &[CycleStep],
     accusing: usize,
     operations: &[Operation<Call, Answer>],
 ) -> Option<Vec<CycleEdge>> {
     let first = cycle[accusing].why.before()?;
     let onward = cycle[accusing + 1..].iter().chain(&cycle[..accusing]);
-    let onward: Vec<&Step> = onward.collect();
+    let onward: Vec<&CycleStep> = onward.collect();
     let mut edges = vec![edge(operations, first.ended, first.began, Why::RealTime)];
     let mut at = first.began;
     let between = onward.split_last().map_or(&[][..], |(_, between)| between);

@@ -17,7 +17,7 @@ use crate::spec::operations::answer;
 
 /// Operations that say by turns that a cell was a value and that it was not, each of which ended
 /// before the next began.
-struct Turns<'a> {
+struct Alternation<'a> {
     value: &'a Value,
     operations: &'a [Operation<Call, Answer>],
     all: Vec<usize>,
@@ -43,13 +43,13 @@ pub(super) fn explain(
     let values = sorted_once(operations.iter().filter_map(seen));
     let turns = values
         .iter()
-        .map(|value| Turns::of(value, operations, &start, first));
+        .map(|value| Alternation::of(value, operations, &start, first));
     turns
         .filter_map(|turns| turns.tell(words))
         .min_by_key(|explanation| explanation.marked.len())
 }
 
-impl<'a> Turns<'a> {
+impl<'a> Alternation<'a> {
     /// As many turns as there are, of what began after the `first`. The one that ends first is
     /// always as good as any other.
     fn of(
@@ -58,7 +58,7 @@ impl<'a> Turns<'a> {
         start: &Value,
         first: Option<usize>,
     ) -> Self {
-        let mut turns = Turns {
+        let mut turns = Alternation {
             value,
             operations,
             all: Vec::new(),

@@ -11,7 +11,7 @@ pub(crate) type Moment = u64;
 
 /// The zone of a value that an operation is known to have written.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Zone {
+pub(super) struct WrittenZone {
     /// The first return of an operation that wrote or read it. It never changes, and names the
     /// zone.
     pub(super) f: Moment,
@@ -23,7 +23,7 @@ pub(super) struct Zone {
 /// The zones of the values that may still be there, in the order of their first returns.
 #[derive(Debug)]
 pub(super) struct Line {
-    zones: VecDeque<Zone>,
+    zones: VecDeque<WrittenZone>,
     /// No operation that was called earlier can still say what it read.
     horizon: Moment,
     /// The last call in a zone that began before the horizon, and the zone.
@@ -35,7 +35,7 @@ pub(super) struct Line {
 impl Line {
     /// The line with the zone of the initial value, which was written before everything.
     pub(super) fn starting_with(initial: Value) -> Self {
-        let initial = Zone {
+        let initial = WrittenZone {
             f: 0,
             s: 0,
             value: initial,
@@ -52,18 +52,18 @@ impl Line {
         self.zones.len()
     }
 
-    pub(super) fn iter(&self) -> Iter<'_, Zone> {
+    pub(super) fn iter(&self) -> Iter<'_, WrittenZone> {
         self.zones.iter()
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.zones.capacity() * size_of::<Zone>()
+        self.zones.capacity() * size_of::<WrittenZone>()
     }
 
     /// Adds the zone of a value that is first known to be there now. It is in nobody's way: nothing
     /// has been called after now.
     pub(super) fn begin(&mut self, now: Moment, last_call: Moment, value: Value) {
-        self.zones.push_back(Zone {
+        self.zones.push_back(WrittenZone {
             f: now,
             s: last_call,
             value,
@@ -85,7 +85,7 @@ impl Line {
         }
         let from = self.began_before(last_call.max(self.horizon));
         let mut since = self.zones.range(from..);
-        let conflict = |zone: &Zone| zone.f != f && zone.s > f;
+        let conflict = |zone: &WrittenZone| zone.f != f && zone.s > f;
         if since
             .by_ref()
             .take_while(|zone| zone.f < called)
@@ -101,9 +101,9 @@ impl Line {
     }
 
     /// Moves the horizon, and forgets the zones of values that cannot be there any more.
-    pub(super) fn move_horizon(&mut self, horizon: Moment, mut forget: impl FnMut(Zone)) {
+    pub(super) fn move_horizon(&mut self, horizon: Moment, mut forget: impl FnMut(WrittenZone)) {
         for at in self.began_before(self.horizon)..self.began_before(horizon) {
-            let Zone { f, s, .. } = self.zones[at];
+            let WrittenZone { f, s, .. } = self.zones[at];
             self.note(f, s);
         }
         self.horizon = horizon;

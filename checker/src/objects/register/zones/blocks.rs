@@ -4,7 +4,7 @@ use super::{Clash, NONE, nearly};
 
 /// A chain of clusters.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Block {
+pub(super) struct ClusterChain {
     /// The first return in it.
     pub(super) f: u32,
     /// The last call in it.
@@ -14,7 +14,7 @@ pub(super) struct Block {
     pub(super) register: u32,
 }
 
-impl Block {
+impl ClusterChain {
     fn is_forward(&self) -> bool {
         self.f < self.s
     }
@@ -28,7 +28,7 @@ impl Block {
 
 /// What was made of some clusters.
 pub(super) struct Laid {
-    pub(super) blocks: Vec<Block>,
+    pub(super) blocks: Vec<ClusterChain>,
     pub(super) clashes: Vec<Clash>,
 }
 
@@ -42,7 +42,7 @@ impl Laid {
     }
 
     /// Takes what was made of the next cluster.
-    pub(super) fn add(&mut self, made: Result<Option<Block>, Clash>) {
+    pub(super) fn add(&mut self, made: Result<Option<ClusterChain>, Clash>) {
         match made {
             Ok(None) => {}
             Ok(Some(block)) => self.blocks.push(block),
@@ -52,7 +52,7 @@ impl Laid {
 
     /// Puts the blocks in order.
     pub(super) fn sort(&mut self) {
-        nearly::sort_by_key(&mut self.blocks, Block::place);
+        nearly::sort_by_key(&mut self.blocks, ClusterChain::place);
     }
 
     /// All parts, each of which is in order, as one that is.
@@ -63,22 +63,22 @@ impl Laid {
     /// Takes more, which is in order as well. Few blocks of the one belong among those of the
     /// other, and only these are looked at.
     fn with(mut self, more: Laid) -> Laid {
-        let last = self.blocks.last().map(Block::place);
-        let first = more.blocks.first().map(Block::place);
-        let place = |block: &Block| Some(block.place());
+        let last = self.blocks.last().map(ClusterChain::place);
+        let first = more.blocks.first().map(ClusterChain::place);
+        let place = |block: &ClusterChain| Some(block.place());
         let from = self.blocks.partition_point(|block| place(block) <= first);
         let to = more.blocks.partition_point(|block| place(block) < last);
         let to = self.blocks.len() + to;
         self.blocks.extend(more.blocks);
         self.clashes.extend(more.clashes);
-        nearly::sort_by_key(&mut self.blocks[from..to], Block::place);
+        nearly::sort_by_key(&mut self.blocks[from..to], ClusterChain::place);
         self
     }
 }
 
 /// Passes over the blocks, which are in order: nothing of a register may return before the last
 /// call of a forward zone that has begun.
-pub(super) fn clashes(blocks: &[Block], registers: usize) -> Vec<Clash> {
+pub(super) fn clashes(blocks: &[ClusterChain], registers: usize) -> Vec<Clash> {
     let mut clashes = Vec::new();
     // The last call and the first cluster of the last forward block of each register.
     let mut last = vec![(0, NONE); registers];

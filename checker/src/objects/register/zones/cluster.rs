@@ -1,6 +1,6 @@
 //! The operations of one value of one register.
 
-use super::{NONE, Row};
+use super::{NONE, ZoneRow};
 
 /// What is known of them.
 #[derive(Clone, Copy, Debug)]
@@ -59,7 +59,7 @@ impl Cluster {
     }
 
     /// One more operation.
-    pub(super) fn widen(&mut self, row: &Row) {
+    pub(super) fn widen(&mut self, row: &ZoneRow) {
         self.f = self.f.min(row.returned);
         self.s = self.s.max(row.called);
     }

@@ -8,12 +8,12 @@
 use std::ops::Range;
 
 use super::cluster::Cluster;
-use super::{NONE, Row, Zones};
+use super::{NONE, ZoneRow, Zones};
 use crate::spec::partition::narrow;
 
 /// Where a stretch ends and the next one begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Cut {
+pub(crate) struct StretchBorder {
     /// How many rows come before.
     pub(crate) rows: usize,
     /// How many values: all that appear in these rows are among them.
@@ -21,7 +21,7 @@ pub(crate) struct Cut {
 }
 
 /// Some rows, and the clusters of the values that first appear there.
-pub(crate) struct Stretch<'z> {
+pub(crate) struct ZoneStretch<'z> {
     pub(crate) rows: Range<usize>,
     /// The value of the first cluster.
     first: u32,
@@ -31,19 +31,19 @@ pub(crate) struct Stretch<'z> {
 
 impl Zones {
     /// All rows and values in stretches.
-    pub(crate) fn stretches(&mut self, cuts: &[Cut]) -> Vec<Stretch<'_>> {
+    pub(crate) fn stretches(&mut self, cuts: &[StretchBorder]) -> Vec<ZoneStretch<'_>> {
         let registers = self.out_of_play.len();
         let mut clusters = &mut self.clusters[registers..];
         let mut earlier = &mut self.earlier[..];
-        let end = Cut {
+        let end = StretchBorder {
             rows: earlier.len(),
             values: clusters.len(),
         };
-        let mut start = Cut { rows: 0, values: 0 };
+        let mut start = StretchBorder { rows: 0, values: 0 };
         let mut stretches = Vec::with_capacity(cuts.len() + 1);
         for &cut in cuts.iter().chain([&end]) {
             let (values, rows) = (cut.values - start.values, cut.rows - start.rows);
-            stretches.push(Stretch {
+            stretches.push(ZoneStretch {
                 rows: start.rows..cut.rows,
                 first: narrow(start.values),
                 clusters: clusters.split_off_mut(..values).expect("cuts rise"),
@@ -55,10 +55,10 @@ impl Zones {
     }
 }
 
-impl Stretch<'_> {
+impl ZoneStretch<'_> {
     /// Takes the next row, if it only read or only wrote a value that first appears here. Whether
     /// it did: the others are for [`Zones::tell`], in their order.
-    pub(crate) fn take(&mut self, number: u32, row: Row) -> bool {
+    pub(crate) fn take(&mut self, number: u32, row: ZoneRow) -> bool {
         if row.saw != NONE && row.made != NONE {
             // Whoever has a value first must not depend on where the stretches begin.
             self.cluster(row.register, row.made);

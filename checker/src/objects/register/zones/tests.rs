@@ -9,7 +9,7 @@ use testimony_history::Value;
 
 use super::*;
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
-use crate::search::{Answer, Limits, Prunings, search};
+use crate::search::{Limits, Prunings, SearchAnswer, search};
 use crate::spec::budget::Budget;
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
@@ -19,13 +19,13 @@ type CellOp = Op<CellInput, CellOutput>;
 /// The operations of one register, and how many values there are.
 #[derive(Debug, Default)]
 struct Rows {
-    rows: Vec<Row>,
+    rows: Vec<ZoneRow>,
     values: usize,
 }
 
 impl Rows {
     fn push(&mut self, called: u32, returned: u32, saw: u32, made: u32) {
-        self.rows.push(Row {
+        self.rows.push(ZoneRow {
             called: called + 1,
             returned: returned.saturating_add(1),
             register: 0,
@@ -53,7 +53,7 @@ impl Rows {
         let row = |number: u32| {
             let row = &self.rows[number as usize];
             let (saw, made) = (id(row.saw), id(row.made));
-            Row { saw, made, ..*row }
+            ZoneRow { saw, made, ..*row }
         };
         let mut left = Vec::new();
         for mut stretch in zones.stretches(&self.cuts(threads)) {
@@ -66,13 +66,13 @@ impl Rows {
         zones.judge(self, threads)
     }
 
-    fn cuts(&self, threads: usize) -> Vec<Cut> {
+    fn cuts(&self, threads: usize) -> Vec<StretchBorder> {
         let mut cuts = Vec::new();
         for stretch in parallel::ranges(self.rows.len(), threads) {
             let rows = self.rows[..stretch.end].iter();
             let values = rows.flat_map(|row| [row.saw, row.made]);
             let values = values.filter(|&value| value != NONE).max();
-            cuts.push(Cut {
+            cuts.push(StretchBorder {
                 rows: stretch.end,
                 values: values.map_or(0, |value| value as usize + 1),
             });
@@ -171,7 +171,7 @@ fn places(spans: &[(u32, u32, u32)], tied: bool) -> Vec<(u32, u32)> {
 fn ops(rows: &Rows, chosen: &[u32], weakened: &[u32]) -> Vec<CellOp> {
     let value = |id: u32| Value::Int(i64::from(id));
     let op = |&number: &u32| {
-        let Row {
+        let ZoneRow {
             called,
             returned,
             saw,
@@ -209,9 +209,9 @@ fn has_order(ops: &[CellOp]) -> bool {
     };
     let model = Cell::new(Value::Int(0));
     match search(&model, ops, Prunings::ALL, limits).answer {
-        Answer::Order(_) => true,
-        Answer::NoOrder => false,
-        Answer::GaveUp(why) => panic!("{why}"),
+        SearchAnswer::Order(_) => true,
+        SearchAnswer::NoOrder => false,
+        SearchAnswer::GaveUp(why) => panic!("{why}"),
     }
 }
 
@@ -305,11 +305,11 @@ fn long_registers_are_judged_as_by_the_search() {
 
 /// The rows of two registers in the order of their calls. Times of the second are a little later.
 fn side_by_side(one: &Rows, other: &Rows) -> (Rows, Vec<(u32, u32)>) {
-    let mut all: Vec<(Row, (u32, u32))> = Vec::new();
+    let mut all: Vec<(ZoneRow, (u32, u32))> = Vec::new();
     for (register, rows) in [(0, one), (1, other)] {
         for (number, row) in (0..).zip(&rows.rows) {
             let (called, returned) = (2 * row.called + register, row.returned.saturating_mul(2));
-            let row = Row {
+            let row = ZoneRow {
                 called,
                 returned: returned.saturating_add(register),
                 register,

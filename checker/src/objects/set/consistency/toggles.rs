@@ -17,7 +17,7 @@ const MOST: usize = 100_000_000;
 
 /// What happened to one element.
 #[derive(Default)]
-struct Toggle {
+struct ElementToggles {
     from_start: bool,
     /// Who may have taken it out, and put it in: the call, and the latest end of these so far.
     changes: [Vec<(Moment, Moment)>; 2],
@@ -54,14 +54,14 @@ pub(super) fn stale(elements: &[(&Value, bool)], deeds: &[Effect<'_>]) -> Option
 struct Toggles<'a> {
     numbers: FxHashMap<&'a Value, usize>,
     elements: Vec<&'a Value>,
-    all: Vec<Toggle>,
+    all: Vec<ElementToggles>,
 }
 
 impl<'a> Toggles<'a> {
     fn of(elements: &[(&'a Value, bool)]) -> Self {
-        let toggle = |&(_, from_start): &(&Value, bool)| Toggle {
+        let toggle = |&(_, from_start): &(&Value, bool)| ElementToggles {
             from_start,
-            ..Toggle::default()
+            ..ElementToggles::default()
         };
         Toggles {
             numbers: elements.iter().map(|it| it.0).zip(0..).collect(),
@@ -147,7 +147,7 @@ impl<'a> Toggles<'a> {
     }
 }
 
-impl Toggle {
+impl ElementToggles {
     /// When the last of those had ended who may have made it so by the end of an answer. `None` if
     /// it had never been so: that is wrong, but not stale.
     fn changed(&self, there: bool, by: Moment, doubts: bool) -> Option<Moment> {

@@ -6,10 +6,10 @@
 
 use super::SetOp;
 use super::elements::Elements;
-use crate::decide::hints::Judged;
+use crate::decide::hints::PartitionResult;
 use crate::decide::timeline::{Point, Timeline};
 use crate::objects::set::model::{Set, SetInput};
-use crate::search::{Answer, Limits, Prunings, search};
+use crate::search::{Limits, Prunings, SearchAnswer, search};
 use crate::spec::budget::Budget;
 use crate::spec::partition::narrow;
 
@@ -24,9 +24,9 @@ pub(super) fn search_each(
     chosen: &[bool],
     timeline: &Timeline,
     points: &mut Vec<Point>,
-) -> Judged {
+) -> PartitionResult {
     if !chosen.contains(&true) {
-        return Judged::Order(timeline.in_order(points));
+        return PartitionResult::Order(timeline.in_order(points));
     }
     let mut left = STEPS + STEPS_PER_OPERATION * ops.len() as u64;
     for members in by_element(ops, elements, chosen) {
@@ -44,18 +44,18 @@ pub(super) fn search_each(
         let found = search(&alone, &part, Prunings::ALL, limits);
         left = left.saturating_sub(found.work.steps);
         match found.answer {
-            Answer::Order(order) => {
+            SearchAnswer::Order(order) => {
                 let mut place = 0;
                 for op in order.into_iter().map(|op| members[op as usize]) {
                     place = timeline.calls[op as usize].max(place);
                     points.push(Point { place, op });
                 }
             }
-            Answer::NoOrder => return Judged::Contradiction,
-            Answer::GaveUp(_) => return Judged::NotCovered,
+            SearchAnswer::NoOrder => return PartitionResult::Contradiction,
+            SearchAnswer::GaveUp(_) => return PartitionResult::NotCovered,
         }
     }
-    Judged::Order(timeline.in_order(points))
+    PartitionResult::Order(timeline.in_order(points))
 }
 
 /// A set of the element of an operation alone, if it is there from the start.

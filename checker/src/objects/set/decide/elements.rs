@@ -12,7 +12,7 @@ const ALL: u32 = u32::MAX;
 
 /// What an operation says of its element, or does to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Effect {
+pub(super) enum SetEffect {
     /// It found the element there, or missing.
     Saw(bool),
     /// It changed whether the element is there, to this.
@@ -87,7 +87,7 @@ impl<'a> Elements<'a> {
 }
 
 /// What an operation says of its element, or does to it.
-pub(super) fn deed(op: &SetOp) -> Effect {
+pub(super) fn deed(op: &SetOp) -> SetEffect {
     let makes = match op.input {
         SetInput::Add(_) => Some(true),
         SetInput::Remove(_) => Some(false),
@@ -95,15 +95,15 @@ pub(super) fn deed(op: &SetOp) -> Effect {
     };
     let of_all = op.input == SetInput::Read;
     match (makes, &op.seen) {
-        (Some(makes), None) => Effect::MayHaveMade(makes),
-        (Some(makes), Some(SetOutput::Done)) => Effect::Made(makes),
-        (Some(makes), Some(SetOutput::Was(true))) => Effect::Changed(makes),
+        (Some(makes), None) => SetEffect::MayHaveMade(makes),
+        (Some(makes), Some(SetOutput::Done)) => SetEffect::Made(makes),
+        (Some(makes), Some(SetOutput::Was(true))) => SetEffect::Changed(makes),
         // An add that added nothing found the element, a remove that removed nothing did not.
-        (Some(makes), Some(SetOutput::Was(false))) => Effect::Saw(makes),
-        (None, None) => Effect::Nothing,
-        (None, Some(SetOutput::Elements(_))) if of_all => Effect::Nothing,
-        (None, Some(SetOutput::Done)) if !of_all => Effect::Nothing,
-        (None, Some(SetOutput::Was(was))) if !of_all => Effect::Saw(*was),
-        (_, Some(_)) => Effect::Nonsense,
+        (Some(makes), Some(SetOutput::Was(false))) => SetEffect::Saw(makes),
+        (None, None) => SetEffect::Nothing,
+        (None, Some(SetOutput::Elements(_))) if of_all => SetEffect::Nothing,
+        (None, Some(SetOutput::Done)) if !of_all => SetEffect::Nothing,
+        (None, Some(SetOutput::Was(was))) if !of_all => SetEffect::Saw(*was),
+        (_, Some(_)) => SetEffect::Nonsense,
     }
 }

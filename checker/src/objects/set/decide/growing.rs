@@ -14,7 +14,7 @@
 use testimony_history::Value;
 
 use super::SetOp;
-use super::elements::{Effect, Elements, deed};
+use super::elements::{Elements, SetEffect, deed};
 use crate::decide::timeline::{NEVER, Point, Timeline};
 use crate::objects::set::model::{Set, SetOutput};
 use crate::sorting::Sorting;
@@ -25,7 +25,7 @@ const NONE: u32 = u32::MAX;
 
 /// What must happen to an element.
 #[derive(Clone, Copy)]
-struct Addition {
+struct Insertion {
     /// The operation that adds it; [`NONE`] if none can.
     by: u32,
     /// Whether that operation told so.
@@ -41,7 +41,7 @@ struct Addition {
 }
 
 /// Reads of all elements that saw the same, and the elements that those before them had not.
-struct Group<'a> {
+struct EqualReads<'a> {
     reads: Vec<u32>,
     new: Vec<&'a Value>,
 }
@@ -59,14 +59,14 @@ pub(super) fn grow(
     let Some(groups) = groups(model, ops) else {
         return false;
     };
-    let mut growing = Growing {
+    let mut growing = GrowingSet {
         ops,
         elements,
         chosen,
         timeline,
         points,
         additions: vec![
-            Addition {
+            Insertion {
                 by: NONE,
                 told: false,
                 needed: false,
@@ -82,7 +82,7 @@ pub(super) fn grow(
 
 /// The reads in the order of what they saw; `None` if they are no chain that starts with what was
 /// there.
-fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<Group<'a>>> {
+fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<EqualReads<'a>>> {
     let mut reads: Vec<(&[Value], u32)> = Vec::new();
     for (number, op) in ops.iter().enumerate() {
         if let Some(SetOutput::Elements(read)) = &op.seen {
@@ -90,7 +90,7 @@ fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<Group<'a>>> {
         }
     }
     reads.order_by(|(read, _)| read.len());
-    let mut groups: Vec<Group<'_>> = Vec::new();
+    let mut groups: Vec<EqualReads<'_>> = Vec::new();
     let mut last = model.initial();
     for (read, op) in reads {
         if let Some(group) = groups.last_mut()
@@ -102,7 +102,7 @@ fn groups<'a>(model: &'a Set, ops: &'a [SetOp]) -> Option<Vec<Group<'a>>> {
             group.reads.push(op);
         } else {
             let (reads, new) = (vec![op], more(last, read)?);
-            groups.push(Group { reads, new });
+            groups.push(EqualReads { reads, new });
             last = read;
         }
     }
@@ -122,17 +122,17 @@ fn more<'a>(small: &[Value], large: &'a [Value]) -> Option<Vec<&'a Value>> {
 }
 
 /// Each method gives `None` where there is no order.
-struct Growing<'a> {
+struct GrowingSet<'a> {
     ops: &'a [SetOp],
     elements: &'a Elements<'a>,
     chosen: &'a [bool],
     timeline: &'a Timeline,
-    additions: Vec<Addition>,
+    additions: Vec<Insertion>,
     points: &'a mut Vec<Point>,
 }
 
-impl Growing<'_> {
-    fn grow(&mut self, groups: &[Group<'_>]) -> Option<()> {
+impl GrowingSet<'_> {
+    fn grow(&mut self, groups: &[EqualReads<'_>]) -> Option<()> {
         for op in 0..narrow(self.ops.len()) {
             self.note(op)?;
         }
@@ -170,24 +170,26 @@ impl Growing<'_> {
         let from_start = self.elements.from_start[element as usize];
         let addition = &mut self.additions[element as usize];
         match deed(&self.ops[op as usize]) {
-            Effect::Saw(false) | Effect::Changed(true) if from_start => return None,
-            Effect::Changed(true) if addition.told => return None,
-            Effect::Changed(true) => {
+            SetEffect::Saw(false) | SetEffect::Changed(true) if from_start => return None,
+            SetEffect::Changed(true) if addition.told => return None,
+            SetEffect::Changed(true) => {
                 (addition.by, addition.told, addition.needed) = (op, true, true);
             }
-            Effect::Saw(false) => {
+            SetEffect::Saw(false) => {
                 let place = self.happens(op, 0)?;
                 self.additions[element as usize].not_before = place;
             }
-            Effect::Saw(true) => addition.needed = true,
-            made @ (Effect::Made(true) | Effect::MayHaveMade(true)) => {
-                addition.needed |= made == Effect::Made(true);
+            SetEffect::Saw(true) => addition.needed = true,
+            made @ (SetEffect::Made(true) | SetEffect::MayHaveMade(true)) => {
+                addition.needed |= made == SetEffect::Made(true);
                 if addition.by == NONE {
                     addition.by = op;
                 }
             }
-            Effect::MayHaveMade(false) | Effect::Nothing => {}
-            Effect::Changed(false) | Effect::Made(false) | Effect::Nonsense => return None,
+            SetEffect::MayHaveMade(false) | SetEffect::Nothing => {}
+            SetEffect::Changed(false) | SetEffect::Made(false) | SetEffect::Nonsense => {
+                return None;
+            }
         }
         Some(())
     }
@@ -213,10 +215,10 @@ impl Growing<'_> {
         let from_start = self.elements.from_start[element as usize];
         let adds = addition.by == op && !from_start;
         match deed(&self.ops[op as usize]) {
-            Effect::Saw(true) | Effect::Made(true) if !adds => {
+            SetEffect::Saw(true) | SetEffect::Made(true) if !adds => {
                 self.happens(op, addition.place)?;
             }
-            Effect::Nothing if self.timeline.returns[op as usize] != NEVER => {
+            SetEffect::Nothing if self.timeline.returns[op as usize] != NEVER => {
                 self.happens(op, 0)?;
             }
             _ => {}

@@ -54,7 +54,7 @@ pub(super) fn possible(
 
 /// What happened to an element before the stretch.
 #[derive(Clone, Copy, Default)]
-struct Past {
+struct ElementPast {
     /// It was there from the start, or was added for certain.
     there: bool,
     /// Something may have added it.
@@ -63,15 +63,15 @@ struct Past {
     maybe_gone: bool,
 }
 
-impl Past {
+impl ElementPast {
     fn was_there(self) -> Option<bool> {
         match self {
-            Past {
+            ElementPast {
                 there: false,
                 maybe_there: false,
                 ..
             } => Some(false),
-            Past {
+            ElementPast {
                 there: true,
                 maybe_gone: false,
                 ..
@@ -87,15 +87,15 @@ fn pasts<'s>(
     model: &Set,
     stretch: &'s Stretch<'_, SetInput, SetOutput>,
     by: Position,
-) -> Vec<(&'s Value, Past)> {
+) -> Vec<(&'s Value, ElementPast)> {
     let initial = model.init();
-    let mut pasts: FxHashMap<&Value, Past> = FxHashMap::default();
+    let mut pasts: FxHashMap<&Value, ElementPast> = FxHashMap::default();
     for op in stretch.ops.iter().filter(|op| op.called <= by) {
         if let SetInput::Add(element) | SetInput::Remove(element) = &op.input {
             let there = initial.contains(element);
-            pasts.entry(element).or_insert(Past {
+            pasts.entry(element).or_insert(ElementPast {
                 there,
-                ..Past::default()
+                ..ElementPast::default()
             });
         }
     }
@@ -104,12 +104,12 @@ fn pasts<'s>(
     for (op, certain) in old.chain(open) {
         note(&mut pasts, op, certain);
     }
-    let mut pasts: Vec<(&Value, Past)> = pasts.into_iter().collect();
+    let mut pasts: Vec<(&Value, ElementPast)> = pasts.into_iter().collect();
     pasts.order_by_key(|(element, _)| *element);
     pasts
 }
 
-fn note(pasts: &mut FxHashMap<&Value, Past>, op: &SetOp, certain: bool) {
+fn note(pasts: &mut FxHashMap<&Value, ElementPast>, op: &SetOp, certain: bool) {
     match &op.input {
         SetInput::Add(element) => {
             if let Some(past) = pasts.get_mut(element) {

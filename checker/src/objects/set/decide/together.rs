@@ -33,12 +33,12 @@ use rustc_hash::FxHashMap;
 use testimony_history::Value;
 
 use super::SetOp;
-use super::elements::{Effect, Elements, deed};
+use super::elements::{Elements, SetEffect, deed};
 use crate::decide::agenda::Agenda;
 use crate::decide::timeline::{Event, Timeline};
 use crate::objects::set::model::{Set, SetInput, SetOutput};
 use crate::search::table::Settled;
-use crate::search::{Answer, Found, Limits, Work};
+use crate::search::{Found, Limits, SearchAnswer, Work};
 use crate::spec::partition::narrow;
 use crate::spec::verdict::Reason;
 use alone::Alone;
@@ -60,19 +60,19 @@ const NOBODY: u32 = u32::MAX - 1;
 /// is not for this search.
 pub(super) fn search(model: &Set, ops: &[SetOp], limits: Limits<'_>) -> Option<Found> {
     let elements = Elements::of(model, ops);
-    let covered = elements.together && ops.iter().all(|op| deed(op) != Effect::Nonsense);
+    let covered = elements.together && ops.iter().all(|op| deed(op) != SetEffect::Nonsense);
     let timeline = covered.then(|| Timeline::of(ops))?;
     let outlooks = Outlooks::of(ops, &elements, &timeline)?;
     let Some(reads) = Reads::of(ops, &elements) else {
         return Some(Found::impossible());
     };
-    let mut search = Search::new(&elements, &timeline, &reads, outlooks);
+    let mut search = SetSearch::new(&elements, &timeline, &reads, outlooks);
     let mut found = search.run(limits);
     let alone = Alone::new(ops, &elements, &timeline, &reads, limits);
     match found.answer {
-        Answer::Order(_) => found.answer = alone.order(&search.all_sights()),
-        Answer::GaveUp(Reason::Steps) => alone.refute(&mut found),
-        Answer::NoOrder | Answer::GaveUp(_) => {}
+        SearchAnswer::Order(_) => found.answer = alone.order(&search.all_sights()),
+        SearchAnswer::GaveUp(Reason::Steps) => alone.refute(&mut found),
+        SearchAnswer::NoOrder | SearchAnswer::GaveUp(_) => {}
     }
     Some(found)
 }
@@ -124,12 +124,12 @@ impl Reads {
 
 /// A read of all elements happened, just before the event at a place.
 #[derive(Clone, Copy, Debug)]
-struct Observation {
+struct WholeRead {
     read: u32,
     place: u32,
 }
 
-struct Search<'a> {
+struct SetSearch<'a> {
     elements: &'a Elements<'a>,
     timeline: &'a Timeline,
     reads: &'a Reads,
@@ -141,9 +141,9 @@ struct Search<'a> {
     /// What a branch of some height becomes when something is seen; [`NONE`] if that cannot be.
     after: FxHashMap<(u32, Node, Node), Node>,
     agenda: Agenda,
-    frames: Vec<Frame>,
+    frames: Vec<SetFrame>,
     /// When reads happened since the last frame.
-    sights: Vec<Observation>,
+    sights: Vec<WholeRead>,
     met: Settled,
     /// The frame before the end, once that was reached.
     last_frame: Option<u32>,
@@ -156,7 +156,7 @@ struct Search<'a> {
 
 /// What may have happened so far.
 #[derive(Clone, Debug)]
-struct State {
+struct SetProgress {
     /// The outlooks of all elements.
     row: Node,
     /// The open reads that have not happened, in the order of their calls.
@@ -164,21 +164,21 @@ struct State {
 }
 
 /// A state just before a return.
-struct Frame {
+struct SetFrame {
     place: u32,
-    state: State,
+    state: SetProgress,
     /// The read that has just happened at this place, and the outlooks before.
     last: Option<(u32, Node)>,
     /// How many unknown operations have happened at least.
     used: u32,
     /// The frame before, and when reads happened since.
     from: Option<u32>,
-    sights: Vec<Observation>,
+    sights: Vec<WholeRead>,
     /// Whether it was tried to let the operation return.
     returned: bool,
 }
 
-impl<'a> Search<'a> {
+impl<'a> SetSearch<'a> {
     fn new(
         elements: &'a Elements<'a>,
         timeline: &'a Timeline,
@@ -191,7 +191,7 @@ impl<'a> Search<'a> {
             shelf.row(&numbers, 0)
         };
         let rows = reads.seen.iter().map(row).collect();
-        Search {
+        SetSearch {
             elements,
             timeline,
             reads,
@@ -215,7 +215,7 @@ impl<'a> Search<'a> {
         let from_start = (0..).zip(&self.elements.from_start);
         let firsts = from_start.map(|(element, &there)| self.outlooks.first(element, there));
         let firsts: Vec<u32> = firsts.collect();
-        let start = State {
+        let start = SetProgress {
             row: self.shelf.row(&firsts, NOBODY),
             waiting: Vec::new(),
         };
@@ -224,20 +224,20 @@ impl<'a> Search<'a> {
         while !over && let Some(number) = self.agenda.next() {
             turns += 1;
             if let Some(reason) = limits.exhausted(self.steps(), turns, || self.bytes()) {
-                return self.found(Answer::GaveUp(reason));
+                return self.found(SearchAnswer::GaveUp(reason));
             }
             over = self.go_on(number);
         }
         let answer = match over {
-            true => Answer::Order(Vec::new()),
-            false if self.outlooks.too_many => Answer::GaveUp(Reason::Steps),
-            false => Answer::NoOrder,
+            true => SearchAnswer::Order(Vec::new()),
+            false if self.outlooks.too_many => SearchAnswer::GaveUp(Reason::Steps),
+            false => SearchAnswer::NoOrder,
         };
         self.found(answer)
     }
 
     fn bytes(&self) -> u64 {
-        let frames = self.frames.capacity() * (size_of::<Frame>() + USUAL_BYTES);
+        let frames = self.frames.capacity() * (size_of::<SetFrame>() + USUAL_BYTES);
         self.met.bytes() + (frames + self.agenda.bytes() + self.shelf.bytes()) as u64
     }
 
@@ -246,7 +246,7 @@ impl<'a> Search<'a> {
         self.steps + self.outlooks.looked / LOOKS_PER_STEP + self.hoped / HOPES_PER_STEP
     }
 
-    fn found(&self, answer: Answer) -> Found {
+    fn found(&self, answer: SearchAnswer) -> Found {
         let furthest = self.timeline.events.get(self.furthest as usize);
         Found {
             answer,
@@ -260,7 +260,7 @@ impl<'a> Search<'a> {
     }
 
     /// Goes through calls, to the next return. Whether there is none.
-    fn go_to(&mut self, place: u32, mut state: State, from: Option<u32>) -> bool {
+    fn go_to(&mut self, place: u32, mut state: SetProgress, from: Option<u32>) -> bool {
         for place in place.. {
             self.settle(place, &mut state);
             match self.timeline.events.get(place as usize) {
@@ -306,7 +306,13 @@ impl<'a> Search<'a> {
     }
 
     /// Keeps a state just before a return, if it is new.
-    fn meet(&mut self, place: u32, state: State, last: Option<(u32, Node)>, from: Option<u32>) {
+    fn meet(
+        &mut self,
+        place: u32,
+        state: SetProgress,
+        last: Option<(u32, Node)>,
+        from: Option<u32>,
+    ) {
         let mut used = 0;
         if let Some(from) = from {
             let before = &self.frames[from as usize];
@@ -316,7 +322,7 @@ impl<'a> Search<'a> {
                 used = used + least(state.row) - least(before.state.row);
             }
         }
-        let frame = Frame {
+        let frame = SetFrame {
             place,
             state,
             last,
@@ -333,7 +339,7 @@ impl<'a> Search<'a> {
     }
 
     /// When reads happened on the way to the end.
-    fn all_sights(&self) -> Vec<Observation> {
+    fn all_sights(&self) -> Vec<WholeRead> {
         let before = |&frame: &u32| self.frames[frame as usize].from;
         let frames: Vec<u32> = std::iter::successors(self.last_frame, before).collect();
         let sights = frames
@@ -344,15 +350,15 @@ impl<'a> Search<'a> {
     }
 
     /// What it leads to that the operation returns next; `None` if it cannot, or need not now.
-    fn let_return(&mut self, frame: u32) -> Option<State> {
-        let Frame { place, last, .. } = self.frames[frame as usize];
-        let State { row, waiting } = self.frames[frame as usize].state.clone();
+    fn let_return(&mut self, frame: u32) -> Option<SetProgress> {
+        let SetFrame { place, last, .. } = self.frames[frame as usize];
+        let SetProgress { row, waiting } = self.frames[frame as usize].state.clone();
         let Event::Return(op) = self.timeline.events[place as usize] else {
             return None;
         };
         self.furthest = self.furthest.max(place);
         if self.reads.seen(op).is_some() {
-            return (!waiting.contains(&op)).then_some(State { row, waiting });
+            return (!waiting.contains(&op)).then_some(SetProgress { row, waiting });
         }
         let after = self.after_event(row, op)?;
         if let Some((read, before)) = last
@@ -361,7 +367,7 @@ impl<'a> Search<'a> {
         {
             return None;
         }
-        let state = State {
+        let state = SetProgress {
             row: after,
             waiting,
         };
@@ -369,17 +375,17 @@ impl<'a> Search<'a> {
     }
 
     /// What it leads to that a read happens next; `None` if it cannot.
-    fn look(&mut self, frame: u32, read: u32) -> Option<State> {
+    fn look(&mut self, frame: u32, read: u32) -> Option<SetProgress> {
         let place = self.frames[frame as usize].place;
         let before = self.frames[frame as usize].state.clone();
         let row = self.after_sight(before.row, read)?;
         let others = before.waiting.into_iter();
-        let mut state = State {
+        let mut state = SetProgress {
             row,
             waiting: others.filter(|&other| other != read).collect(),
         };
         self.is_hopeful(before.row, &state, place).then(|| {
-            self.sights.push(Observation { read, place });
+            self.sights.push(WholeRead { read, place });
             self.settle(place, &mut state);
             state
         })
@@ -387,7 +393,7 @@ impl<'a> Search<'a> {
 
     /// The reads that may happen next, the one that returns first last.
     fn list(&mut self, frame: u32) -> Vec<u32> {
-        let Frame { state, last, .. } = &self.frames[frame as usize];
+        let SetFrame { state, last, .. } = &self.frames[frame as usize];
         let (mut next, last) = (state.waiting.clone(), *last);
         if let Some((last, before)) = last {
             next.retain(|&read| read > last || !self.change_places(before, last, read));
@@ -406,12 +412,12 @@ impl<'a> Search<'a> {
     }
 
     /// Lets those reads happen that make no difference.
-    fn settle(&mut self, place: u32, state: &mut State) {
+    fn settle(&mut self, place: u32, state: &mut SetProgress) {
         let mut waiting = std::mem::take(&mut state.waiting);
         waiting.retain(|&read| {
             let waits = self.after_sight(state.row, read) != Some(state.row);
             if !waits {
-                self.sights.push(Observation { read, place });
+                self.sights.push(WholeRead { read, place });
             }
             waits
         });
@@ -419,7 +425,7 @@ impl<'a> Search<'a> {
     }
 
     /// Whether each element that has changed can still be what each open read saw of it.
-    fn is_hopeful(&mut self, before: Node, state: &State, now: u32) -> bool {
+    fn is_hopeful(&mut self, before: Node, state: &SetProgress, now: u32) -> bool {
         let changed = self.shelf.differences(before, state.row);
         self.hoped += (changed.len() * state.waiting.len()) as u64;
         changed.iter().all(|&element| {
@@ -479,7 +485,7 @@ impl<'a> Search<'a> {
     }
 }
 
-impl Frame {
+impl SetFrame {
     fn key(&self) -> Box<[u32]> {
         let (last, before) = self.last.unwrap_or((NONE, NONE));
         let head = [self.place, self.state.row, last, before];

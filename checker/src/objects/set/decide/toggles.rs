@@ -12,7 +12,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use super::SetOp;
-use super::elements::{Effect, Elements, deed};
+use super::elements::{Elements, SetEffect, deed};
 use crate::decide::timeline::{Event, Point, Timeline};
 use crate::spec::partition::narrow;
 
@@ -35,7 +35,7 @@ pub(super) fn toggle(
     points: &mut Vec<Point>,
 ) -> bool {
     let by_element = events_by_element(elements, chosen, timeline);
-    let mut greedy = Greedy {
+    let mut greedy = ToggleGreedy {
         ops,
         timeline,
         done: vec![false; ops.len()],
@@ -97,7 +97,7 @@ impl Toggle {
     }
 }
 
-struct Greedy<'a> {
+struct ToggleGreedy<'a> {
     ops: &'a [SetOp],
     timeline: &'a Timeline,
     done: Vec<bool>,
@@ -106,7 +106,7 @@ struct Greedy<'a> {
     points: &'a mut Vec<Point>,
 }
 
-impl Greedy<'_> {
+impl ToggleGreedy<'_> {
     fn pass(&mut self, place: u32) -> Option<()> {
         self.place = place;
         match self.timeline.events[place as usize] {
@@ -118,22 +118,22 @@ impl Greedy<'_> {
 
     fn call(&mut self, op: u32) -> Option<()> {
         match deed(&self.ops[op as usize]) {
-            Effect::Saw(there) if there == self.here.there => self.happens(op),
-            Effect::Saw(there) => self.here.waiting[usize::from(there)].push(op),
-            Effect::Changed(there) | Effect::MayHaveMade(there) => {
+            SetEffect::Saw(there) if there == self.here.there => self.happens(op),
+            SetEffect::Saw(there) => self.here.waiting[usize::from(there)].push(op),
+            SetEffect::Changed(there) | SetEffect::MayHaveMade(there) => {
                 let by_return = (self.timeline.returns[op as usize], op);
                 self.here.changes[usize::from(there)].push(Reverse(by_return));
             }
-            Effect::Nothing if self.ops[op as usize].returned.is_some() => self.happens(op),
-            Effect::Nothing => {}
-            Effect::Made(_) | Effect::Nonsense => return None,
+            SetEffect::Nothing if self.ops[op as usize].returned.is_some() => self.happens(op),
+            SetEffect::Nothing => {}
+            SetEffect::Made(_) | SetEffect::Nonsense => return None,
         }
         Some(())
     }
 
     fn finish(&mut self, op: u32) -> Option<()> {
         let effect = deed(&self.ops[op as usize]);
-        if matches!(effect, Effect::Changed(there) if there == self.here.there) {
+        if matches!(effect, SetEffect::Changed(there) if there == self.here.there) {
             self.change()?;
         }
         self.change()?;

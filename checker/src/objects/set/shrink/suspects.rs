@@ -15,8 +15,8 @@ const MOST: usize = 500_000_000;
 /// The elements of the first read that contradicts what is known of them, if there is one.
 /// O(reads · elements · processes).
 pub(super) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
-    let sights = Observations::of(initial, operations);
-    let mut sweep = Sweep::over(operations, &sights);
+    let sights = Subjects::of(initial, operations);
+    let mut sweep = SuspectSweep::over(operations, &sights);
     sweep.go();
     let found = sweep.found.into_iter().min_by_key(|found| found.by);
     let elements = found.map_or_else(Vec::new, |found| found.elements);
@@ -25,7 +25,7 @@ pub(super) fn suspects(initial: &Value, operations: &[Recorded]) -> Vec<Value> {
 }
 
 /// What an operation is about; elements by number.
-enum Observation {
+enum Subject {
     /// One element.
     One(One),
     /// All of them, and found these.
@@ -43,19 +43,19 @@ struct One {
 }
 
 /// What each operation is about.
-struct Observations {
+struct Subjects {
     elements: Vec<Value>,
     /// How many of the elements, the first ones, are there from the start.
     from_start: usize,
-    of: Vec<Observation>,
+    of: Vec<Subject>,
 }
 
-impl Observations {
+impl Subjects {
     fn of(initial: &Value, operations: &[Recorded]) -> Self {
-        let mut numbers = Numbers::default();
+        let mut numbers = ElementNumbers::default();
         let from_start = numbers.of_all(initial).len();
         let of = operations.iter().map(|it| numbers.sight(it)).collect();
-        Observations {
+        Subjects {
             elements: numbers.elements,
             from_start,
             of,
@@ -65,13 +65,13 @@ impl Observations {
 
 /// Elements by number, in the order in which they appear.
 #[derive(Default)]
-struct Numbers {
+struct ElementNumbers {
     elements: Vec<Value>,
     of: FxHashMap<Value, u32>,
 }
 
-impl Numbers {
-    fn sight(&mut self, operation: &Recorded) -> Observation {
+impl ElementNumbers {
+    fn sight(&mut self, operation: &Recorded) -> Subject {
         let Call { f, value, .. } = &operation.input;
         let answer = match &operation.outcome {
             Outcome::Completed(answer) => Some(answer),
@@ -84,9 +84,7 @@ impl Numbers {
             _ => {
                 let read = answer.filter(|_| *f == Function::Read);
                 let read = read.and_then(|answer| answer.value.as_ref());
-                return read.map_or(Observation::Nothing, |read| {
-                    Observation::All(self.of_all(read))
-                });
+                return read.map_or(Subject::Nothing, |read| Subject::All(self.of_all(read)));
             }
         };
         let told = answer.and_then(|answer| match answer.result {
@@ -99,8 +97,8 @@ impl Numbers {
             (Some(makes), Some(false)) => (Some(makes), None),
             (makes, told) => (told.filter(|_| makes.is_none()), makes),
         };
-        value.as_ref().map_or(Observation::Nothing, |element| {
-            Observation::One(One {
+        value.as_ref().map_or(Subject::Nothing, |element| {
+            Subject::One(One {
                 element: self.of_one(element),
                 found,
                 makes,
@@ -127,13 +125,13 @@ impl Numbers {
 
 /// Who can have made each element be missing, and be there: their calls, and the latest return of
 /// each and those before.
-struct Makers(Vec<[Vec<(Position, Position)>; 2]>);
+struct ElementWriters(Vec<[Vec<(Position, Position)>; 2]>);
 
-impl Makers {
-    fn of(operations: &[Recorded], sights: &Observations) -> Self {
+impl ElementWriters {
+    fn of(operations: &[Recorded], sights: &Subjects) -> Self {
         let mut makers = vec![[Vec::new(), Vec::new()]; sights.elements.len()];
         for (operation, sight) in operations.iter().zip(&sights.of) {
-            if let Observation::One(One {
+            if let Subject::One(One {
                 element,
                 makes: Some(there),
                 ..
@@ -145,7 +143,7 @@ impl Makers {
                 makers.push((operation.called, latest.max(returned)));
             }
         }
-        Makers(makers)
+        ElementWriters(makers)
     }
 
     /// Whether somebody can have made it so between two operations, of which the first was called
@@ -158,40 +156,40 @@ impl Makers {
 }
 
 /// Elements that contradict each other by the time that a read returned.
-struct Found {
+struct ConflictingElements {
     by: Position,
     elements: Vec<u32>,
 }
 
 /// A read that has not returned, and all that it found: an element for each bit.
-struct Open {
+struct OpenRead {
     read: usize,
     found: Vec<u64>,
 }
 
 /// Goes through calls and returns in their order.
-struct Sweep<'a> {
+struct SuspectSweep<'a> {
     operations: &'a [Recorded],
-    sights: &'a Observations,
-    makers: Makers,
+    sights: &'a Subjects,
+    makers: ElementWriters,
     /// Of each element: the latest call of what has ended and found or made it missing, and there.
     since: Vec<[Option<Position>; 2]>,
-    open: Vec<Open>,
+    open: Vec<OpenRead>,
     looks: usize,
-    found: Vec<Found>,
+    found: Vec<ConflictingElements>,
 }
 
-impl<'a> Sweep<'a> {
+impl<'a> SuspectSweep<'a> {
     /// For operations in the order of their calls.
-    fn over(operations: &'a [Recorded], sights: &'a Observations) -> Self {
+    fn over(operations: &'a [Recorded], sights: &'a Subjects) -> Self {
         let start = |element| {
             let there = element < sights.from_start;
             [Some(0).filter(|_| !there), Some(0).filter(|_| there)]
         };
-        Sweep {
+        SuspectSweep {
             operations,
             sights,
-            makers: Makers::of(operations, sights),
+            makers: ElementWriters::of(operations, sights),
             since: (0..sights.elements.len()).map(start).collect(),
             open: Vec::new(),
             looks: 0,
@@ -202,15 +200,15 @@ impl<'a> Sweep<'a> {
     fn go(&mut self) {
         for (_, has_ended, operation) in events(self.operations) {
             match &self.sights.of[operation] {
-                Observation::One(one) if has_ended => {
+                Subject::One(one) if has_ended => {
                     if let Some(there) = one.makes.or(one.found) {
                         self.is_so(operation, one.element, there);
                     }
                 }
-                Observation::One(one) => self.doubt_one(operation, *one),
-                Observation::All(_) if has_ended => self.learn(operation),
-                Observation::All(found) => self.doubt(operation, found),
-                Observation::Nothing => {}
+                Subject::One(one) => self.doubt_one(operation, *one),
+                Subject::All(_) if has_ended => self.learn(operation),
+                Subject::All(found) => self.doubt(operation, found),
+                Subject::Nothing => {}
             }
             if self.looks > MOST {
                 return;
@@ -226,7 +224,7 @@ impl<'a> Sweep<'a> {
 
     fn learn(&mut self, read: usize) {
         let place = self.open.iter().position(|open| open.read == read);
-        let Open { found, .. } = self.open.swap_remove(place.expect("it was called"));
+        let OpenRead { found, .. } = self.open.swap_remove(place.expect("it was called"));
         for element in 0..narrow(self.since.len()) {
             self.is_so(read, element, has(&found, element));
         }
@@ -238,7 +236,7 @@ impl<'a> Sweep<'a> {
         for &element in found {
             bits[element as usize / 64] |= 1 << (element % 64);
         }
-        let called = Open { read, found: bits };
+        let called = OpenRead { read, found: bits };
         let alone = self.contradicts_what_is_known(&called);
         self.found.extend(alone);
         let pairs = self.open.iter();
@@ -247,11 +245,11 @@ impl<'a> Sweep<'a> {
         self.open.push(called);
     }
 
-    fn contradicts_what_is_known(&self, open: &Open) -> Option<Found> {
+    fn contradicts_what_is_known(&self, open: &OpenRead) -> Option<ConflictingElements> {
         let by = self.returned(open.read);
         let mut all = 0..narrow(self.since.len());
         let wrong = all.find(|&element| self.is_wrong(element, has(&open.found, element), by));
-        wrong.map(|element| Found {
+        wrong.map(|element| ConflictingElements {
             by,
             elements: vec![element],
         })
@@ -261,7 +259,7 @@ impl<'a> Sweep<'a> {
         let by = self.returned(operation);
         let is_wrong = |there| self.is_wrong(one.element, there, by);
         if one.found.is_some_and(is_wrong) {
-            self.found.push(Found {
+            self.found.push(ConflictingElements {
                 by,
                 elements: vec![one.element],
             });
@@ -279,12 +277,12 @@ impl<'a> Sweep<'a> {
     }
 
     /// Two reads of which neither can have come first, by an element for either order.
-    fn neither_first(&self, one: &Open, other: &Open) -> Option<Found> {
+    fn neither_first(&self, one: &OpenRead, other: &OpenRead) -> Option<ConflictingElements> {
         let first = self.cannot_follow(one, other)?;
         let second = self.cannot_follow(other, one)?;
         let mut elements = vec![first, second];
         elements.dedup();
-        Some(Found {
+        Some(ConflictingElements {
             by: self.returned(one.read).max(self.returned(other.read)),
             elements,
         })
@@ -292,7 +290,7 @@ impl<'a> Sweep<'a> {
 
     /// An element that nobody can have changed as it must have been if one read came before
     /// another.
-    fn cannot_follow(&self, first: &Open, then: &Open) -> Option<u32> {
+    fn cannot_follow(&self, first: &OpenRead, then: &OpenRead) -> Option<u32> {
         let (since, until) = (self.operations[first.read].called, self.returned(then.read));
         let mut differences = differences(&first.found, &then.found);
         differences.find(|&element| {

@@ -72,7 +72,7 @@ fn acquisitions_that_nobody_notices_can_be_left_out() {
     };
     let has_order = |ops: &[_]| {
         let found = search(&Mutex, ops, Prunings::NONE, limits);
-        matches!(found.answer, Answer::Order(_))
+        matches!(found.answer, SearchAnswer::Order(_))
     };
     let mut left_out = [0, 0];
     for _ in 0..20_000 {

@@ -15,7 +15,7 @@ use crate::objects::object::rows::KeyRows;
 use crate::objects::register::model::Cell;
 use crate::search::lazy::arithmetic::States;
 use crate::search::lazy::{HOPELESS, with_patience};
-use crate::search::{Answer, Limits, Prunings, search};
+use crate::search::{Limits, Prunings, SearchAnswer, search};
 use crate::seeds::seeds;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode_key, decode_one, verify_recorded_witness};
@@ -107,7 +107,7 @@ fn agrees<B: Object>(kind: Kind, object: &B, draw: Draw) {
             .unwrap()
             .answer
         {
-            Answer::Order(mut order) => {
+            SearchAnswer::Order(mut order) => {
                 assert!(
                     is_witness(&order) || arithmetic.states == States::Hashes,
                     "{seed}"
@@ -127,16 +127,16 @@ fn agrees<B: Object>(kind: Kind, object: &B, draw: Draw) {
                     }
                 }
             }
-            Answer::NoOrder => {
+            SearchAnswer::NoOrder => {
                 let ops = decode_key::<B>(recorded.operations());
                 assert_eq!(
                     search(object, &ops, Prunings::NONE, limits).answer,
-                    Answer::NoOrder,
+                    SearchAnswer::NoOrder,
                     "{seed}"
                 );
                 illegal += 1;
             }
-            Answer::GaveUp(_) => {}
+            SearchAnswer::GaveUp(_) => {}
         }
     }
     assert!(

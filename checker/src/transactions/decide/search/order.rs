@@ -1,26 +1,26 @@
 //! A topological order that is repaired as edges come (Pearce and Kelly, 2006).
 
-use crate::transactions::decide::graph::{FROM, Graph, Move, TO, Walk};
+use crate::transactions::decide::graph::{BreadthFirst, EdgeAction, FROM, Graph, TO};
 
 /// An acyclic graph with a rank for each node. Taking an edge back leaves the ranks right.
-pub(super) struct Order<'a> {
+pub(super) struct RankedGraph<'a> {
     pub(super) graph: &'a mut Graph,
-    pub(super) walk: Walk,
+    pub(super) walk: BreadthFirst,
     ranks: Vec<u32>,
     /// The nodes by rank.
     pub(super) nodes: Vec<u32>,
     is_goal: Vec<bool>,
 }
 
-impl<'a> Order<'a> {
+impl<'a> RankedGraph<'a> {
     pub(super) fn new(graph: &'a mut Graph, sorted: &[u32]) -> Self {
         let mut ranks = vec![0; sorted.len()];
         for (rank, &node) in (0..).zip(sorted) {
             ranks[node as usize] = rank;
         }
         let is_goal = vec![false; sorted.len()];
-        Order {
-            walk: Walk::of(graph),
+        RankedGraph {
+            walk: BreadthFirst::of(graph),
             graph,
             ranks,
             nodes: sorted.to_vec(),
@@ -46,10 +46,10 @@ impl<'a> Order<'a> {
             .iter()
             .for_each(|&goal| self.is_goal[goal as usize] = true);
         let choose = |edge: u32, node: u32, _| match node as usize {
-            node if self.ranks[node] > last => Move::Skip,
-            node if self.is_goal[node] => Move::Arrive,
-            _ if is_dear(self.graph.edges[edge as usize].cause) => Move::Paid,
-            _ => Move::Free,
+            node if self.ranks[node] > last => EdgeAction::Skip,
+            node if self.is_goal[node] => EdgeAction::Arrive,
+            _ if is_dear(self.graph.edges[edge as usize].cause) => EdgeAction::Paid,
+            _ => EdgeAction::Free,
         };
         let path = self.walk.path(self.graph, (from, FROM), choose);
         goals
@@ -65,8 +65,8 @@ impl<'a> Order<'a> {
             let mut ranks = Vec::new();
             for start in [(from, TO), (to, FROM)] {
                 let choose = |_, node: u32, _| match between.contains(&self.ranks[node as usize]) {
-                    true => Move::Free,
-                    false => Move::Skip,
+                    true => EdgeAction::Free,
+                    false => EdgeAction::Skip,
                 };
                 self.walk.path(self.graph, start, choose);
                 let known = ranks.len();

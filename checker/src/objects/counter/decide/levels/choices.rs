@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::stages::{Stage, Stages};
-use super::state::State;
+use super::state::LevelState;
 use crate::decide::monotone::Height;
 
 /// The most that classes are asked to make up.
@@ -21,7 +21,7 @@ pub(super) struct Choice {
 
 /// Adds of one amount, of which the first so many are chosen.
 #[derive(Debug)]
-struct Class {
+struct AmountClass {
     sort: Sort,
     amount: usize,
     members: Vec<u32>,
@@ -43,9 +43,9 @@ enum Sort {
 pub(super) struct Choices {
     /// What must be among the adds.
     forced: Vec<u32>,
-    classes: Vec<Class>,
+    classes: Vec<AmountClass>,
     /// The classes of unknown adds, until they are needed.
-    spares: Vec<Class>,
+    spares: Vec<AmountClass>,
     with_spares: bool,
     /// For each class, and for the end, what it and those after it can make up, as bits.
     sums: Vec<Vec<u64>>,
@@ -64,7 +64,7 @@ impl Choices {
     }
 
     /// The ways from a state to a stage.
-    pub(super) fn of(state: &State, stage: &Stage, stages: &Stages) -> Self {
+    pub(super) fn of(state: &LevelState, stage: &Stage, stages: &Stages) -> Self {
         let mut choices = Choices::default();
         if stage.told.is_some() {
             choices.begin(0);
@@ -91,10 +91,11 @@ impl Choices {
             members.sort_unstable_by_key(|&at| stages.adds[at as usize].end);
             choices
                 .classes
-                .extend(Class::of(Sort::Alike, amount, members, rest));
+                .extend(AmountClass::of(Sort::Alike, amount, members, rest));
         }
         let alone = alone.into_iter();
-        let alone = alone.filter_map(|(amount, at)| Class::of(Sort::Alone, amount, vec![at], rest));
+        let alone =
+            alone.filter_map(|(amount, at)| AmountClass::of(Sort::Alone, amount, vec![at], rest));
         choices.classes.extend(alone);
         choices.spares = spares(state, stage, stages, rest);
         choices.begin(rest);
@@ -179,7 +180,7 @@ impl Choices {
     /// How many of the next class may be chosen.
     fn most(&self) -> usize {
         let class = &self.classes[self.counts.len()];
-        let spared = |(known, &count): (&Class, &usize)| {
+        let spared = |(known, &count): (&AmountClass, &usize)| {
             known.sort == Sort::Alike && known.amount == class.amount && count < known.members.len()
         };
         let chosen = &mut self.classes.iter().zip(&self.counts);
@@ -206,13 +207,13 @@ impl Choices {
     }
 }
 
-impl Class {
+impl AmountClass {
     /// `None` if one is more than all that is to be made up.
     fn of(sort: Sort, amount: Height, members: Vec<u32>, rest: usize) -> Option<Self> {
         let amount = usize::try_from(amount)
             .ok()
             .filter(|&amount| amount <= rest)?;
-        Some(Class {
+        Some(AmountClass {
             sort,
             amount,
             members,
@@ -221,7 +222,7 @@ impl Class {
 }
 
 /// Classes of unknown adds, the largest first: small ones fit in anywhere later.
-fn spares(state: &State, stage: &Stage, stages: &Stages, rest: usize) -> Vec<Class> {
+fn spares(state: &LevelState, stage: &Stage, stages: &Stages, rest: usize) -> Vec<AmountClass> {
     let mut classes: BTreeMap<Height, Vec<u32>> = BTreeMap::new();
     for (at, spare) in (0..).zip(&stages.spares) {
         if !state.has_used(at as usize) && spare.call <= stage.deadline {
@@ -229,7 +230,7 @@ fn spares(state: &State, stage: &Stage, stages: &Stages, rest: usize) -> Vec<Cla
         }
     }
     let classes = classes.into_iter().rev();
-    let classes = classes.filter_map(|(amount, of)| Class::of(Sort::Spare, amount, of, rest));
+    let classes = classes.filter_map(|(amount, of)| AmountClass::of(Sort::Spare, amount, of, rest));
     classes.collect()
 }
 

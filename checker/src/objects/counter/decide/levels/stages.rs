@@ -11,7 +11,7 @@ use crate::spec::partition::narrow;
 
 /// An add that told nothing.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Effect {
+pub(super) struct BlindAdd {
     pub(super) op: u32,
     /// How much it adds; more than nothing.
     pub(super) amount: Height,
@@ -41,9 +41,9 @@ pub(super) struct Stage {
 pub(super) struct Stages {
     pub(super) all: Vec<Stage>,
     /// The adds that must happen and told nothing, in the order of their calls.
-    pub(super) adds: Vec<Effect>,
+    pub(super) adds: Vec<BlindAdd>,
     /// Those with unknown outcomes, by amount, and then in the order of their calls.
-    pub(super) spares: Vec<Effect>,
+    pub(super) spares: Vec<BlindAdd>,
     /// What can happen at any time.
     pub(super) indifferent: Vec<Point>,
 }
@@ -82,7 +82,7 @@ impl Stages {
                     // Who made a number may return before the last who sees it is called.
                     stage.last_call = call.max(stage.last_call);
                 }
-                _ if amount > 0 => stages.add(Effect {
+                _ if amount > 0 => stages.add(BlindAdd {
                     op: number,
                     amount,
                     call,
@@ -101,7 +101,7 @@ impl Stages {
             .then_some(stages)
     }
 
-    fn add(&mut self, deed: Effect) {
+    fn add(&mut self, deed: BlindAdd) {
         let lane = if deed.end == NEVER {
             &mut self.spares
         } else {

@@ -7,7 +7,7 @@ use crate::spec::partition::narrow;
 
 /// What has happened, and from when on the rest can.
 #[derive(Clone, Debug)]
-pub(super) struct State {
+pub(super) struct LevelState {
     /// The point of the last operation.
     pub(super) from: u32,
     /// The adds that were called in time for the next stage, must happen, and have not.
@@ -16,9 +16,9 @@ pub(super) struct State {
     pub(super) used: Vec<u64>,
 }
 
-impl State {
+impl LevelState {
     pub(super) fn start(stages: &Stages) -> Self {
-        State {
+        LevelState {
             from: 0,
             waiting: (0..stages.called(0)).collect(),
             used: vec![0; stages.spares.len().div_ceil(64)],

@@ -15,7 +15,7 @@ pub(super) const EMPTY: u32 = u32::MAX;
 
 /// An enqueue or a dequeue.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Effect {
+pub(super) struct LaneOp {
     /// [`NONE`] for a value that is there from the start.
     pub(super) op: u32,
     /// The value's number; [`EMPTY`] if there was none.
@@ -30,13 +30,13 @@ pub(super) struct Effect {
 #[derive(Debug, Default)]
 pub(super) struct Lanes {
     /// What must be enqueued.
-    pub(super) enqueues: Vec<Effect>,
+    pub(super) enqueues: Vec<LaneOp>,
     /// What must be dequeued, and who found nothing.
-    pub(super) dequeues: Vec<Effect>,
+    pub(super) dequeues: Vec<LaneOp>,
     /// Unknown dequeues.
-    pub(super) takers: Vec<Effect>,
+    pub(super) takers: Vec<LaneOp>,
     /// Unknown enqueues, by value.
-    pub(super) spares: Vec<Vec<Effect>>,
+    pub(super) spares: Vec<Vec<LaneOp>>,
     /// The number of the first spare of each value among all unknown operations.
     pub(super) first_spare: Vec<usize>,
     /// How many operations are unknown.
@@ -68,7 +68,7 @@ impl Lanes {
         for (place, value) in (0..).zip(initial) {
             let value = lanes.number(&mut numbers, value);
             let (op, call, end) = (NONE, place, place);
-            lanes.enqueues.push(Effect {
+            lanes.enqueues.push(LaneOp {
                 op,
                 value,
                 call,
@@ -86,7 +86,7 @@ impl Lanes {
                 }
                 _ => EMPTY,
             };
-            let deed = Effect {
+            let deed = LaneOp {
                 op: narrow(number),
                 value,
                 call: timeline.calls[number] + lanes.from_start,
@@ -107,7 +107,7 @@ impl Lanes {
         number
     }
 
-    fn add(&mut self, deed: Effect, takes: bool) {
+    fn add(&mut self, deed: LaneOp, takes: bool) {
         let lane = match (takes, deed.end) {
             (true, NEVER) => &mut self.takers,
             (true, _) => &mut self.dequeues,
@@ -163,7 +163,7 @@ pub(super) struct Progress {
 }
 
 impl Progress {
-    pub(super) fn start(lane: &[Effect]) -> Self {
+    pub(super) fn start(lane: &[LaneOp]) -> Self {
         let mut start = Progress {
             called: 0,
             waiting: Vec::new(),
@@ -178,25 +178,25 @@ impl Progress {
     }
 
     /// The first return of those that wait.
-    pub(super) fn deadline(&self, lane: &[Effect]) -> u32 {
+    pub(super) fn deadline(&self, lane: &[LaneOp]) -> u32 {
         let ends = self.waiting.iter().map(|&at| lane[at as usize].end);
         ends.min().unwrap_or(NEVER)
     }
 
     /// Who returns first of those that wait.
-    pub(super) fn first(&self, lane: &[Effect]) -> Option<u32> {
+    pub(super) fn first(&self, lane: &[LaneOp]) -> Option<u32> {
         let waiting = self.waiting.iter().copied();
         waiting.min_by_key(|&at| lane[at as usize].end)
     }
 
     /// One that waits happens.
-    pub(super) fn happens(&mut self, at: u32, lane: &[Effect]) {
+    pub(super) fn happens(&mut self, at: u32, lane: &[LaneOp]) {
         self.waiting.retain(|&other| other != at);
         self.let_in(lane);
     }
 
     /// What is called after something that must happen has returned cannot be next.
-    fn let_in(&mut self, lane: &[Effect]) {
+    fn let_in(&mut self, lane: &[LaneOp]) {
         let mut deadline = self.deadline(lane);
         while let Some(deed) = lane.get(self.called as usize)
             && deed.call <= deadline

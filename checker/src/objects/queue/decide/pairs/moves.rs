@@ -2,13 +2,13 @@
 
 use rustc_hash::FxHashMap;
 
-use super::lane::{EMPTY, Effect, Lanes, NONE, Progress};
+use super::lane::{EMPTY, LaneOp, Lanes, NONE, Progress};
 use crate::decide::timeline::Point;
 use crate::spec::partition::narrow;
 
 /// What has happened, and from when on the rest can.
 #[derive(Clone, Debug)]
-pub(super) struct State {
+pub(super) struct PairState {
     pub(super) enqueues: Progress,
     pub(super) dequeues: Progress,
     /// The point of the last enqueue.
@@ -23,7 +23,7 @@ pub(super) struct State {
 
 /// A dequeue, and what it needs.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Move {
+pub(super) struct DequeueMove {
     /// How many values unknown dequeues take before.
     pub(super) takes: u32,
     /// Who dequeues; [`NONE`] for the next unknown dequeue.
@@ -42,12 +42,12 @@ pub(super) enum From {
     Nowhere,
 }
 
-impl State {
+impl PairState {
     /// What a state owns beside itself, about.
     pub(super) const USUAL_BYTES: usize = 256;
 
     pub(super) fn start(lanes: &Lanes) -> Self {
-        State {
+        PairState {
             enqueues: Progress::start(&lanes.enqueues),
             dequeues: Progress::start(&lanes.dequeues),
             in_from: 0,
@@ -64,7 +64,7 @@ impl State {
 
     /// All but the unknown operations used.
     pub(super) fn key(&self) -> Box<[u32]> {
-        let State {
+        let PairState {
             enqueues, dequeues, ..
         } = self;
         let split = narrow(enqueues.waiting.len());
@@ -87,7 +87,7 @@ impl State {
     }
 
     /// Makes a move that was listed for this state, and tells the points of all that happens.
-    pub(super) fn make(&mut self, next: Move, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
+    pub(super) fn make(&mut self, next: DequeueMove, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
         for _ in 0..next.takes {
             self.take(lanes, tell);
         }
@@ -114,13 +114,13 @@ impl State {
     pub(super) fn leave(&self, lanes: &Lanes, tell: &mut impl FnMut(Point)) {
         let waiting = self.enqueues.waiting.iter().copied();
         for at in waiting.chain(self.enqueues.called..narrow(lanes.enqueues.len())) {
-            let Effect { op, call, .. } = lanes.enqueues[at as usize];
+            let LaneOp { op, call, .. } = lanes.enqueues[at as usize];
             let place = call.max(self.in_from);
             tell(Point { place, op });
         }
     }
 
-    fn pair(&mut self, enqueue: Effect, dequeue: Effect, tell: &mut impl FnMut(Point)) {
+    fn pair(&mut self, enqueue: LaneOp, dequeue: LaneOp, tell: &mut impl FnMut(Point)) {
         self.in_from = self.in_from.max(enqueue.call);
         self.out_from = self.out_from.max(self.in_from).max(dequeue.call);
         for (place, op) in [(self.in_from, enqueue.op), (self.out_from, dequeue.op)] {
@@ -130,7 +130,7 @@ impl State {
 
     /// An unknown dequeue takes the value whose enqueue returns first. `None` if there is nothing
     /// to take, or nobody to take it.
-    fn take(&mut self, lanes: &Lanes, tell: &mut impl FnMut(Point)) -> Option<Effect> {
+    fn take(&mut self, lanes: &Lanes, tell: &mut impl FnMut(Point)) -> Option<LaneOp> {
         let number = self.unused(0, lanes.takers.len())?;
         let at = self.enqueues.first(&lanes.enqueues)?;
         let taken = lanes.enqueues[at as usize];
@@ -140,14 +140,14 @@ impl State {
         Some(taken)
     }
 
-    fn use_taker(&mut self, lanes: &Lanes) -> Effect {
+    fn use_taker(&mut self, lanes: &Lanes) -> LaneOp {
         let number = self.unused(0, lanes.takers.len());
         let number = number.expect("a move is listed only if what it uses is there");
         self.mark(number);
         lanes.takers[number]
     }
 
-    fn use_spare(&mut self, value: u32, lanes: &Lanes) -> Effect {
+    fn use_spare(&mut self, value: u32, lanes: &Lanes) -> LaneOp {
         let spares = &lanes.spares[value as usize];
         let first = lanes.first_spare[value as usize];
         let number = self.unused(first, spares.len());
@@ -171,7 +171,7 @@ impl State {
     }
 
     /// From when on a dequeue can find nothing.
-    fn empty_from(&self, finder: Effect) -> u32 {
+    fn empty_from(&self, finder: LaneOp) -> u32 {
         self.in_from.max(self.out_from).max(finder.call)
     }
 
@@ -186,7 +186,7 @@ impl State {
 
     /// Whether what was made of another state leaves enough of each value that it has touched: by
     /// the return of each dequeue, no more may be wanted than were enqueued.
-    pub(super) fn is_hopeful(&self, before: &State, by: Move, lanes: &Lanes) -> bool {
+    pub(super) fn is_hopeful(&self, before: &PairState, by: DequeueMove, lanes: &Lanes) -> bool {
         let gone = before
             .enqueues
             .waiting
@@ -240,7 +240,7 @@ impl State {
     }
 
     /// Every way to go on, the most urgent last.
-    pub(super) fn moves(&self, lanes: &Lanes) -> Vec<Move> {
+    pub(super) fn moves(&self, lanes: &Lanes) -> Vec<DequeueMove> {
         let mut moves = Vec::new();
         self.list_pairs(lanes, &mut moves);
         self.list_empty(lanes, &mut moves);
@@ -248,7 +248,7 @@ impl State {
         moves
     }
 
-    fn list_pairs(&self, lanes: &Lanes, moves: &mut Vec<Move>) {
+    fn list_pairs(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
         let mut wanted = self.dequeues.best(&lanes.dequeues, self.out_from);
         wanted.retain(|&at| lanes.dequeues[at as usize].value != EMPTY);
@@ -259,7 +259,7 @@ impl State {
             for &dequeue in &wanted {
                 let value = lanes.dequeues[dequeue as usize].value;
                 for from in then.givers(value, &best, new, since, lanes) {
-                    let next = Move {
+                    let next = DequeueMove {
                         takes: 0,
                         dequeue,
                         from,
@@ -267,7 +267,7 @@ impl State {
                     let mut after = then.clone();
                     after.make(next, lanes, &mut |_| {});
                     if after.out_from <= deadline {
-                        moves.push(Move { takes, ..next });
+                        moves.push(DequeueMove { takes, ..next });
                     }
                 }
             }
@@ -312,7 +312,7 @@ impl State {
         givers
     }
 
-    fn list_empty(&self, lanes: &Lanes, moves: &mut Vec<Move>) {
+    fn list_empty(&self, lanes: &Lanes, moves: &mut Vec<DequeueMove>) {
         let deadline = self.dequeues.deadline(&lanes.dequeues);
         let from = self.in_from.max(self.out_from);
         for dequeue in self.dequeues.best(&lanes.dequeues, from) {
@@ -328,7 +328,7 @@ impl State {
             }
             let place = then.empty_from(finder);
             if place <= deadline && place <= then.enqueues.deadline(&lanes.enqueues) {
-                moves.push(Move {
+                moves.push(DequeueMove {
                     takes,
                     dequeue,
                     from: From::Nowhere,
@@ -340,17 +340,17 @@ impl State {
 
 impl Progress {
     /// How many operations on a value have happened.
-    fn happened(&self, of_value: &[u32], lane: &[Effect], value: u32) -> usize {
+    fn happened(&self, of_value: &[u32], lane: &[LaneOp], value: u32) -> usize {
         let called = of_value.partition_point(|&at| at < self.called);
         let waits = |at: &&u32| lane[**at as usize].value == value;
         called - self.waiting.iter().filter(waits).count()
     }
 
     /// Those that wait, but for each that another of its value beats.
-    pub(super) fn best(&self, lane: &[Effect], from: u32) -> Vec<u32> {
+    pub(super) fn best(&self, lane: &[LaneOp], from: u32) -> Vec<u32> {
         let mut ends: FxHashMap<u32, u32> = FxHashMap::default();
         let mut is_first = |&at: &u32| {
-            let Effect { value, end, .. } = lane[at as usize];
+            let LaneOp { value, end, .. } = lane[at as usize];
             let first = ends.entry(value).or_insert(end);
             *first = end.min(*first);
             *first == end
@@ -364,7 +364,7 @@ impl Progress {
     }
 
     /// Whether one that waits can be next as soon as another of its value, and returns sooner.
-    fn beats(&self, other: Effect, lane: &[Effect], from: u32) -> bool {
+    fn beats(&self, other: LaneOp, lane: &[LaneOp], from: u32) -> bool {
         self.waiting.iter().any(|&at| {
             let deed = lane[at as usize];
             let sooner = deed.end < other.end && deed.call.max(from) <= other.call.max(from);

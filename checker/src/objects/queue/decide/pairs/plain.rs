@@ -5,11 +5,11 @@
 //! when another did has found it so, which changes nothing either.
 
 use super::lane::{EMPTY, Lanes, NONE};
-use super::moves::{From, Move, State};
+use super::moves::{DequeueMove, From, PairState};
 
-impl State {
+impl PairState {
     /// All moves after which whatever still waits can happen before it returns.
-    pub(super) fn every_move(&self, lanes: &Lanes) -> Vec<Move> {
+    pub(super) fn every_move(&self, lanes: &Lanes) -> Vec<DequeueMove> {
         let (enqueues, dequeues) = (&self.enqueues.waiting, &self.dequeues.waiting);
         let of_value = |value: u32| {
             let given = enqueues.iter().copied();
@@ -18,7 +18,7 @@ impl State {
         };
         let mut moves = Vec::new();
         let mut list = |dequeue, from| {
-            moves.push(Move {
+            moves.push(DequeueMove {
                 takes: 0,
                 dequeue,
                 from,
@@ -48,7 +48,7 @@ impl State {
         self.unused(first, count).is_some()
     }
 
-    fn is_in_time(&self, next: Move, lanes: &Lanes) -> bool {
+    fn is_in_time(&self, next: DequeueMove, lanes: &Lanes) -> bool {
         let mut after = self.clone();
         after.make(next, lanes, &mut |_| {});
         after.in_from <= self.enqueues.deadline(&lanes.enqueues)

@@ -2,12 +2,12 @@
 
 use testimony_history::Value;
 
-use super::{NONE, Observation, Reads};
+use super::{NONE, Reads, WholeRead};
 use crate::decide::timeline::{NEVER, Timeline};
 use crate::objects::set::decide::SetOp;
 use crate::objects::set::decide::elements::Elements;
 use crate::objects::set::model::{Set, SetInput, SetOutput};
-use crate::search::{Answer, Found, Limits, Prunings, search};
+use crate::search::{Found, Limits, Prunings, SearchAnswer, search};
 use crate::sorting::Sorting;
 use crate::spec::partition::{Op, narrow};
 
@@ -17,11 +17,11 @@ pub(super) struct Alone<'a> {
     timeline: &'a Timeline,
     reads: &'a Reads,
     limits: Limits<'a>,
-    elements: Vec<Element<'a>>,
+    elements: Vec<LoneElement<'a>>,
 }
 
 /// An element, whether it is there from the start, and what is done to it alone.
-struct Element<'a> {
+struct LoneElement<'a> {
     value: Option<&'a Value>,
     from_start: bool,
     members: Vec<u32>,
@@ -43,12 +43,12 @@ impl<'a> Alone<'a> {
         reads: &'a Reads,
         limits: Limits<'a>,
     ) -> Self {
-        let element = |&from_start: &bool| Element {
+        let element = |&from_start: &bool| LoneElement {
             value: None,
             from_start,
             members: Vec::new(),
         };
-        let mut all: Vec<Element<'a>> = elements.from_start.iter().map(element).collect();
+        let mut all: Vec<LoneElement<'a>> = elements.from_start.iter().map(element).collect();
         for (number, op) in (0..).zip(ops) {
             if let Some(element) = elements.about(number) {
                 let element = &mut all[element as usize];
@@ -68,7 +68,7 @@ impl<'a> Alone<'a> {
     /// An order in which reads of all elements happen when it was found that they can. Of several
     /// that see the same of an element, and between which nothing is done to it that was not open
     /// before, the first and the last are enough: what happens in between happens at once.
-    pub(super) fn order(&self, sights: &[Observation]) -> Answer {
+    pub(super) fn order(&self, sights: &[WholeRead]) -> SearchAnswer {
         let (events, looks) = moments(self.timeline, sights);
         let at = |place: u32| events.get(place as usize).copied().unwrap_or(NEVER);
         let mut points: Vec<(u32, u32)> = sights
@@ -85,7 +85,7 @@ impl<'a> Alone<'a> {
             let spans: Vec<Span> = spans.collect();
             let looks = self.looks(number, &spans, sights, &looks);
             let (spans, found) = self.search(number, spans, looks);
-            let Answer::Order(order) = found.answer else {
+            let SearchAnswer::Order(order) = found.answer else {
                 return found.answer;
             };
             let mut now = 0;
@@ -98,7 +98,7 @@ impl<'a> Alone<'a> {
         }
         // Reads are first, and what happens at the moment of one comes after it.
         points.order_by(|&(at, _)| at);
-        Answer::Order(points.into_iter().map(|(_, op)| op).collect())
+        SearchAnswer::Order(points.into_iter().map(|(_, op)| op).collect())
     }
 
     /// Looks for an element for which there is no order.
@@ -118,8 +118,8 @@ impl<'a> Alone<'a> {
             let reads = self.telling(number, &spans, reads.map(span));
             let (spans, alone) = self.search(number, spans, reads);
             found.work += alone.work;
-            if alone.answer == Answer::NoOrder {
-                found.answer = Answer::NoOrder;
+            if alone.answer == SearchAnswer::NoOrder {
+                found.answer = SearchAnswer::NoOrder;
                 found.furthest = alone.furthest.map(|op| spans[op as usize].op);
                 return;
             }
@@ -156,7 +156,7 @@ impl<'a> Alone<'a> {
         &self,
         element: u32,
         spans: &[Span],
-        sights: &[Observation],
+        sights: &[WholeRead],
         looks: &[u32],
     ) -> Vec<Span> {
         let mut events: Vec<u32> = spans
@@ -164,7 +164,7 @@ impl<'a> Alone<'a> {
             .flat_map(|span| [span.from, span.until])
             .collect();
         events.sort_unstable();
-        let what = |(sight, &at): (&Observation, &u32)| {
+        let what = |(sight, &at): (&WholeRead, &u32)| {
             let after = events.partition_point(|&event| event < at);
             (after, self.saw(sight.read, element))
         };
@@ -220,7 +220,7 @@ impl<'a> Alone<'a> {
 }
 
 /// A time at which each event happens, and each read of all elements.
-fn moments(timeline: &Timeline, sights: &[Observation]) -> (Vec<u32>, Vec<u32>) {
+fn moments(timeline: &Timeline, sights: &[WholeRead]) -> (Vec<u32>, Vec<u32>) {
     let (mut events, mut looks) = (Vec::new(), Vec::new());
     for place in 0..=narrow(timeline.events.len()) {
         while let Some(sight) = sights.get(looks.len())

@@ -9,7 +9,7 @@ use rustc_hash::FxHashMap;
 
 use crate::decide::timeline::{Event, Timeline};
 use crate::objects::set::decide::SetOp;
-use crate::objects::set::decide::elements::{Effect, Elements, deed};
+use crate::objects::set::decide::elements::{Elements, SetEffect, deed};
 use crate::search::table::Interner;
 
 /// No outlook: nothing can be so.
@@ -20,7 +20,7 @@ const MOST_WAYS: usize = 1 << 10;
 
 /// One way in which an element can have got to where it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-struct Way {
+struct ElementPath {
     there: bool,
     /// The open operations that have happened, by slot.
     done: u64,
@@ -33,7 +33,7 @@ struct Way {
 struct Outlook {
     element: u32,
     events: u32,
-    ways: Box<[Way]>,
+    ways: Box<[ElementPath]>,
 }
 
 /// What is open after an event of an element.
@@ -41,7 +41,7 @@ struct Outlook {
 struct Moment {
     /// Operations that must happen: the slot, what is done, and the place of the return. Who
     /// returns first is first.
-    open: Vec<(u32, Effect, u32)>,
+    open: Vec<(u32, SetEffect, u32)>,
     /// How many unknown removes and adds have been called.
     unknown: [u16; 2],
     /// The slot of the operation that has just returned.
@@ -84,7 +84,7 @@ impl Outlooks {
             let does = deed(&ops[op as usize]);
             if let (
                 Event::Call(_),
-                Effect::Changed(there) | Effect::Made(there) | Effect::MayHaveMade(there),
+                SetEffect::Changed(there) | SetEffect::Made(there) | SetEffect::MayHaveMade(there),
             ) = (event, does)
             {
                 outlooks.makers[element as usize][usize::from(there)].push(place);
@@ -93,8 +93,8 @@ impl Outlooks {
             let mut next = moments[moments.len() - 1].clone();
             next.returned = None;
             match (event, does) {
-                (_, Effect::Nothing | Effect::Nonsense) => {}
-                (Event::Call(_), Effect::MayHaveMade(there)) => {
+                (_, SetEffect::Nothing | SetEffect::Nonsense) => {}
+                (Event::Call(_), SetEffect::MayHaveMade(there)) => {
                     next.unknown[usize::from(there)] =
                         next.unknown[usize::from(there)].checked_add(1)?;
                 }
@@ -125,7 +125,7 @@ impl Outlooks {
 
     /// The outlook of an element before all of its events.
     pub(super) fn first(&mut self, element: u32, there: bool) -> u32 {
-        let way = Way {
+        let way = ElementPath {
             there,
             done: 0,
             unknown: [0; 2],
@@ -149,7 +149,7 @@ impl Outlooks {
         let ways = ways
             .iter()
             .filter(|way| way.done & bit == bit)
-            .map(|way| Way {
+            .map(|way| ElementPath {
                 done: way.done & !bit,
                 ..*way
             });
@@ -202,12 +202,12 @@ impl Outlooks {
         self.known.len()
     }
 
-    fn known(&mut self, element: u32, events: u32, ways: Vec<Way>) -> u32 {
+    fn known(&mut self, element: u32, events: u32, ways: Vec<ElementPath>) -> u32 {
         if ways.is_empty() {
             return NONE;
         }
         let moment = &self.moments[element as usize][events as usize];
-        let ways: Box<[Way]> = moment.all_from(ways).into();
+        let ways: Box<[ElementPath]> = moment.all_from(ways).into();
         self.looked += ways.len() as u64;
         self.too_many |= ways.len() >= MOST_WAYS;
         let outlook = Outlook {
@@ -221,7 +221,7 @@ impl Outlooks {
 
 impl Moment {
     /// Every way that some ways lead to by what is open, sorted; or as many as are worth knowing.
-    fn all_from(&self, mut open: Vec<Way>) -> Vec<Way> {
+    fn all_from(&self, mut open: Vec<ElementPath>) -> Vec<ElementPath> {
         let mut all: FxHashMap<(bool, u64), Vec<[u16; 2]>> = FxHashMap::default();
         while let Some(way) = open.pop().filter(|_| all.len() < MOST_WAYS) {
             let way = self.absorb(way);
@@ -234,21 +234,21 @@ impl Moment {
             self.go_on(way, &mut open);
         }
         let ways = all.into_iter().flat_map(|((there, done), known)| {
-            known.into_iter().map(move |unknown| Way {
+            known.into_iter().map(move |unknown| ElementPath {
                 there,
                 done,
                 unknown,
             })
         });
-        let mut ways: Vec<Way> = ways.collect();
+        let mut ways: Vec<ElementPath> = ways.collect();
         ways.sort_unstable();
         ways
     }
 
     /// Who saw what is so, saw it.
-    fn absorb(&self, mut way: Way) -> Way {
+    fn absorb(&self, mut way: ElementPath) -> ElementPath {
         for (slot, does, _) in &self.open {
-            if *does == Effect::Saw(way.there) {
+            if *does == SetEffect::Saw(way.there) {
                 way.done |= 1 << slot;
             }
         }
@@ -256,25 +256,25 @@ impl Moment {
     }
 
     /// What can happen next. Of operations that do the same, only the one that returns first.
-    fn go_on(&self, way: Way, open: &mut Vec<Way>) {
-        let mut tried: Vec<Effect> = Vec::new();
+    fn go_on(&self, way: ElementPath, open: &mut Vec<ElementPath>) {
+        let mut tried: Vec<SetEffect> = Vec::new();
         for &(slot, does, _) in &self.open {
             let there = match does {
-                Effect::Changed(there) if there != way.there => there,
-                Effect::Made(there) => there,
+                SetEffect::Changed(there) if there != way.there => there,
+                SetEffect::Made(there) => there,
                 _ => continue,
             };
             if way.done >> slot & 1 == 0 && !tried.contains(&does) {
                 tried.push(does);
                 let done = way.done | 1 << slot;
-                open.push(Way { there, done, ..way });
+                open.push(ElementPath { there, done, ..way });
             }
         }
         let there = !way.there;
         let mut unknown = way.unknown;
         unknown[usize::from(there)] += 1;
         if unknown[usize::from(there)] <= self.unknown[usize::from(there)] {
-            open.push(Way {
+            open.push(ElementPath {
                 there,
                 unknown,
                 ..way
