@@ -32,7 +32,7 @@ pub use multi::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, Sl
 pub use register::{
     PaxosRegister, Proposal, RegisterAudit, RegisterDisk, RegisterMessage, RegisterRecord,
 };
-pub use snapshots::Snapshot;
+pub use snapshots::{PaxosSnapshot, PaxosSnapshot as Snapshot};
 pub use synod::{Kept, Synod};
 
 /// A place in a log; the first is 1.

@@ -31,20 +31,20 @@ mod state;
 pub use crate::replica::{Reply, Request};
 pub use audit::{Insight, RaftAudit};
 pub use interface::config::{Config, ConfigError};
-pub use interface::durable::{Durable, StartError};
-pub use interface::input::Input;
-pub use interface::message::{Body, Envelope, Message};
-pub use interface::output::{Event, Output};
-pub use interface::status::{Role, Status};
-pub use log::entry::{Entry, Index, Payload, Position, Term};
+pub use interface::durable::{Durable, RaftStartError, RaftStartError as StartError};
+pub use interface::input::{RaftInput, RaftInput as Input};
+pub use interface::message::{Body, Envelope, RaftMessage, RaftMessage as Message};
+pub use interface::output::{Event, RaftOutput, RaftOutput as Output};
+pub use interface::status::{RaftRole, RaftRole as Role, Status};
+pub use log::entry::{Index, Payload, Position, RaftEntry, RaftEntry as Entry, Term};
 pub use log::snapshot::Snapshot;
-pub use replica::Record;
+pub use replica::{RaftRecord, RaftRecord as Record};
 
 use election::Campaign;
 use leader::Leader;
 use log::Log;
 use log::members::Members;
-use state::{Rules, State};
+use state::{RaftState, Rules};
 
 /// One node.
 pub struct Raft<M: StateMachine> {
@@ -55,8 +55,8 @@ pub struct Raft<M: StateMachine> {
     members: Members,
     snapshot: Option<Snapshot>,
     commit: Index,
-    state: State<M>,
-    post: Post<M>,
+    state: RaftState<M>,
+    post: RoleState<M>,
     /// Who leads the term, as far as is known.
     leader: Option<NodeId>,
     /// Ticks since the start.
@@ -69,16 +69,16 @@ pub struct Raft<M: StateMachine> {
     deadline: u64,
     patience: Patience,
     /// Who waits for which entry, of which term.
-    proposals: BTreeMap<Index, Proposal>,
+    proposals: BTreeMap<Index, RaftProposal>,
     handover: Option<Handover>,
     elections: u64,
-    outputs: Vec<Output<M>>,
+    outputs: Vec<RaftOutput<M>>,
     /// The term that the disk gave back: all that it will ever give, with the bug that forgets it.
     born: Term,
 }
 
 /// What a node does at present.
-enum Post<M: StateMachine> {
+enum RoleState<M: StateMachine> {
     Follower,
     Candidate(Campaign),
     Leader(Box<Leader<M>>),
@@ -86,7 +86,7 @@ enum Post<M: StateMachine> {
 
 /// A request that became an entry.
 #[derive(Clone, Copy, Debug)]
-struct Proposal {
+struct RaftProposal {
     term: Term,
     ticket: u64,
 }
@@ -96,7 +96,7 @@ impl<M: StateMachine> Raft<M> {
     ///
     /// # Errors
     /// If the settings cannot work, or nobody can have saved this.
-    pub fn new(config: Config, durable: Durable<M::Command>) -> Result<Self, StartError> {
+    pub fn new(config: Config, durable: Durable<M::Command>) -> Result<Self, RaftStartError> {
         config.check()?;
         durable.check_order()?;
         if config.bug.is_none() {
@@ -111,12 +111,12 @@ impl<M: StateMachine> Raft<M> {
         } = durable;
         let (state, voters) = match &snapshot {
             Some(Snapshot { index, data, .. }) => {
-                State::decode(data, *index).map_err(|source| StartError::Snapshot {
+                RaftState::decode(data, *index).map_err(|source| RaftStartError::Snapshot {
                     index: *index,
                     source,
                 })?
             }
-            None => (State::default(), config.voters.clone()),
+            None => (RaftState::default(), config.voters.clone()),
         };
         let mut members = Members::new(base.index, voters);
         members.note(&entries);
@@ -130,7 +130,7 @@ impl<M: StateMachine> Raft<M> {
             snapshot,
             commit: base.index,
             state,
-            post: Post::Follower,
+            post: RoleState::Follower,
             leader: None,
             now: 0,
             clock: None,
@@ -147,16 +147,16 @@ impl<M: StateMachine> Raft<M> {
         Ok(raft)
     }
 
-    /// Takes an input and says what is to be done, in order. See [`Output`] for the order.
-    pub fn step(&mut self, input: Input<M>) -> Vec<Output<M>> {
+    /// Takes an input and says what is to be done, in order. See [`RaftOutput`] for the order.
+    pub fn step(&mut self, input: RaftInput<M>) -> Vec<RaftOutput<M>> {
         match input {
-            Input::Tick => self.tick(),
-            Input::Message(Envelope { from, to, message }) => {
+            RaftInput::Tick => self.tick(),
+            RaftInput::Message(Envelope { from, to, message }) => {
                 if to == self.config.id && from != to {
                     self.receive(from, message);
                 }
             }
-            Input::Request { ticket, request } => self.request(ticket, request),
+            RaftInput::Request { ticket, request } => self.request(ticket, request),
         }
         self.settle();
         std::mem::take(&mut self.outputs)
@@ -183,18 +183,18 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// What the node is at present.
-    fn role(&self) -> Role {
+    fn role(&self) -> RaftRole {
         match &self.post {
-            Post::Follower => Role::Follower,
-            Post::Candidate(campaign) if campaign.pre => Role::PreCandidate,
-            Post::Candidate(_) => Role::Candidate,
-            Post::Leader(_) => Role::Leader,
+            RoleState::Follower => RaftRole::Follower,
+            RoleState::Candidate(campaign) if campaign.pre => RaftRole::PreCandidate,
+            RoleState::Candidate(_) => RaftRole::Candidate,
+            RoleState::Leader(_) => RaftRole::Leader,
         }
     }
 
     /// An entry of the log, if it is kept in memory: for tests that compare logs.
     #[doc(hidden)]
-    pub fn entry(&self, index: Index) -> Option<&Entry<M::Command>> {
+    pub fn entry(&self, index: Index) -> Option<&RaftEntry<M::Command>> {
         self.log.get(index)
     }
 
@@ -213,8 +213,8 @@ impl<M: StateMachine> Raft<M> {
     fn tick(&mut self) {
         self.now += 1;
         match &self.post {
-            Post::Leader(_) => self.tick_leader(),
-            Post::Follower | Post::Candidate(_) => self.tick_others(),
+            RoleState::Leader(_) => self.tick_leader(),
+            RoleState::Follower | RoleState::Candidate(_) => self.tick_others(),
         }
         self.tick_handover();
     }
@@ -233,11 +233,11 @@ impl<M: StateMachine> Raft<M> {
         self.replicate();
     }
 
-    fn receive(&mut self, from: NodeId, message: Message<M::Command>) {
-        let Message { term, body } = message;
+    fn receive(&mut self, from: NodeId, message: RaftMessage<M::Command>) {
+        let RaftMessage { term, body } = message;
         match body {
             Body::RequestVote { pre, forced, last } => {
-                self.on_request_vote(from, term, Ballot { pre, forced, last });
+                self.on_request_vote(from, term, VoteRequest { pre, forced, last });
             }
             Body::Vote { pre, granted } => self.on_vote(from, term, pre, granted),
             Body::Append {
@@ -308,7 +308,7 @@ impl<M: StateMachine> Raft<M> {
         } else {
             self.vote
         };
-        self.outputs.push(Output::SaveHardState { term, vote });
+        self.outputs.push(RaftOutput::SaveHardState { term, vote });
     }
 
     fn send(&mut self, to: NodeId, body: Body<M::Command>) {
@@ -316,8 +316,8 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn send_in(&mut self, term: Term, to: NodeId, body: Body<M::Command>) {
-        let message = Message { term, body };
-        self.outputs.push(Output::Send(Envelope {
+        let message = RaftMessage { term, body };
+        self.outputs.push(RaftOutput::Send(Envelope {
             from: self.config.id,
             to,
             message,
@@ -325,11 +325,11 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn reply(&mut self, ticket: u64, reply: Reply<M>) {
-        self.outputs.push(Output::Reply { ticket, reply });
+        self.outputs.push(RaftOutput::Reply { ticket, reply });
     }
 
     fn tell(&mut self, event: Event) {
-        self.outputs.push(Output::Event(event));
+        self.outputs.push(RaftOutput::Event(event));
     }
 
     /// Whether this mistake is to be made.
@@ -345,7 +345,7 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn is_leader(&self) -> bool {
-        matches!(self.post, Post::Leader(_))
+        matches!(self.post, RoleState::Leader(_))
     }
 
     fn is_voter(&self) -> bool {
@@ -386,7 +386,7 @@ impl<M: StateMachine> Raft<M> {
 
 /// What a candidate asks with.
 #[derive(Clone, Copy, Debug)]
-struct Ballot {
+struct VoteRequest {
     pre: bool,
     forced: bool,
     last: Position,

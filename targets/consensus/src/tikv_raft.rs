@@ -38,14 +38,14 @@ use crate::replica::{Note, Output, Reply};
 pub use disk::{TikvDisk, TikvRecord};
 pub use message::TikvMessage;
 
-use disk::Log;
-use requests::reads::Read;
+use disk::TikvLog;
+use requests::reads::TikvRead;
 use timeout::Timeout;
 
 /// One node.
 pub struct TikvRaft<M: StateMachine> {
     id: NodeId,
-    node: RawNode<Log>,
+    node: RawNode<TikvLog>,
     timeout: Timeout,
     /// What the entries up to `applied` led to.
     ledger: Ledger<M>,
@@ -61,8 +61,8 @@ pub struct TikvRaft<M: StateMachine> {
     /// What the node's clock shows.
     clock: Duration,
     /// Who waits for which entry.
-    proposals: BTreeMap<Index, Proposal>,
-    reads: BTreeMap<u64, Read<M>>,
+    proposals: BTreeMap<Index, TikvProposal>,
+    reads: BTreeMap<u64, TikvRead<M>>,
     handover: Option<Handover>,
     /// Who was sent a snapshot, and when it is taken for lost.
     sent_snapshots: BTreeMap<NodeId, u64>,
@@ -74,7 +74,7 @@ pub struct TikvRaft<M: StateMachine> {
 
 /// A request that became an entry.
 #[derive(Clone, Copy, Debug)]
-struct Proposal {
+struct TikvProposal {
     term: Term,
     ticket: u64,
 }

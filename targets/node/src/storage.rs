@@ -102,8 +102,8 @@ impl StorageError {
     }
 }
 
-impl From<frame::TooLarge> for StorageError {
-    fn from(error: frame::TooLarge) -> Self {
+impl From<frame::RecordTooLarge> for StorageError {
+    fn from(error: frame::RecordTooLarge) -> Self {
         StorageError::TooLarge(error.to_string())
     }
 }

@@ -28,7 +28,7 @@ use connections::Connections;
 use exchange::Exchange;
 use protocols::planted;
 use protocols::{paxos, simple, tikv_raft};
-use settings::Settings;
+use settings::BundledSettings;
 
 pub(crate) use protocols::tikv_raft::NAME as TIKV_RAFT;
 pub use protocols::{openraft, raft};
@@ -38,7 +38,7 @@ pub use protocols::{openraft, raft};
 pub struct BundledTarget {
     info: TargetInfo,
     options: TargetOptions,
-    settings: Settings,
+    settings: BundledSettings,
     http: reqwest::Client,
     connections: Connections,
 }
@@ -107,7 +107,7 @@ impl BundledTarget {
         {
             return Err(planted::unknown(&info, name));
         }
-        let settings = Settings::new(&info, &options)?;
+        let settings = BundledSettings::new(&info, &options)?;
         Ok(BundledTarget {
             info,
             options,

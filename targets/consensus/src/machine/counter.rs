@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{MalformedSnapshot, StateMachine, from_bytes, to_bytes};
 
+// The names of earlier releases.
+pub use self::{CounterCommand as Command, CounterQuery as Query};
+
 /// The number.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counter {
@@ -12,23 +15,23 @@ pub struct Counter {
 
 /// Adds this much; wraps around, so that every node computes the same.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Command(pub i64);
+pub struct CounterCommand(pub i64);
 
 /// Asks for the sum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Query;
+pub struct CounterQuery;
 
 impl StateMachine for Counter {
-    type Command = Command;
-    type Query = Query;
+    type Command = CounterCommand;
+    type Query = CounterQuery;
     type Response = i64;
 
-    fn apply(&mut self, Command(amount): &Command) -> i64 {
+    fn apply(&mut self, CounterCommand(amount): &CounterCommand) -> i64 {
         self.sum = self.sum.wrapping_add(*amount);
         self.sum
     }
 
-    fn query(&self, _: &Query) -> i64 {
+    fn query(&self, _: &CounterQuery) -> i64 {
         self.sum
     }
 
@@ -50,10 +53,10 @@ mod tests {
     #[test]
     fn it_sums_and_survives_a_snapshot() {
         let mut counter = Counter::default();
-        assert_eq!(counter.apply(&Command(5)), 5);
-        assert_eq!(counter.apply(&Command(-7)), -2);
+        assert_eq!(counter.apply(&CounterCommand(5)), 5);
+        assert_eq!(counter.apply(&CounterCommand(-7)), -2);
         let restored = Counter::restore(&counter.snapshot()).unwrap();
-        assert_eq!(restored.query(&Query), -2);
+        assert_eq!(restored.query(&CounterQuery), -2);
         assert!(Counter::restore(b"x").is_err());
     }
 }

@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{Comparison, MalformedSnapshot, StateMachine, from_bytes, to_bytes};
 
+// The names of earlier releases.
+pub use self::{RegisterCommand as Command, RegisterQuery as Query, RegisterResponse as Response};
+
 /// The value; nothing at first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Register {
@@ -13,7 +16,7 @@ pub struct Register {
 /// Changes the value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Command {
+pub enum RegisterCommand {
     /// Sets it.
     Write(u64),
     /// Sets it to `new` if it is `old`.
@@ -27,12 +30,12 @@ pub enum Command {
 
 /// Asks for the value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Query;
+pub struct RegisterQuery;
 
 /// What the register answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Response {
+pub enum RegisterResponse {
     /// The value, to a query.
     Value(Option<u64>),
     /// The write, or the compare-and-set, was done.
@@ -42,19 +45,19 @@ pub enum Response {
 }
 
 impl StateMachine for Register {
-    type Command = Command;
-    type Query = Query;
-    type Response = Response;
+    type Command = RegisterCommand;
+    type Query = RegisterQuery;
+    type Response = RegisterResponse;
 
-    fn apply(&mut self, command: &Command) -> Response {
+    fn apply(&mut self, command: &RegisterCommand) -> RegisterResponse {
         match self.compare(command) {
             Comparison::Fails(response) => response,
             Comparison::Holds | Comparison::None => self.set(command),
         }
     }
 
-    fn query(&self, _: &Query) -> Response {
-        Response::Value(self.value)
+    fn query(&self, _: &RegisterQuery) -> RegisterResponse {
+        RegisterResponse::Value(self.value)
     }
 
     fn snapshot(&self) -> Vec<u8> {
@@ -67,18 +70,20 @@ impl StateMachine for Register {
         })
     }
 
-    fn compare(&self, command: &Command) -> Comparison<Response> {
+    fn compare(&self, command: &RegisterCommand) -> Comparison<RegisterResponse> {
         match command {
-            Command::Write(_) => Comparison::None,
-            Command::Cas { old, .. } if *old == self.value => Comparison::Holds,
-            Command::Cas { .. } => Comparison::Fails(Response::Mismatch(self.value)),
+            RegisterCommand::Write(_) => Comparison::None,
+            RegisterCommand::Cas { old, .. } if *old == self.value => Comparison::Holds,
+            RegisterCommand::Cas { .. } => {
+                Comparison::Fails(RegisterResponse::Mismatch(self.value))
+            }
         }
     }
 
-    fn set(&mut self, command: &Command) -> Response {
-        let (Command::Write(new) | Command::Cas { new, .. }) = command;
+    fn set(&mut self, command: &RegisterCommand) -> RegisterResponse {
+        let (RegisterCommand::Write(new) | RegisterCommand::Cas { new, .. }) = command;
         self.value = Some(*new);
-        Response::Done
+        RegisterResponse::Done
     }
 }
 
@@ -89,12 +94,24 @@ mod tests {
     #[test]
     fn a_cas_sets_only_what_it_expects() {
         let mut register = Register::default();
-        let cas = |old, new| Command::Cas { old, new };
-        assert_eq!(register.apply(&cas(Some(1), 2)), Response::Mismatch(None));
-        assert_eq!(register.apply(&cas(None, 2)), Response::Done);
-        assert_eq!(register.apply(&cas(None, 3)), Response::Mismatch(Some(2)));
-        assert_eq!(register.apply(&Command::Write(4)), Response::Done);
+        let cas = |old, new| RegisterCommand::Cas { old, new };
+        assert_eq!(
+            register.apply(&cas(Some(1), 2)),
+            RegisterResponse::Mismatch(None)
+        );
+        assert_eq!(register.apply(&cas(None, 2)), RegisterResponse::Done);
+        assert_eq!(
+            register.apply(&cas(None, 3)),
+            RegisterResponse::Mismatch(Some(2))
+        );
+        assert_eq!(
+            register.apply(&RegisterCommand::Write(4)),
+            RegisterResponse::Done
+        );
         let restored = Register::restore(&register.snapshot()).unwrap();
-        assert_eq!(restored.query(&Query), Response::Value(Some(4)));
+        assert_eq!(
+            restored.query(&RegisterQuery),
+            RegisterResponse::Value(Some(4))
+        );
     }
 }

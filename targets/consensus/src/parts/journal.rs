@@ -62,7 +62,7 @@ impl<C: Clone> Journal<C> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::counter::{Command, Counter};
+    use crate::machine::counter::{Counter, CounterCommand};
     use crate::replica::Reply;
 
     #[test]
@@ -70,7 +70,7 @@ mod tests {
         let update = |sequence| Update::Apply {
             session: 1,
             sequence,
-            command: Command(2),
+            command: CounterCommand(2),
         };
         let mut journal = Journal::default();
         journal.push(Update::Open { session: 1 });

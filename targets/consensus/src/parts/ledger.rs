@@ -139,13 +139,13 @@ impl<M: StateMachine> Ledger<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::counter::{Command, Counter, Query};
+    use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 
-    fn add(session: u64, sequence: u64) -> Update<Command> {
+    fn add(session: u64, sequence: u64) -> Update<CounterCommand> {
         Update::Apply {
             session,
             sequence,
-            command: Command(5),
+            command: CounterCommand(5),
         }
     }
 
@@ -158,7 +158,7 @@ mod tests {
         assert_eq!(ledger.execute(&add(3, 2)), Reply::Applied(10));
         assert_eq!(ledger.execute(&add(3, 1)), Reply::Uncertain);
         assert_eq!(ledger.execute(&add(4, 1)), Reply::SessionExpired);
-        assert_eq!(ledger.query(&Query), Reply::Answer(10));
+        assert_eq!(ledger.query(&CounterQuery), Reply::Answer(10));
     }
 
     #[test]

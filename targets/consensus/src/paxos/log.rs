@@ -37,9 +37,9 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
 use super::snapshots::Snapshots;
-use super::state::State;
+use super::state::PaxosState;
 use super::synod::{Deed, Instance, Site};
-use super::{Position, Snapshot, Synod};
+use super::{PaxosSnapshot, Position, Synod};
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
@@ -66,7 +66,7 @@ pub struct Paxos<M: StateMachine> {
     /// Begins anew with each tick: with one command less, what is drawn later stays as it was.
     chance: ChaCha8Rng,
     now: u64,
-    state: State<M>,
+    state: PaxosState<M>,
     applied: Position,
     /// What is known to be chosen and not only kept in a snapshot, also behind gaps.
     chosen: BTreeMap<Position, Batch<M::Command>>,

@@ -42,8 +42,8 @@ mod tests;
 use std::collections::BTreeMap;
 
 use super::snapshots::Snapshots;
-use super::state::State;
-use super::{Action, Ballot, Position, Snapshot};
+use super::state::PaxosState;
+use super::{Action, Ballot, PaxosSnapshot, Position};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::parts::handover::Handover;
@@ -56,8 +56,8 @@ pub use audit::MultiAudit;
 pub use disk::{MultiDisk, MultiRecord, Slot};
 pub use message::MultiMessage;
 
-use campaign::Campaign;
-use message::Message;
+use campaign::MultiCampaign;
+use message::MultiBody;
 use office::Office;
 
 /// One node.
@@ -77,8 +77,8 @@ pub struct MultiPaxos<M: StateMachine> {
     snapshots: Snapshots,
     /// Everything up to here is chosen, and applied.
     commit: Position,
-    state: State<M>,
-    post: Post<M>,
+    state: PaxosState<M>,
+    post: MultiRole<M>,
     leader: Option<NodeId>,
     /// When a leader was last heard.
     heard: Option<u64>,
@@ -94,9 +94,9 @@ pub struct MultiPaxos<M: StateMachine> {
 }
 
 /// What a node does at present.
-enum Post<M: StateMachine> {
+enum MultiRole<M: StateMachine> {
     Follower,
-    Candidate(Campaign<M::Command>),
+    Candidate(MultiCampaign<M::Command>),
     Leader(Box<Office<M>>),
 }
 
@@ -104,33 +104,33 @@ impl<M: StateMachine> MultiPaxos<M> {
     fn tick(&mut self) {
         self.now += 1;
         match &self.post {
-            Post::Leader(_) => self.tick_leader(),
-            Post::Follower | Post::Candidate(_) => self.tick_others(),
+            MultiRole::Leader(_) => self.tick_leader(),
+            MultiRole::Follower | MultiRole::Candidate(_) => self.tick_others(),
         }
         self.tick_handover();
     }
 
-    fn receive(&mut self, from: NodeId, message: Message<M::Command>) {
+    fn receive(&mut self, from: NodeId, message: MultiBody<M::Command>) {
         match message {
-            Message::Prepare {
+            MultiBody::Prepare {
                 ballot,
                 first,
                 forced,
             } => self.on_prepare(from, ballot, first, forced),
-            Message::Promise {
+            MultiBody::Promise {
                 ballot,
                 snapshot,
                 accepted,
             } => self.on_promise(from, ballot, snapshot, accepted),
-            Message::Accept(accept) => self.on_accept(from, accept),
-            Message::Install {
+            MultiBody::Accept(accept) => self.on_accept(from, accept),
+            MultiBody::Install {
                 ballot,
                 snapshot,
                 beat,
             } => self.on_install(from, ballot, snapshot, beat),
-            Message::Accepted(accepted) => self.on_accepted(from, accepted),
-            Message::Refused { ballot, promised } => self.on_refused(ballot, promised),
-            Message::Campaign(ballot) => self.on_campaign(from, ballot),
+            MultiBody::Accepted(accepted) => self.on_accepted(from, accepted),
+            MultiBody::Refused { ballot, promised } => self.on_refused(ballot, promised),
+            MultiBody::Campaign(ballot) => self.on_campaign(from, ballot),
         }
     }
 
@@ -171,7 +171,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Leads and campaigns no more. Requests that wait are told.
     fn step_down(&mut self, leader: Option<NodeId>) {
         self.leader = leader;
-        let Post::Leader(office) = std::mem::replace(&mut self.post, Post::Follower) else {
+        let MultiRole::Leader(office) = std::mem::replace(&mut self.post, MultiRole::Follower)
+        else {
             return;
         };
         for ticket in office.waiting.into_values() {
@@ -185,7 +186,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     fn is_leader(&self) -> bool {
-        matches!(self.post, Post::Leader(_))
+        matches!(self.post, MultiRole::Leader(_))
     }
 
     fn is_member(&self) -> bool {
@@ -194,15 +195,15 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     fn office(&self) -> Option<&Office<M>> {
         match &self.post {
-            Post::Leader(office) => Some(office),
-            Post::Follower | Post::Candidate(_) => None,
+            MultiRole::Leader(office) => Some(office),
+            MultiRole::Follower | MultiRole::Candidate(_) => None,
         }
     }
 
     fn office_mut(&mut self) -> Option<&mut Office<M>> {
         match &mut self.post {
-            Post::Leader(office) => Some(office),
-            Post::Follower | Post::Candidate(_) => None,
+            MultiRole::Leader(office) => Some(office),
+            MultiRole::Follower | MultiRole::Candidate(_) => None,
         }
     }
 
@@ -227,7 +228,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.outputs.push(Output::Save(record));
     }
 
-    fn send(&mut self, to: NodeId, message: Message<M::Command>) {
+    fn send(&mut self, to: NodeId, message: MultiBody<M::Command>) {
         let message = MultiMessage(message);
         self.outputs.push(Output::Send { to, message });
     }

@@ -39,7 +39,7 @@ pub use audit::RegisterAudit;
 pub use disk::{RegisterDisk, RegisterRecord};
 pub use message::{Proposal, RegisterMessage};
 
-use message::Body;
+use message::RegisterBody;
 
 /// One node: proposer and acceptor of every key.
 pub struct PaxosRegister {
@@ -61,11 +61,11 @@ pub struct PaxosRegister {
 struct Key {
     instance: Instance<Proposal>,
     chosen: Option<Proposal>,
-    wishes: Vec<Wish>,
+    wishes: Vec<WaitingRequest>,
 }
 
 /// A request that waits.
-struct Wish {
+struct WaitingRequest {
     ticket: u64,
     want: Want,
     /// The last round that had begun when it came.
@@ -98,7 +98,7 @@ impl Key {
     }
 
     /// What the node proposes if it may: what was asked of it first.
-    fn wish(wishes: &[Wish], node: NodeId) -> Option<Proposal> {
+    fn wish(wishes: &[WaitingRequest], node: NodeId) -> Option<Proposal> {
         wishes.iter().find_map(|wish| match &wish.want {
             Want::Propose(value) => Some(Proposal {
                 node,
@@ -148,7 +148,7 @@ impl PaxosRegister {
     fn want(&mut self, key: &str, ticket: u64, want: Want) {
         let state = self.key(key);
         let after = state.instance.round();
-        state.wishes.push(Wish {
+        state.wishes.push(WaitingRequest {
             ticket,
             want,
             after,
@@ -166,11 +166,11 @@ impl PaxosRegister {
     fn hear(&mut self, from: NodeId, message: RegisterMessage) {
         let RegisterMessage { key, body } = message;
         match body {
-            Body::Chosen(proposal) => self.learn(&key, &proposal),
-            Body::Synod(said) => {
+            RegisterBody::Chosen(proposal) => self.learn(&key, &proposal),
+            RegisterBody::Synod(said) => {
                 if let Some(chosen) = self.key(&key).chosen.clone() {
                     if said.is_asking() && from != self.id {
-                        self.send(from, key, Body::Chosen(chosen));
+                        self.send(from, key, RegisterBody::Chosen(chosen));
                     }
                     return;
                 }
@@ -217,10 +217,10 @@ impl PaxosRegister {
                 self.outputs
                     .push(Output::Save(RegisterRecord { key, kept }));
             }
-            Deed::Tell(to, said) => self.send(to, key.to_owned(), Body::Synod(said)),
+            Deed::Tell(to, said) => self.send(to, key.to_owned(), RegisterBody::Synod(said)),
             Deed::TellAll(said) => {
                 for &to in Arc::clone(&self.acceptors).iter() {
-                    self.send(to, key.to_owned(), Body::Synod(said.clone()));
+                    self.send(to, key.to_owned(), RegisterBody::Synod(said.clone()));
                 }
             }
             Deed::Begins(ballot) => {
@@ -234,7 +234,7 @@ impl PaxosRegister {
                 self.learn(key, &proposal);
                 let own = self.id;
                 for &to in Arc::clone(&self.acceptors).iter().filter(|to| **to != own) {
-                    self.send(to, key.to_owned(), Body::Chosen(proposal.clone()));
+                    self.send(to, key.to_owned(), RegisterBody::Chosen(proposal.clone()));
                 }
             }
             Deed::Unclaimed { round } => self.unclaimed(key, round),
@@ -246,7 +246,7 @@ impl PaxosRegister {
     fn unclaimed(&mut self, key: &str, round: u64) {
         let state = self.key(key);
         let wishes = std::mem::take(&mut state.wishes);
-        let (known, waiting): (Vec<Wish>, _) =
+        let (known, waiting): (Vec<WaitingRequest>, _) =
             wishes.into_iter().partition(|wish| wish.after < round);
         let is_over = waiting.is_empty();
         state.wishes = waiting;
@@ -281,7 +281,7 @@ impl PaxosRegister {
         let Some(chosen) = state.chosen.clone() else {
             return;
         };
-        for Wish { ticket, want, .. } in std::mem::take(&mut state.wishes) {
+        for WaitingRequest { ticket, want, .. } in std::mem::take(&mut state.wishes) {
             let is_own = (chosen.node, chosen.ticket) == (node, ticket);
             let reply = match want {
                 Want::Propose(_) if is_own => Reply::Applied(Response::Swapped),
@@ -293,7 +293,7 @@ impl PaxosRegister {
         }
     }
 
-    fn send(&mut self, to: NodeId, key: String, body: Body) {
+    fn send(&mut self, to: NodeId, key: String, body: RegisterBody) {
         let message = RegisterMessage { key, body };
         if to == self.id {
             return self.hear(to, message);

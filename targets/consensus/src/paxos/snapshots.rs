@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::Position;
-use super::state::State;
+use super::state::PaxosState;
 use crate::machine::StateMachine;
 use crate::replica::{Setup, StartError};
 
 /// The state after a position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Snapshot {
+pub struct PaxosSnapshot {
     /// The last position that is in it.
     pub position: Position,
     /// Machine, sessions and members.
@@ -24,13 +24,13 @@ pub struct Snapshot {
 pub(super) struct Snapshots {
     /// One is due when so many positions were applied since the last one; 0: on request only.
     every: u64,
-    newest: Option<Snapshot>,
+    newest: Option<PaxosSnapshot>,
     base: Position,
 }
 
 impl Snapshots {
     /// Those of a node that starts with what its disk has.
-    pub(super) fn new(every: u64, newest: Option<Snapshot>) -> Self {
+    pub(super) fn new(every: u64, newest: Option<PaxosSnapshot>) -> Self {
         let base = newest.as_ref().map_or(0, |it| it.position);
         Snapshots {
             every,
@@ -50,12 +50,15 @@ impl Snapshots {
     }
 
     /// The state that a node starts with.
-    pub(super) fn state<M: StateMachine>(&self, setup: &Setup) -> Result<State<M>, StartError> {
+    pub(super) fn state<M: StateMachine>(
+        &self,
+        setup: &Setup,
+    ) -> Result<PaxosState<M>, StartError> {
         match &self.newest {
             Some(snapshot) => {
-                State::decode(&snapshot.data).map_err(|error| setup.refuse(error.to_string()))
+                PaxosState::decode(&snapshot.data).map_err(|error| setup.refuse(error.to_string()))
             }
-            None => Ok(State::new(setup.nodes.clone())),
+            None => Ok(PaxosState::new(setup.nodes.clone())),
         }
     }
 
@@ -64,7 +67,7 @@ impl Snapshots {
     }
 
     /// What somebody gets who lacks this position, if it is not kept any more.
-    pub(super) fn in_place_of(&self, position: Position) -> Option<&Snapshot> {
+    pub(super) fn in_place_of(&self, position: Position) -> Option<&PaxosSnapshot> {
         self.newest.as_ref().filter(|_| position <= self.base)
     }
 
@@ -73,14 +76,14 @@ impl Snapshots {
     pub(super) fn take<M: StateMachine>(
         &mut self,
         position: Position,
-        state: &State<M>,
-    ) -> Option<Snapshot> {
+        state: &PaxosState<M>,
+    ) -> Option<PaxosSnapshot> {
         if position <= self.position() {
             return None;
         }
         let data = state.encode();
         self.base = self.base.max(position.saturating_sub(self.every / 2));
-        self.newest = Some(Snapshot { position, data });
+        self.newest = Some(PaxosSnapshot { position, data });
         self.newest.clone()
     }
 
@@ -88,13 +91,13 @@ impl Snapshots {
     /// state that is in it.
     pub(super) fn take_over<M: StateMachine>(
         &mut self,
-        snapshot: &Snapshot,
+        snapshot: &PaxosSnapshot,
         applied: Position,
-    ) -> Option<State<M>> {
+    ) -> Option<PaxosState<M>> {
         if snapshot.position <= applied {
             return None;
         }
-        let state = State::decode(&snapshot.data).ok()?;
+        let state = PaxosState::decode(&snapshot.data).ok()?;
         self.base = snapshot.position;
         self.newest = Some(snapshot.clone());
         Some(state)

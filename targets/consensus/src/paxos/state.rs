@@ -15,7 +15,7 @@ const SESSIONS_MAX: usize = 10_000;
 
 /// The machine, the sessions and the members, as of a position.
 #[derive(Clone, Debug)]
-pub(super) struct State<M: StateMachine> {
+pub(super) struct PaxosState<M: StateMachine> {
     pub(super) machine: M,
     /// Those who choose what comes next.
     pub(super) members: BTreeSet<NodeId>,
@@ -27,15 +27,15 @@ pub(super) struct State<M: StateMachine> {
 /// The part of a snapshot that is not the machine's: one line of JSON before it.
 #[derive(Serialize, Deserialize)]
 #[serde(bound(deserialize = "R: Deserialize<'de>"))]
-struct Header<R> {
+struct PaxosHeader<R> {
     members: BTreeSet<NodeId>,
     sessions: Sessions<R>,
     actions: u64,
 }
 
-impl<M: StateMachine> State<M> {
+impl<M: StateMachine> PaxosState<M> {
     pub(super) fn new(members: BTreeSet<NodeId>) -> Self {
-        State {
+        PaxosState {
             machine: M::default(),
             members,
             sessions: Sessions::default(),
@@ -69,7 +69,7 @@ impl<M: StateMachine> State<M> {
 
     /// The state as bytes. Linear in its size.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let header = Header {
+        let header = PaxosHeader {
             members: self.members.clone(),
             sessions: self.sessions.clone(),
             actions: self.actions,
@@ -84,13 +84,13 @@ impl<M: StateMachine> State<M> {
     pub(super) fn decode(data: &[u8]) -> Result<Self, MalformedSnapshot> {
         let cut = data.iter().position(|byte| *byte == b'\n');
         let cut = cut.ok_or_else(|| MalformedSnapshot("it is cut off".to_owned()))?;
-        let Header {
+        let PaxosHeader {
             members,
             sessions,
             actions,
         } = serde_json::from_slice(&data[..cut])
             .map_err(|error| MalformedSnapshot(error.to_string()))?;
-        Ok(State {
+        Ok(PaxosState {
             machine: M::restore(&data[cut + 1..])?,
             members,
             sessions,
@@ -102,37 +102,37 @@ impl<M: StateMachine> State<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::counter::{Command, Counter, Query};
+    use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 
-    fn add(session: u64, sequence: u64) -> Action<Command> {
+    fn add(session: u64, sequence: u64) -> Action<CounterCommand> {
         Action::Apply {
             session,
             sequence,
-            command: Command(5),
+            command: CounterCommand(5),
         }
     }
 
     #[test]
     fn a_repeated_command_is_executed_once() {
-        let mut state = State::<Counter>::new(BTreeSet::new());
+        let mut state = PaxosState::<Counter>::new(BTreeSet::new());
         assert_eq!(state.apply(&Action::OpenSession), Reply::Session(1));
         assert_eq!(state.apply(&add(1, 1)), Reply::Applied(5));
         assert_eq!(state.apply(&Action::Nothing), Reply::Done);
         assert_eq!(state.apply(&add(1, 1)), Reply::Applied(5));
-        assert_eq!(state.machine.query(&Query), 5);
+        assert_eq!(state.machine.query(&CounterQuery), 5);
         assert_eq!(state.apply(&add(9, 1)), Reply::SessionExpired);
     }
 
     #[test]
     fn a_snapshot_has_machine_sessions_and_members() {
-        let mut state = State::<Counter>::new([NodeId(1)].into());
+        let mut state = PaxosState::<Counter>::new([NodeId(1)].into());
         state.apply(&Action::OpenSession);
         state.apply(&add(1, 1));
         state.apply(&Action::Members([NodeId(1), NodeId(4)].into()));
-        let mut restored = State::<Counter>::decode(&state.encode()).unwrap();
+        let mut restored = PaxosState::<Counter>::decode(&state.encode()).unwrap();
         assert_eq!(restored.members, [NodeId(1), NodeId(4)].into());
         assert_eq!(restored.apply(&add(1, 1)), Reply::Applied(5));
         assert_eq!(restored.apply(&Action::OpenSession), Reply::Session(5));
-        assert!(State::<Counter>::decode(b"{}").is_err());
+        assert!(PaxosState::<Counter>::decode(b"{}").is_err());
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::leader::Leader;
-use super::{Ballot, Body, Event, Payload, Post, Raft, Reply, Term};
+use super::{Body, Event, Payload, Raft, Reply, RoleState, Term, VoteRequest};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
@@ -39,7 +39,8 @@ impl<M: StateMachine> Raft<M> {
     pub(super) fn tick_others(&mut self) {
         if self.now >= self.deadline && self.may_campaign() {
             self.campaign(self.config.pre_vote, false);
-        } else if matches!(&self.post, Post::Candidate(campaign) if campaign.ask_at <= self.now) {
+        } else if matches!(&self.post, RoleState::Candidate(campaign) if campaign.ask_at <= self.now)
+        {
             self.ask_for_votes();
         }
     }
@@ -63,7 +64,7 @@ impl<M: StateMachine> Raft<M> {
         self.wait_for_a_leader();
         let granted = BTreeSet::from([self.config.id]);
         let refused = BTreeSet::new();
-        self.post = Post::Candidate(Campaign {
+        self.post = RoleState::Candidate(Campaign {
             pre,
             forced,
             granted,
@@ -82,7 +83,7 @@ impl<M: StateMachine> Raft<M> {
         let last = self.log.last();
         let again = self.now + u64::from(self.config.heartbeat_ticks);
         let others = self.others();
-        let Post::Candidate(campaign) = &mut self.post else {
+        let RoleState::Candidate(campaign) = &mut self.post else {
             return;
         };
         campaign.ask_at = again;
@@ -95,8 +96,8 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    pub(super) fn on_request_vote(&mut self, from: NodeId, term: Term, ballot: Ballot) {
-        let Ballot { pre, forced, last } = ballot;
+    pub(super) fn on_request_vote(&mut self, from: NodeId, term: Term, ballot: VoteRequest) {
+        let VoteRequest { pre, forced, last } = ballot;
         if term >= self.term && !forced && self.is_loyal() {
             return;
         }
@@ -141,7 +142,7 @@ impl<M: StateMachine> Raft<M> {
             return;
         }
         match &mut self.post {
-            Post::Candidate(campaign) if campaign.pre == pre && term == expected => {
+            RoleState::Candidate(campaign) if campaign.pre == pre && term == expected => {
                 let answers = if granted {
                     &mut campaign.granted
                 } else {
@@ -155,7 +156,7 @@ impl<M: StateMachine> Raft<M> {
     }
 
     fn count_votes(&mut self) {
-        let Post::Candidate(campaign) = &self.post else {
+        let RoleState::Candidate(campaign) = &self.post else {
             return;
         };
         if !self.is_quorum(|id| campaign.granted.contains(&id)) {
@@ -174,7 +175,7 @@ impl<M: StateMachine> Raft<M> {
         let last = self.log.last().index;
         let counts_all = self.bug(Bug::CommitEarlierTerm);
         let began = if counts_all { last } else { last + 1 };
-        self.post = Post::Leader(Box::new(Leader::new(began, self.now)));
+        self.post = RoleState::Leader(Box::new(Leader::new(began, self.now)));
         self.leader = Some(self.config.id);
         self.tell(Event::BecameLeader { term: self.term });
         self.enlist(last + 1);
@@ -186,7 +187,8 @@ impl<M: StateMachine> Raft<M> {
 
     /// Leads and campaigns no more. Requests that wait are told.
     pub(super) fn step_down(&mut self, leader: Option<NodeId>) {
-        let Post::Leader(office) = std::mem::replace(&mut self.post, Post::Follower) else {
+        let RoleState::Leader(office) = std::mem::replace(&mut self.post, RoleState::Follower)
+        else {
             return;
         };
         for proposal in std::mem::take(&mut self.proposals).into_values() {

@@ -1,6 +1,8 @@
 //! How a node takes what a leader orders.
 
-use super::{Body, Entry, Event, Index, Members, Output, Position, Raft, Snapshot, State, Term};
+use super::{
+    Body, Event, Index, Members, Position, Raft, RaftEntry, RaftOutput, RaftState, Snapshot, Term,
+};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
@@ -8,7 +10,7 @@ use crate::replica::node_id::NodeId;
 /// Entries from a leader.
 pub(super) struct Append<C> {
     pub(super) previous: Position,
-    pub(super) entries: Vec<Entry<C>>,
+    pub(super) entries: Vec<RaftEntry<C>>,
     pub(super) commit: Index,
     pub(super) round: u64,
 }
@@ -81,7 +83,7 @@ impl<M: StateMachine> Raft<M> {
     fn store(
         &mut self,
         previous: Position,
-        mut entries: Vec<Entry<M::Command>>,
+        mut entries: Vec<RaftEntry<M::Command>>,
     ) -> Result<Index, Position> {
         let matched = entries.last().map_or(previous.index, |entry| entry.index);
         // What a snapshot contains is committed, so it agrees with what any leader has.
@@ -90,7 +92,8 @@ impl<M: StateMachine> Raft<M> {
             return Err(self.log.agreement(previous));
         }
         entries.retain(|entry| entry.index > fixed);
-        let is_new = |entry: &Entry<M::Command>| self.log.term_at(entry.index) != Some(entry.term);
+        let is_new =
+            |entry: &RaftEntry<M::Command>| self.log.term_at(entry.index) != Some(entry.term);
         let fresh = match self.bug(Bug::StaleAppendTruncates) {
             true => (!entries.is_empty()).then_some(0),
             false => entries.iter().position(is_new),
@@ -102,7 +105,7 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// Replaces the log from the first of these entries on.
-    fn replace(&mut self, entries: Vec<Entry<M::Command>>) {
+    fn replace(&mut self, entries: Vec<RaftEntry<M::Command>>) {
         let Some(first) = entries.first().map(|entry| entry.index) else {
             return;
         };
@@ -115,10 +118,10 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// Adds entries at the end of the log.
-    pub(super) fn extend(&mut self, entries: Vec<Entry<M::Command>>) {
+    pub(super) fn extend(&mut self, entries: Vec<RaftEntry<M::Command>>) {
         self.members.note(&entries);
         self.log.append(entries.iter().cloned());
-        self.outputs.push(Output::AppendEntries { entries });
+        self.outputs.push(RaftOutput::AppendEntries { entries });
         if self.is_leader() {
             self.enlist(self.log.last().index);
         }
@@ -149,7 +152,7 @@ impl<M: StateMachine> Raft<M> {
             self.commit = self.commit.max(index);
             return true;
         }
-        let Ok((state, voters)) = State::decode(&snapshot.data, index) else {
+        let Ok((state, voters)) = RaftState::decode(&snapshot.data, index) else {
             return false;
         };
         self.state = state;
@@ -157,7 +160,7 @@ impl<M: StateMachine> Raft<M> {
         self.log.reset(last);
         self.members = Members::new(index, voters);
         self.snapshot = Some(snapshot.clone());
-        self.outputs.push(Output::SaveSnapshot(snapshot));
+        self.outputs.push(RaftOutput::SaveSnapshot(snapshot));
         self.tell(Event::SnapshotInstalled { index });
         true
     }

@@ -19,7 +19,7 @@ pub(super) struct Leader<M: StateMachine> {
     /// The entry that reads wait for: it began the term.
     pub(super) began: Index,
     pub(super) rounds: Rounds,
-    pub(super) reads: VecDeque<Read<M>>,
+    pub(super) reads: VecDeque<RaftRead<M>>,
     /// When everybody is to be spoken to again.
     pub(super) speak_at: u64,
     /// Whether somebody was asked to campaign at once: then no lease holds any more.
@@ -52,7 +52,7 @@ pub(super) struct Flight {
 
 /// A read that waits.
 #[derive(Clone, Debug)]
-pub(super) struct Read<M: StateMachine> {
+pub(super) struct RaftRead<M: StateMachine> {
     pub(super) ticket: u64,
     pub(super) query: M::Query,
     /// The state must have this entry.

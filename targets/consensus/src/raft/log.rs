@@ -4,17 +4,17 @@ pub(super) mod entry;
 pub(super) mod members;
 pub(super) mod snapshot;
 
-use entry::{Entry, Index, Position, Term};
+use entry::{Index, Position, RaftEntry, Term};
 
 /// Entries behind a base. The base is the beginning of time or an entry that a snapshot contains.
 #[derive(Clone, Debug)]
 pub(super) struct Log<C> {
     base: Position,
-    entries: Vec<Entry<C>>,
+    entries: Vec<RaftEntry<C>>,
 }
 
 impl<C: Clone> Log<C> {
-    pub(super) fn new(base: Position, entries: Vec<Entry<C>>) -> Self {
+    pub(super) fn new(base: Position, entries: Vec<RaftEntry<C>>) -> Self {
         Log { base, entries }
     }
 
@@ -25,14 +25,14 @@ impl<C: Clone> Log<C> {
 
     /// The last entry.
     pub(super) fn last(&self) -> Position {
-        let position = |entry: &Entry<C>| Position {
+        let position = |entry: &RaftEntry<C>| Position {
             term: entry.term,
             index: entry.index,
         };
         self.entries.last().map_or(self.base, position)
     }
 
-    pub(super) fn get(&self, index: Index) -> Option<&Entry<C>> {
+    pub(super) fn get(&self, index: Index) -> Option<&RaftEntry<C>> {
         let offset = index.checked_sub(self.base.index + 1)?;
         self.entries.get(usize::try_from(offset).ok()?)
     }
@@ -55,7 +55,7 @@ impl<C: Clone> Log<C> {
 
     /// Entries from an index on, `max` at most and all of one term, so that a message never carries
     /// entries of an earlier term together with those of the leader's own.
-    pub(super) fn batch(&self, from: Index, max: usize) -> Vec<Entry<C>> {
+    pub(super) fn batch(&self, from: Index, max: usize) -> Vec<RaftEntry<C>> {
         let Some(first) = self.get(from) else {
             return Vec::new();
         };
@@ -75,14 +75,14 @@ impl<C: Clone> Log<C> {
             .partition_point(|entry| entry.index <= limit.index && entry.term <= limit.term);
         match behind.checked_sub(1) {
             Some(offset) => {
-                let Entry { index, term, .. } = self.entries[offset];
+                let RaftEntry { index, term, .. } = self.entries[offset];
                 Position { term, index }
             }
             None => self.base,
         }
     }
 
-    pub(super) fn append(&mut self, entries: impl IntoIterator<Item = Entry<C>>) {
+    pub(super) fn append(&mut self, entries: impl IntoIterator<Item = RaftEntry<C>>) {
         self.entries.extend(entries);
     }
 
@@ -126,7 +126,7 @@ mod tests {
             term: base.0,
             index: base.1,
         };
-        let entry = |(index, term): (Index, &Term)| Entry {
+        let entry = |(index, term): (Index, &Term)| RaftEntry {
             index,
             term: *term,
             payload: Payload::OpenSession,

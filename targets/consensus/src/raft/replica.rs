@@ -8,8 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::audit::{Insight, RaftAudit};
 use super::{
-    Body, Config, Durable, Entry, Envelope, Event, Index, Input, Message, Output, Raft, Role,
-    Snapshot, Term,
+    Body, Config, Durable, Envelope, Event, Index, Raft, RaftEntry, RaftInput, RaftMessage,
+    RaftOutput, RaftRole, Snapshot, Term,
 };
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
@@ -17,7 +17,7 @@ use crate::replica::{self, Description, Disk, Note, Replica, Setup, StartError, 
 
 /// What a Raft node saves in one piece.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Record<C> {
+pub enum RaftRecord<C> {
     /// The term, and to whom the vote of that term was given.
     HardState {
         /// The term.
@@ -26,17 +26,17 @@ pub enum Record<C> {
         vote: Option<NodeId>,
     },
     /// Entries: from the first one's index on they replace what is there.
-    Entries(Vec<Entry<C>>),
+    Entries(Vec<RaftEntry<C>>),
     /// A snapshot in place of the log up to it.
     Snapshot(Snapshot),
 }
 
 impl<M: StateMachine> Replica for Raft<M> {
     type Machine = M;
-    type Message = Message<M::Command>;
-    type Record = Record<M::Command>;
+    type Message = RaftMessage<M::Command>;
+    type Record = RaftRecord<M::Command>;
     type Disk = Durable<M::Command>;
-    type Audit = RaftAudit<Entry<M::Command>>;
+    type Audit = RaftAudit<RaftEntry<M::Command>>;
 
     const SESSIONS: bool = true;
 
@@ -54,16 +54,16 @@ impl<M: StateMachine> Replica for Raft<M> {
         let input = match input {
             replica::Input::Tick => {
                 for _ in 0..self.missed_ticks(now) {
-                    outputs.extend(Raft::step(self, Input::Tick).into_iter().map(shared));
+                    outputs.extend(Raft::step(self, RaftInput::Tick).into_iter().map(shared));
                 }
-                Input::Tick
+                RaftInput::Tick
             }
-            replica::Input::Message { from, message } => Input::Message(Envelope {
+            replica::Input::Message { from, message } => RaftInput::Message(Envelope {
                 from,
                 to: self.config.id,
                 message,
             }),
-            replica::Input::Request { ticket, request } => Input::Request { ticket, request },
+            replica::Input::Request { ticket, request } => RaftInput::Request { ticket, request },
         };
         outputs.extend(Raft::step(self, input).into_iter().map(shared));
     }
@@ -72,9 +72,9 @@ impl<M: StateMachine> Replica for Raft<M> {
         let last = self.log.last().index;
         View {
             role: match self.role() {
-                Role::Leader => replica::Role::Leader,
-                Role::Follower => replica::Role::Follower,
-                Role::Candidate | Role::PreCandidate => replica::Role::Candidate,
+                RaftRole::Leader => replica::Role::Leader,
+                RaftRole::Follower => replica::Role::Follower,
+                RaftRole::Candidate | RaftRole::PreCandidate => replica::Role::Candidate,
             },
             term: self.term,
             leader: self.leader,
@@ -131,12 +131,12 @@ impl<M: StateMachine> Raft<M> {
 }
 
 impl<M: StateMachine> Insight for Raft<M> {
-    type Entry = Entry<M::Command>;
+    type Entry = RaftEntry<M::Command>;
 
-    fn entries(record: &Record<M::Command>) -> &[Self::Entry] {
+    fn entries(record: &RaftRecord<M::Command>) -> &[Self::Entry] {
         match record {
-            Record::Entries(entries) => entries,
-            Record::HardState { .. } | Record::Snapshot(_) => &[],
+            RaftRecord::Entries(entries) => entries,
+            RaftRecord::HardState { .. } | RaftRecord::Snapshot(_) => &[],
         }
     }
 
@@ -157,16 +157,18 @@ impl<M: StateMachine> Insight for Raft<M> {
 const HEADER_BYTES: usize = 64;
 const ENTRY_BYTES: usize = 80;
 
-fn shared<M: StateMachine>(output: Output<M>) -> replica::Output<Raft<M>> {
+fn shared<M: StateMachine>(output: RaftOutput<M>) -> replica::Output<Raft<M>> {
     match output {
-        Output::SaveHardState { term, vote } => {
-            replica::Output::Save(Record::HardState { term, vote })
+        RaftOutput::SaveHardState { term, vote } => {
+            replica::Output::Save(RaftRecord::HardState { term, vote })
         }
-        Output::AppendEntries { entries } => replica::Output::Save(Record::Entries(entries)),
-        Output::SaveSnapshot(snapshot) => replica::Output::Save(Record::Snapshot(snapshot)),
-        Output::Send(Envelope { to, message, .. }) => replica::Output::Send { to, message },
-        Output::Reply { ticket, reply } => replica::Output::Reply { ticket, reply },
-        Output::Event(event) => replica::Output::Note(note(&event)),
+        RaftOutput::AppendEntries { entries } => {
+            replica::Output::Save(RaftRecord::Entries(entries))
+        }
+        RaftOutput::SaveSnapshot(snapshot) => replica::Output::Save(RaftRecord::Snapshot(snapshot)),
+        RaftOutput::Send(Envelope { to, message, .. }) => replica::Output::Send { to, message },
+        RaftOutput::Reply { ticket, reply } => replica::Output::Reply { ticket, reply },
+        RaftOutput::Event(event) => replica::Output::Note(note(&event)),
     }
 }
 
@@ -232,19 +234,19 @@ fn election(setup: &Setup, ticks: impl Fn(u64) -> u32) -> Result<Option<Range<u3
 }
 
 impl<C: Clone> Disk for Durable<C> {
-    type Record = Record<C>;
+    type Record = RaftRecord<C>;
 
-    fn save(&mut self, record: &Record<C>) {
+    fn save(&mut self, record: &RaftRecord<C>) {
         match record {
-            Record::HardState { term, vote } => (self.term, self.vote) = (*term, *vote),
-            Record::Entries(entries) => self.append(entries),
-            Record::Snapshot(snapshot) => self.replace(snapshot),
+            RaftRecord::HardState { term, vote } => (self.term, self.vote) = (*term, *vote),
+            RaftRecord::Entries(entries) => self.append(entries),
+            RaftRecord::Snapshot(snapshot) => self.replace(snapshot),
         }
     }
 }
 
 impl<C: Clone> Durable<C> {
-    fn append(&mut self, entries: &[Entry<C>]) {
+    fn append(&mut self, entries: &[RaftEntry<C>]) {
         let Some(first) = entries.first() else { return };
         let kept = self
             .entries
@@ -255,10 +257,11 @@ impl<C: Clone> Durable<C> {
 
     /// The log stays behind the snapshot only if it continues it.
     fn replace(&mut self, snapshot: &Snapshot) {
-        let at = |entry: &Entry<C>| (entry.index, entry.term) == (snapshot.index, snapshot.term);
+        let at =
+            |entry: &RaftEntry<C>| (entry.index, entry.term) == (snapshot.index, snapshot.term);
         let rests = |old: &Snapshot| (old.index, old.term) == (snapshot.index, snapshot.term);
         let continues = self.entries.iter().any(at) || self.snapshot.as_ref().is_some_and(rests);
-        let behind = |entry: &Entry<C>| continues && entry.index > snapshot.index;
+        let behind = |entry: &RaftEntry<C>| continues && entry.index > snapshot.index;
         self.entries.retain(behind);
         self.snapshot = Some(snapshot.clone());
     }

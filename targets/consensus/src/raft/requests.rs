@@ -1,6 +1,6 @@
 //! What clients and operators want, and who may have it.
 
-use super::{Payload, Proposal, Raft, Reply, Request};
+use super::{Payload, Raft, RaftProposal, Reply, Request};
 use crate::bug::Bug;
 use crate::machine::{Comparison, StateMachine};
 
@@ -71,7 +71,7 @@ impl<M: StateMachine> Raft<M> {
         let index = self.append(payload);
         self.proposals.insert(
             index,
-            Proposal {
+            RaftProposal {
                 term: self.term,
                 ticket,
             },

@@ -1,6 +1,6 @@
 //! Snapshots of the own state, and compaction of the log (Raft paper section 7).
 
-use super::{Event, Index, Output, Raft, Snapshot, State};
+use super::{Event, Index, Raft, RaftOutput, RaftState, Snapshot};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 
@@ -42,16 +42,16 @@ impl<M: StateMachine> Raft<M> {
         let kept = self.config.snapshot_every / 2;
         self.log
             .compact((index - kept.min(index)).max(self.log.base().index));
-        self.outputs.push(Output::SaveSnapshot(snapshot));
+        self.outputs.push(RaftOutput::SaveSnapshot(snapshot));
         self.tell(Event::SnapshotTaken { index });
     }
 
     /// The state as of an entry, made anew from the snapshot and the log.
-    pub(super) fn state_at(&self, index: Index) -> State<M> {
+    pub(super) fn state_at(&self, index: Index) -> RaftState<M> {
         let decoded = self
             .snapshot
             .as_ref()
-            .and_then(|snapshot| State::decode(&snapshot.data, snapshot.index).ok());
+            .and_then(|snapshot| RaftState::decode(&snapshot.data, snapshot.index).ok());
         let mut state = decoded.map(|(state, _)| state).unwrap_or_default();
         while let Some(entry) = self.log.get(state.applied + 1) {
             if entry.index > index {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::Reply;
-use super::log::entry::{Entry, Index, Payload};
+use super::log::entry::{Index, Payload, RaftEntry};
 use crate::bug::Bug;
 use crate::machine::{Comparison, MalformedSnapshot, StateMachine};
 use crate::parts::sessions::{Known, Sessions};
@@ -13,7 +13,7 @@ use crate::replica::node_id::NodeId;
 
 /// The machine and the sessions, as of an entry.
 #[derive(Clone, Debug)]
-pub(super) struct State<M: StateMachine> {
+pub(super) struct RaftState<M: StateMachine> {
     pub(super) machine: M,
     pub(super) sessions: Sessions<M::Response>,
     /// The last entry that is in it.
@@ -38,7 +38,7 @@ pub(super) enum Effect<M: StateMachine> {
 /// The part of a snapshot that is not the machine's.
 #[derive(Serialize, Deserialize)]
 #[serde(bound(deserialize = "R: Deserialize<'de>"))]
-struct Header<R> {
+struct RaftHeader<R> {
     voters: BTreeSet<NodeId>,
     sessions: Sessions<R>,
 }
@@ -46,9 +46,9 @@ struct Header<R> {
 /// A snapshot's data begins with the length of its header in so many bytes.
 const LENGTH_BYTES: usize = 8;
 
-impl<M: StateMachine> Default for State<M> {
+impl<M: StateMachine> Default for RaftState<M> {
     fn default() -> Self {
-        State {
+        RaftState {
             machine: M::default(),
             sessions: Sessions::default(),
             applied: 0,
@@ -56,9 +56,9 @@ impl<M: StateMachine> Default for State<M> {
     }
 }
 
-impl<M: StateMachine> State<M> {
+impl<M: StateMachine> RaftState<M> {
     /// Applies the next entry.
-    pub(super) fn apply(&mut self, entry: &Entry<M::Command>, rules: Rules) -> Effect<M> {
+    pub(super) fn apply(&mut self, entry: &RaftEntry<M::Command>, rules: Rules) -> Effect<M> {
         self.applied = entry.index;
         let reply = match &entry.payload {
             Payload::Members(_) => Reply::Done,
@@ -128,7 +128,7 @@ impl<M: StateMachine> State<M> {
 
     /// The state as bytes, with the members as of it.
     pub(super) fn encode(&self, voters: &BTreeSet<NodeId>) -> Vec<u8> {
-        let header = Header {
+        let header = RaftHeader {
             voters: voters.clone(),
             sessions: self.sessions.clone(),
         };
@@ -146,10 +146,10 @@ impl<M: StateMachine> State<M> {
     ) -> Result<(Self, BTreeSet<NodeId>), MalformedSnapshot> {
         let (header, machine) =
             split(data).ok_or_else(|| MalformedSnapshot("it is cut off".to_owned()))?;
-        let Header { voters, sessions } =
+        let RaftHeader { voters, sessions } =
             serde_json::from_slice(header).map_err(|error| MalformedSnapshot(error.to_string()))?;
         Ok((
-            State {
+            RaftState {
                 machine: M::restore(machine)?,
                 sessions,
                 applied,
@@ -167,7 +167,7 @@ fn split(data: &[u8]) -> Option<(&[u8], &[u8])> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::counter::{Command, Counter, Query};
+    use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 
     const RULES: Rules = Rules {
         sessions_max: 2,
@@ -175,11 +175,11 @@ mod tests {
     };
 
     fn applied(
-        state: &mut State<Counter>,
-        payload: Payload<Command>,
+        state: &mut RaftState<Counter>,
+        payload: Payload<CounterCommand>,
         bug: Option<Bug>,
     ) -> Option<Reply<Counter>> {
-        let entry = Entry {
+        let entry = RaftEntry {
             index: state.applied + 1,
             term: 1,
             payload,
@@ -190,35 +190,35 @@ mod tests {
         }
     }
 
-    fn add(session: u64, sequence: u64) -> Payload<Command> {
+    fn add(session: u64, sequence: u64) -> Payload<CounterCommand> {
         Payload::Apply {
             session,
             sequence,
-            command: Command(5),
+            command: CounterCommand(5),
         }
     }
 
     #[test]
     fn a_retried_command_is_executed_once_unless_the_bug_is_on() {
         for (bug, sum) in [(None, 5), (Some(Bug::RetryAppliedTwice), 10)] {
-            let mut state = State::default();
+            let mut state = RaftState::default();
             applied(&mut state, Payload::OpenSession, bug);
             assert_eq!(applied(&mut state, add(1, 1), bug), Some(Reply::Applied(5)));
             assert_eq!(
                 applied(&mut state, add(1, 1), bug),
                 Some(Reply::Applied(sum))
             );
-            assert_eq!(state.machine.query(&Query), sum);
+            assert_eq!(state.machine.query(&CounterQuery), sum);
         }
     }
 
     #[test]
     fn a_snapshot_has_machine_sessions_and_members() {
-        let mut state = State::default();
+        let mut state = RaftState::default();
         applied(&mut state, Payload::OpenSession, None);
         applied(&mut state, add(1, 1), None);
         let voters = [NodeId(1), NodeId(4)].into();
-        let (mut restored, members) = State::decode(&state.encode(&voters), 2).unwrap();
+        let (mut restored, members) = RaftState::decode(&state.encode(&voters), 2).unwrap();
         assert_eq!(members, voters);
         assert_eq!(
             applied(&mut restored, add(1, 1), None),
@@ -228,15 +228,15 @@ mod tests {
             applied(&mut restored, add(9, 1), None),
             Some(Reply::SessionExpired)
         );
-        assert_eq!(restored.machine.query(&Query), 5);
+        assert_eq!(restored.machine.query(&CounterQuery), 5);
     }
 
     #[test]
     fn a_snapshot_that_is_cut_off_is_refused() {
-        let data = State::<Counter>::default().encode(&BTreeSet::new());
+        let data = RaftState::<Counter>::default().encode(&BTreeSet::new());
         for length in 0..data.len() {
             assert!(
-                State::<Counter>::decode(&data[..length], 0).is_err(),
+                RaftState::<Counter>::decode(&data[..length], 0).is_err(),
                 "{length}"
             );
         }

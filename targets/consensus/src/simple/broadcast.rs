@@ -17,6 +17,9 @@ use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Request, Setup, StartError, View,
 };
 
+// The names of earlier releases.
+pub use self::BroadcastMessage as Message;
+
 /// One node.
 pub struct Broadcast<M> {
     others: BTreeSet<NodeId>,
@@ -27,7 +30,7 @@ pub struct Broadcast<M> {
 
 /// A command that its sender has applied.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Message<C>(pub C);
+pub struct BroadcastMessage<C>(pub C);
 
 /// The commands that a node has applied, in its own order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -49,7 +52,7 @@ impl<C: Clone> Disk for Applied<C> {
 
 impl<M: StateMachine> Replica for Broadcast<M> {
     type Machine = M;
-    type Message = Message<M::Command>;
+    type Message = BroadcastMessage<M::Command>;
     type Record = M::Command;
     type Disk = Applied<M::Command>;
     type Audit = NoAudit;
@@ -121,7 +124,7 @@ impl<M: StateMachine> Broadcast<M> {
     fn update(&mut self, command: M::Command, outputs: &mut Vec<Output<Self>>) -> Reply<M> {
         let tell = self.others.iter().map(|to| Output::Send {
             to: *to,
-            message: Message(command.clone()),
+            message: BroadcastMessage(command.clone()),
         });
         let tell: Vec<_> = tell.collect();
         let response = self.apply(command, outputs);
@@ -140,32 +143,35 @@ impl<M: StateMachine> Broadcast<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::register::{Command, Query, Register, Response};
+    use crate::machine::register::{Register, RegisterCommand, RegisterQuery, RegisterResponse};
     use crate::testing::stage::Stage;
 
     fn write(value: u64) -> Request<Register> {
         Request::Apply {
             session: 0,
             sequence: 0,
-            command: Command::Write(value),
+            command: RegisterCommand::Write(value),
         }
     }
 
     fn read(stage: &mut Stage<Broadcast<Register>>, node: u64) -> Option<Reply<Register>> {
-        stage.ask(node, Request::Query(Query))
+        stage.ask(node, Request::Query(RegisterQuery))
     }
 
     fn value(value: u64) -> Option<Reply<Register>> {
-        Some(Reply::Answer(Response::Value(Some(value))))
+        Some(Reply::Answer(RegisterResponse::Value(Some(value))))
     }
 
     #[test]
     fn a_read_elsewhere_misses_what_was_acknowledged() {
         let mut stage = Stage::<Broadcast<Register>>::new(2, None);
         let ticket = stage.send(1, write(5));
-        assert_eq!(stage.reply(ticket), Some(Reply::Applied(Response::Done)));
-        let early = stage.send(2, Request::Query(Query));
-        let nothing = Reply::Answer(Response::Value(None));
+        assert_eq!(
+            stage.reply(ticket),
+            Some(Reply::Applied(RegisterResponse::Done))
+        );
+        let early = stage.send(2, Request::Query(RegisterQuery));
+        let nothing = Reply::Answer(RegisterResponse::Value(None));
         assert_eq!(stage.reply(early), Some(nothing));
         stage.deliver();
         assert_eq!(read(&mut stage, 2), value(5));

@@ -28,10 +28,13 @@ use crate::replica::{
     Description, Disk, Input, NoAudit, Note, Output, Replica, Reply, Role, Setup, StartError, View,
 };
 
+// The names of earlier releases.
+pub use self::{BackupDisk as Kept, BackupRecord as Record};
+
 mod backup;
 mod message;
 
-pub use message::Message;
+pub use message::{BackupMessage, BackupMessage as Message};
 
 /// Every so many ticks a primary says that it lives.
 const BEAT: u64 = 5;
@@ -58,7 +61,7 @@ pub struct PrimaryBackup<M: StateMachine> {
 
 /// What is saved in one piece.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Record<C> {
+pub enum BackupRecord<C> {
     /// A later epoch, whose primary's state is to come.
     Epoch(u64),
     /// A later epoch, whose primary this node is.
@@ -71,16 +74,16 @@ pub enum Record<C> {
 
 /// What a node keeps.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Kept<C> {
+pub struct BackupDisk<C> {
     epoch: u64,
     current: bool,
     journal: Journal<C>,
 }
 
 /// A new node has the state in which every node begins, and that is the first primary's too.
-impl<C> Default for Kept<C> {
+impl<C> Default for BackupDisk<C> {
     fn default() -> Self {
-        Kept {
+        BackupDisk {
             epoch: 0,
             current: true,
             journal: Journal::default(),
@@ -88,15 +91,15 @@ impl<C> Default for Kept<C> {
     }
 }
 
-impl<C: Clone> Disk for Kept<C> {
-    type Record = Record<C>;
+impl<C: Clone> Disk for BackupDisk<C> {
+    type Record = BackupRecord<C>;
 
-    fn save(&mut self, record: &Record<C>) {
+    fn save(&mut self, record: &BackupRecord<C>) {
         match record {
-            Record::Epoch(epoch) => (self.epoch, self.current) = (*epoch, false),
-            Record::TakesOver(epoch) => (self.epoch, self.current) = (*epoch, true),
-            Record::Update(update) => self.journal.push(update.clone()),
-            Record::State(bytes) => {
+            BackupRecord::Epoch(epoch) => (self.epoch, self.current) = (*epoch, false),
+            BackupRecord::TakesOver(epoch) => (self.epoch, self.current) = (*epoch, true),
+            BackupRecord::Update(update) => self.journal.push(update.clone()),
+            BackupRecord::State(bytes) => {
                 self.current = true;
                 self.journal.replace(bytes.clone());
             }
@@ -106,9 +109,9 @@ impl<C: Clone> Disk for Kept<C> {
 
 impl<M: StateMachine> Replica for PrimaryBackup<M> {
     type Machine = M;
-    type Message = Message<M::Command>;
-    type Record = Record<M::Command>;
-    type Disk = Kept<M::Command>;
+    type Message = BackupMessage<M::Command>;
+    type Record = BackupRecord<M::Command>;
+    type Disk = BackupDisk<M::Command>;
     type Audit = NoAudit;
 
     const SESSIONS: bool = true;
@@ -204,7 +207,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
     fn update(&mut self, ticket: u64, update: Update<M::Command>, outputs: &mut Vec<Output<Self>>) {
         let reply = self.execute(update.clone(), outputs);
         outputs.push(Output::Reply { ticket, reply });
-        let copy = Message::Copy {
+        let copy = BackupMessage::Copy {
             epoch: self.epoch,
             number: self.ledger.applied(),
             update,
@@ -215,7 +218,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
     fn execute(&mut self, update: Update<M::Command>, outputs: &mut Vec<Output<Self>>) -> Reply<M> {
         let reply = self.ledger.execute(&update);
         self.recent.push(update.clone());
-        outputs.push(Output::Save(Record::Update(update)));
+        outputs.push(Output::Save(BackupRecord::Update(update)));
         if self.recent.len() >= UPDATES_MAX {
             self.compact(outputs);
         }
@@ -226,7 +229,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         // What the disk has must not pass for a state of this epoch if it is none.
         if self.current {
             self.recent.clear();
-            outputs.push(Output::Save(Record::State(self.ledger.encode())));
+            outputs.push(Output::Save(BackupRecord::State(self.ledger.encode())));
         }
     }
 
@@ -242,7 +245,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
 
     fn beat(&mut self, outputs: &mut Vec<Output<Self>>) {
         self.quiet = 0;
-        let beat = Message::Beat {
+        let beat = BackupMessage::Beat {
             epoch: self.epoch,
             last: self.ledger.applied(),
         };
@@ -259,18 +262,18 @@ impl<M: StateMachine> PrimaryBackup<M> {
         self.current = self.leads();
         if self.leads() {
             self.takeovers += 1;
-            outputs.push(Output::Save(Record::TakesOver(epoch)));
+            outputs.push(Output::Save(BackupRecord::TakesOver(epoch)));
             outputs.push(Output::Note(Note::Leads(epoch)));
             self.beat(outputs);
         } else {
-            outputs.push(Output::Save(Record::Epoch(epoch)));
+            outputs.push(Output::Save(BackupRecord::Epoch(epoch)));
             if led {
                 outputs.push(Output::Note(Note::StepsDown));
             }
         }
     }
 
-    fn tell_all(&self, message: &Message<M::Command>, outputs: &mut Vec<Output<Self>>) {
+    fn tell_all(&self, message: &BackupMessage<M::Command>, outputs: &mut Vec<Output<Self>>) {
         let others = self.nodes.iter().filter(|id| **id != self.id);
         outputs.extend(others.map(|to| Output::Send {
             to: *to,

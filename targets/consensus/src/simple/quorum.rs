@@ -41,9 +41,12 @@ mod cells;
 mod operation;
 
 pub use audit::OneValuePerTag;
-pub use cells::{Cell, Cells, Record, Tag};
+pub use cells::{Cell, Cells, QuorumRecord, QuorumRecord as Record, Tag};
 
 use operation::{Operation, Phase};
+
+// The names of earlier releases.
+pub use self::QuorumMessage as Message;
 
 /// After so many ticks a node asks those again who have not answered.
 const AGAIN: u64 = 5;
@@ -79,7 +82,7 @@ pub struct Round {
 
 /// What nodes tell each other.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Message {
+pub enum QuorumMessage {
     /// What do you have?
     Ask {
         /// What for.
@@ -112,8 +115,8 @@ pub enum Message {
 
 impl Replica for Quorum {
     type Machine = Store;
-    type Message = Message;
-    type Record = Record;
+    type Message = QuorumMessage;
+    type Record = QuorumRecord;
     type Disk = Cells;
     type Audit = OneValuePerTag;
 
@@ -151,12 +154,12 @@ impl Replica for Quorum {
         None
     }
 
-    fn describe(message: &Message) -> Description {
+    fn describe(message: &QuorumMessage) -> Description {
         let (kind, payload) = match message {
-            Message::Ask { key, .. } => ("ask", key.len()),
-            Message::Have { cell, .. } => ("have", cell.bytes()),
-            Message::Keep { key, cell, .. } => ("keep", key.len() + cell.bytes()),
-            Message::Kept { .. } => ("kept", 0),
+            QuorumMessage::Ask { key, .. } => ("ask", key.len()),
+            QuorumMessage::Have { cell, .. } => ("have", cell.bytes()),
+            QuorumMessage::Keep { key, cell, .. } => ("keep", key.len() + cell.bytes()),
+            QuorumMessage::Kept { .. } => ("kept", 0),
         };
         let bytes = HEADER_BYTES + payload;
         Description { kind, bytes }
@@ -201,7 +204,7 @@ impl Quorum {
     ) {
         if !self.life_saved {
             self.life_saved = true;
-            outputs.push(Output::Save(Record::Life(self.cells.life())));
+            outputs.push(Output::Save(QuorumRecord::Life(self.cells.life())));
         }
         self.begun += 1;
         let highest = self.cells.get(&key);
@@ -215,22 +218,22 @@ impl Quorum {
         self.advance(self.begun, outputs);
     }
 
-    fn receive(&mut self, from: NodeId, message: Message, outputs: &mut Vec<Output<Self>>) {
+    fn receive(&mut self, from: NodeId, message: QuorumMessage, outputs: &mut Vec<Output<Self>>) {
         match message {
-            Message::Ask { round, key } => {
+            QuorumMessage::Ask { round, key } => {
                 let cell = self.cells.get(&key);
-                let message = Message::Have { round, cell };
+                let message = QuorumMessage::Have { round, cell };
                 outputs.push(Output::Send { to: from, message });
             }
-            Message::Keep { round, key, cell } => {
+            QuorumMessage::Keep { round, key, cell } => {
                 self.keep(key, cell, self.bug != Some(Bug::TagNotPersisted), outputs);
-                let message = Message::Kept { round };
+                let message = QuorumMessage::Kept { round };
                 outputs.push(Output::Send { to: from, message });
             }
-            Message::Have { round, cell } => {
+            QuorumMessage::Have { round, cell } => {
                 self.answered(round, outputs, |operation| operation.have(from, cell));
             }
-            Message::Kept { round } => {
+            QuorumMessage::Kept { round } => {
                 self.answered(round, outputs, |operation| operation.kept(from));
             }
         }
@@ -238,7 +241,7 @@ impl Quorum {
 
     fn keep(&mut self, key: String, cell: Cell, save: bool, outputs: &mut Vec<Output<Self>>) {
         if self.cells.adopt(&key, &cell) && save {
-            outputs.push(Output::Save(Record::Cell { key, cell }));
+            outputs.push(Output::Save(QuorumRecord::Cell { key, cell }));
         }
     }
 

@@ -20,6 +20,9 @@ use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Role, Setup, StartError, View,
 };
 
+// The names of earlier releases.
+pub use self::{SingleMessage as Message, SingleRecord as Record};
+
 /// One node.
 pub struct Single<M: StateMachine> {
     id: NodeId,
@@ -33,11 +36,11 @@ pub struct Single<M: StateMachine> {
 
 /// What one node tells another: nothing.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Message {}
+pub enum SingleMessage {}
 
 /// What is saved in one piece.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Record<C> {
+pub enum SingleRecord<C> {
     /// One more update.
     Update(Update<C>),
     /// The state in place of all updates so far.
@@ -45,20 +48,20 @@ pub enum Record<C> {
 }
 
 impl<C: Clone> Disk for Journal<C> {
-    type Record = Record<C>;
+    type Record = SingleRecord<C>;
 
-    fn save(&mut self, record: &Record<C>) {
+    fn save(&mut self, record: &SingleRecord<C>) {
         match record {
-            Record::Update(update) => self.push(update.clone()),
-            Record::State(bytes) => self.replace(bytes.clone()),
+            SingleRecord::Update(update) => self.push(update.clone()),
+            SingleRecord::State(bytes) => self.replace(bytes.clone()),
         }
     }
 }
 
 impl<M: StateMachine> Replica for Single<M> {
     type Machine = M;
-    type Message = Message;
-    type Record = Record<M::Command>;
+    type Message = SingleMessage;
+    type Record = SingleRecord<M::Command>;
     type Disk = Journal<M::Command>;
     type Audit = NoAudit;
 
@@ -110,7 +113,7 @@ impl<M: StateMachine> Replica for Single<M> {
         None
     }
 
-    fn describe(message: &Message) -> Description {
+    fn describe(message: &SingleMessage) -> Description {
         match *message {}
     }
 }
@@ -149,7 +152,7 @@ impl<M: StateMachine> Single<M> {
         let reply = self.ledger.execute(&update);
         if self.durable {
             self.kept += 1;
-            outputs.push(Output::Save(Record::Update(update)));
+            outputs.push(Output::Save(SingleRecord::Update(update)));
         }
         if self.kept >= UPDATES_MAX {
             self.compact(outputs);
@@ -160,7 +163,7 @@ impl<M: StateMachine> Single<M> {
     fn compact(&mut self, outputs: &mut Vec<Output<Self>>) {
         if self.durable {
             self.kept = 0;
-            outputs.push(Output::Save(Record::State(self.ledger.encode())));
+            outputs.push(Output::Save(SingleRecord::State(self.ledger.encode())));
         }
     }
 }
@@ -168,7 +171,7 @@ impl<M: StateMachine> Single<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::counter::{Command, Counter, Query};
+    use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
     use crate::replica::Request;
     use crate::testing::stage::Stage;
 
@@ -180,7 +183,7 @@ mod tests {
         Request::Apply {
             session,
             sequence,
-            command: Command(1),
+            command: CounterCommand(1),
         }
     }
 
@@ -191,7 +194,7 @@ mod tests {
         assert_eq!(stage.ask(1, add(1, 1)), Some(Reply::Applied(1)));
         let leader = Some(NodeId(1));
         assert_eq!(
-            stage.ask(2, Request::Query(Query)),
+            stage.ask(2, Request::Query(CounterQuery)),
             Some(Reply::NotLeader { leader })
         );
         assert_eq!(stage.view(1).role, Role::Leader);
@@ -220,7 +223,10 @@ mod tests {
         assert_eq!(stage.ask(1, add(session, 1)), Some(Reply::Applied(1)));
         stage.crash(1);
         stage.tick(1);
-        assert_eq!(stage.ask(1, Request::Query(Query)), Some(Reply::Answer(0)));
+        assert_eq!(
+            stage.ask(1, Request::Query(CounterQuery)),
+            Some(Reply::Answer(0))
+        );
         let Some(Reply::Session(other)) = stage.ask(1, Request::OpenSession) else {
             panic!("no session");
         };

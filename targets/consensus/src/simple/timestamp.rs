@@ -31,13 +31,16 @@ use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Request, Setup, StartError, View,
 };
 
+// The names of earlier releases.
+pub use self::LastWrites as Cells;
+
 /// One node.
 pub struct Timestamp {
     id: NodeId,
     others: BTreeSet<NodeId>,
     /// Whether the clients' clocks count, and not the node's own.
     by_clients: bool,
-    cells: Cells,
+    cells: LastWrites,
     /// Tells apart what the node took at the same time.
     taken: u64,
 }
@@ -67,9 +70,9 @@ pub struct Write {
 
 /// Of each key the last write.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Cells(BTreeMap<String, (Stamp, Value)>);
+pub struct LastWrites(BTreeMap<String, (Stamp, Value)>);
 
-impl Cells {
+impl LastWrites {
     fn is_news(&self, write: &Write) -> bool {
         let known = self.0.get(&write.key);
         known.is_none_or(|(stamp, _)| *stamp < write.stamp)
@@ -86,7 +89,7 @@ impl Cells {
     }
 }
 
-impl Disk for Cells {
+impl Disk for LastWrites {
     type Record = Write;
 
     fn save(&mut self, write: &Write) {
@@ -101,12 +104,12 @@ impl Replica for Timestamp {
     type Machine = Store;
     type Message = Write;
     type Record = Write;
-    type Disk = Cells;
+    type Disk = LastWrites;
     type Audit = NoAudit;
 
     const SESSIONS: bool = false;
 
-    fn start(setup: &Setup, disk: &Cells) -> Result<Self, StartError> {
+    fn start(setup: &Setup, disk: &LastWrites) -> Result<Self, StartError> {
         Ok(Timestamp {
             id: setup.id,
             others: setup.others().collect(),

@@ -35,8 +35,11 @@ mod logs;
 mod message;
 mod participant;
 
-pub use logs::{Logs, Record, Transaction};
-pub use message::Message;
+pub use logs::{
+    Logs, TwoPhaseRecord, TwoPhaseRecord as Record, TwoPhaseTransaction,
+    TwoPhaseTransaction as Transaction,
+};
+pub use message::{TwoPhaseMessage, TwoPhaseMessage as Message};
 
 use coordinator::Open;
 
@@ -51,13 +54,13 @@ pub struct TwoPhaseCommit<M: StateMachine> {
     committed: u64,
     /// How many updates the disk has next to its base.
     kept: usize,
-    post: Post<M::Command>,
+    post: TwoPhaseRole<M::Command>,
     /// Ticks since the start.
     now: u64,
 }
 
 /// What a node does.
-enum Post<C> {
+enum TwoPhaseRole<C> {
     Coordinator {
         /// The highest number that any transaction had.
         begun: u64,
@@ -68,14 +71,14 @@ enum Post<C> {
     },
     Participant {
         /// What it has voted for without knowing the decision.
-        prepared: Option<Transaction<C>>,
+        prepared: Option<TwoPhaseTransaction<C>>,
     },
 }
 
 impl<M: StateMachine> Replica for TwoPhaseCommit<M> {
     type Machine = M;
-    type Message = Message<M::Command>;
-    type Record = Record<M::Command>;
+    type Message = TwoPhaseMessage<M::Command>;
+    type Record = TwoPhaseRecord<M::Command>;
     type Disk = Logs<M::Command>;
     type Audit = NoAudit;
 
@@ -95,14 +98,14 @@ impl<M: StateMachine> Replica for TwoPhaseCommit<M> {
             committed: disk.committed(),
             kept: disk.journal().updates().len(),
             post: if coordinates {
-                Post::Coordinator {
+                TwoPhaseRole::Coordinator {
                     begun: disk.begun(),
                     open: None,
                     waiting: Vec::new(),
                 }
             } else {
                 let prepared = disk.prepared().cloned();
-                Post::Participant { prepared }
+                TwoPhaseRole::Participant { prepared }
             },
             now: 0,
         })
@@ -160,7 +163,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
                 Reply::Done
             }
             wish => {
-                let Post::Coordinator { waiting, .. } = &mut self.post else {
+                let TwoPhaseRole::Coordinator { waiting, .. } = &mut self.post else {
                     let leader = Some(self.coordinator);
                     let reply = Reply::NotLeader { leader };
                     outputs.push(Output::Reply { ticket, reply });
@@ -184,19 +187,21 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     fn receive(
         &mut self,
         from: NodeId,
-        message: Message<M::Command>,
+        message: TwoPhaseMessage<M::Command>,
         outputs: &mut Vec<Output<Self>>,
     ) {
         match message {
-            Message::Prepare { transaction, after } => self.prepare(transaction, after, outputs),
-            Message::Prepared { number } => self.voted(from, number, outputs),
-            Message::Outcome { number, commits } => self.end(number, commits, outputs),
-            Message::Inquiry { number } => self.tell_outcome(from, number, outputs),
+            TwoPhaseMessage::Prepare { transaction, after } => {
+                self.prepare(transaction, after, outputs)
+            }
+            TwoPhaseMessage::Prepared { number } => self.voted(from, number, outputs),
+            TwoPhaseMessage::Outcome { number, commits } => self.end(number, commits, outputs),
+            TwoPhaseMessage::Inquiry { number } => self.tell_outcome(from, number, outputs),
         }
     }
 
     /// Executes a transaction that is committed. What comes back answers its updates, in order.
-    fn execute(&mut self, transaction: &Transaction<M::Command>) -> Vec<Reply<M>> {
+    fn execute(&mut self, transaction: &TwoPhaseTransaction<M::Command>) -> Vec<Reply<M>> {
         self.committed = transaction.number;
         self.kept += transaction.updates.len();
         let updates = transaction.updates.iter();
@@ -211,7 +216,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
 
     fn compact(&mut self, outputs: &mut Vec<Output<Self>>) {
         self.kept = 0;
-        outputs.push(Output::Save(Record::State(self.ledger.encode())));
+        outputs.push(Output::Save(TwoPhaseRecord::State(self.ledger.encode())));
     }
 }
 

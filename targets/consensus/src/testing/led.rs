@@ -7,13 +7,13 @@ use rand::RngExt;
 use super::Net;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
-use crate::machine::counter::{Command, Counter, Query};
+use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Replica, Reply, Request, Role};
 
 /// Adds one, once per session and number.
 pub(crate) fn add(session: u64, sequence: u64) -> Request<Counter> {
-    let command = Command(1);
+    let command = CounterCommand(1);
     Request::Apply {
         session,
         sequence,
@@ -82,7 +82,7 @@ impl<R: Replica<Machine = Counter>> Net<R> {
     /// What the counter of a node stands at.
     pub(crate) fn sum(&self, id: u64) -> i64 {
         let (_, counter) = self.node(id).state().expect("a log has a length");
-        counter.query(&Query)
+        counter.query(&CounterQuery)
     }
 
     /// Cuts the leader off. Alone it answers nothing, and in the end it tells those who wait. It,
@@ -91,7 +91,7 @@ impl<R: Replica<Machine = Counter>> Net<R> {
         let old = self.leader();
         self.isolate(old);
         let lost = self.ask(old, add(session, 1));
-        let read = self.ask(old, Request::Query(Query));
+        let read = self.ask(old, Request::Query(CounterQuery));
         self.pass(100);
         let new = self.leader();
         assert_ne!(new, old);

@@ -18,7 +18,7 @@ pub struct TikvDisk {
     #[serde(with = "wire")]
     snapshot: Snapshot,
     /// The entry before those that are kept.
-    base: Position,
+    base: TikvPosition,
     #[serde(with = "wire::each")]
     entries: Vec<Entry>,
 }
@@ -51,7 +51,7 @@ pub enum TikvRecord {
 
 /// The place of an entry and its term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Position {
+struct TikvPosition {
     index: Index,
     term: Term,
 }
@@ -103,7 +103,7 @@ impl TikvDisk {
 
     fn start_from(&mut self, snapshot: &Snapshot) {
         let metadata = snapshot.get_metadata();
-        self.base = Position {
+        self.base = TikvPosition {
             index: metadata.index,
             term: metadata.term,
         };
@@ -125,7 +125,7 @@ impl TikvDisk {
         if let Some(term) = self.term_at(base) {
             self.entries
                 .drain(..self.place(base + 1).unwrap_or_default());
-            self.base = Position { index: base, term };
+            self.base = TikvPosition { index: base, term };
         }
         self.hard_state.commit = self.hard_state.commit.max(metadata.index);
         self.snapshot = snapshot.clone();
@@ -138,13 +138,13 @@ impl TikvDisk {
 }
 
 /// The same as the crate sees it.
-pub(super) struct Log {
+pub(super) struct TikvLog {
     pub(super) disk: TikvDisk,
     /// The members that the system begins with.
     pub(super) began: ConfState,
 }
 
-impl Log {
+impl TikvLog {
     /// The members as of the newest snapshot.
     pub(super) fn members(&self) -> &ConfState {
         match self.disk.snapshot.is_empty() {
@@ -154,7 +154,7 @@ impl Log {
     }
 }
 
-impl Storage for Log {
+impl Storage for TikvLog {
     fn initial_state(&self) -> raft::Result<RaftState> {
         let hard_state = self.disk.hard_state.clone();
         Ok(RaftState::new(hard_state, self.members().clone()))

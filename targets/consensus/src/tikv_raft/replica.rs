@@ -8,7 +8,7 @@ use raft::prelude::ConfState;
 use raft::{Config, RawNode, ReadOnlyOption, StateRole};
 use slog::{Discard, Logger, o};
 
-use super::{Log, TikvDisk, TikvMessage, TikvRaft, TikvRecord, Timeout};
+use super::{TikvDisk, TikvLog, TikvMessage, TikvRaft, TikvRecord, Timeout};
 use crate::machine::StateMachine;
 use crate::parts::ledger::Ledger;
 use crate::parts::settings::Settings;
@@ -39,7 +39,7 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
         };
         let config = config(setup, &settings, mode, applied);
         let began = setup.nodes.iter().map(|id| id.0).collect::<Vec<_>>();
-        let log = Log {
+        let log = TikvLog {
             disk: disk.clone(),
             began: ConfState::from((began, Vec::new())),
         };

@@ -4,7 +4,7 @@ pub(super) mod members;
 pub(super) mod reads;
 pub(super) mod transfer;
 
-use super::{Proposal, TikvRaft};
+use super::{TikvProposal, TikvRaft};
 use crate::machine::StateMachine;
 use crate::parts::ledger::{Update, Wish};
 use crate::replica::{Reply, Request};
@@ -58,6 +58,6 @@ impl<M: StateMachine> TikvRaft<M> {
         }
         let raft = &self.node.raft;
         let (index, term) = (raft.raft_log.last_index(), raft.term);
-        self.proposals.insert(index, Proposal { term, ticket });
+        self.proposals.insert(index, TikvProposal { term, ticket });
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::machine::counter::{Counter, Query};
+use crate::machine::counter::{Counter, CounterQuery};
 use crate::replica::{Replica, Request};
 use crate::testing::{Net, Stirred, add, seeds};
 
@@ -17,9 +17,9 @@ fn a_command_is_executed_once_and_read_at_the_leader() {
     for _ in 0..2 {
         assert_eq!(net.done(id, add(session, 1)), Reply::Applied(1));
     }
-    assert_eq!(net.done(id, Request::Query(Query)), Reply::Answer(1));
+    assert_eq!(net.done(id, Request::Query(CounterQuery)), Reply::Answer(1));
     let leader = Some(NodeId(id));
-    for request in [add(session, 2), Request::Query(Query)] {
+    for request in [add(session, 2), Request::Query(CounterQuery)] {
         assert_eq!(net.done(id % 5 + 1, request), Reply::NotLeader { leader });
     }
     assert_eq!(net.breaches, []);
@@ -32,7 +32,7 @@ fn in_its_mode_any_node_answers_reads_also_when_a_question_is_lost() {
     let id = net.leader();
     let other = id % 3 + 1;
     net.cut.insert((NodeId(other), NodeId(id)));
-    let read = net.ask(other, Request::Query(Query));
+    let read = net.ask(other, Request::Query(CounterQuery));
     assert_eq!(net.done(id, add(session, 1)), Reply::Applied(1));
     assert!(!net.replies.contains_key(&read));
     net.cut.clear();

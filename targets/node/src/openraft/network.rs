@@ -35,7 +35,7 @@ pub(crate) enum Message {
     /// A question, with the number that its answer is to have.
     Question(u64, Question),
     /// The answer to one of the receiver's questions.
-    Answer(u64, Answer),
+    Answer(u64, RpcAnswer),
 }
 
 /// What a node asks another.
@@ -48,7 +48,7 @@ pub(crate) enum Question {
 
 /// What it is told.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) enum Answer {
+pub(crate) enum RpcAnswer {
     Append(AppendEntriesResponse<u64>),
     Vote(VoteResponse<u64>),
     Install(SnapshotResponse<u64>),
@@ -59,7 +59,7 @@ pub(crate) enum Answer {
 pub(crate) struct Calls {
     sender: Sender,
     next: AtomicU64,
-    waiting: Mutex<HashMap<u64, oneshot::Sender<Answer>>>,
+    waiting: Mutex<HashMap<u64, oneshot::Sender<RpcAnswer>>>,
 }
 
 impl Calls {
@@ -74,7 +74,7 @@ impl Calls {
     }
 
     /// The answer of node `to`, if it comes within `patience`.
-    async fn ask(&self, to: u64, question: Question, patience: Duration) -> Option<Answer> {
+    async fn ask(&self, to: u64, question: Question, patience: Duration) -> Option<RpcAnswer> {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let (sender, answer) = oneshot::channel();
         self.waiting().insert(number, sender);
@@ -88,14 +88,14 @@ impl Calls {
     }
 
     /// Takes an answer. One that nobody waits for any more is dropped.
-    fn take(&self, number: u64, answer: Answer) {
+    fn take(&self, number: u64, answer: RpcAnswer) {
         if let Some(waiting) = self.waiting().remove(&number) {
             drop(waiting.send(answer));
         }
     }
 
     /// Whole at every step, so a panic elsewhere does not spoil it.
-    fn waiting(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<Answer>>> {
+    fn waiting(&self) -> MutexGuard<'_, HashMap<u64, oneshot::Sender<RpcAnswer>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -133,13 +133,13 @@ pub(crate) async fn listen(raft: Raft, calls: Arc<Calls>, mut inbox: Receiver<(N
 ///
 /// # Errors
 /// If openraft has stopped. The one who asked gets no answer then.
-async fn answer(raft: &Raft, question: Question) -> Result<Answer, RaftError<u64>> {
+async fn answer(raft: &Raft, question: Question) -> Result<RpcAnswer, RaftError<u64>> {
     Ok(match question {
-        Question::Append(entries) => Answer::Append(raft.append_entries(entries).await?),
-        Question::Vote(candidate) => Answer::Vote(raft.vote(candidate).await?),
+        Question::Append(entries) => RpcAnswer::Append(raft.append_entries(entries).await?),
+        Question::Vote(candidate) => RpcAnswer::Vote(raft.vote(candidate).await?),
         Question::Install(vote, snapshot) => {
             let installed = raft.install_full_snapshot(vote, snapshot.into_openraft());
-            Answer::Install(installed.await?)
+            RpcAnswer::Install(installed.await?)
         }
     })
 }
@@ -181,7 +181,7 @@ impl RaftNetwork<Types> for Way {
     ) -> Result<AppendEntriesResponse<u64>, CallError> {
         let question = Question::Append(entries);
         match self.calls.ask(self.to, question, option.hard_ttl()).await {
-            Some(Answer::Append(answer)) => Ok(answer),
+            Some(RpcAnswer::Append(answer)) => Ok(answer),
             _ => Err(NetworkError::new(&Unanswered).into()),
         }
     }
@@ -193,7 +193,7 @@ impl RaftNetwork<Types> for Way {
     ) -> Result<VoteResponse<u64>, CallError> {
         let question = Question::Vote(candidate);
         match self.calls.ask(self.to, question, option.hard_ttl()).await {
-            Some(Answer::Vote(answer)) => Ok(answer),
+            Some(RpcAnswer::Vote(answer)) => Ok(answer),
             _ => Err(NetworkError::new(&Unanswered).into()),
         }
     }
@@ -210,7 +210,7 @@ impl RaftNetwork<Types> for Way {
         tokio::select! {
             closed = cancel => Err(closed.into()),
             answer = answer => match answer {
-                Some(Answer::Install(answer)) => Ok(answer),
+                Some(RpcAnswer::Install(answer)) => Ok(answer),
                 _ => Err(NetworkError::new(&Unanswered).into()),
             },
         }

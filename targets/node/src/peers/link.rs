@@ -67,7 +67,7 @@ impl Link {
     /// Feeds the connection until it breaks, or until a challenger replaces it.
     async fn feed(&self, mut connection: Connection) -> Option<Connection> {
         let mut challengers = Attempts::new();
-        let mut silence = Silence::default();
+        let mut silence = SilentSince::default();
         let mut pings = interval(PING_EVERY);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -76,7 +76,7 @@ impl Link {
                 progress = connection.progress() => match progress {
                     Ok(Progress::Wrote) => {}
                     Ok(Progress::Pong) => {
-                        silence = Silence::default();
+                        silence = SilentSince::default();
                         challengers.clear();
                     }
                     Err(error) => {
@@ -89,9 +89,9 @@ impl Link {
                     connection.load(batch);
                 }
                 _ = pings.tick() => match silence.tick() {
-                    Step::Ping => connection.ping(),
-                    Step::Wait => {}
-                    Step::Challenge => {
+                    LinkStep::Ping => connection.ping(),
+                    LinkStep::Wait => {}
+                    LinkStep::Challenge => {
                         challengers.push(attempt(Connection::open_proven(self.route)));
                     }
                 },
@@ -112,29 +112,29 @@ fn attempt(
 
 /// Since when a connection owes an answer.
 #[derive(Debug, Default)]
-struct Silence {
+struct SilentSince {
     asked: Option<Instant>,
 }
 
 /// What to do about a connection at a tick.
 #[derive(Debug, PartialEq, Eq)]
-enum Step {
+enum LinkStep {
     Ping,
     Wait,
     Challenge,
 }
 
-impl Silence {
-    fn tick(&mut self) -> Step {
+impl SilentSince {
+    fn tick(&mut self) -> LinkStep {
         match self.asked {
             None => {
                 self.asked = Some(Instant::now());
-                Step::Ping
+                LinkStep::Ping
             }
-            Some(asked) if asked.elapsed() < SILENCE => Step::Wait,
+            Some(asked) if asked.elapsed() < SILENCE => LinkStep::Wait,
             Some(_) => {
                 self.asked = Some(Instant::now());
-                Step::Challenge
+                LinkStep::Challenge
             }
         }
     }

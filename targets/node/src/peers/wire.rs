@@ -60,16 +60,16 @@ pub(crate) fn decode<M: DeserializeOwned>(payload: &[u8]) -> serde_json::Result<
 /// A message that no connection would take.
 #[derive(Debug, thiserror::Error)]
 #[error("a message of {bytes} bytes is larger than a frame (at most {FRAME_BYTES_MAX})")]
-pub(crate) struct TooLarge {
+pub(crate) struct MessageTooLarge {
     pub(crate) bytes: usize,
 }
 
 /// The bytes of a frame.
-pub(crate) fn encode<M: Serialize>(frame: &Frame<M>) -> Result<Vec<u8>, TooLarge> {
+pub(crate) fn encode<M: Serialize>(frame: &Frame<M>) -> Result<Vec<u8>, MessageTooLarge> {
     encode_up_to(FRAME_BYTES_MAX, frame)
 }
 
-fn encode_up_to<M: Serialize>(limit: usize, frame: &Frame<M>) -> Result<Vec<u8>, TooLarge> {
+fn encode_up_to<M: Serialize>(limit: usize, frame: &Frame<M>) -> Result<Vec<u8>, MessageTooLarge> {
     let mut bytes = vec![0; LENGTH_BYTES];
     serde_json::to_writer(&mut bytes, frame).expect("frames have only string keys");
     let payload = bytes.len() - LENGTH_BYTES;
@@ -78,7 +78,7 @@ fn encode_up_to<M: Serialize>(limit: usize, frame: &Frame<M>) -> Result<Vec<u8>,
             bytes[..LENGTH_BYTES].copy_from_slice(&length.to_be_bytes());
             Ok(bytes)
         }
-        _ => Err(TooLarge { bytes: payload }),
+        _ => Err(MessageTooLarge { bytes: payload }),
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 
 use super::front::Front;
-use super::protocol::{Protocol, Recovered, Wiring, on_the_disk};
+use super::protocol::{Protocol, StartedCore, Wiring, on_the_disk};
 use crate::error::NodeError;
 use crate::listen::listen;
 use crate::options::NodeOptions;
@@ -81,7 +81,7 @@ impl<R: Servable> Node<R> {
 impl Running {
     pub(crate) async fn start(protocol: Protocol, options: NodeOptions) -> Result<Self, NodeError> {
         options.check()?;
-        let Recovered { seen, run } = on_the_disk(&options, protocol.recover).await?;
+        let StartedCore { seen, run } = on_the_disk(&options, protocol.recover).await?;
         let listener = listen(options.peer_listen, "peers")?;
         let peer = listener
             .local_addr()

@@ -23,11 +23,11 @@ pub(crate) struct Protocol {
     pub(crate) has_sessions: bool,
     pub(crate) decode: Decode<AnyMessage>,
     /// Starts a core with what its disk kept. Blocks.
-    pub(crate) recover: fn(&NodeOptions) -> Result<Recovered, NodeError>,
+    pub(crate) recover: fn(&NodeOptions) -> Result<StartedCore, NodeError>,
 }
 
 /// A core that has started, and has not been stepped yet.
-pub(crate) struct Recovered {
+pub(crate) struct StartedCore {
     pub(crate) seen: Seen,
     /// Runs it to its end. Blocks.
     pub(crate) run: Box<dyn FnOnce(Wiring) -> Result<(), StorageError> + Send>,
@@ -54,7 +54,7 @@ impl Protocol {
     }
 }
 
-fn recover<R: Servable>(options: &NodeOptions) -> Result<Recovered, NodeError> {
+fn recover<R: Servable>(options: &NodeOptions) -> Result<StartedCore, NodeError> {
     // What cannot even start with nothing is refused before it leaves anything behind.
     let setup = options.setup(options.nodes.clone());
     R::start(&setup, &R::Disk::default()).map_err(refused)?;
@@ -77,7 +77,7 @@ fn recover<R: Servable>(options: &NodeOptions) -> Result<Recovered, NodeError> {
         };
         runner.run()
     });
-    Ok(Recovered { seen, run })
+    Ok(StartedCore { seen, run })
 }
 
 fn refused(StartError { id, reason }: StartError) -> NodeError {

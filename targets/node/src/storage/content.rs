@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use testimony_consensus::NodeId;
 use testimony_consensus::replica::Disk;
 
-use super::frame::{self, Damage, TooLarge};
+use super::frame::{self, Damage, RecordTooLarge};
 
 /// The version of the layout of log files.
 const FORMAT: u32 = 2;
@@ -69,17 +69,17 @@ impl<D: Serialize> Base<D> {
     }
 
     /// The bytes that a file begins with.
-    pub(crate) fn encode(&self) -> Result<Vec<u8>, TooLarge> {
+    pub(crate) fn encode(&self) -> Result<Vec<u8>, RecordTooLarge> {
         encode(self)
     }
 }
 
 /// One frame with all of these records: they survive together or not at all.
-pub(crate) fn encode_records<R: Serialize>(records: &[R]) -> Result<Vec<u8>, TooLarge> {
+pub(crate) fn encode_records<R: Serialize>(records: &[R]) -> Result<Vec<u8>, RecordTooLarge> {
     encode(&records)
 }
 
-fn encode<T: Serialize>(content: &T) -> Result<Vec<u8>, TooLarge> {
+fn encode<T: Serialize>(content: &T) -> Result<Vec<u8>, RecordTooLarge> {
     let payload = serde_json::to_vec(content).expect("what is saved has only plain keys");
     let mut bytes = Vec::new();
     frame::encode(&payload, &mut bytes)?;

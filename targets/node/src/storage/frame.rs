@@ -18,7 +18,7 @@ const HEADER_BYTES: usize = 12;
     "{bytes} bytes do not fit into one frame of the log (at most {})",
     u32::MAX
 )]
-pub(crate) struct TooLarge {
+pub(crate) struct RecordTooLarge {
     bytes: usize,
 }
 
@@ -44,10 +44,10 @@ impl fmt::Display for Damage {
 }
 
 /// Appends one frame to `out`.
-pub(crate) fn encode(payload: &[u8], out: &mut Vec<u8>) -> Result<(), TooLarge> {
+pub(crate) fn encode(payload: &[u8], out: &mut Vec<u8>) -> Result<(), RecordTooLarge> {
     let bytes = payload.len();
     let length = u32::try_from(bytes)
-        .map_err(|_| TooLarge { bytes })?
+        .map_err(|_| RecordTooLarge { bytes })?
         .to_le_bytes();
     out.reserve(HEADER_BYTES + bytes);
     out.extend_from_slice(&MARK);

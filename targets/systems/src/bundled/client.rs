@@ -10,8 +10,8 @@ use testimony_engine::{BoxFuture, Client, ClientOptions, NodeName, ProcessId};
 use testimony_history::{Call, Ending, Reply};
 
 use super::errors::Certainty;
-use super::exchange::{Asked, Exchange, Patience, Question, Unanswered};
-use super::settings::Settings;
+use super::exchange::{Exchange, ExchangeResult, NodeRequest, Patience, Unanswered};
+use super::settings::BundledSettings;
 use super::wire;
 
 const SESSION_PATH: &str = "/v1/session";
@@ -30,11 +30,11 @@ pub(crate) struct MapClient {
     options: ClientOptions,
     attempt: Duration,
     has_sessions: bool,
-    session: Option<Session>,
+    session: Option<ClientSession>,
 }
 
 #[derive(Debug)]
-struct Session {
+struct ClientSession {
     id: u64,
     /// The number of the last update.
     sequence: u64,
@@ -45,7 +45,7 @@ impl MapClient {
         process: ProcessId,
         exchange: Exchange,
         options: ClientOptions,
-        settings: &Settings,
+        settings: &BundledSettings,
     ) -> Self {
         MapClient {
             process,
@@ -107,7 +107,7 @@ impl MapClient {
         } else if !is_pure {
             body.insert("sequence".to_owned(), clock().into());
         }
-        let question = Question {
+        let question = NodeRequest {
             path: OPERATION_PATH,
             body: &Json::Object(body),
             is_repeatable: is_pure || self.has_sessions,
@@ -125,7 +125,7 @@ impl MapClient {
     ) -> Result<(u64, u64), Reply> {
         if self.session.is_none() {
             // An open session that nobody uses does no harm.
-            let question = Question {
+            let question = NodeRequest {
                 path: SESSION_PATH,
                 body: &json!({}),
                 is_repeatable: true,
@@ -139,7 +139,7 @@ impl MapClient {
                     id.ok_or_else(|| "an answer without `session`".to_owned())
                 });
             let error = |error: String| failed(&asked.node, &format!("no session: {error}"));
-            self.session = Some(Session {
+            self.session = Some(ClientSession {
                 id: opened.map_err(error)?,
                 sequence: 0,
             });
@@ -149,8 +149,8 @@ impl MapClient {
         Ok((session.id, session.sequence))
     }
 
-    fn reply(&mut self, call: &Call, asked: Asked) -> Reply {
-        let Asked {
+    fn reply(&mut self, call: &Call, asked: ExchangeResult) -> Reply {
+        let ExchangeResult {
             attempts,
             node,
             result,

@@ -29,7 +29,7 @@ pub(crate) struct Patience {
 
 /// What is asked.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Question<'a> {
+pub(crate) struct NodeRequest<'a> {
     pub(crate) path: &'a str,
     pub(crate) body: &'a Json,
     /// Whether it may be asked again when it may have been carried out already.
@@ -38,7 +38,7 @@ pub(crate) struct Question<'a> {
 
 /// What came of asking, over all requests that were sent for it.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Asked {
+pub(crate) struct ExchangeResult {
     /// How many requests reached a node that did not just name another one, or may have.
     pub(crate) attempts: u32,
     /// The node that was asked last.
@@ -94,9 +94,9 @@ impl Exchange {
     pub(crate) async fn ask(
         &self,
         first: &NodeName,
-        question: Question<'_>,
+        question: NodeRequest<'_>,
         patience: Patience,
-    ) -> Asked {
+    ) -> ExchangeResult {
         let mut at = self
             .nodes
             .iter()
@@ -188,7 +188,7 @@ impl Known {
         self.attempts += u32::from(request_error.next != Next::Follow);
     }
 
-    fn asked(self, node: &NodeName, answer: Result<Json, ()>) -> Asked {
+    fn asked(self, node: &NodeName, answer: Result<Json, ()>) -> ExchangeResult {
         let attempts = self.attempts + u32::from(answer.is_ok());
         let result = answer.map_err(|()| match self.undecided {
             Some(error) => Unanswered {
@@ -200,7 +200,7 @@ impl Known {
                 error: self.last.unwrap_or_else(|| "no-time".to_owned()),
             },
         });
-        Asked {
+        ExchangeResult {
             attempts,
             node: node.clone(),
             result,

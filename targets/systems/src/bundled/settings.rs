@@ -17,7 +17,7 @@ const ATTEMPT_TIMEOUT: &str = "attempt-timeout";
 
 /// The settings of the servers and their clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Settings {
+pub(super) struct BundledSettings {
     servers: BTreeMap<String, String>,
     /// How long a client waits for one answer.
     pub(super) attempt: Duration,
@@ -32,7 +32,7 @@ pub(super) fn with(own: &[(&str, &str)]) -> BTreeMap<String, String> {
         .collect()
 }
 
-impl Settings {
+impl BundledSettings {
     /// The usual settings of a protocol, with those that are given in their place. The protocol
     /// itself says whether it can work with them.
     pub(super) fn new(info: &TargetInfo, options: &TargetOptions) -> Result<Self, TargetError> {
@@ -56,7 +56,7 @@ impl Settings {
             target: info.name.clone(),
             reason,
         };
-        Ok(Settings {
+        Ok(BundledSettings {
             attempt: span::parse(&attempt).map_err(bad)?,
             sessions: tried.map_err(refused)?,
             servers,
@@ -66,7 +66,7 @@ impl Settings {
     /// Without any of servers.
     #[cfg(test)]
     pub(super) fn of_clients(attempt: Duration, sessions: bool) -> Self {
-        Settings {
+        BundledSettings {
             servers: BTreeMap::new(),
             attempt,
             sessions,
@@ -85,14 +85,14 @@ mod tests {
     use super::*;
     use crate::bundled::protocols::raft;
 
-    fn settings(name: &str, value: &str) -> Result<Settings, TargetError> {
+    fn settings(name: &str, value: &str) -> Result<BundledSettings, TargetError> {
         let options = TargetOptions {
             program: "/bin/testimony".into(),
             mode: None,
             bug: None,
             settings: [(name.to_owned(), value.to_owned())].into(),
         };
-        Settings::new(&raft::info(), &options)
+        BundledSettings::new(&raft::info(), &options)
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::message::Batch;
-use crate::paxos::{Kept, Position, Snapshot};
+use crate::paxos::{Kept, PaxosSnapshot, Position};
 use crate::replica::Disk;
 
 /// What is saved in one piece.
@@ -26,7 +26,7 @@ pub enum LogRecord<C> {
         batch: Batch<C>,
     },
     /// A snapshot in place of the positions up to it.
-    Snapshot(Snapshot),
+    Snapshot(PaxosSnapshot),
 }
 
 /// The newest of every position, as far as it is not in the snapshot.
@@ -34,7 +34,7 @@ pub enum LogRecord<C> {
 pub struct LogDisk<C> {
     pub(super) open: BTreeMap<Position, Kept<Batch<C>>>,
     pub(super) chosen: BTreeMap<Position, Batch<C>>,
-    pub(super) snapshot: Option<Snapshot>,
+    pub(super) snapshot: Option<PaxosSnapshot>,
 }
 
 impl<C> Default for LogDisk<C> {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::requests::Entry;
 use crate::machine::StateMachine;
-use crate::paxos::{COMMAND_BYTES, HEADER_BYTES, Position, Snapshot, Synod};
+use crate::paxos::{COMMAND_BYTES, HEADER_BYTES, PaxosSnapshot, Position, Synod};
 use crate::replica::Description;
 
 /// What is chosen for one position. Shared: it is sent to all, saved, and looked at by the audit.
@@ -31,7 +31,7 @@ pub(super) enum Said<M: StateMachine> {
     /// What is chosen from this position on?
     Missing(Position),
     /// This, in place of positions that are not kept any more.
-    Snapshot(Snapshot),
+    Snapshot(PaxosSnapshot),
     /// What do you answer to this? Only in mode `quorum-read`.
     Query { ticket: u64, query: M::Query },
     /// This, and so many positions are in it.

@@ -1,7 +1,7 @@
 //! When snapshots are taken, given and taken over, and what becomes of the positions in them.
 
 use super::message::Said;
-use super::{LogRecord, Paxos, Snapshot};
+use super::{LogRecord, Paxos, PaxosSnapshot};
 use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output};
@@ -22,7 +22,7 @@ impl<M: StateMachine> Paxos<M> {
 
     /// Takes over the state of another node, if that is ahead, and asks it for what follows. Who
     /// waits here for a command that is in there will be answered when it is chosen once more.
-    pub(super) fn on_snapshot(&mut self, from: NodeId, snapshot: Snapshot) {
+    pub(super) fn on_snapshot(&mut self, from: NodeId, snapshot: PaxosSnapshot) {
         let Some(state) = self.snapshots.take_over(&snapshot, self.applied) else {
             return;
         };
@@ -33,7 +33,7 @@ impl<M: StateMachine> Paxos<M> {
         self.send(from, Said::Missing(self.applied + 1));
     }
 
-    fn keep(&mut self, how: &str, snapshot: Snapshot) {
+    fn keep(&mut self, how: &str, snapshot: PaxosSnapshot) {
         self.snapshots.cut(&mut self.chosen);
         self.open = self.open.split_off(&(self.applied + 1));
         let says = format!("{how} a snapshot up to position {}", snapshot.position);

@@ -3,14 +3,14 @@
 use rand::RngExt;
 
 use super::*;
-use crate::machine::counter::{Command, Counter, Query};
+use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::replica::{Request, Setup};
 use crate::testing::{Net, seeds};
 
 type Logs = Net<Paxos<Counter>>;
 
 fn add(session: u64, sequence: u64) -> Request<Counter> {
-    let command = Command(1);
+    let command = CounterCommand(1);
     Request::Apply {
         session,
         sequence,
@@ -41,7 +41,7 @@ fn commands_of_all_nodes_are_applied_once_each_and_in_one_order() {
     let again = net.ask(3, add(sessions[0], 4));
     net.pass(100);
     for id in 1..=5 {
-        assert_eq!(net.node(id).state.machine.query(&Query), 20);
+        assert_eq!(net.node(id).state.machine.query(&CounterQuery), 20);
     }
     let sums: BTreeSet<i64> = tickets
         .iter()
@@ -70,7 +70,7 @@ fn a_read_through_the_log_sees_what_is_chosen_and_the_majority_read_does_not() {
         }
         net.wire.clear();
         net.cut = [(NodeId(1), NodeId(2)), (NodeId(1), NodeId(3))].into();
-        let read = net.ask(2, Request::Query(Query));
+        let read = net.ask(2, Request::Query(CounterQuery));
         for _ in 0..2_000 {
             (2..=3).for_each(|id| net.tick(id));
             while !net.wire.is_empty() && !net.replies.contains_key(&read) {
@@ -102,7 +102,7 @@ fn catch_up(mut net: Logs) -> Logs {
     net.start(4);
     net.pass(200);
     for id in [3, 4] {
-        assert_eq!(net.node(id).state.machine.query(&Query), 150);
+        assert_eq!(net.node(id).state.machine.query(&CounterQuery), 150);
     }
     let served = net.ask(4, add(session, 151));
     net.pass(50);
@@ -127,7 +127,7 @@ fn logs_are_cut_and_who_is_behind_begins_with_a_snapshot() {
     (1..=4).for_each(|id| net.crash(id));
     net.heal();
     net.pass(50);
-    assert_eq!(net.node(4).state.machine.query(&Query), 151);
+    assert_eq!(net.node(4).state.machine.query(&CounterQuery), 151);
 }
 
 /// Its command is in the snapshot that it takes over, so it proposes it once more.
@@ -156,7 +156,7 @@ fn a_command_that_its_node_finds_in_a_snapshot_is_executed_once() {
     net.pass(300);
     assert!(net.sent.contains_key("snapshot"));
     assert_eq!(net.replies[&lost], Reply::Applied(1));
-    (1..=3).for_each(|id| assert_eq!(net.node(id).state.machine.query(&Query), 61));
+    (1..=3).for_each(|id| assert_eq!(net.node(id).state.machine.query(&CounterQuery), 61));
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn logs_agree_whatever_is_lost_and_whoever_crashes() {
         assert_eq!(net.breaches, [], "seed {seed}");
         assert!(net.replies.contains_key(&last), "seed {seed}");
         let sums: BTreeSet<i64> = (1..=nodes)
-            .map(|id| net.node(id).state.machine.query(&Query))
+            .map(|id| net.node(id).state.machine.query(&CounterQuery))
             .collect();
         assert_eq!(sums.len(), 1, "seed {seed}: {sums:?}");
         let most = i64::try_from(sequence).unwrap() + 1;

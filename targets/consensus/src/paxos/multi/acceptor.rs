@@ -1,7 +1,7 @@
 //! The acceptor's part: it promises, and accepts.
 
-use super::message::{Accept, Accepted, Message};
-use super::{Action, Ballot, MultiPaxos, MultiRecord, Position, Post, Slot, Snapshot};
+use super::message::{Accept, Accepted, MultiBody};
+use super::{Action, Ballot, MultiPaxos, MultiRecord, MultiRole, PaxosSnapshot, Position, Slot};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::replica::Note;
@@ -40,7 +40,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
         let accepted = self.slots.range(first..);
         let accepted = accepted.map(|(position, slot)| (*position, slot.clone()));
-        let promise = Message::Promise {
+        let promise = MultiBody::Promise {
             ballot,
             snapshot,
             accepted: accepted.collect(),
@@ -79,7 +79,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         &mut self,
         from: NodeId,
         ballot: Ballot,
-        snapshot: Snapshot,
+        snapshot: PaxosSnapshot,
         beat: u64,
     ) {
         if self.obeys(from, ballot) {
@@ -102,8 +102,8 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.save(MultiRecord::Promise(ballot));
         }
         match self.post {
-            Post::Leader(_) => self.step_down(Some(from)),
-            Post::Follower | Post::Candidate(_) => self.post = Post::Follower,
+            MultiRole::Leader(_) => self.step_down(Some(from)),
+            MultiRole::Follower | MultiRole::Candidate(_) => self.post = MultiRole::Follower,
         }
         self.leader = Some(from);
         self.heard = Some(self.now);
@@ -151,11 +151,11 @@ impl<M: StateMachine> MultiPaxos<M> {
             sent,
             beat,
         };
-        self.send(to, Message::Accepted(accepted));
+        self.send(to, MultiBody::Accepted(accepted));
     }
 
     fn refuse(&mut self, to: NodeId, ballot: Ballot) {
         let promised = self.promised;
-        self.send(to, Message::Refused { ballot, promised });
+        self.send(to, MultiBody::Refused { ballot, promised });
     }
 }

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::message::Message;
+use super::message::MultiBody;
 use super::office::Office;
-use super::{Action, Ballot, MultiPaxos, MultiRecord, Position, Post, Slot, Snapshot};
+use super::{Action, Ballot, MultiPaxos, MultiRecord, MultiRole, PaxosSnapshot, Position, Slot};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::replica::Note;
@@ -12,7 +12,7 @@ use crate::replica::node_id::NodeId;
 
 /// A campaign under way.
 #[derive(Clone, Debug)]
-pub(super) struct Campaign<C> {
+pub(super) struct MultiCampaign<C> {
     pub(super) ballot: Ballot,
     /// Those who are asked: the members as of what the node knows to be chosen.
     members: BTreeSet<NodeId>,
@@ -26,7 +26,7 @@ pub(super) struct Campaign<C> {
     ask_at: u64,
 }
 
-impl<C> Campaign<C> {
+impl<C> MultiCampaign<C> {
     fn note(&mut self, position: Position, slot: Slot<C>) {
         let known = self.best.get(&position);
         if known.is_none_or(|known| known.ballot < slot.ballot) {
@@ -39,7 +39,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(super) fn tick_others(&mut self) {
         if self.now >= self.deadline && self.is_member() {
             self.campaign(false);
-        } else if matches!(&self.post, Post::Candidate(campaign) if campaign.ask_at <= self.now) {
+        } else if matches!(&self.post, MultiRole::Candidate(campaign) if campaign.ask_at <= self.now)
+        {
             self.ask_for_promises();
         }
     }
@@ -58,7 +59,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             },
         };
         self.save(MultiRecord::Round(self.round));
-        self.post = Post::Candidate(Campaign {
+        self.post = MultiRole::Candidate(MultiCampaign {
             ballot,
             members: self.state.members.clone(),
             forced,
@@ -74,15 +75,15 @@ impl<M: StateMachine> MultiPaxos<M> {
     fn ask_for_promises(&mut self) {
         let (own, first) = (self.id, self.commit + 1);
         let again = self.now + self.settings.heartbeat;
-        let Post::Candidate(campaign) = &mut self.post else {
+        let MultiRole::Candidate(campaign) = &mut self.post else {
             return;
         };
         campaign.ask_at = again;
-        let Campaign { ballot, forced, .. } = *campaign;
+        let MultiCampaign { ballot, forced, .. } = *campaign;
         let asked = campaign.members.difference(&campaign.promised);
         let asked: Vec<NodeId> = asked.copied().filter(|id| *id != own).collect();
         for to in asked {
-            let prepare = Message::Prepare {
+            let prepare = MultiBody::Prepare {
                 ballot,
                 first,
                 forced,
@@ -95,10 +96,10 @@ impl<M: StateMachine> MultiPaxos<M> {
         &mut self,
         from: NodeId,
         answered: Ballot,
-        snapshot: Option<Snapshot>,
+        snapshot: Option<PaxosSnapshot>,
         accepted: Vec<(Position, Slot<M::Command>)>,
     ) {
-        let Post::Candidate(campaign) = &mut self.post else {
+        let MultiRole::Candidate(campaign) = &mut self.post else {
             return;
         };
         if campaign.ballot != answered {
@@ -117,10 +118,10 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Leads if a majority has promised, this node included: it promises last, so that until then
     /// it can still follow a leader of a lower ballot.
     fn count_promises(&mut self) {
-        let Post::Candidate(campaign) = &self.post else {
+        let MultiRole::Candidate(campaign) = &self.post else {
             return;
         };
-        let Campaign {
+        let MultiCampaign {
             ballot,
             members,
             promised,
@@ -152,7 +153,8 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// Proposes again what it was told of, and nothing where nobody knows of anything. Behind a
     /// change of the members others decide.
     fn take_office(&mut self) {
-        let Post::Candidate(mut campaign) = std::mem::replace(&mut self.post, Post::Follower)
+        let MultiRole::Candidate(mut campaign) =
+            std::mem::replace(&mut self.post, MultiRole::Follower)
         else {
             return;
         };
@@ -162,12 +164,12 @@ impl<M: StateMachine> MultiPaxos<M> {
         if self.bug(Bug::PaxosOwnValue) {
             campaign.best.clear();
         }
-        let Campaign { ballot, best, .. } = campaign;
+        let MultiCampaign { ballot, best, .. } = campaign;
         let last = best.last_key_value().map_or(0, |(position, _)| *position);
         let own = self.id;
         let others = self.state.members.iter().copied().filter(|id| *id != own);
         let office = Office::new(ballot, self.commit, others, self.now);
-        self.post = Post::Leader(Box::new(office));
+        self.post = MultiRole::Leader(Box::new(office));
         for position in self.commit + 1..=last {
             let slot = best.get(&position);
             let action = slot.map_or(Action::Nothing, |slot| slot.action.clone());
@@ -188,9 +190,9 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(super) fn on_refused(&mut self, ballot: Ballot, promised: Ballot) {
         self.round = self.round.max(promised.round);
         let own = match &self.post {
-            Post::Follower => return,
-            Post::Candidate(campaign) => campaign.ballot,
-            Post::Leader(office) => office.ballot,
+            MultiRole::Follower => return,
+            MultiRole::Candidate(campaign) => campaign.ballot,
+            MultiRole::Leader(office) => office.ballot,
         };
         if own == ballot && promised > own {
             self.step_down(None);

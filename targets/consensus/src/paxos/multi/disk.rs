@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Action, Ballot, Position, Snapshot};
+use super::{Action, Ballot, PaxosSnapshot, Position};
 use crate::replica::Disk;
 
 /// What was accepted at a position.
@@ -31,7 +31,7 @@ pub enum MultiRecord<C> {
         actions: Vec<(Position, Action<C>)>,
     },
     /// A snapshot in place of the positions up to it.
-    Snapshot(Snapshot),
+    Snapshot(PaxosSnapshot),
 }
 
 /// The sum of what was saved.
@@ -40,7 +40,7 @@ pub struct MultiDisk<C> {
     pub(super) round: u64,
     pub(super) promised: Ballot,
     pub(super) slots: BTreeMap<Position, Slot<C>>,
-    pub(super) snapshot: Option<Snapshot>,
+    pub(super) snapshot: Option<PaxosSnapshot>,
 }
 
 impl<C> Default for MultiDisk<C> {

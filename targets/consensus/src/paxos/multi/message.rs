@@ -2,16 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Action, Ballot, Position, Slot, Snapshot};
+use super::{Action, Ballot, PaxosSnapshot, Position, Slot};
 use crate::paxos::{COMMAND_BYTES, HEADER_BYTES};
 use crate::replica::Description;
 
 /// A message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct MultiMessage<C>(pub(super) Message<C>);
+pub struct MultiMessage<C>(pub(super) MultiBody<C>);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) enum Message<C> {
+pub(super) enum MultiBody<C> {
     /// Will you accept nothing of lower ballots, and what have you accepted from a position on?
     Prepare {
         ballot: Ballot,
@@ -22,7 +22,7 @@ pub(super) enum Message<C> {
     /// I will not, and this is what I have accepted. The snapshot stands for what is not kept.
     Promise {
         ballot: Ballot,
-        snapshot: Option<Snapshot>,
+        snapshot: Option<PaxosSnapshot>,
         accepted: Vec<(Position, Slot<C>)>,
     },
     /// Accept these; without any it only says that somebody leads.
@@ -30,7 +30,7 @@ pub(super) enum Message<C> {
     /// This is chosen, in place of its positions.
     Install {
         ballot: Ballot,
-        snapshot: Snapshot,
+        snapshot: PaxosSnapshot,
         beat: u64,
     },
     /// I agree up to a position.
@@ -66,19 +66,19 @@ pub(super) struct Accepted {
 impl<C> MultiMessage<C> {
     pub(super) fn describe(&self) -> Description {
         let (kind, payload) = match &self.0 {
-            Message::Prepare { .. } => ("prepare", 0),
-            Message::Promise {
+            MultiBody::Prepare { .. } => ("prepare", 0),
+            MultiBody::Promise {
                 snapshot, accepted, ..
             } => {
                 let snapshot = snapshot.as_ref().map_or(0, |snapshot| snapshot.data.len());
                 ("promise", snapshot + accepted.len() * COMMAND_BYTES)
             }
-            Message::Accept(accept) if accept.actions.is_empty() => ("heartbeat", 0),
-            Message::Accept(accept) => ("accept", accept.actions.len() * COMMAND_BYTES),
-            Message::Install { snapshot, .. } => ("snapshot", snapshot.data.len()),
-            Message::Accepted(_) => ("accepted", 0),
-            Message::Refused { .. } => ("refused", 0),
-            Message::Campaign(_) => ("campaign!", 0),
+            MultiBody::Accept(accept) if accept.actions.is_empty() => ("heartbeat", 0),
+            MultiBody::Accept(accept) => ("accept", accept.actions.len() * COMMAND_BYTES),
+            MultiBody::Install { snapshot, .. } => ("snapshot", snapshot.data.len()),
+            MultiBody::Accepted(_) => ("accepted", 0),
+            MultiBody::Refused { .. } => ("refused", 0),
+            MultiBody::Campaign(_) => ("campaign!", 0),
         };
         let bytes = HEADER_BYTES + payload;
         Description { kind, bytes }

@@ -14,7 +14,7 @@ use crate::replica::node_id::NodeId;
 /// A leader's view of its ballot.
 pub(super) struct Office<M: StateMachine> {
     pub(super) ballot: Ballot,
-    pub(super) followers: BTreeMap<NodeId, Follower>,
+    pub(super) followers: BTreeMap<NodeId, MultiFollower>,
     /// The last position that it has proposed, and accepted itself.
     pub(super) last: Position,
     /// The last position that it proposed again when it began: reads wait for it.
@@ -23,7 +23,7 @@ pub(super) struct Office<M: StateMachine> {
     pub(super) is_closed: bool,
     /// Who waits for which position.
     pub(super) waiting: BTreeMap<Position, u64>,
-    pub(super) reads: VecDeque<Read<M>>,
+    pub(super) reads: VecDeque<MultiRead<M>>,
     /// Messages to everybody are numbered: this is the newest.
     pub(super) beat: u64,
     /// The newest that a majority has answered.
@@ -34,7 +34,7 @@ pub(super) struct Office<M: StateMachine> {
 
 /// What a leader knows of another member.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Follower {
+pub(super) struct MultiFollower {
     /// The next position to send.
     pub(super) next: Position,
     /// It agrees up to here.
@@ -48,7 +48,7 @@ pub(super) struct Follower {
 }
 
 /// A read that waits.
-pub(super) struct Read<M: StateMachine> {
+pub(super) struct MultiRead<M: StateMachine> {
     pub(super) ticket: u64,
     pub(super) query: M::Query,
     /// The state must have this position.
@@ -83,7 +83,7 @@ impl<M: StateMachine> Office<M> {
 
     fn enlist(&mut self, others: impl Iterator<Item = NodeId>, commit: Position, now: u64) {
         for id in others {
-            let follower = Follower {
+            let follower = MultiFollower {
                 next: commit + 1,
                 matched: 0,
                 flight: None,
@@ -95,7 +95,7 @@ impl<M: StateMachine> Office<M> {
     }
 }
 
-impl Follower {
+impl MultiFollower {
     /// It agrees up to a position, in answer to a message whose last position was `sent`. That may
     /// be less than before: what it knew to be chosen it does not know after a restart.
     pub(super) fn accept(&mut self, agreed: Position, sent: Position) {
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn what_is_missing_is_sent_again_when_the_answer_says_so() {
-        let mut follower = Follower {
+        let mut follower = MultiFollower {
             next: 8,
             matched: 0,
             flight: Some((9, 0)),

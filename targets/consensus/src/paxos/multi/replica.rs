@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, Post};
+use super::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, MultiRole};
 use crate::machine::StateMachine;
 use crate::parts::patience::Patience;
 use crate::parts::settings::Settings;
@@ -42,7 +42,7 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
             commit: snapshots.position(),
             snapshots,
             state,
-            post: Post::Follower,
+            post: MultiRole::Follower,
             leader: None,
             heard: None,
             deadline: 0,
@@ -69,9 +69,9 @@ impl<M: StateMachine> Replica for MultiPaxos<M> {
 
     fn view(&self) -> View {
         let (role, ballot) = match &self.post {
-            Post::Follower => (Role::Follower, self.promised),
-            Post::Candidate(campaign) => (Role::Candidate, campaign.ballot),
-            Post::Leader(office) => (Role::Leader, office.ballot),
+            MultiRole::Follower => (Role::Follower, self.promised),
+            MultiRole::Candidate(campaign) => (Role::Candidate, campaign.ballot),
+            MultiRole::Leader(office) => (Role::Leader, office.ballot),
         };
         View {
             role,

@@ -1,6 +1,6 @@
 //! When snapshots are taken, and what becomes of the positions in them.
 
-use super::{MultiPaxos, MultiRecord, Snapshot};
+use super::{MultiPaxos, MultiRecord, PaxosSnapshot};
 use crate::machine::StateMachine;
 use crate::replica::Note;
 
@@ -19,7 +19,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// Takes over the state of another node, if that is ahead.
-    pub(super) fn install(&mut self, snapshot: Snapshot) {
+    pub(super) fn install(&mut self, snapshot: PaxosSnapshot) {
         if let Some(state) = self.snapshots.take_over(&snapshot, self.commit) {
             self.state = state;
             self.commit = snapshot.position;
@@ -27,7 +27,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    fn keep(&mut self, how: &str, snapshot: Snapshot) {
+    fn keep(&mut self, how: &str, snapshot: PaxosSnapshot) {
         self.snapshots.cut(&mut self.slots);
         let says = format!("{how} a snapshot up to position {}", snapshot.position);
         self.save(MultiRecord::Snapshot(snapshot));

@@ -1,7 +1,7 @@
 //! A log with a leader, stepped by hand.
 
 use super::*;
-use crate::machine::counter::{Command, Counter, Query};
+use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::paxos::Paxos;
 use crate::replica::{Replica, Request};
 use crate::testing::{Net, Stirred, add, seeds};
@@ -15,10 +15,10 @@ fn commands_and_reads_go_to_the_leader_and_others_name_it() {
     let id = net.leader();
     assert_eq!(net.done(id, add(session, 1)), Reply::Applied(1));
     assert_eq!(net.done(id, add(session, 1)), Reply::Applied(1));
-    assert_eq!(net.done(id, Request::Query(Query)), Reply::Answer(1));
+    assert_eq!(net.done(id, Request::Query(CounterQuery)), Reply::Answer(1));
     let other = id % 5 + 1;
     let leader = Some(NodeId(id));
-    for request in [add(session, 2), Request::Query(Query)] {
+    for request in [add(session, 2), Request::Query(CounterQuery)] {
         assert_eq!(net.done(other, request), Reply::NotLeader { leader });
     }
 }
@@ -111,12 +111,12 @@ fn a_new_leader_proposes_again_what_was_accepted_and_fills_gaps() {
         actions: vec![Action::Apply {
             session,
             sequence: 2,
-            command: Command(7),
+            command: CounterCommand(7),
         }],
         commit,
         beat: 0,
     };
-    let message = MultiMessage(Message::Accept(accept));
+    let message = MultiMessage(MultiBody::Accept(accept));
     net.wire.push((NodeId(old), NodeId(other), message));
     net.deliver(0);
     net.crash(old);

@@ -10,11 +10,11 @@ use crate::replica::node_id::NodeId;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RegisterMessage {
     pub(super) key: String,
-    pub(super) body: Body,
+    pub(super) body: RegisterBody,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) enum Body {
+pub(super) enum RegisterBody {
     /// A step of the algorithm.
     Synod(Synod<Proposal>),
     /// This is chosen.

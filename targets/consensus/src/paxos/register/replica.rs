@@ -7,7 +7,7 @@ use std::time::Duration;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-use super::message::Body;
+use super::message::RegisterBody;
 use super::{Key, PaxosRegister, RegisterAudit, RegisterDisk, RegisterMessage, RegisterRecord};
 use crate::machine::store::Store;
 use crate::paxos::synod::Instance;
@@ -73,8 +73,8 @@ impl Replica for PaxosRegister {
 
     fn describe(message: &RegisterMessage) -> Description {
         let (kind, commands) = match &message.body {
-            Body::Synod(said) => said.describe(|_| 1),
-            Body::Chosen(_) => ("chosen", 1),
+            RegisterBody::Synod(said) => said.describe(|_| 1),
+            RegisterBody::Chosen(_) => ("chosen", 1),
         };
         let bytes = HEADER_BYTES + message.key.len() + commands * COMMAND_BYTES;
         Description { kind, bytes }

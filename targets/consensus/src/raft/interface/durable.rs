@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::machine::MalformedSnapshot;
 use crate::raft::ConfigError;
-use crate::raft::log::entry::{Entry, Index, Position, Term};
+use crate::raft::log::entry::{Index, Position, RaftEntry, Term};
 use crate::raft::log::snapshot::Snapshot;
 use crate::replica::node_id::NodeId;
 
@@ -18,7 +18,7 @@ pub struct Durable<C> {
     /// The newest snapshot.
     pub snapshot: Option<Snapshot>,
     /// The entries behind it.
-    pub entries: Vec<Entry<C>>,
+    pub entries: Vec<RaftEntry<C>>,
 }
 
 impl<C> Default for Durable<C> {
@@ -35,7 +35,7 @@ impl<C> Default for Durable<C> {
 
 /// Why a node cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum StartError {
+pub enum RaftStartError {
     /// Its settings cannot work.
     #[error(transparent)]
     Config(#[from] ConfigError),
@@ -80,12 +80,12 @@ impl<C> Durable<C> {
     }
 
     /// Whether entries follow each other.
-    pub(in crate::raft) fn check_order(&self) -> Result<(), StartError> {
+    pub(in crate::raft) fn check_order(&self) -> Result<(), RaftStartError> {
         let mut after = self.base().index;
         for entry in &self.entries {
             let found = entry.index;
             if found != after + 1 {
-                return Err(StartError::Gap { after, found });
+                return Err(RaftStartError::Gap { after, found });
             }
             after = found;
         }
@@ -93,15 +93,15 @@ impl<C> Durable<C> {
     }
 
     /// Whether terms never fall. Planted bugs leave logs behind in which they do.
-    pub(in crate::raft) fn check_terms(&self) -> Result<(), StartError> {
+    pub(in crate::raft) fn check_terms(&self) -> Result<(), RaftStartError> {
         let (mut after, term) = (self.base().term, self.term);
-        for Entry {
+        for RaftEntry {
             index, term: found, ..
         } in &self.entries
         {
             let (index, found) = (*index, *found);
             if found < after || found > term {
-                return Err(StartError::Terms {
+                return Err(RaftStartError::Terms {
                     index,
                     found,
                     after,

@@ -6,7 +6,7 @@ use crate::replica::Request;
 
 /// One input.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Input<M: StateMachine> {
+pub enum RaftInput<M: StateMachine> {
     /// A unit of time has passed.
     Tick,
     /// A message has arrived.

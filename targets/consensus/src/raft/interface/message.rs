@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::raft::log::entry::{Entry, Index, Position, Term};
+use crate::raft::log::entry::{Index, Position, RaftEntry, Term};
 use crate::raft::log::snapshot::Snapshot;
 use crate::replica::node_id::NodeId;
 
@@ -14,12 +14,12 @@ pub struct Envelope<C> {
     /// To whom.
     pub to: NodeId,
     /// What.
-    pub message: Message<C>,
+    pub message: RaftMessage<C>,
 }
 
 /// What one node tells another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Message<C> {
+pub struct RaftMessage<C> {
     /// The sender's term; in a pre-vote and in its grant the term that the sender would start.
     pub term: Term,
     /// The rest.
@@ -51,7 +51,7 @@ pub enum Body<C> {
         /// The entry before the first one.
         previous: Position,
         /// The entries, all of one term.
-        entries: Vec<Entry<C>>,
+        entries: Vec<RaftEntry<C>>,
         /// The leader's commit index.
         commit: Index,
         /// The newest round of the leader; the answer repeats it.

@@ -2,7 +2,7 @@
 
 use super::message::Envelope;
 use crate::machine::StateMachine;
-use crate::raft::log::entry::{Entry, Index, Term};
+use crate::raft::log::entry::{Index, RaftEntry, Term};
 use crate::raft::log::snapshot::Snapshot;
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
@@ -11,7 +11,7 @@ use crate::replica::node_id::NodeId;
 /// message or reply leaves. Several steps may share one write: save everything, wait for the disk,
 /// then send.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Output<M: StateMachine> {
+pub enum RaftOutput<M: StateMachine> {
     /// Save the term and the vote.
     SaveHardState {
         /// The term.
@@ -22,7 +22,7 @@ pub enum Output<M: StateMachine> {
     /// Save entries: from the first one's index on they replace what is there.
     AppendEntries {
         /// At least one, without gaps.
-        entries: Vec<Entry<M::Command>>,
+        entries: Vec<RaftEntry<M::Command>>,
     },
     /// Save a snapshot and drop the log up to it; all of the log, if it does not continue the
     /// snapshot.

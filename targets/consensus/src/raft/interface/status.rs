@@ -8,7 +8,7 @@ use crate::replica::node_id::NodeId;
 /// What a node does in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Role {
+pub enum RaftRole {
     /// Orders what happens.
     Leader,
     /// Takes what the leader orders.
@@ -25,7 +25,7 @@ pub struct Status {
     /// Which node.
     pub id: NodeId,
     /// What it does.
-    pub role: Role,
+    pub role: RaftRole,
     /// In which term.
     pub term: Term,
     /// Who leads, as far as it knows.

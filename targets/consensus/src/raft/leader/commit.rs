@@ -3,7 +3,7 @@
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::raft::state::Effect;
-use crate::raft::{Body, Entry, Event, Index, Post, Proposal, Raft, Reply};
+use crate::raft::{Body, Event, Index, Raft, RaftEntry, RaftProposal, Reply, RoleState};
 
 impl<M: StateMachine> Raft<M> {
     /// A leader commits what a majority has, if it is of the leader's own term (Raft paper section
@@ -57,16 +57,16 @@ impl<M: StateMachine> Raft<M> {
         self.log.last() != last
     }
 
-    fn apply_next(&mut self) -> Option<(Applied, Effect<M>)> {
+    fn apply_next(&mut self) -> Option<(AppliedUpTo, Effect<M>)> {
         let rules = self.rules();
         let next = self.state.applied + 1;
         let entry = self.log.get(next).filter(|_| next <= self.commit)?;
-        let Entry { index, term, .. } = *entry;
-        Some((Applied { index, term }, self.state.apply(entry, rules)))
+        let RaftEntry { index, term, .. } = *entry;
+        Some((AppliedUpTo { index, term }, self.state.apply(entry, rules)))
     }
 
     /// Answers whoever waits for an entry.
-    fn conclude(&mut self, proposal: Proposal, entry: Applied, effect: Effect<M>) {
+    fn conclude(&mut self, proposal: RaftProposal, entry: AppliedUpTo, effect: Effect<M>) {
         let reply = match effect {
             _ if proposal.term != entry.term => Reply::Uncertain,
             Effect::Reply(reply) => reply,
@@ -74,7 +74,7 @@ impl<M: StateMachine> Raft<M> {
                 let index = self.append(payload);
                 self.proposals.insert(
                     index,
-                    Proposal {
+                    RaftProposal {
                         term: self.term,
                         ..proposal
                     },
@@ -92,7 +92,7 @@ impl<M: StateMachine> Raft<M> {
             return;
         }
         self.begin_round();
-        let Post::Leader(office) = &self.post else {
+        let RoleState::Leader(office) = &self.post else {
             return;
         };
         let heir = office
@@ -125,7 +125,7 @@ impl<M: StateMachine> Raft<M> {
 
 /// An entry that was applied.
 #[derive(Clone, Copy)]
-struct Applied {
+struct AppliedUpTo {
     index: Index,
     term: crate::raft::Term,
 }

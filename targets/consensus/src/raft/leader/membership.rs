@@ -64,16 +64,16 @@ impl<M: StateMachine> Raft<M> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machine::counter::{Command, Counter};
+    use crate::machine::counter::{Counter, CounterCommand};
     use crate::raft::{
-        Body, Config, Durable, Envelope, Input, Message, Output, Role, Status, Term,
+        Body, Config, Durable, Envelope, RaftInput, RaftMessage, RaftOutput, RaftRole, Status, Term,
     };
 
     const MEMBERS: [NodeId; 5] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5)];
 
-    fn hear(node: &mut Raft<Counter>, from: u64, term: Term, body: Body<Command>) {
-        let message = Message { term, body };
-        node.step(Input::Message(Envelope {
+    fn hear(node: &mut Raft<Counter>, from: u64, term: Term, body: Body<CounterCommand>) {
+        let message = RaftMessage { term, body };
+        node.step(RaftInput::Message(Envelope {
             from: NodeId(from),
             to: NodeId(1),
             message,
@@ -88,8 +88,8 @@ mod tests {
             ..Config::new(NodeId(1), MEMBERS)
         };
         let mut node = Raft::new(config, Durable::default()).unwrap();
-        while node.status().role != Role::Candidate {
-            node.step(Input::Tick);
+        while node.status().role != RaftRole::Candidate {
+            node.step(RaftInput::Tick);
         }
         for from in [2, 3] {
             hear(
@@ -115,19 +115,19 @@ mod tests {
         }
         assert_eq!(
             (node.status().role, node.status().commit),
-            (Role::Leader, committed.into())
+            (RaftRole::Leader, committed.into())
         );
         node
     }
 
     fn removed(node: &mut Raft<Counter>, id: u64) -> Option<Reply<Counter>> {
         let request = crate::raft::Request::RemoveNode(NodeId(id));
-        let outputs = node.step(Input::Request {
+        let outputs = node.step(RaftInput::Request {
             ticket: id,
             request,
         });
         outputs.into_iter().find_map(|output| match output {
-            Output::Reply { reply, .. } => Some(reply),
+            RaftOutput::Reply { reply, .. } => Some(reply),
             _ => None,
         })
     }
@@ -136,7 +136,7 @@ mod tests {
     fn in_a_minority(bug: Option<Bug>) -> Status {
         let mut node = leader(bug, true);
         for _ in 0..40 {
-            node.step(Input::Tick);
+            node.step(RaftInput::Tick);
             let matched = node.status().last_index;
             hear(&mut node, 2, 1, Body::Accepted { matched, round: 0 });
         }
@@ -166,12 +166,12 @@ mod tests {
         let status = in_a_minority(None);
         assert_eq!(
             (status.role, &status.voters[..]),
-            (Role::Follower, &MEMBERS[..])
+            (RaftRole::Follower, &MEMBERS[..])
         );
         let status = in_a_minority(Some(Bug::UnsafeMembership));
         assert_eq!(
             (status.role, &status.voters[..]),
-            (Role::Leader, &MEMBERS[..2])
+            (RaftRole::Leader, &MEMBERS[..2])
         );
         assert_eq!(status.commit, status.last_index);
     }

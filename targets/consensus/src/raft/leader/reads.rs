@@ -3,7 +3,7 @@
 //! A read takes place after the entry that was committed when it came, and is answered when a
 //! majority has confirmed, in a round of messages that began later, that the leader still leads.
 
-use super::Read;
+use super::RaftRead;
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::raft::{Raft, Reply};
@@ -33,7 +33,7 @@ impl<M: StateMachine> Raft<M> {
         } else {
             office.rounds.newest + 1
         };
-        office.reads.push_back(Read {
+        office.reads.push_back(RaftRead {
             ticket,
             query,
             index,
@@ -83,7 +83,8 @@ impl<M: StateMachine> Raft<M> {
         let applied = self.state.applied;
         while let Some(office) = self.office_mut() {
             let confirmed = office.rounds.confirmed;
-            let is_ready = |read: &mut Read<M>| read.round <= confirmed && read.index <= applied;
+            let is_ready =
+                |read: &mut RaftRead<M>| read.round <= confirmed && read.index <= applied;
             let Some(read) = office.reads.pop_front_if(is_ready) else {
                 return;
             };

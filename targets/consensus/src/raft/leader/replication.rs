@@ -4,7 +4,7 @@ use super::{Flight, Follower};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::raft::follower::Rejection;
-use crate::raft::{Body, Entry, Index, Leader, Payload, Position, Post, Raft, Term};
+use crate::raft::{Body, Index, Leader, Payload, Position, Raft, RaftEntry, RoleState, Term};
 use crate::replica::node_id::NodeId;
 
 /// Entries that are not answered within so many heartbeats are sent again.
@@ -13,15 +13,15 @@ const PATIENCE: u64 = 2;
 impl<M: StateMachine> Raft<M> {
     pub(in crate::raft) fn office(&self) -> Option<&Leader<M>> {
         match &self.post {
-            Post::Leader(office) => Some(office),
-            Post::Follower | Post::Candidate(_) => None,
+            RoleState::Leader(office) => Some(office),
+            RoleState::Follower | RoleState::Candidate(_) => None,
         }
     }
 
     pub(in crate::raft) fn office_mut(&mut self) -> Option<&mut Leader<M>> {
         match &mut self.post {
-            Post::Leader(office) => Some(office),
-            Post::Follower | Post::Candidate(_) => None,
+            RoleState::Leader(office) => Some(office),
+            RoleState::Follower | RoleState::Candidate(_) => None,
         }
     }
 
@@ -201,7 +201,7 @@ impl<M: StateMachine> Raft<M> {
     /// Adds an entry of the present term.
     pub(in crate::raft) fn append(&mut self, payload: Payload<M::Command>) -> Index {
         let index = self.log.last().index + 1;
-        self.extend(vec![Entry {
+        self.extend(vec![RaftEntry {
             index,
             term: self.term,
             payload,

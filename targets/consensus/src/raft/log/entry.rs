@@ -14,7 +14,7 @@ pub type Index = u64;
 
 /// One entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry<C> {
+pub struct RaftEntry<C> {
     /// Its place.
     pub index: Index,
     /// The term of the leader that made it.

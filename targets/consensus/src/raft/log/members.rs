@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::entry::{Entry, Index, Payload};
+use super::entry::{Index, Payload, RaftEntry};
 use crate::replica::node_id::NodeId;
 
 /// The members, and the earlier ones that a truncation brings back. They count from the moment an
@@ -38,7 +38,7 @@ impl Members {
     }
 
     /// Notes what new entries say.
-    pub(in crate::raft) fn note<C>(&mut self, entries: &[Entry<C>]) {
+    pub(in crate::raft) fn note<C>(&mut self, entries: &[RaftEntry<C>]) {
         for entry in entries {
             if let Payload::Members(voters) = &entry.payload {
                 self.history.push((entry.index, voters.clone()));
@@ -71,8 +71,8 @@ mod tests {
         ids.iter().copied().map(NodeId).collect()
     }
 
-    fn entry(index: Index, ids: &[u64]) -> Entry<()> {
-        Entry {
+    fn entry(index: Index, ids: &[u64]) -> RaftEntry<()> {
+        RaftEntry {
             index,
             term: 1,
             payload: Payload::Members(voters(ids)),

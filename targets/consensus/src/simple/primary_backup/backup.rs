@@ -1,6 +1,6 @@
 //! What a node does with what others tell it.
 
-use super::{Message, Output, PrimaryBackup, Record};
+use super::{BackupMessage, BackupRecord, Output, PrimaryBackup};
 use crate::machine::StateMachine;
 use crate::parts::ledger::{Ledger, Update};
 use crate::replica::node_id::NodeId;
@@ -12,7 +12,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
     pub(super) fn receive(
         &mut self,
         from: NodeId,
-        message: Message<M::Command>,
+        message: BackupMessage<M::Command>,
         outputs: &mut Vec<Output<Self>>,
     ) {
         let epoch = message.epoch();
@@ -24,27 +24,34 @@ impl<M: StateMachine> PrimaryBackup<M> {
             self.enter(epoch, outputs);
         }
         match message {
-            Message::Copy { number, update, .. } => {
+            BackupMessage::Copy { number, update, .. } => {
                 self.quiet = 0;
                 self.copy(from, number, update, outputs);
             }
-            Message::Beat { last, .. } => {
+            BackupMessage::Beat { last, .. } => {
                 self.quiet = 0;
                 if !self.current || last > self.ledger.applied() {
                     self.ask(from, outputs);
                 }
             }
-            Message::State { bytes, .. } => self.replace(&bytes, outputs),
-            Message::Missing { first, .. } if self.leads() => self.resend(from, first, outputs),
-            Message::Missing { .. } | Message::Passed { .. } => {}
+            BackupMessage::State { bytes, .. } => self.replace(&bytes, outputs),
+            BackupMessage::Missing { first, .. } if self.leads() => {
+                self.resend(from, first, outputs)
+            }
+            BackupMessage::Missing { .. } | BackupMessage::Passed { .. } => {}
         }
     }
 
     /// Tells a primary of the past that it is one. Nobody else needs to know.
-    fn refuse(&self, to: NodeId, message: &Message<M::Command>, outputs: &mut Vec<Output<Self>>) {
-        if let Message::Copy { .. } | Message::Beat { .. } = message {
+    fn refuse(
+        &self,
+        to: NodeId,
+        message: &BackupMessage<M::Command>,
+        outputs: &mut Vec<Output<Self>>,
+    ) {
+        if let BackupMessage::Copy { .. } | BackupMessage::Beat { .. } = message {
             let epoch = self.epoch;
-            let message = Message::Passed { epoch };
+            let message = BackupMessage::Passed { epoch };
             outputs.push(Output::Send { to, message });
         }
     }
@@ -78,7 +85,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
     }
 
     fn ask(&self, primary: NodeId, outputs: &mut Vec<Output<Self>>) {
-        let message = Message::Missing {
+        let message = BackupMessage::Missing {
             epoch: self.epoch,
             first: self.current.then_some(self.ledger.applied() + 1),
         };
@@ -93,7 +100,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         let base = self.ledger.applied() - self.recent.len() as u64;
         let skipped = first.and_then(|first| first.checked_sub(base + 1));
         let Some(skipped) = skipped.and_then(|count| usize::try_from(count).ok()) else {
-            let message = Message::State {
+            let message = BackupMessage::State {
                 epoch: self.epoch,
                 bytes: self.ledger.encode(),
             };
@@ -102,7 +109,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         };
         let numbered = (base + 1..).zip(&self.recent);
         for (number, update) in numbered.skip(skipped).take(RESENT_MAX) {
-            let message = Message::Copy {
+            let message = BackupMessage::Copy {
                 epoch: self.epoch,
                 number,
                 update: update.clone(),
@@ -124,7 +131,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         self.recent.clear();
         let applied = self.ledger.applied();
         self.early.retain(|number, _| *number > applied);
-        outputs.push(Output::Save(Record::State(bytes.to_vec())));
+        outputs.push(Output::Save(BackupRecord::State(bytes.to_vec())));
         self.execute_early(outputs);
     }
 }

@@ -7,7 +7,7 @@ use crate::replica::Description;
 
 /// A message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Message<C> {
+pub enum BackupMessage<C> {
     /// The primary has executed this.
     Copy {
         /// Its epoch.
@@ -50,25 +50,25 @@ pub enum Message<C> {
 const HEADER_BYTES: usize = 16;
 const UPDATE_BYTES: usize = 80;
 
-impl<C> Message<C> {
+impl<C> BackupMessage<C> {
     /// The epoch of its sender.
     pub(super) fn epoch(&self) -> u64 {
         match self {
-            Message::Copy { epoch, .. }
-            | Message::Beat { epoch, .. }
-            | Message::Missing { epoch, .. }
-            | Message::State { epoch, .. }
-            | Message::Passed { epoch } => *epoch,
+            BackupMessage::Copy { epoch, .. }
+            | BackupMessage::Beat { epoch, .. }
+            | BackupMessage::Missing { epoch, .. }
+            | BackupMessage::State { epoch, .. }
+            | BackupMessage::Passed { epoch } => *epoch,
         }
     }
 
     pub(super) fn description(&self) -> Description {
         let (kind, payload) = match self {
-            Message::Copy { .. } => ("copy", UPDATE_BYTES),
-            Message::Beat { .. } => ("heartbeat", 0),
-            Message::Missing { .. } => ("missing", 0),
-            Message::State { bytes, .. } => ("state", bytes.len()),
-            Message::Passed { .. } => ("passed", 0),
+            BackupMessage::Copy { .. } => ("copy", UPDATE_BYTES),
+            BackupMessage::Beat { .. } => ("heartbeat", 0),
+            BackupMessage::Missing { .. } => ("missing", 0),
+            BackupMessage::State { bytes, .. } => ("state", bytes.len()),
+            BackupMessage::Passed { .. } => ("passed", 0),
         };
         let bytes = HEADER_BYTES + payload;
         Description { kind, bytes }

@@ -1,19 +1,19 @@
 //! Claims about primary and backups.
 
 use super::*;
-use crate::machine::counter::{Command, Counter, Query};
+use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::replica::Request;
 use crate::testing::stage::Stage;
 
 type Cluster = Stage<PrimaryBackup<Counter>>;
 
-const READ: Request<Counter> = Request::Query(Query);
+const READ: Request<Counter> = Request::Query(CounterQuery);
 
 fn add(session: u64, sequence: u64) -> Request<Counter> {
     Request::Apply {
         session,
         sequence,
-        command: Command(1),
+        command: CounterCommand(1),
     }
 }
 
@@ -106,7 +106,7 @@ fn who_comes_back_into_a_later_epoch_takes_its_primarys_state() {
     assert_eq!(stage.view(1).applied, 4);
     stage.crash(1);
     assert_eq!(stage.view(1).applied, 4);
-    assert_eq!(stage.core(1).ledger.machine().query(&Query), 3);
+    assert_eq!(stage.core(1).ledger.machine().query(&CounterQuery), 3);
     assert!(stage.notes.contains(&(NodeId(1), Note::StepsDown)));
 }
 

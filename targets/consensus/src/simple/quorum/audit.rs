@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::{Cell, Quorum, Record, Tag};
+use super::{Cell, Quorum, QuorumRecord, Tag};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Audit, Breach, Output};
 
@@ -30,7 +30,7 @@ impl Audit<Quorum> for OneValuePerTag {
         outputs: &[Output<Quorum>],
     ) -> Result<(), Breach> {
         outputs.iter().try_for_each(|output| match output {
-            Output::Save(Record::Cell { key, cell }) if cell.tag.node != id => {
+            Output::Save(QuorumRecord::Cell { key, cell }) if cell.tag.node != id => {
                 self.note(id, key, cell)
             }
             _ => Ok(()),

@@ -29,7 +29,7 @@ pub struct Cell {
 
 /// What is saved in one piece.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Record {
+pub enum QuorumRecord {
     /// The node has started so many times, and tells others something for the first time.
     Life(u64),
     /// It keeps this.
@@ -102,12 +102,12 @@ impl Cells {
 }
 
 impl Disk for Cells {
-    type Record = Record;
+    type Record = QuorumRecord;
 
-    fn save(&mut self, record: &Record) {
+    fn save(&mut self, record: &QuorumRecord) {
         match record {
-            Record::Life(life) => self.life = *life,
-            Record::Cell { key, cell } => {
+            QuorumRecord::Life(life) => self.life = *life,
+            QuorumRecord::Cell { key, cell } => {
                 self.adopt(key, cell);
             }
         }

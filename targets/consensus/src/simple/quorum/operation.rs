@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Cell, Message, Round};
+use super::{Cell, QuorumMessage, Round};
 use crate::machine::store::{Response, Store};
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
@@ -79,13 +79,13 @@ impl Operation {
     }
 
     /// What it sends to those who have not answered.
-    pub(super) fn message(&self, round: Round) -> Message {
+    pub(super) fn message(&self, round: Round) -> QuorumMessage {
         let key = self.key.clone();
         match &self.phase {
-            Phase::Asking { .. } => Message::Ask { round, key },
+            Phase::Asking { .. } => QuorumMessage::Ask { round, key },
             Phase::Telling { cell, .. } => {
                 let cell = cell.clone();
-                Message::Keep { round, key, cell }
+                QuorumMessage::Keep { round, key, cell }
             }
         }
     }

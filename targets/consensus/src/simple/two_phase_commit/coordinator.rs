@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::{Message, Output, Post, Record, Transaction, TwoPhaseCommit};
+use super::{
+    Output, TwoPhaseCommit, TwoPhaseMessage, TwoPhaseRecord, TwoPhaseRole, TwoPhaseTransaction,
+};
 use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::parts::ledger::Update;
@@ -16,7 +18,7 @@ const PATIENCE: u64 = 15;
 
 /// A transaction that is voted on.
 pub(super) struct Open<C> {
-    transaction: Transaction<C>,
+    transaction: TwoPhaseTransaction<C>,
     /// Who wants its updates, in order.
     tickets: Vec<u64>,
     votes: BTreeSet<NodeId>,
@@ -27,7 +29,7 @@ pub(super) struct Open<C> {
 impl<M: StateMachine> TwoPhaseCommit<M> {
     /// Makes a transaction of all that waits, unless one is being voted on.
     pub(super) fn begin(&mut self, outputs: &mut Vec<Output<Self>>) {
-        let Post::Coordinator {
+        let TwoPhaseRole::Coordinator {
             begun,
             open,
             waiting,
@@ -40,12 +42,12 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         }
         *begun += 1;
         let (tickets, updates): (Vec<_>, Vec<_>) = std::mem::take(waiting).into_iter().unzip();
-        let transaction = Transaction {
+        let transaction = TwoPhaseTransaction {
             number: *begun,
             updates: with_sessions(updates, self.ledger.applied() + 1),
         };
         // The number must not be used again for other updates: a late vote would count for them.
-        outputs.push(Output::Save(Record::Prepared(transaction.clone())));
+        outputs.push(Output::Save(TwoPhaseRecord::Prepared(transaction.clone())));
         *open = Some(Open {
             transaction,
             tickets,
@@ -57,7 +59,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     }
 
     pub(super) fn voted(&mut self, from: NodeId, number: u64, outputs: &mut Vec<Output<Self>>) {
-        if let Post::Coordinator {
+        if let TwoPhaseRole::Coordinator {
             open: Some(open), ..
         } = &mut self.post
             && open.transaction.number == number
@@ -68,7 +70,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     }
 
     fn commit_if_all_voted(&mut self, outputs: &mut Vec<Output<Self>>) {
-        let Post::Coordinator { open, .. } = &mut self.post else {
+        let TwoPhaseRole::Coordinator { open, .. } = &mut self.post else {
             return;
         };
         let all = |open: &mut Open<M::Command>| open.votes == self.participants;
@@ -76,7 +78,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
             return;
         };
         if self.bug != Some(Bug::DecisionNotLogged) {
-            outputs.push(Output::Save(Record::Ended { commits: true }));
+            outputs.push(Output::Save(TwoPhaseRecord::Ended { commits: true }));
         }
         let replies = self.execute(&open.transaction);
         for (ticket, reply) in open.tickets.into_iter().zip(replies) {
@@ -87,7 +89,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     }
 
     pub(super) fn tick_coordinator(&mut self, outputs: &mut Vec<Output<Self>>) {
-        let Post::Coordinator {
+        let TwoPhaseRole::Coordinator {
             open: Some(open), ..
         } = &self.post
         else {
@@ -103,7 +105,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
 
     /// Nothing need be saved: a transaction without a decision is an aborted one.
     fn abort(&mut self, outputs: &mut Vec<Output<Self>>) {
-        let Post::Coordinator { open, .. } = &mut self.post else {
+        let TwoPhaseRole::Coordinator { open, .. } = &mut self.post else {
             return;
         };
         let Some(open) = open.take() else { return };
@@ -118,7 +120,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     }
 
     fn ask_again(&self, outputs: &mut Vec<Output<Self>>) {
-        let Post::Coordinator {
+        let TwoPhaseRole::Coordinator {
             open: Some(open), ..
         } = &self.post
         else {
@@ -127,7 +129,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         let silent = self.participants.difference(&open.votes);
         outputs.extend(silent.map(|to| Output::Send {
             to: *to,
-            message: Message::Prepare {
+            message: TwoPhaseMessage::Prepare {
                 transaction: open.transaction.clone(),
                 after: self.committed,
             },
@@ -137,7 +139,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     fn tell_all(&self, number: u64, commits: bool, outputs: &mut Vec<Output<Self>>) {
         outputs.extend(self.participants.iter().map(|to| Output::Send {
             to: *to,
-            message: Message::Outcome { number, commits },
+            message: TwoPhaseMessage::Outcome { number, commits },
         }));
     }
 
@@ -145,13 +147,13 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     /// vote, and it does not vote on one before it knows of this: so if this one is not the last
     /// that was committed, and not open, it was aborted.
     pub(super) fn tell_outcome(&self, to: NodeId, number: u64, outputs: &mut Vec<Output<Self>>) {
-        let Post::Coordinator { open, .. } = &self.post else {
+        let TwoPhaseRole::Coordinator { open, .. } = &self.post else {
             return;
         };
         let undecided = |open: &Open<M::Command>| open.transaction.number == number;
         if !open.as_ref().is_some_and(undecided) {
             let commits = number == self.committed;
-            let message = Message::Outcome { number, commits };
+            let message = TwoPhaseMessage::Outcome { number, commits };
             outputs.push(Output::Send { to, message });
         }
     }

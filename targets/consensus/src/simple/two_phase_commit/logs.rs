@@ -8,7 +8,7 @@ use crate::replica::Disk;
 
 /// Updates that are executed together, or not at all.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Transaction<C> {
+pub struct TwoPhaseTransaction<C> {
     /// Grows from one to the next. A number is never used again, also if it was aborted.
     pub number: u64,
     /// What it does.
@@ -17,9 +17,9 @@ pub struct Transaction<C> {
 
 /// What is saved in one piece.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum Record<C> {
+pub enum TwoPhaseRecord<C> {
     /// A transaction is voted on, and if this is a participant it has voted for it.
-    Prepared(Transaction<C>),
+    Prepared(TwoPhaseTransaction<C>),
     /// The transaction that was prepared has ended.
     Ended {
         /// Whether it was committed.
@@ -36,7 +36,7 @@ pub struct Logs<C> {
     begun: u64,
     /// The last number that was committed.
     committed: u64,
-    prepared: Option<Transaction<C>>,
+    prepared: Option<TwoPhaseTransaction<C>>,
     journal: Journal<C>,
 }
 
@@ -60,7 +60,7 @@ impl<C> Logs<C> {
         self.committed
     }
 
-    pub(super) fn prepared(&self) -> Option<&Transaction<C>> {
+    pub(super) fn prepared(&self) -> Option<&TwoPhaseTransaction<C>> {
         self.prepared.as_ref()
     }
 
@@ -70,15 +70,15 @@ impl<C> Logs<C> {
 }
 
 impl<C: Clone> Disk for Logs<C> {
-    type Record = Record<C>;
+    type Record = TwoPhaseRecord<C>;
 
-    fn save(&mut self, record: &Record<C>) {
+    fn save(&mut self, record: &TwoPhaseRecord<C>) {
         match record {
-            Record::Prepared(transaction) => {
+            TwoPhaseRecord::Prepared(transaction) => {
                 self.begun = transaction.number;
                 self.prepared = Some(transaction.clone());
             }
-            Record::Ended { commits } => {
+            TwoPhaseRecord::Ended { commits } => {
                 let Some(transaction) = self.prepared.take().filter(|_| *commits) else {
                     return;
                 };
@@ -87,7 +87,7 @@ impl<C: Clone> Disk for Logs<C> {
                     self.journal.push(update);
                 }
             }
-            Record::State(bytes) => self.journal.replace(bytes.clone()),
+            TwoPhaseRecord::State(bytes) => self.journal.replace(bytes.clone()),
         }
     }
 }

@@ -2,16 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Transaction;
+use super::TwoPhaseTransaction;
 use crate::replica::Description;
 
 /// A message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Message<C> {
+pub enum TwoPhaseMessage<C> {
     /// The coordinator asks for a vote.
     Prepare {
         /// On this.
-        transaction: Transaction<C>,
+        transaction: TwoPhaseTransaction<C>,
         /// The last number that was committed: all between them were aborted.
         after: u64,
     },
@@ -38,14 +38,14 @@ pub enum Message<C> {
 const HEADER_BYTES: usize = 16;
 const UPDATE_BYTES: usize = 80;
 
-impl<C> Message<C> {
+impl<C> TwoPhaseMessage<C> {
     pub(super) fn description(&self) -> Description {
         let (kind, updates) = match self {
-            Message::Prepare { transaction, .. } => ("prepare", transaction.updates.len()),
-            Message::Prepared { .. } => ("prepared", 0),
-            Message::Outcome { commits: true, .. } => ("commit", 0),
-            Message::Outcome { .. } => ("abort", 0),
-            Message::Inquiry { .. } => ("decided?", 0),
+            TwoPhaseMessage::Prepare { transaction, .. } => ("prepare", transaction.updates.len()),
+            TwoPhaseMessage::Prepared { .. } => ("prepared", 0),
+            TwoPhaseMessage::Outcome { commits: true, .. } => ("commit", 0),
+            TwoPhaseMessage::Outcome { .. } => ("abort", 0),
+            TwoPhaseMessage::Inquiry { .. } => ("decided?", 0),
         };
         let bytes = HEADER_BYTES + updates * UPDATE_BYTES;
         Description { kind, bytes }

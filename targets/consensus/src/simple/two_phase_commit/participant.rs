@@ -1,6 +1,8 @@
 //! A node that votes, and waits for the decision.
 
-use super::{Message, Output, Post, Record, Transaction, TwoPhaseCommit};
+use super::{
+    Output, TwoPhaseCommit, TwoPhaseMessage, TwoPhaseRecord, TwoPhaseRole, TwoPhaseTransaction,
+};
 use crate::machine::StateMachine;
 
 /// Every so many ticks a participant that waits for a decision asks for it.
@@ -10,7 +12,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     /// Votes for a transaction. `after` says what became of the one that was voted on before.
     pub(super) fn prepare(
         &mut self,
-        transaction: Transaction<M::Command>,
+        transaction: TwoPhaseTransaction<M::Command>,
         after: u64,
         outputs: &mut Vec<Output<Self>>,
     ) {
@@ -24,11 +26,11 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         }
         // A transaction was committed here if it was committed at all, so otherwise this is an
         // old one, too.
-        let Post::Participant { prepared } = &mut self.post else {
+        let TwoPhaseRole::Participant { prepared } = &mut self.post else {
             return;
         };
         if self.committed == after {
-            outputs.push(Output::Save(Record::Prepared(transaction.clone())));
+            outputs.push(Output::Save(TwoPhaseRecord::Prepared(transaction.clone())));
             *prepared = Some(transaction);
             self.vote(number, outputs);
         }
@@ -37,27 +39,29 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     /// The transaction that the node has voted for without knowing the decision.
     pub(super) fn waits_for(&self) -> Option<u64> {
         match &self.post {
-            Post::Participant { prepared } => prepared.as_ref().map(|waiting| waiting.number),
-            Post::Coordinator { .. } => None,
+            TwoPhaseRole::Participant { prepared } => {
+                prepared.as_ref().map(|waiting| waiting.number)
+            }
+            TwoPhaseRole::Coordinator { .. } => None,
         }
     }
 
     fn vote(&self, number: u64, outputs: &mut Vec<Output<Self>>) {
         outputs.push(Output::Send {
             to: self.coordinator,
-            message: Message::Prepared { number },
+            message: TwoPhaseMessage::Prepared { number },
         });
     }
 
     /// Hears what was decided.
     pub(super) fn end(&mut self, number: u64, commits: bool, outputs: &mut Vec<Output<Self>>) {
-        let Post::Participant { prepared } = &mut self.post else {
+        let TwoPhaseRole::Participant { prepared } = &mut self.post else {
             return;
         };
         let Some(transaction) = prepared.take_if(|waiting| waiting.number == number) else {
             return;
         };
-        outputs.push(Output::Save(Record::Ended { commits }));
+        outputs.push(Output::Save(TwoPhaseRecord::Ended { commits }));
         if commits {
             // Whoever sent the updates was answered by the coordinator.
             self.execute(&transaction);
@@ -71,7 +75,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         {
             outputs.push(Output::Send {
                 to: self.coordinator,
-                message: Message::Inquiry { number },
+                message: TwoPhaseMessage::Inquiry { number },
             });
         }
     }

@@ -1,18 +1,18 @@
 //! Claims about two-phase commit.
 
 use super::*;
-use crate::machine::counter::{Command, Counter, Query};
+use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::testing::stage::Stage;
 
 type Cluster = Stage<TwoPhaseCommit<Counter>>;
 
-const READ: Request<Counter> = Request::Query(Query);
+const READ: Request<Counter> = Request::Query(CounterQuery);
 
 fn add(sequence: u64) -> Request<Counter> {
     Request::Apply {
         session: 1,
         sequence,
-        command: Command(1),
+        command: CounterCommand(1),
     }
 }
 
@@ -101,7 +101,7 @@ fn a_participant_that_missed_the_decision_learns_it_from_the_next_transaction() 
     let lost = stage.wire.pop_back().unwrap();
     assert!(matches!(
         lost.message,
-        Message::Outcome { commits: true, .. }
+        TwoPhaseMessage::Outcome { commits: true, .. }
     ));
     stage.heal();
     stage.crash(3);

@@ -14,7 +14,7 @@ use crate::tikv_raft::TikvRaft;
 const PATIENCE: u64 = 20;
 
 /// A read that waits.
-pub(in crate::tikv_raft) struct Read<M: StateMachine> {
+pub(in crate::tikv_raft) struct TikvRead<M: StateMachine> {
     query: M::Query,
     /// What names it to the crate: never the same again, not after a restart either, since the
     /// leader may still have the question of before.
@@ -29,7 +29,7 @@ impl<M: StateMachine> TikvRaft<M> {
     pub(in crate::tikv_raft) fn on_query(&mut self, ticket: u64, query: M::Query) {
         let clock = u64::try_from(self.clock.as_nanos()).unwrap_or(u64::MAX);
         let name = [ticket, self.id.0, clock].map(u64::to_be_bytes).concat();
-        let read = Read {
+        let read = TikvRead {
             query,
             name,
             ask_at: self.now,
@@ -67,7 +67,7 @@ impl<M: StateMachine> TikvRaft<M> {
 
     pub(in crate::tikv_raft) fn answer_reads(&mut self) {
         let applied = self.applied;
-        let is_ready = |_: &u64, read: &mut Read<M>| read.index.is_some_and(|at| at <= applied);
+        let is_ready = |_: &u64, read: &mut TikvRead<M>| read.index.is_some_and(|at| at <= applied);
         let ready: Vec<_> = self.reads.extract_if(.., is_ready).collect();
         for (ticket, read) in ready {
             let reply = self.ledger.query(&read.query);

@@ -88,7 +88,7 @@ impl Scene {
             apart: false,
         };
         let exchange = Exchange::new(Default::default(), &cluster(&addresses));
-        let settings = Settings::of_clients(DEADLINE, true);
+        let settings = BundledSettings::of_clients(DEADLINE, true);
         let client = MapClient::new(ProcessId(0), exchange, options, &settings);
         Scene {
             client,

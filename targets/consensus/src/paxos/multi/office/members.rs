@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::machine::StateMachine;
-use crate::paxos::multi::message::{Accept, Message};
+use crate::paxos::multi::message::{Accept, MultiBody};
 use crate::paxos::multi::{Action, MultiPaxos};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Reply};
@@ -50,7 +50,7 @@ impl<M: StateMachine> MultiPaxos<M> {
                 commit: self.commit,
                 beat,
             };
-            self.send(to, Message::Accept(accept));
+            self.send(to, MultiBody::Accept(accept));
         }
         self.step_down(None);
         if self.is_member() {

@@ -1,6 +1,6 @@
 //! Linearizable reads without the log; `multi.rs` argues for them.
 
-use super::Read;
+use super::MultiRead;
 use crate::machine::StateMachine;
 use crate::paxos::multi::MultiPaxos;
 use crate::replica::Reply;
@@ -13,7 +13,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         };
         let position = commit.max(office.began);
         let beat = office.beat + 1;
-        office.reads.push_back(Read {
+        office.reads.push_back(MultiRead {
             ticket,
             query,
             position,
@@ -26,7 +26,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(in crate::paxos::multi) fn answer_reads(&mut self) {
         self.answer_confirmed();
         let Some(office) = self.office() else { return };
-        let needs = |read: &Read<M>| read.beat > office.beat;
+        let needs = |read: &MultiRead<M>| read.beat > office.beat;
         if office.beat <= office.confirmed && office.reads.back().is_some_and(needs) {
             self.begin_beat();
             self.answer_confirmed();
@@ -42,7 +42,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             answered.sort_unstable_by(|one, two| two.cmp(one));
             let confirmed = answered.get(quorum - 1).copied().unwrap_or(0);
             office.confirmed = confirmed;
-            let may = |read: &mut Read<M>| read.beat <= confirmed && read.position <= commit;
+            let may = |read: &mut MultiRead<M>| read.beat <= confirmed && read.position <= commit;
             let Some(read) = office.reads.pop_front_if(may) else {
                 return;
             };

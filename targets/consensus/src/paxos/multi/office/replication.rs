@@ -2,7 +2,7 @@
 
 use crate::bug::Bug;
 use crate::machine::StateMachine;
-use crate::paxos::multi::message::{Accept, Accepted, Message};
+use crate::paxos::multi::message::{Accept, Accepted, MultiBody};
 use crate::paxos::multi::{Action, MultiPaxos, MultiRecord, Position, Slot};
 use crate::replica::node_id::NodeId;
 
@@ -92,7 +92,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.take_off(id, snapshot.position);
             return self.send(
                 id,
-                Message::Install {
+                MultiBody::Install {
                     ballot,
                     snapshot,
                     beat,
@@ -116,7 +116,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             commit: self.commit,
             beat,
         };
-        self.send(id, Message::Accept(accept));
+        self.send(id, MultiBody::Accept(accept));
     }
 
     fn take_off(&mut self, id: NodeId, last: Position) {

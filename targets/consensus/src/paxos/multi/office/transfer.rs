@@ -2,7 +2,7 @@
 
 use crate::machine::StateMachine;
 use crate::parts::handover::Handover;
-use crate::paxos::multi::message::Message;
+use crate::paxos::multi::message::MultiBody;
 use crate::paxos::multi::{Ballot, MultiPaxos};
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
@@ -34,7 +34,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             told: true,
             ..handover
         });
-        self.send(handover.to, Message::Campaign(ballot));
+        self.send(handover.to, MultiBody::Campaign(ballot));
     }
 
     pub(in crate::paxos::multi) fn on_campaign(&mut self, from: NodeId, ballot: Ballot) {
