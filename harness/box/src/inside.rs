@@ -1,4 +1,4 @@
-//! What a program in the box can ask of it.
+//! The requests that a program in the box can make of the supervisor.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! The way into the box: its caller starts a supervisor, and talks to it over two pipes.
+//! Starts the supervisor from outside the box, and talks to it over two pipes.
 //!
 //! The order is the first line of the supervisor's standard input. Each further byte interrupts
 //! the command, and the end of that input ends the box at once, so that `kill -9` of the caller

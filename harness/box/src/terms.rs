@@ -1,4 +1,4 @@
-//! What the box is asked to do, and what it tells afterwards.
+//! The order that the box is given, and the account that it returns.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

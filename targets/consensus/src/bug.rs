@@ -9,7 +9,7 @@ use std::fmt;
 pub enum Bug {
     /// Any node answers reads from what it has applied itself.
     LocalReads,
-    /// Whoever believes to lead answers reads without asking a majority.
+    /// A node that believes it leads answers reads without asking a majority.
     StaleLeaderRead,
     /// The vote is forgotten by a restart.
     VoteNotPersisted,

@@ -1,10 +1,9 @@
 //! Cores of consensus protocols without clocks, sockets or disks: Raft, with mistakes to turn on.
 //!
-//! A node is a [`Replica`]: it takes inputs and gives outputs; whoever runs it owns time, network
-//! and storage.
-//! The replicated state is a [`machine::StateMachine`]. [`bug::Bug`] lists the mistakes that the
-//! core, or the node around it, makes when it is told to: a tester of distributed systems needs
-//! systems that are known to be broken.
+//! A node is a [`Replica`]: it takes inputs and gives outputs. Its runner owns time, network and
+//! storage. The replicated state is a [`machine::StateMachine`]. [`bug::Bug`] lists the mistakes
+//! that the core, or the node around it, makes when it is told to: a tester of distributed systems
+//! needs systems that are known to be broken.
 
 pub mod bug;
 pub mod machine;

@@ -1,4 +1,4 @@
-//! What is replicated: state that changes by commands and nothing else.
+//! The state machines that the protocols replicate. Only commands change their state.
 
 use std::fmt::Debug;
 

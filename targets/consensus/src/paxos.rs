@@ -1,4 +1,4 @@
-//! Paxos, three times: one decision, a log without a leader, and a log with one.
+//! Three forms of Paxos: a single decision, a log without a leader, and a log with one.
 //!
 //! Lamport, "The Part-Time Parliament" (1998) and "Paxos Made Simple" (2001); van Renesse and
 //! Altinbuken, "Paxos Made Moderately Complex" (2015). A *proposer* asks a majority of *acceptors*
@@ -8,7 +8,7 @@
 //! majorities share an acceptor, so no later ballot can choose another value.
 //!
 //! - [`PaxosRegister`]: a key is chosen once; `synod.rs` is that algorithm.
-//! - [`Paxos`]: a log in which every position is chosen so, proposed by whoever has a command.
+//! - [`Paxos`]: a log in which every position is chosen so. Any node with a command proposes it.
 //! - [`MultiPaxos`]: promises hold for all positions at once, so that a leader prepares once and
 //!   then has one round trip for a command.
 //!

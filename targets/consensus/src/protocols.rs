@@ -1,4 +1,4 @@
-//! All protocols by their names, for those who run whichever is asked for.
+//! Finds a protocol by its name, for code that runs any of them.
 
 use crate::machine::store::Store;
 use crate::paxos::{MultiPaxos, Paxos, PaxosRegister};

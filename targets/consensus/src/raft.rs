@@ -57,18 +57,18 @@ pub struct Raft<M: StateMachine> {
     commit: Index,
     state: RaftState<M>,
     post: RoleState<M>,
-    /// Who leads the term, as far as is known.
+    /// The leader of the term, if it is known.
     leader: Option<NodeId>,
     /// Ticks since the start.
     now: u64,
-    /// What the node's clock showed at the last tick, if whoever runs it tells.
+    /// What the node's clock showed at the last tick, if the runner passes it.
     clock: Option<Duration>,
     /// When a leader was last heard, of this term or an earlier one.
     heard: Option<u64>,
     /// When to campaign.
     deadline: u64,
     patience: Patience,
-    /// Who waits for which entry, of which term.
+    /// The ticket that waits for each entry, with the entry's term.
     proposals: BTreeMap<Index, RaftProposal>,
     handover: Option<Handover>,
     elections: u64,
@@ -95,7 +95,7 @@ impl<M: StateMachine> Raft<M> {
     /// A node that goes on where its disk says that it was.
     ///
     /// # Errors
-    /// If the settings cannot work, or nobody can have saved this.
+    /// If the settings cannot work, or no correct node can have saved this state.
     pub fn new(config: Config, durable: Durable<M::Command>) -> Result<Self, RaftStartError> {
         config.check()?;
         durable.check_order()?;
@@ -277,9 +277,9 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Adopts a later term; nobody is known to lead it. When a leader was last heard stays known:
-    /// its lease may rest on that, and a later term alone, perhaps learnt from a late answer, says
-    /// nothing about whether it has been replaced.
+    /// Adopts a later term, whose leader is not known yet. When a leader was last heard stays
+    /// known: its lease may rest on that, and a later term alone, perhaps learnt from a late
+    /// answer, says nothing about whether it has been replaced.
     fn adopt(&mut self, term: Term) {
         self.step_down(None);
         self.term = term;
@@ -361,7 +361,7 @@ impl<M: StateMachine> Raft<M> {
         members / 2 + 1
     }
 
-    /// Whether those of whom this holds are a quorum of the members.
+    /// Whether the members for which this holds are a quorum.
     fn is_quorum(&self, holds: impl Fn(NodeId) -> bool) -> bool {
         let count = self
             .members

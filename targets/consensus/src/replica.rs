@@ -1,8 +1,8 @@
-//! What a replicated system is to whoever runs it: inputs in, outputs out.
+//! The interface between a protocol and its runner: inputs go in, and outputs come out.
 //!
-//! A node takes one [`Input`] at a time and answers with [`Output`]s. It has no clock, no network,
-//! no disk and no randomness of its own, so that the same inputs always give the same outputs:
-//! whoever runs it carries the outputs out, on a simulated network and disk or on real ones.
+//! A node takes one [`Input`] at a time and answers with [`Output`]s. It has no clock, network,
+//! disk or randomness of its own, so the same inputs always give the same outputs. Its runner
+//! carries the outputs out, on a simulated network and disk or on real ones.
 //!
 //! To bring a protocol of your own, implement [`Replica`] for its node: six types, and five
 //! functions. What must hold across all nodes goes into an [`Audit`]. `examples/own-protocol` does
@@ -51,7 +51,7 @@ pub trait Replica: Sized {
     /// A node that goes on where its disk says that it was.
     ///
     /// # Errors
-    /// If the settings cannot work, or nobody can have saved this.
+    /// If the settings cannot work, or no correct node can have saved this state.
     fn start(setup: &Setup, disk: &Self::Disk) -> Result<Self, StartError>;
 
     /// Takes an input and adds what is to be done, in order. `now` is what the node's own clock
@@ -129,7 +129,7 @@ pub struct NoAudit;
 /// What a node is told at its start.
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// Who it is.
+    /// The id of the node.
     pub id: NodeId,
     /// The nodes that the system begins with; without this one, if it is added later.
     pub nodes: BTreeSet<NodeId>,
@@ -149,12 +149,12 @@ pub enum Input<R: Replica> {
     Tick,
     /// A message has arrived.
     Message {
-        /// Who sent it.
+        /// The sender.
         from: NodeId,
         /// What it says.
         message: R::Message,
     },
-    /// Somebody wants something.
+    /// A request of a client or an operator.
     Request {
         /// Names the request in its reply. Never given twice.
         ticket: u64,
@@ -170,7 +170,7 @@ pub enum Output<R: Replica> {
     Save(R::Record),
     /// Send this.
     Send {
-        /// To whom.
+        /// The receiver.
         to: NodeId,
         /// What.
         message: R::Message,
@@ -182,7 +182,7 @@ pub enum Output<R: Replica> {
         /// With what.
         reply: Reply<R::Machine>,
     },
-    /// Something that whoever follows the story should know.
+    /// An event for the log or the trace.
     Note(Note),
 }
 
@@ -237,7 +237,7 @@ pub enum Role {
     Candidate,
 }
 
-/// A message, for those who count and draw.
+/// Describes a message, for counting and drawing it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Description {
     /// What kind of message, in a word or two: `append`, `vote granted`.

@@ -29,7 +29,7 @@ pub(crate) struct Net<R: Replica> {
     setup: Setup,
     pub(crate) nodes: BTreeMap<NodeId, Option<R>>,
     pub(crate) disks: BTreeMap<NodeId, R::Disk>,
-    /// What is under way, oldest first: from whom, to whom, what.
+    /// The messages under way, oldest first, each with its sender and receiver.
     pub(crate) wire: Vec<(NodeId, NodeId, R::Message)>,
     /// What goes from the first to the second is lost.
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
@@ -212,7 +212,7 @@ impl<R: Replica> Net<R> {
         self.step(id, input, Some(survive));
     }
 
-    /// Everybody runs, everything arrives.
+    /// All nodes run, and every message arrives.
     pub(crate) fn heal(&mut self) {
         self.cut.clear();
         let down: Vec<u64> = self.nodes.keys().map(|id| id.0).collect();

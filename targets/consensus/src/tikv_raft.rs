@@ -1,14 +1,14 @@
 //! `tikv-raft`: Raft as others wrote it, the crate `raft` of TiKV, as one more protocol.
 //!
-//! The crate decides who leads, what is committed and when a read may be answered. What it leaves
-//! to whoever uses it is here: a disk, snapshots, what entries do, and the order in which things
+//! The crate decides which node leads, what is committed and when a read may be answered. What it
+//! leaves to its user is here: a disk, snapshots, what entries do, and the order in which things
 //! happen. The crate demands that order: persist what a [`raft::Ready`] has, then send what may
 //! only leave afterwards, apply what is committed, and say so.
 //!
 //! *Time and chance.* The crate draws its election timeouts from the thread's own generator. They
 //! are drawn again here, from the seed (`timeout.rs`), so that the same inputs give the same
-//! outputs. Who is told first depends on the order of a hash map there; messages leave by their
-//! receivers' ids here.
+//! outputs. There the order of messages depends on a hash map; here they leave in the order of
+//! their receivers' ids.
 
 mod apply;
 mod disk;
@@ -50,7 +50,7 @@ pub struct TikvRaft<M: StateMachine> {
     /// What the entries up to `applied` led to.
     ledger: Ledger<M>,
     applied: Index,
-    /// Those who count as of that entry.
+    /// The voters as of that entry.
     members: ConfState,
     /// Take a snapshot when so many entries were applied since the last one; 0: on request only.
     snapshot_every: u64,
@@ -60,11 +60,11 @@ pub struct TikvRaft<M: StateMachine> {
     now: u64,
     /// What the node's clock shows.
     clock: Duration,
-    /// Who waits for which entry.
+    /// The ticket that waits for each entry.
     proposals: BTreeMap<Index, TikvProposal>,
     reads: BTreeMap<u64, TikvRead<M>>,
     handover: Option<Handover>,
-    /// Who was sent a snapshot, and when it is taken for lost.
+    /// The nodes that were sent a snapshot, and when each snapshot counts as lost.
     sent_snapshots: BTreeMap<NodeId, u64>,
     elections: u64,
     /// What the node was after the last step.
@@ -87,7 +87,7 @@ impl<M: StateMachine> TikvRaft<M> {
         self.tick_handover();
     }
 
-    /// The crate takes over a snapshot before anybody has looked into it.
+    /// The crate installs a snapshot without checking its content.
     fn receive(&mut self, TikvMessage(message): TikvMessage) {
         let snapshot = message.get_snapshot();
         if !snapshot.is_empty() && Ledger::<M>::decode(&snapshot.data).is_err() {
@@ -97,7 +97,7 @@ impl<M: StateMachine> TikvRaft<M> {
         let _ = self.node.step(message);
     }
 
-    /// Tells what has changed in this step about who leads.
+    /// Notes any change of the leader in this step.
     fn look_around(&mut self) {
         let now = (self.node.raft.term, self.node.raft.state);
         let before = std::mem::replace(&mut self.was, now);
@@ -142,7 +142,7 @@ impl<M: StateMachine> TikvRaft<M> {
         self.node.raft.state == StateRole::Leader
     }
 
-    /// Who leads, as far as is known.
+    /// The leader, if it is known.
     fn leader(&self) -> Option<NodeId> {
         let leader = self.node.raft.leader_id;
         (leader != INVALID_ID).then_some(NodeId(leader))

@@ -1,4 +1,4 @@
-//! Why a node does not start, or stops by itself.
+//! The errors that keep a node from starting, or stop it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -24,8 +24,8 @@ pub enum NodeError {
     /// The options contradict each other.
     #[error("{0}")]
     Options(String),
-    /// The durable state could not be read or written. The node stops: after a failed write nobody
-    /// knows what is on the disk.
+    /// The durable state could not be read or written. The node stops, because after a failed write
+    /// the content of the disk is unknown.
     #[error("node {id}: {source}")]
     Storage {
         /// The node.

@@ -21,8 +21,8 @@
 //!
 //! `outcome` in the body says the last column.
 //!
-//! A system without sessions refuses `/v1/session`, and one in which nobody leads, or whose members
-//! never change, the requests of operators that it has no use for: with 409, as *failed*.
+//! A system without sessions refuses `/v1/session`. One without a leader, or with fixed members,
+//! refuses the operator requests that do not apply to it. Both answer with 409, as *failed*.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -53,7 +53,7 @@ pub(crate) use answer::Answer;
 use answer::{Outcome, Standing};
 use operation::Malformed;
 
-/// What the handlers share: who answers, and what they may tell.
+/// What the handlers share: the service that answers, and the addresses that they may name.
 pub(crate) struct Desk {
     id: NodeId,
     bug: Option<Bug>,

@@ -1,4 +1,4 @@
-//! What a node is told at its start: who it is, where it listens, whom it knows.
+//! The options that a node starts with: its id, its addresses and its peers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -25,7 +25,7 @@ pub struct PeerAddress {
 pub struct NodeOptions {
     /// The name of what it runs. Its data directory remembers it and refuses another.
     pub protocol: String,
-    /// Who this node is. Its data directory remembers it and refuses another.
+    /// The id of this node. Its data directory remembers it and refuses another.
     pub id: NodeId,
     /// The directory that holds the node's durable state; made if it does not exist.
     pub data: PathBuf,
@@ -44,7 +44,7 @@ pub struct NodeOptions {
     pub settings: BTreeMap<String, String>,
     /// What the protocol draws from, together with the node's id.
     pub seed: u64,
-    /// How long a client waits at most before it is told that nobody knows.
+    /// How long a client waits at most before it is told that the outcome is unknown.
     pub request_timeout: Duration,
     /// The log is written anew when it has doubled, but not before it has grown by so many bytes.
     pub log_spare: usize,
@@ -53,7 +53,7 @@ pub struct NodeOptions {
 }
 
 impl NodeOptions {
-    /// A node that knows nobody, with the usual settings.
+    /// A node without peers, with the default settings.
     pub fn new(
         protocol: impl Into<String>,
         id: NodeId,

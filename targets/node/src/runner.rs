@@ -39,11 +39,11 @@ pub(crate) type AnyMessage = Box<dyn Any + Send>;
 pub(crate) enum Work {
     /// A message of a peer.
     Message { from: NodeId, message: AnyMessage },
-    /// A request of a client, and who waits for the reply.
+    /// A client's request, and the channel for its reply.
     Request(Request<Store>, oneshot::Sender<Reply<Store>>),
 }
 
-/// What a node takes itself for, and whom it counts.
+/// A node's role and members, as it sees them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Seen {
     pub(crate) view: View,
@@ -86,7 +86,7 @@ impl<R: Servable> Runner<R> {
         self.log.commit()
     }
 
-    /// Waits for inputs, at most until the next tick. False when nobody can send any.
+    /// Waits for inputs, at most until the next tick. Returns false once all senders are gone.
     fn gather(&mut self, batch: &mut Vec<Work>) -> bool {
         let wait = self.ticker.next().saturating_duration_since(now());
         match self.work.recv_timeout(wait) {

@@ -1,4 +1,4 @@
-//! Whoever answers behind the interface for clients.
+//! The service that answers behind the interface for clients.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,7 +39,7 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
-    /// How many messages went to the others and came from them, if somebody counts.
+    /// How many messages went to the peers and came from them, if the service counts them.
     fn traffic(&self) -> Traffic {
         Traffic::default()
     }
@@ -48,9 +48,9 @@ pub trait Service: Send + Sync + 'static {
 /// Why a request got no reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Silence {
-    /// Too much waits already; nobody was asked, and nothing will come of it.
+    /// Too many requests wait already. This one was not passed on, and has no effect.
     Overloaded,
-    /// The node has ended; nobody was asked, and nothing will come of it.
+    /// The node has ended. The request was not passed on, and has no effect.
     Stopping,
     /// The node ended before it answered.
     Stopped,

@@ -1,4 +1,4 @@
-//! Durable storage: what one node has saved, whatever its protocol.
+//! Stores a node's durable state, whatever its protocol.
 //!
 //! `frame` and `content` are pure: bytes to records and back. `steps` makes changes of files data.
 //! `directory` and `durable_log` touch the disk.
@@ -48,7 +48,7 @@ pub enum StorageError {
         path: PathBuf,
         /// Whose it is.
         found: String,
-        /// Who wanted it.
+        /// The owner that was expected.
         expected: String,
     },
     /// The file that says whose the directory is cannot be read.

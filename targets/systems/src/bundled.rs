@@ -51,7 +51,7 @@ pub fn all() -> Vec<TargetInfo> {
     if cfg!(feature = "tikv-raft") {
         all.push(tikv_raft::info());
     }
-    // Whoever has a leader can lose it.
+    // Every protocol with a leader can lose it.
     let led = |info: &&mut TargetInfo| info.faults.contains(&FaultKind::KillLeader);
     for info in all.iter_mut().filter(led) {
         info.beyond.insert(FaultKind::LoseLeader);
@@ -182,7 +182,7 @@ impl Target for BundledTarget {
     }
 }
 
-/// Where the node listens, where it reaches the others, and who takes part at the very first start.
+/// Where the node listens, where it reaches the others, and the members at the very first start.
 /// Every other node's peer address is the lab's proxy of that link.
 fn addresses(cluster: &Cluster, node: &ClusterNode) -> Vec<String> {
     let mut args = vec![

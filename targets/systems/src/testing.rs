@@ -1,4 +1,4 @@
-//! What the tests of targets share: HTTP by hand, so that a server can misbehave in any way.
+//! Hand-written HTTP servers for tests, which can misbehave in any way.
 
 use std::io;
 use std::net::SocketAddr;

@@ -1,4 +1,5 @@
-//! What programs find in `/proc`. Most of it tells of real time or of the machine, and is absent.
+//! Decides what programs find in `/proc`. Most of it tells of real time or of the machine, and is
+//! absent.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! `stat` and `statfs` without what a file system chooses: numbers, blocks and real times.
+//! Answers `stat` and `statfs` with fixed inode numbers, blocks and times.
 
 use std::collections::BTreeMap;
 

@@ -87,7 +87,8 @@ pub(crate) fn install_filter(filter: &[libc::sock_filter]) -> Result<()> {
     checked(unsafe { libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program) }).map(drop)
 }
 
-/// Asks which lock keeps `lock`, a `struct flock`, from being taken; `command` says for whom.
+/// Asks which lock keeps `lock`, a `struct flock`, from being taken; `command` selects the kind of
+/// owner.
 pub(crate) fn test_lock(file: &OwnedFd, command: i32, lock: &mut [u64; 4]) -> Result<()> {
     const { assert!(size_of::<libc::flock>() == 32) };
     if !matches!(command, libc::F_GETLK | libc::F_OFD_GETLK) {

@@ -1,4 +1,4 @@
-//! A system call that a thread stands before, and what can become of it.
+//! A system call at which a thread is stopped, and the ways to answer it.
 
 use std::rc::Rc;
 

@@ -1,4 +1,4 @@
-//! What has happened so far: a digest to compare runs by, and what a person has to be told.
+//! Records a run's digest, by which runs are compared, and the warnings for the user.
 
 use std::collections::BTreeSet;
 use std::fs::File;

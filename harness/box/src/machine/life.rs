@@ -1,4 +1,4 @@
-//! Threads stop, are born and die.
+//! Handles the stops, starts and exits of threads.
 //!
 //! The threads of a killed process die in real time and in any order. So their stops are put aside
 //! until all have come, and nothing else runs until the last of their sockets is closed.

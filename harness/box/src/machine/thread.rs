@@ -1,4 +1,4 @@
-//! What the supervisor knows of a thread and of a process.
+//! The supervisor's record of each thread and process.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! How much a connection holds unread.
+//! Limits how many unread bytes a connection holds.
 //!
 //! A Unix socket charges each send some 700 bytes beside its payload, whereas TCP joins small
 //! sends. A client that pipelines a thousand short requests would block. So the supervisor takes

@@ -1,4 +1,4 @@
-//! How a connection ends.
+//! Closes, shuts down and resets connections.
 //!
 //! A Unix socket hangs up as soon as its peer closes, and has an error if the peer left bytes
 //! unread. TCP hangs up only when both directions are shut or the connection is reset (`tcp_poll`

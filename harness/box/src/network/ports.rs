@@ -1,4 +1,4 @@
-//! Ports in order, where the kernel would draw them.
+//! Assigns ports in order, where the kernel would draw them at random.
 
 use std::net::SocketAddr;
 

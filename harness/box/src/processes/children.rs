@@ -1,4 +1,4 @@
-//! `wait4` and `waitid`: the kernel gets the call once it has something to answer.
+//! Handles `wait4` and `waitid`, which go to the kernel only once they cannot block.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! The files of the box: the machine's, read-only, around folders of its own that start empty.
+//! Mounts the box's files: those of the machine read-only, and empty folders of its own.
 
 use std::ffi::{CStr, CString};
 use std::os::unix::fs::symlink;

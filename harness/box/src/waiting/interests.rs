@@ -1,5 +1,5 @@
-//! Which file an event of an epoll is about. The event holds only a word that the program chose,
-//! and `epoll_ctl` does not stop, so this reads the kernel's list; see proc_pid_fdinfo(5).
+//! Finds the file that an event of an epoll is about. The event holds only a word that the program
+//! chose, and `epoll_ctl` does not stop, so this reads the kernel's list; see proc_pid_fdinfo(5).
 
 use rustix::fs::makedev;
 

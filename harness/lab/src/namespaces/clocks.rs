@@ -1,11 +1,11 @@
-//! Clocks of single processes that jump and run fast or slow, while the machine's goes on.
+//! Makes the clock of one process jump or drift, and leaves the machine's alone.
 //!
 //! A program learns the time of day from the vDSO, a small library that the kernel maps into every
-//! process. What stands there is a private copy as soon as somebody writes to it, so the three
-//! functions that tell the time of day can be led, in one process, to code that adds an offset
-//! ([`stub`]). That works whatever the program was written in, also if it was linked statically;
-//! other processes, and the monotonic clock by which programs measure spans, are not touched.
-//! Children inherit it; a program that is started anew begins with the right time.
+//! process. A write to that image makes a private copy of it, so in one process the three functions
+//! that tell the time of day can be redirected to code that adds an offset ([`stub`]). That works
+//! whatever the program was written in, also if it was linked statically; other processes, and the
+//! monotonic clock by which programs measure spans, are not touched. Children inherit it; a program
+//! that is started anew begins with the right time.
 
 mod hold;
 mod memory;
@@ -24,7 +24,7 @@ use vdso::Vdso;
 use crate::os::process::family;
 
 /// Changes the clock of a process and of all its descendants, and reads back that it is changed.
-/// Returns how many processes that were. All of them stand still for some milliseconds, so nobody
+/// Returns how many processes that were. All of them are stopped for some milliseconds, so nothing
 /// else may stop or continue them meanwhile.
 ///
 /// # Errors
@@ -84,7 +84,7 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
         let own = place.filter(|place| place.length == pristine.length());
         let own = own.ok_or_else(|| impossible(member, "its vDSO differs from Testimony's"))?;
         let done = match skew {
-            // Who has only just begun is searched while it stands still.
+            // A process that has only just started is searched while it is stopped.
             Some(_)
                 if !askers.contains(&member)
                     && !asks(&memory, &pristine).map_err(at(member))? =>

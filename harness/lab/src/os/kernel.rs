@@ -30,7 +30,7 @@ const NOTIFICATION_SEND: libc::Ioctl = 0xc018_2101;
 const NOTIFICATION_SET_FLAGS: libc::Ioctl = 0x4008_2104;
 const SYNC_WAKE_UP: libc::c_ulong = 1;
 
-/// That a call which somebody has heard of is only interrupted by what kills; from Linux 5.19 on.
+/// Once the supervisor has received a call, only a fatal signal interrupts it; from Linux 5.19 on.
 const WAIT_KILLABLE: libc::c_ulong = 1 << 5;
 /// The answer that a stopped call is to be carried out; from `linux/seccomp.h`.
 const GO_ON: u32 = 1;
@@ -46,7 +46,7 @@ pub(crate) enum Offload {
     Segmentation = 0x24,
 }
 
-/// A system call that the kernel has stopped until somebody says what becomes of it.
+/// A system call that the kernel has stopped until the supervisor answers it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct StoppedCall {
     /// The kernel's name for it.
@@ -151,7 +151,7 @@ pub(crate) fn listen_to_calls(filter: &[sock_filter]) -> io::Result<OwnedFd> {
         // The kernel only reads it.
         filter: filter.as_ptr().cast_mut(),
     };
-    // A save that somebody has heard of is not begun anew because of a signal.
+    // A signal does not restart a save that the supervisor has received.
     let patient = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER | WAIT_KILLABLE;
     let listener = match set_filter(&program, patient) {
         Err(error) if error.raw_os_error() == Some(libc::EINVAL) => {
@@ -159,7 +159,7 @@ pub(crate) fn listen_to_calls(filter: &[sock_filter]) -> io::Result<OwnedFd> {
         }
         other => other?,
     };
-    // SAFETY: the kernel has just made it, and nobody else knows of it.
+    // SAFETY: the kernel has just made it, and nothing else owns it.
     Ok(unsafe { OwnedFd::from_raw_fd(listener) })
 }
 

@@ -22,7 +22,7 @@ pub use system::sees_processes;
 #[cfg(target_os = "linux")]
 pub(crate) use system::{bind_to_parent, of_threads};
 
-/// What a person is told who asks for what only Linux has.
+/// The error for a feature that only Linux has.
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn needs_linux() -> std::io::Error {
     let text = "the netns lab needs Linux; `--lab process` works here, with the systems for which \

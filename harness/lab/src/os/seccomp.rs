@@ -1,4 +1,4 @@
-//! Which system calls the kernel stops, set up by a process that is about to become a node.
+//! Installs the seccomp filter that stops a node's syncs, just before the node starts.
 
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
@@ -92,9 +92,9 @@ const JUMP_IF_EQUAL: u16 = 0x15;
 const JUMP_IF_ANY: u16 = 0x45;
 const RETURN: u16 = 0x06;
 
-/// Has the kernel stop the saves of this process and of what it becomes, and sends whoever is at
-/// the other end of standard input what is needed to decide on them. Standard input is empty
-/// afterwards. The process can gain no privileges from now on, by `sudo` for example.
+/// Has the kernel stop the saves of this process and of the program that it becomes, and sends the
+/// descriptor for deciding on them over standard input. Standard input is empty afterwards. The
+/// process can gain no privileges from now on, by `sudo` for example.
 ///
 /// # Errors
 /// If the kernel has no such thing, or standard input is no Unix socket.

@@ -1,4 +1,4 @@
-//! Words for a person who copies them into a shell.
+//! Quotes words so that they can be copied into a shell.
 
 /// A word as a shell reads it.
 pub fn quoted(word: &str) -> String {

@@ -1,5 +1,5 @@
-//! A leader hands over on request: who is to follow, and what whoever asked is told. When the heir
-//! has everything, and how it is told to campaign, is each protocol's own.
+//! Tracks a transfer of leadership: the heir, and the reply to the request. When the heir has
+//! everything, and how it is told to campaign, is each protocol's own.
 
 use crate::machine::StateMachine;
 use crate::replica::Reply;
@@ -10,7 +10,7 @@ use crate::replica::node_id::NodeId;
 pub(crate) struct Handover {
     pub(crate) to: NodeId,
     pub(crate) ticket: u64,
-    /// When nobody waits for it any more.
+    /// When the request times out.
     pub(crate) deadline: u64,
     /// Whether the heir was told to campaign.
     pub(crate) told: bool,
@@ -27,7 +27,7 @@ impl Handover {
         }
     }
 
-    /// What is said when somebody leads: nobody knows what a leader other than the heir took over.
+    /// The reply once some node leads. If that node is not the heir, the outcome is unknown.
     pub(crate) fn concluded<M: StateMachine>(&self, leader: NodeId) -> Reply<M> {
         match leader == self.to {
             true => Reply::Done,

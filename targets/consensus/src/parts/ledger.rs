@@ -1,4 +1,4 @@
-//! A state machine with the sessions of its clients, for whoever keeps none himself.
+//! A state machine with client sessions, for protocols that keep none of their own.
 
 use serde::{Deserialize, Serialize};
 

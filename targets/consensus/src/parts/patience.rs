@@ -1,4 +1,4 @@
-//! How long a node waits for a leader before it wants to lead.
+//! Draws election timeouts.
 
 use std::ops::Range;
 
@@ -7,9 +7,9 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::replica::node_id::NodeId;
 
-/// A time for each term, drawn by chance: two who wanted to lead at the same moment, so that
-/// neither could, want it at different moments in the next term (Ongaro and Ousterhout, "In Search
-/// of an Understandable Consensus Algorithm", section 5.2).
+/// A random timeout for each term. Two candidates that split the vote then campaign at different
+/// moments in the next term (Ongaro and Ousterhout, "In Search of an Understandable Consensus
+/// Algorithm", section 5.2).
 ///
 /// It depends on the node and the term alone, and not on how many messages came meanwhile. So a run
 /// from which an operation was left out has the same leaders as before.

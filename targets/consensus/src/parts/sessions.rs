@@ -1,4 +1,4 @@
-//! Sessions: what makes a command that is sent twice be executed once (dissertation section 6.3).
+//! Client sessions, which execute a repeated command only once (dissertation section 6.3).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What a node is told about elections and snapshots, in protocols with an elected leader.
+//! The election and snapshot settings of protocols with an elected leader.
 
 use std::ops::Range;
 
@@ -8,10 +8,10 @@ use crate::replica::{Setup, StartError, TICK};
 /// The settings of one node. Durations are in ticks.
 #[derive(Clone, Debug)]
 pub(crate) struct Settings {
-    /// Who hears no leader campaigns after a time drawn from this. Before the start of the range
-    /// nobody is helped to depose a leader that was heard.
+    /// A node that hears no leader campaigns after a time drawn from this. A node that heard its
+    /// leader more recently than the start of the range supports no candidate.
     pub(crate) election: Range<u64>,
-    /// A leader speaks to everybody at least this often.
+    /// A leader sends to every follower at least this often.
     pub(crate) heartbeat: u64,
     /// Take a snapshot when so many positions were applied since the last one; 0: on request only.
     pub(crate) snapshot_every: u64,

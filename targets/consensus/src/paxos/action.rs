@@ -1,4 +1,4 @@
-//! What a position of a log says.
+//! The content of one position of a log.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! Agreement, looked for while a system runs: whoever holds a value for chosen in a place must hold
-//! the same as everybody before.
+//! Checks agreement while a system runs: all nodes that know a position as chosen hold the same
+//! value there.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -54,7 +54,8 @@ use quorum_read::Poll;
 
 /// A position takes so many commands at most.
 const BATCH_MAX: usize = 64;
-/// Whoever lost a position waits for up to so many ticks, so that the winner does not win for ever.
+/// A proposer that lost a position waits for up to this many ticks, so that the winner does not win
+/// for ever.
 const PAUSE: u64 = 4;
 
 /// One node: proposer and acceptor of every position.
@@ -112,7 +113,7 @@ impl<M: StateMachine> Paxos<M> {
         }
     }
 
-    /// Whoever asks about a position that is chosen is told what is chosen from there on.
+    /// A message about a chosen position is answered with what is chosen from there on.
     fn on_synod(&mut self, from: NodeId, position: Position, said: Synod<Batch<M::Command>>) {
         if self.is_chosen(position) {
             if said.is_asking() && from != self.id {

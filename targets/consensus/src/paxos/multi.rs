@@ -1,12 +1,12 @@
 //! `multi-paxos`: a replicated log by a leader that Paxos chooses.
 //!
 //! A promise holds for all positions at once ("Paxos Made Simple", section 3; "Paxos Made
-//! Moderately Complex", section 4). Whoever has the promises of a majority leads: it proposes again
-//! what it was told of, highest ballot first, fills the gaps between with nothing, and from then on
-//! a command takes one round trip. Positions are told and accepted in batches, one under way to
-//! each acceptor; how far they are chosen rides on them. While a leader is heard nobody promises
-//! anything to others, and whoever wants to lead promises its own ballot to itself last, so that a
-//! node which was cut off does not depose the leader when it comes back.
+//! Moderately Complex", section 4). A node with the promises of a majority leads. It proposes again
+//! what it was told of, highest ballot first, and fills the gaps with no-ops. From then on a
+//! command takes one round trip. Positions are told and accepted in batches, one under way to each
+//! acceptor; how far they are chosen rides on them. An acceptor that hears a leader promises
+//! nothing to other nodes, and a candidate promises its own ballot to itself last. So a node that
+//! was cut off does not depose the leader when it comes back.
 //!
 //! *What an acceptor says it agrees to* (`agreed`): all positions up to there are known to be
 //! chosen, or accepted in the ballot of the leader that asks. A leader proposes only behind what it
@@ -144,8 +144,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.replicate();
     }
 
-    /// Applies what is chosen, up to a position. Whether the members changed: then a snapshot keeps
-    /// that over a restart, since those who left may be gone for ever and cannot tell it.
+    /// Applies what is chosen, up to a position. Returns whether the members changed. A snapshot
+    /// must then keep that over a restart, since the nodes that left may be gone for ever.
     fn apply_up_to(&mut self, commit: Position) -> bool {
         let mut changed = false;
         while self.commit < commit {

@@ -8,10 +8,10 @@
 //! `null`: let the round have ballot b, and take any value that is ever chosen, in ballot c. Some
 //! acceptor of the read's majority has accepted it, and had not when it promised b; so c > b, since
 //! it accepts nothing lower afterwards. Then the value was chosen after this promise, hence after
-//! the read was called, if the round began after that: whoever saw the value returned after the
-//! read was called, and the read may be ordered first. A read that comes while a round is under
-//! way therefore waits for the next one. If something was accepted, the read sees to it that it is
-//! chosen and answers with that: what one node has accepted may be chosen already.
+//! the read was called, if the round began after that. Every operation that saw the value returned
+//! after the read was called, so the read may be ordered first. A read that comes while a round is
+//! under way therefore waits for the next one. If something was accepted, the read sees to it that
+//! it is chosen and answers with that: what one node has accepted may be chosen already.
 //!
 //! Rounds that collide are tried again after a pause drawn at random. The mode `no-back-off` leaves
 //! the pause out: two proposers may then refuse each other for ever, which their count of rounds

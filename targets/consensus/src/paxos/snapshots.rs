@@ -1,4 +1,4 @@
-//! Snapshots in place of positions that are chosen: what both logs do about them.
+//! The snapshots with which both logs replace chosen positions.
 
 use std::collections::BTreeMap;
 
@@ -66,7 +66,7 @@ impl Snapshots {
         self.every > 0 && applied >= self.position() + self.every
     }
 
-    /// What somebody gets who lacks this position, if it is not kept any more.
+    /// The snapshot to send to a node that lacks this position, if the position is no longer kept.
     pub(super) fn in_place_of(&self, position: Position) -> Option<&PaxosSnapshot> {
         self.newest.as_ref().filter(|_| position <= self.base)
     }

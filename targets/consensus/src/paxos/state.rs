@@ -1,4 +1,5 @@
-//! What a log amounts to. Pure: nodes that apply the same positions have the same state.
+//! The state that results from applying a log. Pure: nodes that apply the same positions have the
+//! same state.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +18,7 @@ const SESSIONS_MAX: usize = 10_000;
 #[derive(Clone, Debug)]
 pub(super) struct PaxosState<M: StateMachine> {
     pub(super) machine: M,
-    /// Those who choose what comes next.
+    /// The nodes that choose the next position.
     pub(super) members: BTreeSet<NodeId>,
     sessions: Sessions<M::Response>,
     /// How many actions led here. It names sessions, since a position may open several.
@@ -43,7 +44,7 @@ impl<M: StateMachine> PaxosState<M> {
         }
     }
 
-    /// Applies the next action; what whoever asked for it is to be told.
+    /// Applies the next action, and returns the reply to it.
     pub(super) fn apply(&mut self, action: &Action<M::Command>) -> Reply<M> {
         self.actions += 1;
         match action {

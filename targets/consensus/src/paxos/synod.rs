@@ -1,8 +1,8 @@
 //! One instance of single-decree Paxos at one node: its acceptor and its proposer ("Paxos Made
 //! Simple", section 2; the synod of "The Part-Time Parliament").
 //!
-//! Whoever owns instances carries their messages, also those to the node itself, and knows what is
-//! chosen.
+//! The owner of the instances carries their messages, also those to the node itself, and knows what
+//! is chosen.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::replica::node_id::NodeId;
 
 /// A round that is not through after so many ticks is given up; twice as many after each failure.
 const PATIENCE: u64 = 10;
-/// How often the patience doubles at most: after a partition nobody should wait for long.
+/// How often the timeout doubles at most, so that a proposer does not wait long after a partition.
 const DOUBLINGS: u32 = 4;
 /// How often the longest pause does. Five proposers whose rounds take a quarter of a second, on a
 /// machine with ten times more to do than it can, need pauses of a second until one of them is
@@ -67,7 +67,7 @@ pub struct Kept<V> {
 #[derive(Clone, Debug)]
 pub(super) struct Instance<V> {
     kept: Kept<V>,
-    /// The highest round that anybody is known to have begun.
+    /// The highest round that any proposer is known to have begun.
     seen: u64,
     attempt: Attempt<V>,
     failures: u32,
@@ -112,7 +112,7 @@ pub(super) enum Deed<V> {
     },
 }
 
-/// Where an instance is, and who it is there.
+/// The node that an instance runs on, and its surroundings.
 pub(super) struct Site<'a, V> {
     pub(super) id: NodeId,
     /// So many acceptors make a majority.
@@ -124,7 +124,7 @@ pub(super) struct Site<'a, V> {
 }
 
 impl<V> Synod<V> {
-    /// Whether it comes from a proposer, who waits for an answer.
+    /// Whether it comes from a proposer that waits for an answer.
     pub(super) fn is_asking(&self) -> bool {
         matches!(self, Synod::Prepare(_) | Synod::Accept { .. })
     }
@@ -242,7 +242,8 @@ impl<V: Clone> Instance<V> {
         }
     }
 
-    /// The acceptor's half of phase 1. Who asks again is told again: the answer may be lost.
+    /// The acceptor's half of phase 1. A repeated request is answered again, because the answer may
+    /// have been lost.
     fn on_prepare(&mut self, from: NodeId, ballot: Ballot, site: &mut Site<'_, V>) {
         if ballot < self.kept.promised {
             return self.refuse(from, ballot, site);

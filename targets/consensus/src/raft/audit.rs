@@ -1,10 +1,10 @@
-//! Raft's five properties (Raft paper figure 3), looked for after every step of every node, whoever
-//! wrote it: what must be seen of one is its [`Insight`].
+//! Checks Raft's five properties (Raft paper figure 3) after every step of every node. Any
+//! implementation can be checked, through its [`Insight`].
 //!
 //! Election Safety, Leader Append-Only and Log Matching are checked where a leader or an entry
 //! comes up; Leader Completeness when a node leads and whenever more is known to be committed;
-//! State Machine Safety of all that is committed. That equal logs lead to equal states is checked
-//! by whoever has the states of all nodes.
+//! State Machine Safety of all that is committed. The runner, which has the states of all nodes,
+//! checks that equal logs lead to equal states.
 
 use std::collections::BTreeMap;
 
@@ -51,10 +51,10 @@ struct Saved<E> {
 struct Committed<E> {
     term: Term,
     entry: E,
-    /// The term in which somebody knew that it is committed.
+    /// The term in which a node knew that it is committed.
     known_in: Term,
-    /// Who committed it in the very step that saves it, as the only node of a cluster does. Until
-    /// it is saved nobody else hears of it, and a crash may take it back.
+    /// The node that committed it in the very step that saves it, as the only node of a cluster
+    /// does. Until it is saved no other node hears of it, and a crash may take it back.
     unsaved_by: Option<NodeId>,
 }
 

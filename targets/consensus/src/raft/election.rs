@@ -1,4 +1,4 @@
-//! Elections: campaigns, votes, and the end of a term of office.
+//! Runs elections: campaigns, votes, and stepping down.
 
 use std::collections::BTreeSet;
 
@@ -15,10 +15,10 @@ pub(super) struct Campaign {
     pub(super) pre: bool,
     /// Whether the leader itself wants to be replaced.
     pub(super) forced: bool,
-    /// Who answered, and how.
+    /// The nodes that granted their vote, and those that refused it.
     granted: BTreeSet<NodeId>,
     refused: BTreeSet<NodeId>,
-    /// When to ask those again who did not answer.
+    /// When to ask the silent nodes again.
     ask_at: u64,
 }
 
@@ -123,7 +123,7 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Whether the leader was heard so recently that nobody is helped to depose it (dissertation
+    /// Whether the leader was heard so recently that this node supports no candidate (dissertation
     /// section 4.2.3).
     fn is_loyal(&self) -> bool {
         let Self { config, .. } = self;
@@ -169,8 +169,8 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// Leads. The term begins with an entry of its own, since only those are committed by counting
-    /// (Raft paper section 5.4.2) and reads wait for one (section 8). Who commits any entry by
-    /// counting sees no need for one.
+    /// (Raft paper section 5.4.2) and reads wait for one (section 8). A leader that commits any
+    /// entry by counting needs no such entry.
     fn take_office(&mut self) {
         let last = self.log.last().index;
         let counts_all = self.bug(Bug::CommitEarlierTerm);

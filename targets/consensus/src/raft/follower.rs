@@ -1,4 +1,4 @@
-//! How a node takes what a leader orders.
+//! Handles a leader's entries and snapshots on a follower.
 
 use super::{
     Body, Event, Index, Members, Position, Raft, RaftEntry, RaftOutput, RaftState, Snapshot, Term,

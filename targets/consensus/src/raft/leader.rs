@@ -1,4 +1,4 @@
-//! What a leader keeps besides the log. Pure.
+//! The state that a leader keeps besides the log. Pure.
 
 pub(super) mod commit;
 pub(super) mod membership;
@@ -20,9 +20,9 @@ pub(super) struct Leader<M: StateMachine> {
     pub(super) began: Index,
     pub(super) rounds: Rounds,
     pub(super) reads: VecDeque<RaftRead<M>>,
-    /// When everybody is to be spoken to again.
+    /// When the next heartbeat is due.
     pub(super) speak_at: u64,
-    /// Whether somebody was asked to campaign at once: then no lease holds any more.
+    /// Whether a follower was asked to campaign at once, which ends the lease.
     pub(super) handed_over: bool,
 }
 

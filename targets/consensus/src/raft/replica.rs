@@ -18,7 +18,7 @@ use crate::replica::{self, Description, Disk, Note, Replica, Setup, StartError, 
 /// What a Raft node saves in one piece.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RaftRecord<C> {
-    /// The term, and to whom the vote of that term was given.
+    /// The term, and the candidate that got this node's vote in it.
     HardState {
         /// The term.
         term: Term,

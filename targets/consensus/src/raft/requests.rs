@@ -1,4 +1,4 @@
-//! What clients and operators want, and who may have it.
+//! Handles the requests of clients and operators in Raft.
 
 use super::{Payload, Raft, RaftProposal, Reply, Request};
 use crate::bug::Bug;
@@ -65,8 +65,7 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Adds an entry; whoever waits for it is answered when it is applied, or when leadership is
-    /// lost.
+    /// Adds an entry. Its ticket is answered when it is applied, or when leadership is lost.
     pub(super) fn propose(&mut self, ticket: u64, payload: Payload<M::Command>) {
         let index = self.append(payload);
         self.proposals.insert(

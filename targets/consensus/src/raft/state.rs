@@ -1,4 +1,5 @@
-//! What committed entries amount to. Pure: nodes that apply the same entries have the same state.
+//! The state that results from applying the committed entries. Pure: nodes that apply the same
+//! entries have the same state.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +30,7 @@ pub(super) struct Rules {
 
 /// What comes of an entry.
 pub(super) enum Effect<M: StateMachine> {
-    /// This, for whoever asked for it.
+    /// The reply to the request that proposed it.
     Reply(Reply<M>),
     /// The first half of a torn command held; the second half is to follow.
     Second(Payload<M::Command>),

@@ -1,4 +1,4 @@
-//! What a node answers.
+//! The replies of a node.
 
 use serde::{Deserialize, Serialize};
 
@@ -20,13 +20,13 @@ pub enum Reply<M: StateMachine> {
     /// This node does not lead. This request has no effect and never will have one; an earlier
     /// one with the same sequence number may.
     NotLeader {
-        /// Who does, if it is known.
+        /// The leader, if it is known.
         leader: Option<NodeId>,
     },
     /// The session is unknown: it was never opened, or forgotten as one of too many. This request
     /// has no effect and never will have one; an earlier one with the same number may.
     SessionExpired,
-    /// Leadership was lost, or the sequence number was passed: nobody here knows whether the
+    /// Leadership was lost, or the sequence number was passed. This node cannot know whether the
     /// request has or will have an effect.
     Uncertain,
     /// Not now, and why. The request has no effect and never will have one.

@@ -1,4 +1,4 @@
-//! What clients and operators ask of a node.
+//! The requests that clients and operators send to a node.
 
 use super::node_id::NodeId;
 use crate::machine::StateMachine;

@@ -7,13 +7,15 @@
 //! to the next epoch, whose primary is the next node in the order of the ids.
 //!
 //! Without faults one node executes everything, so it is linearizable. With them:
-//! - Updates that the primary acknowledged and nobody copied are lost when another one takes over.
+//! - Updates that the primary acknowledged and no backup copied are lost when another node takes
+//!   over.
 //! - A primary that is cut off, or slow, does not know that it is deposed: there are two, and both
 //!   answer.
-//! - Who comes back into a later epoch takes the whole state of its primary, and forgets its own.
+//! - A node that comes back in a later epoch takes the whole state of its primary, and forgets its
+//!   own.
 //!
 //! Budhiraja, Marzullo, Schneider and Toueg, "The Primary-Backup Approach" (1993), show what is
-//! missing: bounds on delays, or a majority that agrees on who leads.
+//! missing: bounds on delays, or a majority that agrees on the leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -50,7 +52,7 @@ pub struct PrimaryBackup<M: StateMachine> {
     /// Whether the state is that of a primary of this epoch, or of an earlier one.
     current: bool,
     ledger: Ledger<M>,
-    /// The last updates of this epoch that were executed, for those who missed them.
+    /// The last executed updates of this epoch, for backups that missed them.
     recent: Vec<Update<M::Command>>,
     /// Updates that came too early, by their number.
     early: BTreeMap<u64, Update<M::Command>>,

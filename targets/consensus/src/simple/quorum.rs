@@ -6,8 +6,8 @@
 //! its [`Tag`]. Any node takes requests:
 //! - A write asks a majority for their tags, makes a higher one, and tells it to a majority.
 //! - A read asks a majority, takes the value with the highest tag, and tells *that* to a majority
-//!   before it answers. Any two majorities have a node in common, so nobody reads an older value
-//!   afterwards.
+//!   before it answers. Any two majorities have a node in common, so no later read returns an older
+//!   value.
 //!
 //! In the mode `no-write-back` a read answers after its first half. While a write has reached one
 //! node only, a read that asks this node sees it and a later one that does not ask it misses it.
@@ -15,7 +15,7 @@
 //! Values and tags are saved before they are acknowledged, and nodes come back with what they
 //! saved. A node counts itself in both majorities, and adopts its own write before it tells others:
 //! so it never makes the same tag twice, also over a crash. Messages may be lost; they are sent
-//! again. With a majority dead or cut off nothing is answered but that nobody knows.
+//! again. With a majority dead or cut off, every outcome is unknown.
 //!
 //! Only reading and writing can be had this way. A compare-and-set solves consensus among any
 //! number of nodes and a register not even among two (Herlihy, "Wait-Free Synchronization", 1991:
@@ -48,7 +48,7 @@ use operation::{Operation, Phase};
 // The names of earlier releases.
 pub use self::QuorumMessage as Message;
 
-/// After so many ticks a node asks those again who have not answered.
+/// After this many ticks a node asks the silent ones again.
 const AGAIN: u64 = 5;
 /// After so many ticks it gives up.
 const PATIENCE: u64 = 100;
@@ -149,7 +149,7 @@ impl Replica for Quorum {
         View::default()
     }
 
-    /// Copies differ until somebody reads.
+    /// Copies differ until a read writes back.
     fn state(&self) -> Option<(u64, &Store)> {
         None
     }
@@ -328,7 +328,7 @@ impl Quorum {
         }
     }
 
-    /// What was not told to anybody will never have an effect.
+    /// A write that was sent to no node will never have an effect.
     fn give_up(&mut self, number: u64, outputs: &mut Vec<Output<Self>>) {
         let Some(operation) = self.operations.remove(&number) else {
             return;

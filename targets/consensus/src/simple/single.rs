@@ -2,8 +2,8 @@
 //!
 //! What every replicated system is compared with: it has one copy and one order, so it is
 //! linearizable (Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent
-//! Objects", 1990, section 1: the sequential object itself). Of the nodes, the one with the lowest
-//! id serves, and nobody takes its place while it is down.
+//! Objects", 1990, section 1: the sequential object itself). The node with the lowest id serves,
+//! and no other takes its place while it is down.
 //!
 //! Each update is saved before it is answered. In the mode `volatile` nothing is saved, and a crash
 //! loses everything that was acknowledged.
@@ -26,7 +26,7 @@ pub use self::{SingleMessage as Message, SingleRecord as Record};
 /// One node.
 pub struct Single<M: StateMachine> {
     id: NodeId,
-    /// Who serves.
+    /// The node that serves.
     server: NodeId,
     durable: bool,
     ledger: Ledger<M>,
@@ -108,7 +108,7 @@ impl<M: StateMachine> Replica for Single<M> {
         }
     }
 
-    /// Nobody else has a state to compare with.
+    /// No other node has a state to compare with.
     fn state(&self) -> Option<(u64, &M)> {
         None
     }

@@ -13,8 +13,8 @@
 //!
 //! Reads are served by the coordinator from what is committed. One node decides and answers, and
 //! what it answers with is on its disk, so it is linearizable. It is as available as the least
-//! available of its nodes: while any is down, no update gets through, and nobody takes the place of
-//! the coordinator, since those who have voted may neither commit nor abort without it. That is
+//! available of its nodes. While any is down, no update gets through. No node replaces the
+//! coordinator, since participants that have voted may neither commit nor abort without it. That is
 //! what consensus protocols were made for (Gray and Lamport, "Consensus on Transaction Commit",
 //! 2006).
 
@@ -66,7 +66,7 @@ enum TwoPhaseRole<C> {
         begun: u64,
         /// The transaction that is voted on.
         open: Option<Open<C>>,
-        /// Updates for the next one, and who wants them.
+        /// Updates for the next one, with their tickets.
         waiting: Vec<(u64, Update<C>)>,
     },
     Participant {
@@ -140,7 +140,7 @@ impl<M: StateMachine> Replica for TwoPhaseCommit<M> {
         }
     }
 
-    /// What a coordinator loses in a crash before it is saved, nobody else has executed.
+    /// No participant has executed what a coordinator loses in a crash before saving it.
     fn state(&self) -> Option<(u64, &M)> {
         Some((self.ledger.applied(), self.ledger.machine()))
     }

@@ -85,8 +85,8 @@ impl<R: Replica<Machine = Counter>> Net<R> {
         counter.query(&CounterQuery)
     }
 
-    /// Cuts the leader off. Alone it answers nothing, and in the end it tells those who wait. It,
-    /// and its successor.
+    /// Cuts the leader off. Alone it answers nothing, and in the end it fails the waiting requests.
+    /// It, and its successor.
     pub(crate) fn depose(&mut self, session: u64) -> (u64, u64) {
         let old = self.leader();
         self.isolate(old);
@@ -100,7 +100,7 @@ impl<R: Replica<Machine = Counter>> Net<R> {
         (old, new)
     }
 
-    /// Hands leadership over on request, but to nobody who is no member.
+    /// Hands leadership over on request, but only to a member.
     pub(crate) fn hand_over(&mut self, session: u64) {
         let id = self.leader();
         let heir = id % 5 + 1;
@@ -154,7 +154,7 @@ impl<R: Replica<Machine = Counter>> Net<R> {
 }
 
 impl<R: Replica<Machine = Counter>> Stirred<R> {
-    /// A random schedule with clients that send commands to all who lead; `members` come and go.
+    /// A random schedule with clients that send commands to every leader; `members` come and go.
     pub(crate) fn new(seed: u64, bug: Option<Bug>, members: bool) -> Self {
         let nodes = if seed.is_multiple_of(2) { 3 } else { 5 };
         let mut net = Net::<R>::new(nodes, None, bug, seed);

@@ -1,4 +1,4 @@
-//! What committed entries do.
+//! Applies committed entries.
 
 use protobuf::Message as _;
 use raft::StateRole;

@@ -1,4 +1,4 @@
-//! What a node keeps over a crash, and how the crate reads it.
+//! The durable state of a node, and the storage through which the crate reads it.
 
 use raft::prelude::{ConfState, Entry, HardState, Snapshot};
 use raft::util::limit_size;

@@ -1,4 +1,4 @@
-//! What nodes tell each other: the crate's messages.
+//! Wraps the crate's messages.
 
 use protobuf::Message as _;
 use raft::prelude::{Message, MessageType};

@@ -1,4 +1,4 @@
-//! What the crate wants done, in the order that it demands.
+//! Carries out the crate's `Ready`, in the order that it demands.
 
 use raft::prelude::{Message, MessageType, Ready};
 
@@ -58,7 +58,7 @@ impl<M: StateMachine> TikvRaft<M> {
         self.outputs.push(Output::Save(record));
     }
 
-    /// Who is told first depends on a hash map of the crate's, and that on the machine.
+    /// The crate orders messages by a hash map, whose order depends on the machine.
     fn send_all(&mut self, mut messages: Vec<Message>) {
         messages.sort_by_key(|message| message.to);
         for message in messages {

@@ -137,7 +137,7 @@ impl<M: StateMachine> Insight for TikvRaft<M> {
     }
 }
 
-/// Who answers reads, and how.
+/// Which nodes answer reads, and how.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
     /// The leader, once a majority has confirmed that it leads.

@@ -1,4 +1,4 @@
-//! What clients and operators want, and who may have it.
+//! Handles the requests of clients and operators with the crate.
 
 pub(super) mod members;
 pub(super) mod reads;
@@ -51,7 +51,7 @@ impl<M: StateMachine> TikvRaft<M> {
         self.wait_for_entry(ticket, proposed);
     }
 
-    /// Whoever waits for a proposal is answered when it is applied, or when leadership is lost.
+    /// The ticket of a proposal is answered when it is applied, or when leadership is lost.
     pub(super) fn wait_for_entry(&mut self, ticket: u64, proposed: raft::Result<()>) {
         if let Err(error) = proposed {
             return self.reply(ticket, Reply::Refused(error.to_string()));

@@ -133,7 +133,7 @@ fn logs_agree_whatever_is_lost_whoever_crashes_and_whoever_is_a_member() {
     }
 }
 
-/// The crate draws its timeouts from a generator that nobody can seed.
+/// The crate draws its timeouts from a generator that cannot be seeded.
 #[test]
 fn equal_seeds_give_equal_nodes() {
     let run = |seed| {

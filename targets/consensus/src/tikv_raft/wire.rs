@@ -1,4 +1,4 @@
-//! The crate's data where serde writes ours: protobuf's bytes in hexadecimal digits.
+//! Serialises the crate's data as protobuf in hexadecimal digits.
 
 use protobuf::Message;
 use serde::{Deserializer, Serializer, de, ser};

@@ -1,4 +1,4 @@
-//! Clients, and what they may see: a list that everybody appends to is linearizable if all reads
+//! Clients, and what they may see: a list that all of them append to is linearizable if all reads
 //! are prefixes of one list, and the lengths respect real time.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ pub(crate) struct Clients {
     places: BTreeMap<u64, (usize, Push)>,
     /// Numbers that certainly were never written.
     never: BTreeSet<u64>,
-    /// The longest list that somebody saw.
+    /// The longest list that a client saw.
     longest: Vec<u64>,
     /// The list is at least so long, by what clients were told.
     least: usize,
@@ -82,7 +82,7 @@ impl Clients {
         }
     }
 
-    /// Whether nobody waits for anything.
+    /// Whether no client waits for an answer.
     pub(crate) fn are_idle(&self) -> bool {
         self.clients
             .iter()

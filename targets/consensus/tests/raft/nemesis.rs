@@ -1,4 +1,4 @@
-//! What happens to a cluster, from a seed: first everything, then nothing bad any more.
+//! Injects random faults into a cluster from a seed, and then heals them all.
 
 use rand::seq::{IndexedRandom, IteratorRandom};
 use rand::{RngExt, SeedableRng};
@@ -306,7 +306,7 @@ impl Run {
         }
     }
 
-    /// Somebody who believes to lead, not always the right one.
+    /// A node that believes it leads, which is not always the right one.
     fn believer(&mut self) -> Option<NodeId> {
         let running = self.world.running().into_iter();
         let leads = |id: &NodeId| self.world.status(*id).role == Role::Leader;
@@ -345,7 +345,8 @@ impl Run {
         }
     }
 
-    /// Nothing bad happens any more. Whether everybody is answered and all members agree in time.
+    /// Nothing bad happens any more. Whether every client is answered and all members agree in
+    /// time.
     fn calm(&mut self) -> bool {
         self.world.cut.clear();
         self.clients.is_open = false;

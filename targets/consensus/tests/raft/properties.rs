@@ -27,7 +27,7 @@ pub(crate) struct Properties {
 
 struct Committed {
     entry: Entry<Push>,
-    /// The term in which somebody knew that it is committed.
+    /// The term in which a node knew that it is committed.
     known_in: Term,
 }
 

@@ -345,7 +345,7 @@ fn a_lease_answers_reads_at_once_and_ends_in_time() {
     let leader = world.leader().unwrap();
     let read = world.request(leader, Request::Query(Read));
     assert!(world.reply(read).is_some());
-    // Somebody else may be elected after 10 ticks; one of them may have passed in part.
+    // Another node may be elected after 10 ticks; one of them may have passed in part.
     world.only(&[]);
     world.pass(9);
     let read = world.request(leader, Request::Query(Read));

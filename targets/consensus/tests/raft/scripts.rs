@@ -1,4 +1,4 @@
-//! Rare courses of events, told step by step.
+//! Rare sequences of events, scripted step by step.
 
 mod figure_8;
 mod lease;

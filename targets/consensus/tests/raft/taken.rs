@@ -1,4 +1,4 @@
-//! How one node takes what it is told: it runs alone, and its messages are written by the test.
+//! Tests one node alone, with messages that the test writes.
 
 use std::collections::BTreeSet;
 

@@ -23,9 +23,9 @@ pub(crate) struct World {
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
     /// What must hold after every step.
     pub(crate) properties: Properties,
-    /// Replies that nobody has looked at.
+    /// Replies that the test has not looked at.
     pub(crate) replies: Vec<(u64, Reply<Journal>)>,
-    /// Which requests are not answered, and by whom they were taken.
+    /// The unanswered requests, and the node that took each.
     pub(crate) unanswered: BTreeMap<u64, NodeId>,
     pub(crate) events: Vec<(NodeId, Event)>,
     tickets: u64,
@@ -111,7 +111,7 @@ impl World {
         self.cut = pairs.filter(is_cut).collect();
     }
 
-    /// Delivers everything, in order, until nobody says anything any more.
+    /// Delivers everything, in order, until no node sends any more.
     pub(crate) fn settle(&mut self) {
         for _ in 0..BURST {
             if self.wire.is_empty() {

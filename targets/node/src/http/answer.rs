@@ -1,4 +1,4 @@
-//! What clients are told, as data: status, body, and where to go instead.
+//! The HTTP answers to clients: status, body and redirection.
 
 use axum::Json;
 use axum::http::StatusCode;
@@ -80,7 +80,7 @@ impl IntoResponse for Answer {
     }
 }
 
-/// What somebody said, as an answer.
+/// Turns the service's reply into an answer.
 pub(crate) fn of_reply(reply: Reply<Store>, is_read: bool, standing: Standing) -> Answer {
     let unavailable = StatusCode::SERVICE_UNAVAILABLE;
     match reply {
@@ -99,7 +99,7 @@ pub(crate) fn of_reply(reply: Reply<Store>, is_read: bool, standing: Standing) -
     }
 }
 
-/// That nobody said anything, as an answer.
+/// The answer to a request that got no reply.
 pub(crate) fn of_silence(silence: Silence, is_read: bool) -> Answer {
     let unknown = if is_read {
         Outcome::Failed

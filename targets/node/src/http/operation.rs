@@ -1,4 +1,4 @@
-//! What clients ask, as JSON. Pure.
+//! Parses the JSON requests of clients. Pure.
 
 use serde::Deserialize;
 use serde_json::Value;
@@ -82,7 +82,7 @@ pub(crate) fn operation(body: &[u8], sessions: bool) -> Result<Request<Store>, M
     })
 }
 
-/// What a change of the members asks for, and of whom it speaks.
+/// Parses a change of the members, and the node that it names.
 pub(crate) fn members(body: &[u8]) -> Result<(Request<Store>, NodeId), Malformed> {
     match parse(body)? {
         Members {
@@ -97,7 +97,7 @@ pub(crate) fn members(body: &[u8]) -> Result<(Request<Store>, NodeId), Malformed
     }
 }
 
-/// To whom leadership is to be transferred.
+/// Parses the node that leadership is to be transferred to.
 pub(crate) fn transfer(body: &[u8]) -> Result<(Request<Store>, NodeId), Malformed> {
     let Transfer { to } = parse(body)?;
     Ok((Request::Transfer(to), to))

@@ -46,7 +46,7 @@ impl RaftLogStorage<Types> for LogStore {
         Ok(self.storage.saved().vote)
     }
 
-    /// openraft calls this optional. It is not: a leader that is restarted before anybody misses it
+    /// openraft calls this optional. It is not: a leader that restarts before the others notice
     /// goes on leading, and without this it answers reads from a state that it had long left.
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         if self.saves_commits {

@@ -1,4 +1,5 @@
-//! What clients and operators ask, as calls of openraft, and what its answers mean.
+//! Turns the requests of clients and operators into calls of openraft, and its results into
+//! replies.
 //!
 //! What is not certain is uncertain. A node that does not lead is not asked for updates at all:
 //! then nothing was proposed. Once openraft was asked, its `ForwardToLeader` proves nothing, since

@@ -1,4 +1,4 @@
-//! How openraft nodes call each other: questions and answers as messages of the transport.
+//! Carries the calls between openraft nodes as messages of the transport.
 //!
 //! The transport loses what it cannot carry and promises no order. A question that is not answered
 //! in time has failed, as far as openraft is concerned; an answer that comes later is dropped.
@@ -87,7 +87,7 @@ impl Calls {
         timeout(patience, answer).await.ok()?.ok()
     }
 
-    /// Takes an answer. One that nobody waits for any more is dropped.
+    /// Takes an answer. An answer whose caller no longer waits is dropped.
     fn take(&self, number: u64, answer: RpcAnswer) {
         if let Some(waiting) = self.waiting().remove(&number) {
             drop(waiting.send(answer));
@@ -112,7 +112,7 @@ impl Drop for Forgotten<'_> {
     }
 }
 
-/// Hands what the others say to openraft, and its answers back, until nobody can say anything.
+/// Passes the peers' messages to openraft, and its answers back, until the transport closes.
 pub(crate) async fn listen(raft: Raft, calls: Arc<Calls>, mut inbox: Receiver<(NodeId, Message)>) {
     while let Some((from, message)) = inbox.recv().await {
         match message {
@@ -132,7 +132,7 @@ pub(crate) async fn listen(raft: Raft, calls: Arc<Calls>, mut inbox: Receiver<(N
 /// What this node says.
 ///
 /// # Errors
-/// If openraft has stopped. The one who asked gets no answer then.
+/// If openraft has stopped. The caller gets no answer then.
 async fn answer(raft: &Raft, question: Question) -> Result<RpcAnswer, RaftError<u64>> {
     Ok(match question {
         Question::Append(entries) => RpcAnswer::Append(raft.append_entries(entries).await?),

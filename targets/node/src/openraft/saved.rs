@@ -1,4 +1,4 @@
-//! What an openraft node keeps over a crash: its vote, its log, and the newest snapshot. Pure.
+//! The durable state of an openraft node: its vote, its log, and the newest snapshot. Pure.
 
 use std::collections::VecDeque;
 use std::ops::{Bound, RangeBounds};

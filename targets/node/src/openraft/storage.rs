@@ -1,6 +1,6 @@
 //! The disk of an openraft node, as its log and its state machine share it.
 //!
-//! What was saved is also kept in memory, where it is read: whoever reads never waits for the disk.
+//! What was saved is also kept in memory, so a read never waits for the disk.
 
 use std::error::Error;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -45,7 +45,7 @@ impl Storage {
     /// Returns when the disk has it.
     ///
     /// # Errors
-    /// If the disk fails; then nobody knows what is on it, and openraft stops the node.
+    /// If the disk fails. Its content is then unknown, and openraft stops the node.
     pub(crate) async fn save(&self, record: Record) -> Result<(), StorageError> {
         let shared = Arc::clone(&self.shared);
         let saving = tokio::task::spawn_blocking(move || shared.save(&record));

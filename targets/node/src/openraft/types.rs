@@ -1,4 +1,4 @@
-//! The types that openraft is told: what its entries carry, and how its nodes are called.
+//! Declares openraft's type configuration: the data of entries, and the ids of nodes.
 
 use openraft::EmptyNode;
 use testimony_consensus::Update;

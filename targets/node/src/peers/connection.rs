@@ -20,7 +20,7 @@ pub(crate) struct Connection {
     written: usize,
 }
 
-/// Who calls whom, and where.
+/// The two ends of a connection, and the address to dial.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route {
     pub(crate) from: NodeId,

@@ -1,4 +1,4 @@
-//! The way to one peer: keeps a connection open and feeds it from the outbox, for ever.
+//! Keeps a connection to one peer open, and feeds it from the outbox.
 //!
 //! A connection that breaks is replaced within 100 ms. One that is silently dead is harder: nothing
 //! distinguishes it from a slow one. So when a ping stays without an answer, *challengers* are

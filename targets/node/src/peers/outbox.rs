@@ -1,5 +1,5 @@
-//! The messages that wait for one peer. It never blocks the one who puts them in: beyond its bounds
-//! the oldest are dropped, which the protocol takes for a lossy network.
+//! The messages that wait for one peer. Adding one never blocks: beyond the bounds the oldest are
+//! dropped, which the protocol takes for a lossy network.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -39,7 +39,7 @@ impl Outbox {
         dropped
     }
 
-    /// Waits for frames. There may be only one who waits. Dropping the future loses none.
+    /// Waits for frames. Only one task may wait at a time. Dropping the future loses none.
     pub(crate) async fn take(&self) -> Batch {
         loop {
             let batch = self.lock().take();

@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use super::counters::Counter;
 use super::wire::{Decode, Frame, FrameReader, VERSION, encode_small};
 
-/// A connection that does not say who it is for so long is closed.
+/// A connection that does not name its node within this time is closed.
 const HELLO_DEADLINE: Duration = Duration::from_secs(5);
 /// A living connection carries a ping far more often.
 const IDLE_MAX: Duration = Duration::from_secs(30);

@@ -1,4 +1,4 @@
-//! What goes over a connection between two nodes: frames of JSON behind their length.
+//! Encodes the messages between nodes as frames of JSON behind their length.
 //!
 //! The node that opens a connection sends hello, messages and pings on it; the other one sends only
 //! pongs back. So each direction of a pair of nodes is a connection of its own, and a cut of one

@@ -1,4 +1,4 @@
-//! The way to the core for all other threads.
+//! The handle through which other threads reach the core.
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::{SyncSender, TrySendError};

@@ -1,4 +1,4 @@
-//! When the core's clock ticks.
+//! Decides when the core's clock ticks.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Who waits for which reply.
+//! The requests that wait for a reply.
 
 use std::collections::HashMap;
 
@@ -6,7 +6,7 @@ use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::Reply;
 use tokio::sync::oneshot;
 
-/// Answers that nobody waits for any more are forgotten when so many were added.
+/// Requests whose clients have left are swept out after this many were added.
 const SWEEP_EVERY: usize = 1024;
 /// A life of a node has room for so many tickets.
 const LIFE_BITS: u32 = 32;
@@ -20,8 +20,8 @@ pub(crate) struct Waiting {
 }
 
 impl Waiting {
-    /// Nobody yet, in this life of the node. A protocol may know requests by their tickets when it
-    /// comes back from a crash, so no life has those of another.
+    /// Starts empty, in this life of the node. A protocol may know requests by their tickets when
+    /// it comes back from a crash, so no life has those of another.
     pub(crate) fn in_life(life: u64) -> Self {
         Waiting {
             tickets: life << LIFE_BITS,
@@ -40,7 +40,7 @@ impl Waiting {
         self.tickets
     }
 
-    /// One who no longer waits is not told.
+    /// A client that no longer waits is not told.
     pub(crate) fn answer(&mut self, ticket: u64, reply: Reply<Store>) {
         if let Some(waiting) = self.replies.remove(&ticket) {
             drop(waiting.send(reply));

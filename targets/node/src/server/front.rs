@@ -1,4 +1,4 @@
-//! The side of a node that clients see, whoever answers behind it.
+//! The side of a node that clients see, whichever service answers behind it.
 
 use std::io;
 use std::net::SocketAddr;

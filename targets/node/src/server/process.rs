@@ -1,4 +1,4 @@
-//! A node as a process: it says that it serves, and ends when it is told to.
+//! Runs a node as a process, which announces that it serves and ends on a signal.
 
 use std::io::{self, Write};
 
@@ -19,8 +19,8 @@ use crate::service::Service;
 /// on stdout says in JSON that it serves, and where. When it returns, everything is on the disk.
 ///
 /// # Errors
-/// If the node cannot start, and when its disk fails: then nobody knows what is on it, and the next
-/// start finds out.
+/// If the node cannot start, or its disk fails. The content of the disk is then unknown until the
+/// next start.
 pub async fn serve<R: Servable>(
     options: NodeOptions,
     shutdown: impl Future<Output = ()>,
@@ -86,7 +86,7 @@ fn announce(id: NodeId, Addresses { peer, http }: Addresses) -> Result<(), NodeE
         .map_err(NodeError::system("cannot write to stdout"))
 }
 
-/// Whoever runs a node with a bug shall know it, whatever is done with its log.
+/// Warns of a planted bug whatever the log level is.
 fn warn_of(bug: Option<Bug>) -> Result<(), NodeError> {
     let Some(bug) = bug else { return Ok(()) };
     tracing::warn!(%bug, "this node is wrong on purpose: {}", bug.summary());

@@ -1,5 +1,5 @@
-//! What a server needs of the protocol that it runs, as plain functions. Sockets, tasks and
-//! channels know no protocol's types, and so are compiled once and not for each of ten.
+//! Hides a protocol behind plain functions. Sockets, tasks and channels know no protocol's types,
+//! and so are compiled once and not for each of ten.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

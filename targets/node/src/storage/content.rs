@@ -1,4 +1,4 @@
-//! What a log file says, and how its bytes are read back. Pure.
+//! Encodes the records of a log file, and recovers them from its bytes. Pure.
 //!
 //! The first frame is the sum of everything that was saved before; each further one is what was
 //! saved together.
@@ -86,8 +86,8 @@ fn encode<T: Serialize>(content: &T) -> Result<Vec<u8>, RecordTooLarge> {
     Ok(bytes)
 }
 
-/// Reads a log back. The last frame may be torn: whatever is wrong with it, if no whole one
-/// follows, its write was interrupted before anybody was told of it. Anything else is corruption.
+/// Reads a log back. The last frame may be torn. If no whole frame follows a damaged one, its write
+/// was interrupted before it was acknowledged. Anything else is corruption.
 ///
 /// Linear in the length of the file.
 pub(crate) fn recover<D>(bytes: &[u8]) -> Result<Recovered<D>, Corruption>

@@ -1,4 +1,4 @@
-//! The data directory: one process at a time, one node for ever.
+//! Locks the data directory to one process, and binds it to one node for ever.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};

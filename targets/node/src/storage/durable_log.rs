@@ -120,7 +120,7 @@ where
     /// Writes everything that is staged as one frame and waits until it is on the disk.
     ///
     /// # Errors
-    /// After an error nobody knows what is on the disk: stop, and recover at the next start.
+    /// After an error the content of the disk is unknown: stop, and recover at the next start.
     pub(crate) fn commit(&mut self) -> Result<(), StorageError> {
         if self.staged.is_empty() {
             return Ok(());

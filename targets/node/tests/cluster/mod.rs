@@ -1,4 +1,4 @@
-//! What the tests of whole clusters share: ports that stay reserved, and a client with patience.
+//! Reserved ports and a retrying client for the tests of whole clusters.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 pub(crate) const DEADLINE: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// A port that nobody else gets while this lives. The node listens on it beside us.
+/// A port that no other program gets while this lives. The node listens on it beside us.
 #[derive(Debug)]
 pub(crate) struct Reservation {
     _socket: TcpSocket,
@@ -96,7 +96,7 @@ impl Client {
         Client::of(book.ids().into_iter().map(|id| book.http(id)).collect())
     }
 
-    /// Asks these nodes, and whom they name.
+    /// Asks these nodes, and those that they redirect to.
     pub(crate) fn of(nodes: Vec<SocketAddr>) -> Self {
         let http = reqwest::Client::builder().no_proxy().build().unwrap();
         Client { http, nodes }

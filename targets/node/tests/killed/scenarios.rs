@@ -1,4 +1,4 @@
-//! What happens to the processes, and what must be true afterwards.
+//! The ways in which the processes are killed, and the checks afterwards.
 
 use std::collections::BTreeMap;
 use std::fs;

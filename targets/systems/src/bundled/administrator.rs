@@ -1,4 +1,4 @@
-//! Asks a bundled cluster for what an operator may ask, and waits until it has come true.
+//! Sends an operator's request to a bundled cluster, and waits until it has taken effect.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ const BETWEEN_LOOKS: Duration = Duration::from_millis(20);
 /// Carries out `action`; ends when its effect was seen.
 ///
 /// # Errors
-/// If nobody took the request, it was refused, or its effect did not show in time.
+/// If no node took the request, it was refused, or its effect did not show in time.
 pub(crate) async fn carry_out(
     http: &reqwest::Client,
     cluster: &Cluster,
@@ -56,7 +56,7 @@ async fn snapshot_index(
     status.map(|status| status.view.snapshot).ok_or_else(silent)
 }
 
-/// A snapshot is the business of its node; all else is the leader's, whom the others name.
+/// A snapshot is requested from its node. All else goes to the leader, which the other nodes name.
 async fn ask_until_taken(
     http: &reqwest::Client,
     cluster: &Cluster,

@@ -124,7 +124,7 @@ impl MapClient {
         patience: Patience,
     ) -> Result<(u64, u64), Reply> {
         if self.session.is_none() {
-            // An open session that nobody uses does no harm.
+            // An unused open session does no harm.
             let question = NodeRequest {
                 path: SESSION_PATH,
                 body: &json!({}),

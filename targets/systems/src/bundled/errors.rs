@@ -1,4 +1,4 @@
-//! What can go wrong with a request to a bundled server, and what it says about the operation.
+//! Decides the outcome of an operation from the error of a request to a bundled server.
 //!
 //! This table decides between *failed* and *unknown*, so it decides whether a verdict can be
 //! trusted: to call an update failed that happens later manufactures violations. What is not in the
@@ -36,7 +36,7 @@
 pub(crate) enum Certainty {
     /// It was not, and never will be.
     NotApplied,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 

@@ -1,4 +1,4 @@
-//! Requests to the nodes of a bundled cluster: where to go next, and what is known in the end.
+//! Sends a request to a bundled cluster, follows redirections, and decides the outcome.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -89,8 +89,8 @@ impl Exchange {
         Exchange { connections, nodes }
     }
 
-    /// Posts to `first`, then to whoever may know better, until someone answers 200, the table says
-    /// that there is no use, or the patience ends.
+    /// Posts to `first`, then to the nodes that may know better, until one answers 200, the table
+    /// says that retrying is useless, or the time is up.
     pub(crate) async fn ask(
         &self,
         first: &NodeName,

@@ -1,4 +1,4 @@
-//! What can be set about a bundled cluster from a plan.
+//! The settings that a plan can give a bundled cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What a bundled server says of itself at `/status`.
+//! Reads a bundled server's `/status`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What holds for every bundled protocol.
+//! Tests that apply to every bundled protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What an operation makes of the value that it found, where a system can only compare and set.
+//! Computes an operation's new value from the old one, for systems that can only compare and set.
 
 use testimony_history::Value;
 

@@ -1,4 +1,4 @@
-//! What is known of a call that was not answered, and the reply that says so.
+//! The outcomes of a call that got no answer, and the reply for each.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use testimony_history::{Answer, Call, Ending, Reply, Value};
 pub(crate) enum CallError {
     /// It did not take effect, and never will.
     NotApplied(String),
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown(String),
 }
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 /// A client that makes each call once, where it is told to: it repeats nothing and follows no
-/// redirect, since only the caller knows whether a call may be made twice. Its connections are
-/// shared by all who have a clone of it.
+/// redirect, since only the caller knows whether a call may be made twice. All its clones share its
+/// connections.
 pub(crate) fn client(connect_timeout: Duration) -> reqwest::Client {
     // Building fails only where certificates or a resolver cannot be set up, and we use neither.
     plain(connect_timeout).build().unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Values of a history as text in a store that knows no other, and back.
+//! Converts the values of a history to text and back, for stores that hold only text.
 //!
 //! Whole numbers are kept as their digits, texts as they are. A value that would come back as
 //! another one, such as the text `5`, is refused: a read of it would contradict what was written.

@@ -50,8 +50,8 @@ pub fn info_in(system: &Description, external: Option<&External>, lab: Option<&s
     }
 }
 
-/// What it is put under: nothing that the scenario has no command for, nothing of the links between
-/// its nodes if they have none, and nothing that aims at a leader if nobody leads.
+/// The faults that apply. It leaves out those that the scenario has no command for, those of links
+/// if the nodes have none, and those that aim at a leader if there is none.
 fn faults(
     system: &Description,
     external: Option<&External>,

@@ -1,4 +1,4 @@
-//! What a run would execute and ask, for `run --dry-run`. Pure.
+//! Lists the commands and requests of a run, for `run --dry-run`. Pure.
 
 use std::collections::BTreeMap;
 

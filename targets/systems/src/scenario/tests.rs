@@ -153,7 +153,7 @@ fn told(place: &str, body: &str) -> Result<Value, String> {
     answer.map(|answer| answer.value.unwrap())
 }
 
-/// It was taken for a value that nobody has written: a correct system was accused.
+/// It was taken for a value that was never written, and a correct system was accused.
 #[test]
 fn what_no_workload_writes_is_a_mistake_of_the_scenario() {
     for (place, body) in [
@@ -251,7 +251,7 @@ async fn ending(urls: &[&str], call: &Call) -> (Ending, u32) {
     (reply.ending, reply.attempts)
 }
 
-/// A place where nobody listens.
+/// An address that refuses connections.
 async fn nowhere() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     format!("http://{}", listener.local_addr().unwrap())

@@ -1,4 +1,4 @@
-//! A process's client, asked in few words.
+//! Calls a process's client with short helper functions.
 
 use testimony_engine::{Client, ClientOptions, NodeName, ProcessId};
 use testimony_history::{Answer, Call, Ending, Function, Model, Reply, Value};

@@ -209,7 +209,7 @@ fn start(program: &Program, folder: &Path) -> Child {
     command.spawn().unwrap()
 }
 
-/// A program that refuses to be root is nobody, who has to reach its data, which have to be its.
+/// A program that refuses to be root runs as the user `nobody`, which must reach and own its data.
 fn give_to_nobody(data: &Path) {
     if is_root() {
         std::os::unix::fs::chown(data, Some(NOBODY), Some(NOBODY)).unwrap();

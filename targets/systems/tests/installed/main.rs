@@ -1,4 +1,4 @@
-//! Clients against the real servers, where these are installed. What is not passes, and says so.
+//! Tests the clients against the real servers. A test whose server is missing is skipped.
 
 #[cfg(test)]
 mod caller;

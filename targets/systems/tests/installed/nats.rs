@@ -74,7 +74,8 @@ async fn a_counter_counts() {
     what_many_change_at_once_is_never_unknown(&nats).await;
 }
 
-/// Each reads, and publishes if nobody else has; who has to try again is told so for certain.
+/// Each reads, and publishes unless another has. A client that has to try again is told so for
+/// certain.
 async fn what_many_change_at_once_is_never_unknown(nats: &Running) {
     let add = async |process: u64| {
         let mut caller = Caller::of(nats, 100 + process, Model::Counter);

@@ -50,7 +50,7 @@ async fn one_session_does_it_all_at_every_server() {
     one.ok("n3", "release", None).await;
     two.ok("n2", "acquire", None).await;
 
-    // Nobody has called anything for so long that a client without a sign of life is given up.
+    // No call was made for so long that a silent client's session expires.
     a_silent_session_ends(&zookeeper).await;
     two.ok("n2", "release", None).await;
 }
@@ -59,7 +59,7 @@ async fn one_session_does_it_all_at_every_server() {
 async fn a_silent_session_ends(zookeeper: &Running) {
     let address = zookeeper.cluster.nodes[0].client_listen;
     let mut server = TcpStream::connect(address).await.unwrap();
-    // The length; a version and what it has seen; for how long; nobody yet, without a password.
+    // The length; a version and what it has seen; the timeout; no session yet, and no password.
     let record = [
         &[0, 0, 0, 44][..],
         &[0; 12],

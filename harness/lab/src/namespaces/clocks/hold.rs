@@ -1,4 +1,4 @@
-//! A process and all its descendants, made to stand still for a moment.
+//! Stops a process and all its descendants for a moment.
 
 use std::collections::BTreeMap;
 use std::io;

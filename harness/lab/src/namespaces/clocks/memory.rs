@@ -1,4 +1,4 @@
-//! The memory of another process.
+//! Reads and writes the memory of another process.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;

@@ -1,4 +1,4 @@
-//! What is wrong with a clock, and why it may be right all the same.
+//! A clock's jump and drift, and the errors of setting them.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! The code that tells a wrong time of day, and the jump that leads there.
+//! The machine code that skews the time of day, and the jump to it.
 //!
 //! It asks the kernel, as the functions of the vDSO do when they cannot answer by themselves, and
 //! turns the time `t` into `t + jump + (t - since) * drift / 1000000`, in nanoseconds. Clocks other

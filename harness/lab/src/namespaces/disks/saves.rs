@@ -1,4 +1,4 @@
-//! What is decided on the saves of a node, and how often that was met.
+//! How a node's syncs are treated, and how many were treated so.
 
 use std::time::Duration;
 

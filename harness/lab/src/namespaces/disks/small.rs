@@ -1,4 +1,4 @@
-//! A disk of a node's own, in memory, that can be made full or unwritable at once.
+//! Gives a node a disk in memory, which can be made full or read-only at once.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -25,7 +25,7 @@ pub struct SmallDisk {
     mounted: AtomicBool,
 }
 
-/// What keeps somebody from writing to a disk.
+/// What makes writes to a disk fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Obstacle {
     /// No room is left on it.
@@ -91,10 +91,10 @@ impl SmallDisk {
         self.expect(None)
     }
 
-    /// Lets nobody write to it. Sees that nobody can.
+    /// Makes the disk read-only. Verifies that writes fail.
     ///
     /// # Errors
-    /// If somebody has a file open for writing: the kernel does not take that away.
+    /// If a process has a file open for writing: the kernel does not revoke that.
     pub fn lock(&self) -> io::Result<()> {
         mount_remount(&self.folder, MountFlags::RDONLY, c"")?;
         self.expect(Some(Obstacle::ReadOnly))
@@ -109,7 +109,7 @@ impl SmallDisk {
         self.expect(None)
     }
 
-    /// What keeps somebody from writing to it, seen by trying.
+    /// Tries a write, and returns what made it fail.
     ///
     /// # Errors
     /// What else went wrong.
@@ -142,7 +142,7 @@ impl SmallDisk {
         } else {
             Ok(())
         };
-        // Whoever still uses it keeps it until then.
+        // A process that still uses it keeps it until then.
         unmount(&self.folder, UnmountFlags::DETACH)?;
         copied?;
         if keep {

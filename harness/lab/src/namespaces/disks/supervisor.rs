@@ -1,4 +1,4 @@
-//! The thread that decides what becomes of the nodes' saves.
+//! The thread that lets the nodes' syncs pass, delays them, or fails them.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSliceMut};
@@ -43,7 +43,7 @@ struct Orders {
     /// What is decided at present, and how often anything was.
     saves: BTreeMap<NodeName, (Saves, u64)>,
     counts: BTreeMap<NodeName, SaveCounts>,
-    /// Processes that nobody listens to yet.
+    /// Processes that the supervisor does not listen to yet.
     newcomers: Vec<Process>,
     /// How many of the expected programs still have a process.
     programs: usize,
@@ -227,7 +227,7 @@ impl Work {
         }
     }
 
-    /// Until somebody saves, something has changed, or a save is due. What was heard of each
+    /// Waits until a node saves, an order changes, or a delayed save is due. What was heard of each
     /// process.
     fn rest(&self) -> io::Result<Vec<PollFlags>> {
         let next = self.waiting.iter().map(|waiting| waiting.due).min();

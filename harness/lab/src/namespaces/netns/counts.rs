@@ -1,4 +1,4 @@
-//! What the bridge between the nodes has counted.
+//! The numbers of packets that the bridge has dropped and passed on each link.
 
 use std::collections::BTreeMap;
 

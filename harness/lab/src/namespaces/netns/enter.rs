@@ -131,7 +131,7 @@ fn explained(what: &str, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), text)
 }
 
-/// Says who is who in the namespace of users of a process that has just left for it.
+/// Writes the maps of users and groups for a process that has just entered a user namespace.
 fn name_users(process: Pid) -> io::Result<()> {
     let folder = PathBuf::from(format!("/proc/{}", process.as_raw_pid()));
     let space = |folder: &Path| fs::read_link(folder.join("ns/user"));
@@ -139,7 +139,7 @@ fn name_users(process: Pid) -> io::Result<()> {
         return Ok(());
     }
     if !rustix::process::geteuid().is_root() {
-        // Without this, nobody but root may say anything about groups.
+        // Without this, only root may write the map of groups.
         fs::write(folder.join("setgroups"), "deny")?;
     }
     let user = rustix::process::geteuid().as_raw();
@@ -148,7 +148,8 @@ fn name_users(process: Pid) -> io::Result<()> {
     fs::write(folder.join("gid_map"), names("/proc/self/gid_map", group)?)
 }
 
-/// Root gives everybody the same number as here; anybody else is root in there, and alone.
+/// Root maps every id to itself. Any other user becomes root in the namespace, which has no other
+/// id.
 fn names(own: &str, number: u32) -> io::Result<String> {
     if !rustix::process::geteuid().is_root() {
         return Ok(format!("0 {number} 1\n"));

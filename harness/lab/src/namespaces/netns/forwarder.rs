@@ -18,7 +18,7 @@ pub(super) fn to_its_end(child: &Child) -> io::Result<u8> {
         let mut told = Told::listen()?;
         let mut deaths = signal(SignalKind::child())?;
         loop {
-            // It may have ended before anybody listened.
+            // It may have ended before the signal handler was installed.
             if let Some(code) = bury(pid)? {
                 return Ok(code);
             }
@@ -45,7 +45,7 @@ pub(super) fn as_first(mut command: Command, mortality: OwnedFd) -> io::Result<u
             tokio::select! {
                 signal = told.next() => pass_on(pid, signal),
                 _ = deaths.recv() => {}
-                // Nobody is left to be told a code.
+                // The parent is gone, so nothing reads the exit code.
                 _ = mortality.read_u8() => return Ok(u8::MAX),
             }
         }

@@ -189,7 +189,7 @@ async fn packets_that_pass_during_a_cut_are_told() {
         links: links("n1>n2"),
     };
     scene.faults.inject(1, &cut).await.unwrap();
-    // Somebody opens it meanwhile, and closes it again.
+    // The link is opened meanwhile, and cut again.
     let link: Link = "n1>n2".parse().unwrap();
     scene.network().join(&[link.clone()].into()).await.unwrap();
     assert!(scene.network().passes(&link, DEADLINE).await.unwrap());

@@ -1,4 +1,4 @@
-//! What this machine lets the lab do, found out by doing it, and what would enable the rest.
+//! Tries which features of the netns lab work on this machine, and says what would enable the rest.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,6 +1,6 @@
 //! Network namespaces need Linux; this reports them as unsupported.
 //!
-//! Nobody ever has a [`Network`] here, so what could be done with one needs no answer.
+//! A [`Network`] cannot be made here, so its methods are never called.
 
 mod counts;
 mod support;

@@ -1,4 +1,4 @@
-//! The words by which the lab is asked for, and this program called on the way there.
+//! The names and arguments with which this program starts itself in new namespaces.
 
 /// The lab's name in plans and on the command line.
 pub const LAB: &str = "netns";

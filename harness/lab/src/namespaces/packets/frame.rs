@@ -1,4 +1,4 @@
-//! What has to be known of a frame, and how to damage one.
+//! Reads the addresses of an Ethernet frame, and corrupts one.
 
 use std::net::Ipv4Addr;
 

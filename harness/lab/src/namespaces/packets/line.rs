@@ -1,4 +1,4 @@
-//! One direction between two nodes: when a frame that comes now arrives, and how often.
+//! Decides when, and how often, each frame on one link arrives.
 
 use std::time::{Duration, Instant};
 

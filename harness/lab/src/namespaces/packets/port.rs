@@ -1,4 +1,4 @@
-//! One end of a cable, heard and spoken to frame by frame.
+//! A raw socket that receives and sends the frames of one network device.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};

@@ -1,4 +1,4 @@
-//! The thread that stands in the nodes' cables.
+//! The thread that forwards frames between the nodes, and applies the packet faults.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -16,7 +16,7 @@ use super::line::{Counts, Line};
 use super::port::Port;
 use super::{Treatment, frame};
 
-/// From whom to whom.
+/// The source and the destination.
 type Pair = (Ipv4Addr, Ipv4Addr);
 
 /// How many frames of one port are read before the others have their turn.

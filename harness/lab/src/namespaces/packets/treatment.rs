@@ -1,4 +1,4 @@
-//! What is done to the frames of one link.
+//! The packet faults in force on one link.
 
 use std::time::Duration;
 

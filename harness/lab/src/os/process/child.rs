@@ -1,4 +1,4 @@
-//! A running node process: signals that cannot hit another process, and a death that is noticed.
+//! A running node process, which can be signalled safely and awaited.
 
 use std::fmt;
 use std::io;
@@ -106,9 +106,9 @@ impl Child {
 
     /// SIGKILL to it and all its descendants; returns when they are gone and it is reaped.
     pub(crate) async fn kill(&self) -> io::Result<Exit> {
-        // It may see that nobody talks to it any more, and end before it stands still.
+        // It may notice that its connections are silent, and end before it is stopped.
         self.expected_to_end.store(true, Ordering::SeqCst);
-        // Nobody who stands still has a child that nobody knows of.
+        // A stopped process cannot start a child that the search would miss.
         let descendants = match self.pause().await {
             Ok(()) => family::descendants(self.pid),
             Err(_) => Vec::new(),

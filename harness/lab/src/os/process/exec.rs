@@ -1,4 +1,4 @@
-//! How a node is bound to the life of the harness, and comes to where it belongs.
+//! Binds a new node process to the harness's life, and moves it into its namespaces.
 //!
 //! A node is not started directly but by way of this program itself: `PROGRAM __exec --parent PID
 //! -- NODE ARGS`. That process goes where the node is to be, asks the kernel to be killed when its
@@ -28,10 +28,10 @@ pub struct Entrance {
     pub parent: u32,
     /// The network namespace that the node lives in, if not that of the harness.
     pub net: Option<PathBuf>,
-    /// The node's data, if its program refuses to be root: then it is somebody else, to whom these
-    /// belong.
+    /// The node's data folder, if its program refuses to run as root. It then runs as another user,
+    /// which owns the folder.
     pub unprivileged: Option<PathBuf>,
-    /// Whether standard input is where somebody waits who decides on the node's saves.
+    /// Whether standard input leads to the supervisor that decides on the node's saves.
     pub announce_saves: bool,
 }
 

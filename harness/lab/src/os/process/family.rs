@@ -1,8 +1,7 @@
-//! All that descends from a process: a node may be one program and many processes.
+//! Finds, stops and kills the descendants of a process, since a node may have many.
 //!
-//! Who stands still has no more children and buries none. So if parents are stopped before their
-//! children are looked for, nobody is missed, and a number that was read still is that of the
-//! child.
+//! A stopped process neither starts children nor reaps them. So if parents are stopped before their
+//! children are listed, none is missed, and a pid that was read still belongs to that child.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -45,7 +44,7 @@ pub(crate) fn descendants(process: u32) -> Vec<u32> {
     let mut found = vec![process];
     let mut next = 0;
     while let Some(member) = found.get(next) {
-        // Who has ended meanwhile has no children.
+        // A process that has ended meanwhile has no children.
         found.extend(children(*member).unwrap_or_default());
         next += 1;
     }
@@ -83,7 +82,7 @@ pub(crate) fn signal(process: u32, signal: Signal) -> io::Result<()> {
 }
 
 /// SIGKILL to all that is left of a node's process group, which has its number. The process itself
-/// must not have been reaped: until then the number is nobody else's.
+/// must not have been reaped, or its pid could belong to another.
 pub(super) fn kill_group(process: u32) {
     let group = i32::try_from(process).ok().and_then(Pid::from_raw);
     let _ = group.map(|group| kill_process_group(group, Signal::KILL));

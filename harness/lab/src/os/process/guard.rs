@@ -1,4 +1,4 @@
-//! Who kills what a node has started, when `kill -9` of the harness leaves it behind.
+//! A shell that kills what the nodes have started, after `kill -9` of the harness.
 //!
 //! A node is killed with the harness, but a program that it has started is not: a script that calls
 //! a server, say. So a shell is told of every node's process group, by a pipe that only the harness
@@ -82,7 +82,7 @@ impl Guard {
         self.tell('+', group);
     }
 
-    /// The group is no more, and its number may become somebody else's.
+    /// The group is gone, and its number may be reused.
     pub(super) fn forget(&self, group: u32) {
         self.tell('-', group);
     }
@@ -90,7 +90,7 @@ impl Guard {
     fn tell(&self, sign: char, group: u32) {
         let mut pipe = self.pipe.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(pipe) = &mut *pipe {
-            // Somebody may have killed the shell: then `kill -9` of the harness is not made good.
+            // If the shell was killed, nothing cleans up after `kill -9` of the harness.
             let _ = pipe.write_all(format!("{sign} {group}\n").as_bytes());
         }
     }

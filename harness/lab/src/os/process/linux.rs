@@ -1,4 +1,4 @@
-//! What Linux offers the lab for its processes: handles, `/proc`, and death with the parent.
+//! Controls processes on Linux, with pidfds, `/proc` and the parent's death signal.
 
 use std::fs::{self, File};
 use std::io;
@@ -24,7 +24,8 @@ use super::Exit;
 use super::exec::{Entrance, check_parent};
 use crate::os::seccomp::announce_saves;
 
-/// Who nobody is. Programs look up their own name, and this number has one everywhere.
+/// The id of the user `nobody`. Programs look up their own name, and this number has one
+/// everywhere.
 const NOBODY: u32 = 65_534;
 
 /// Names a process without the danger that its number is given to another one.
@@ -32,7 +33,7 @@ const NOBODY: u32 = 65_534;
 pub(super) struct Handle(Arc<OwnedFd>);
 
 impl Handle {
-    /// Of a child that nobody has reaped, so its number is still its own.
+    /// The child must not have been reaped, so that its pid is still its own.
     pub(super) fn of(child: &Child) -> io::Result<Self> {
         let pid = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
         let impossible = || io::Error::other("the kernel returned an invalid process id");
@@ -143,7 +144,7 @@ fn children_by_parent(process: u32) -> io::Result<Vec<u32>> {
     for entry in fs::read_dir("/proc")? {
         let name = entry?.file_name();
         let number = name.to_str().and_then(|name| name.parse().ok());
-        // Whoever has ended meanwhile is nobody's child any more.
+        // A process that has ended meanwhile has no parent.
         let parent = |number: &u32| {
             let stat = fs::read_to_string(format!("/proc/{number}/stat")).ok()?;
             let (_, rest) = stat.rsplit_once(") ")?;
@@ -165,7 +166,7 @@ pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
     {
         give_up_root(data)?;
     }
-    // Not before: the kernel forgets the request when a process becomes somebody else.
+    // This comes last, because the kernel forgets the request when a process changes its user.
     bind_to_parent(entrance.parent)?;
     if entrance.announce_saves {
         announce_saves()?;
@@ -179,8 +180,8 @@ pub(crate) fn bind_to_parent(parent: u32) -> io::Result<()> {
     check_parent(parent)
 }
 
-/// In a namespace of users in which root is called otherwise, and so owns the same files; where
-/// that is refused, as another user, who is given the data.
+/// Enters a user namespace in which root has another id, and so owns the same files. Where that is
+/// refused, it becomes another user, which is given the data.
 fn give_up_root(data: &Path) -> io::Result<()> {
     // Asked before: in the new namespace it has no name yet.
     let group = rustix::process::getegid().as_raw();
@@ -201,7 +202,7 @@ fn give_up_root(data: &Path) -> io::Result<()> {
     Ok(set_thread_uid(Uid::from_raw(NOBODY))?)
 }
 
-/// Makes nobody the owner of a folder and all that is in it.
+/// Gives a folder and all that is in it to the user `nobody`.
 fn give_away(path: &Path) -> io::Result<()> {
     let (user, group) = (Uid::from_raw(NOBODY), Gid::from_raw(NOBODY));
     chownat(

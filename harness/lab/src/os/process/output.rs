@@ -1,5 +1,5 @@
-//! A child's output on its way to a file, in a run that has secrets. They are removed before the
-//! bytes are written, so that even `kill -9` of the harness leaves none in a log.
+//! Copies a child's output to a file, in a run that has secrets. They are removed before the bytes
+//! are written, so that even `kill -9` of the harness leaves none in a log.
 
 use std::fs::File;
 use std::io::{self, PipeReader, PipeWriter, Read, Write};

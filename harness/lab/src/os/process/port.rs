@@ -1,4 +1,4 @@
-//! A port of a node, kept from everyone else also while the node is down.
+//! Reserves a node's port, so that no other program takes it while the node is down.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -6,8 +6,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use tokio::net::TcpSocket;
 
 /// A port on 127.0.0.1, held by a socket that is bound but never listens. The node binds the same
-/// port with `SO_REUSEPORT` or `SO_REUSEADDR`; when it is down, connections are refused and nobody
-/// can take the port.
+/// port with `SO_REUSEPORT` or `SO_REUSEADDR`. While it is down, connections are refused and no
+/// other program can take the port.
 #[derive(Debug)]
 pub(crate) struct ReservedPort {
     address: SocketAddr,

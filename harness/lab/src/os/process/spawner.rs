@@ -45,7 +45,7 @@ pub(crate) struct Start {
     pub(crate) net: Option<PathBuf>,
     /// The data that it must own although it must not be root.
     pub(crate) unprivileged: Option<PathBuf>,
-    /// What its saves are to be announced on, if somebody decides on them.
+    /// The socket on which its saves are announced, if a supervisor decides on them.
     pub(crate) saves: Option<OwnedFd>,
     /// Its standard output is appended here.
     pub(crate) stdout: PathBuf,
@@ -60,7 +60,7 @@ pub(crate) struct Start {
 pub(crate) struct Started {
     pub(crate) pid: u32,
     pub(super) handle: Handle,
-    /// Who kills what it leaves, if the harness cannot.
+    /// Kills what the node leaves behind, if the harness cannot.
     pub(super) guard: Arc<Guard>,
     /// The pipes that its output passes, in a run that has secrets.
     pub(super) outputs: Vec<Arc<RedactedOutput>>,
@@ -110,7 +110,8 @@ impl Spawner {
                 // The program's own variables come later, and so win.
                 let common = variables.iter().map(|(name, it)| (name.into(), it.into()));
                 start.env.splice(..0, common);
-                // Nobody waits any more: the run is over, and nobody else would reap the child.
+                // The caller no longer waits: the run is over, and nothing else would reap the
+                // child.
                 if let Err(Ok(unwanted)) = answer.send(start.run(&launcher, &guard, &shared)) {
                     unwanted.discard();
                 }

@@ -48,7 +48,7 @@ async fn a_node_dies_with_the_thread_that_started_it() {
     let folder = tempfile::tempdir().unwrap();
     let spawner = Spawner::new(launcher()).unwrap();
     let child = sleeper(&spawner, folder.path()).await;
-    // Nobody signals it but the kernel, when the thread ends.
+    // Only the kernel signals it, when the thread ends.
     drop(spawner);
     let exit = timeout(DEADLINE, child.ended()).await.unwrap().unwrap();
     assert_eq!(
@@ -149,7 +149,7 @@ async fn a_node_that_ends_leaves_nothing_that_it_has_started() {
     eventually(|| all.iter().all(|member| family::is_gone(*member))).await;
 }
 
-/// As when the harness is killed: nobody is told anything, but the pipe ends.
+/// As when the harness is killed: the guard gets no message, but its pipe closes.
 #[tokio::test]
 async fn whoever_goes_without_a_word_leaves_nothing_that_a_node_has_started() {
     let folder = tempfile::tempdir().unwrap();
@@ -224,7 +224,7 @@ async fn a_program_that_does_not_exist_is_told_by_the_launcher() {
 #[test]
 fn a_node_is_not_started_under_a_harness_that_is_gone() {
     let Launcher { program, args } = launcher();
-    // Process 0 is nobody's parent.
+    // No process has the parent 0.
     let rest = [EXEC_SUBCOMMAND, "--parent", "0", "--", "sleep", "1000"];
     #[expect(clippy::disallowed_methods, reason = "the launcher is what is tested")]
     let output = std::process::Command::new(program)

@@ -1,4 +1,4 @@
-//! What any Unix offers the lab for its processes: their numbers, and the program `ps`.
+//! Controls processes on other Unix systems, with pids and the program `ps`.
 //!
 //! The kernel kills no process when its parent goes. Children are killed when their
 //! [`Child`](super::Child) is dropped, so also after an error, a panic or Ctrl-C; after `kill -9`
@@ -22,12 +22,12 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(5);
 #[derive(Debug)]
 pub(super) struct Handle {
     number: u32,
-    /// Held while the number is used, so that nobody reaps the child meanwhile.
+    /// Held while the pid is used, so that the child is not reaped meanwhile.
     is_reaped: Mutex<bool>,
 }
 
 impl Handle {
-    /// Of a child that nobody has reaped.
+    /// The child must not have been reaped.
     pub(super) fn of(child: &Child) -> io::Result<Self> {
         Ok(Handle {
             number: child.id(),
@@ -77,7 +77,7 @@ impl Handle {
     }
 }
 
-/// The end of a process, of which nobody tells: it is looked for.
+/// The end of a process, which has to be polled for.
 #[derive(Debug)]
 pub(super) struct End;
 

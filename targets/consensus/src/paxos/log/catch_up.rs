@@ -1,4 +1,4 @@
-//! How a node that missed what was chosen gets it: it asks another one, now and then.
+//! Fetches missed positions from another node at intervals.
 
 use rand::RngExt;
 
@@ -14,7 +14,7 @@ const EVERY: u64 = 20;
 const TOLD_MAX: usize = 64;
 
 impl<M: StateMachine> Paxos<M> {
-    /// Asks somebody for what is missing here. Most times nothing is, and nobody answers.
+    /// Asks another node for what is missing here. Usually nothing is missing, and no answer comes.
     pub(super) fn tick_catch_up(&mut self) {
         if !(self.now + self.id.0).is_multiple_of(EVERY) {
             return;

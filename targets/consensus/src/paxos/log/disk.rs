@@ -1,4 +1,4 @@
-//! What a node keeps of its log over a crash.
+//! The durable state of a node of the leaderless log.
 
 use std::collections::BTreeMap;
 

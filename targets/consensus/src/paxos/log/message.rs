@@ -1,4 +1,4 @@
-//! What nodes tell each other about the log.
+//! The messages of the leaderless log.
 
 use std::fmt;
 use std::sync::Arc;

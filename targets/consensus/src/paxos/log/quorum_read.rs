@@ -10,7 +10,7 @@ use crate::paxos::Position;
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
 
-/// Who has not answered after so many ticks is asked again.
+/// A node that has not answered after this many ticks is asked again.
 const PATIENCE: u64 = 10;
 
 /// A read that waits for a majority.

@@ -1,4 +1,4 @@
-//! What clients and operators want of a log without a leader.
+//! Handles the requests of clients and operators in the leaderless log.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use crate::paxos::Action;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Reply, Request};
 
-/// A request's part of the log. Who and which tell it apart from all others.
+/// A request's part of the log. Its node and its number tell it apart from all others.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Entry<C> {
     /// The node that was asked.

@@ -1,4 +1,4 @@
-//! When snapshots are taken, given and taken over, and what becomes of the positions in them.
+//! Takes, sends and installs snapshots, and drops the positions that they cover.
 
 use super::message::Said;
 use super::{LogRecord, Paxos, PaxosSnapshot};
@@ -20,8 +20,9 @@ impl<M: StateMachine> Paxos<M> {
         }
     }
 
-    /// Takes over the state of another node, if that is ahead, and asks it for what follows. Who
-    /// waits here for a command that is in there will be answered when it is chosen once more.
+    /// Takes over the state of another node, if that is ahead, and asks it for what follows. A
+    /// client that waits here for a command in the snapshot is answered when the command is chosen
+    /// again.
     pub(super) fn on_snapshot(&mut self, from: NodeId, snapshot: PaxosSnapshot) {
         let Some(state) = self.snapshots.take_over(&snapshot, self.applied) else {
             return;

@@ -61,7 +61,7 @@ fn a_read_through_the_log_sees_what_is_chosen_and_the_majority_read_does_not() {
         let mut net = Logs::new(3, mode, None, 1);
         let session = open(&mut net, 1);
         let write = net.ask(1, add(session, 1));
-        // The write is chosen and its client told; nobody hears so yet.
+        // The write is chosen and acknowledged, but no other node has heard so yet.
         while !net.replies.contains_key(&write) {
             match net.wire.is_empty() {
                 true => net.tick(1),

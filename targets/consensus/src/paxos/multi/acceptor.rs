@@ -8,7 +8,7 @@ use crate::replica::Note;
 use crate::replica::node_id::NodeId;
 
 impl<M: StateMachine> MultiPaxos<M> {
-    /// Phase 1. Who asks again is told again: the answer may be lost.
+    /// Phase 1. A repeated request is answered again, because the answer may have been lost.
     pub(super) fn on_prepare(
         &mut self,
         from: NodeId,
@@ -49,8 +49,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.tell(Note::Votes(ballot.number()));
     }
 
-    /// Whether a leader was heard so recently that nobody is helped to depose it. To say nothing is
-    /// always allowed. A leader steps down by itself when it has lost its majority.
+    /// Whether a leader was heard so recently that this node supports no candidate. To say nothing
+    /// is always allowed. A leader steps down by itself when it has lost its majority.
     fn is_loyal(&self) -> bool {
         let patience = self.settings.election.start;
         let is_recent = |heard: u64| self.now < heard + patience;

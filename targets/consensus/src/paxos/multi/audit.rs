@@ -1,5 +1,5 @@
-//! One action per position, for ever. That equal prefixes give equal states is checked by whoever
-//! has the states of all nodes.
+//! Checks that each position has one action for ever. The runner, which has the states of all
+//! nodes, checks that equal prefixes give equal states.
 //!
 //! A leader holds for chosen what others accepted after its own disk had it; one that is alone in
 //! the step in which it proposes, and forgets it if it dies before its disk is done, so that is not

@@ -1,4 +1,4 @@
-//! How a leader is chosen: phase 1, for all positions at once.
+//! Elects a leader by running phase 1 for all positions at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,15 +14,15 @@ use crate::replica::node_id::NodeId;
 #[derive(Clone, Debug)]
 pub(super) struct MultiCampaign<C> {
     pub(super) ballot: Ballot,
-    /// Those who are asked: the members as of what the node knows to be chosen.
+    /// The nodes that are asked: the members as of what this node knows to be chosen.
     members: BTreeSet<NodeId>,
     /// Whether the leader itself wants to be replaced.
     forced: bool,
-    /// Who has promised.
+    /// The nodes that have promised.
     promised: BTreeSet<NodeId>,
     /// Of what they have accepted, that of the highest ballot, by position.
     best: BTreeMap<Position, Slot<C>>,
-    /// When to ask those again who did not answer.
+    /// When to ask the silent nodes again.
     ask_at: u64,
 }
 
@@ -150,7 +150,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Proposes again what it was told of, and nothing where nobody knows of anything. Behind a
+    /// Proposes again what it was told of, and a no-op where no acceptor has a value. Behind a
     /// change of the members others decide.
     fn take_office(&mut self) {
         let MultiRole::Candidate(mut campaign) =
@@ -186,7 +186,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.tell(Note::Leads(ballot.number()));
     }
 
-    /// Somebody has promised more.
+    /// An acceptor has promised a higher ballot.
     pub(super) fn on_refused(&mut self, ballot: Ballot, promised: Ballot) {
         self.round = self.round.max(promised.round);
         let own = match &self.post {

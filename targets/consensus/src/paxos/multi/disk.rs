@@ -1,4 +1,4 @@
-//! What a node keeps over a crash.
+//! The durable state of a Multi-Paxos node.
 
 use std::collections::BTreeMap;
 

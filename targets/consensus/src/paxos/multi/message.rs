@@ -1,4 +1,4 @@
-//! What nodes tell each other.
+//! The messages of Multi-Paxos.
 
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +25,7 @@ pub(super) enum MultiBody<C> {
         snapshot: Option<PaxosSnapshot>,
         accepted: Vec<(Position, Slot<C>)>,
     },
-    /// Accept these; without any it only says that somebody leads.
+    /// Asks to accept these. Without any, it is a heartbeat.
     Accept(Accept<C>),
     /// This is chosen, in place of its positions.
     Install {

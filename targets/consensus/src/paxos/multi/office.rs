@@ -1,4 +1,4 @@
-//! What a leader keeps besides the log. Pure.
+//! The state that a leader keeps besides the log. Pure.
 
 pub(super) mod members;
 pub(super) mod reads;
@@ -21,14 +21,14 @@ pub(super) struct Office<M: StateMachine> {
     pub(super) began: Position,
     /// Whether the last position changes the members: nothing may follow.
     pub(super) is_closed: bool,
-    /// Who waits for which position.
+    /// The ticket that waits for each position.
     pub(super) waiting: BTreeMap<Position, u64>,
     pub(super) reads: VecDeque<MultiRead<M>>,
-    /// Messages to everybody are numbered: this is the newest.
+    /// Heartbeats are numbered, and this is the newest.
     pub(super) beat: u64,
     /// The newest that a majority has answered.
     pub(super) confirmed: u64,
-    /// When everybody is to be spoken to again.
+    /// When the next heartbeat is due.
     pub(super) speak_at: u64,
 }
 
@@ -43,7 +43,7 @@ pub(super) struct MultiFollower {
     pub(super) flight: Option<(Position, u64)>,
     /// When it was last heard.
     pub(super) heard: u64,
-    /// The newest message to everybody that it answered.
+    /// The newest heartbeat that it answered.
     pub(super) beat: u64,
 }
 

@@ -1,4 +1,4 @@
-//! When snapshots are taken, and what becomes of the positions in them.
+//! Takes snapshots, and drops the positions that they cover.
 
 use super::{MultiPaxos, MultiRecord, PaxosSnapshot};
 use crate::machine::StateMachine;

@@ -154,12 +154,12 @@ fn members_come_and_go_also_the_leader_and_all_of_the_first() {
     let mut net = Logs::new(3, None, None, 1);
     let session = net.session();
     net.replace_all(session, 0);
-    // Who left is not needed, not even after all others start again.
+    // The nodes that left are not needed, not even after all others restart.
     (4..=6).for_each(|id| net.crash(id));
     (4..=6).for_each(|id| net.start(id));
     let id = net.leader();
     assert_eq!(net.done(id, add(session, 8)), Reply::Applied(8));
-    // And those who left and know of nothing agree on nothing among themselves.
+    // The nodes that left without learning of it agree on nothing among themselves.
     net.heal();
     net.pass(100);
     assert_eq!(net.breaches, []);

@@ -1,4 +1,4 @@
-//! One value per key, for ever.
+//! Checks that each key has one value for ever.
 //!
 //! A proposer holds for chosen what others accepted after its own disk had it; one that is alone
 //! at once, and forgets it if it dies before its disk is done, so that is not looked at.

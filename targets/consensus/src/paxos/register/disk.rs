@@ -1,4 +1,4 @@
-//! What a node keeps of its keys over a crash.
+//! The durable state of a node of the Paxos register.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What nodes tell each other about keys.
+//! The messages of the Paxos register.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! What a node is told about itself.
+//! The configuration of a Raft node.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -9,15 +9,15 @@ use crate::replica::node_id::NodeId;
 /// The settings of one node. Durations are in ticks.
 #[derive(Clone, Debug)]
 pub struct Config {
-    /// Who this node is.
+    /// The id of this node.
     pub id: NodeId,
     /// The members that the cluster begins with; empty for a node that is added later. What the log
     /// or a snapshot says goes before this.
     pub voters: BTreeSet<NodeId>,
-    /// A follower that hears no leader campaigns after a number of ticks drawn from this. Before
-    /// the start of the range nobody is helped to depose a leader that was heard.
+    /// A follower that hears no leader campaigns after a number of ticks drawn from this. A node
+    /// that heard its leader more recently than the start of the range supports no candidate.
     pub election_ticks: Range<u32>,
-    /// A leader speaks to everybody at least once in so many ticks.
+    /// A leader sends to every follower at least once in this many ticks.
     pub heartbeat_ticks: u32,
     /// Ask whether an election could be won before starting one (dissertation section 9.6).
     pub pre_vote: bool,

@@ -1,4 +1,4 @@
-//! What a disk gives back when a node starts.
+//! The durable state that a Raft node starts from.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,7 +13,7 @@ use crate::replica::node_id::NodeId;
 pub struct Durable<C> {
     /// The term.
     pub term: Term,
-    /// To whom the vote of that term was given.
+    /// The candidate that got this node's vote in that term.
     pub vote: Option<NodeId>,
     /// The newest snapshot.
     pub snapshot: Option<Snapshot>,

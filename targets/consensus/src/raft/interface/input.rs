@@ -1,4 +1,4 @@
-//! What the core takes.
+//! The inputs of the Raft core.
 
 use super::message::Envelope;
 use crate::machine::StateMachine;
@@ -11,7 +11,7 @@ pub enum RaftInput<M: StateMachine> {
     Tick,
     /// A message has arrived.
     Message(Envelope<M::Command>),
-    /// Somebody wants something.
+    /// A request of a client or an operator.
     Request {
         /// Names the request in its reply. Never given twice.
         ticket: u64,

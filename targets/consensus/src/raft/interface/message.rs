@@ -1,4 +1,4 @@
-//! What nodes tell each other.
+//! The messages of Raft.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,9 +9,9 @@ use crate::replica::node_id::NodeId;
 /// A message on its way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Envelope<C> {
-    /// Who sent it.
+    /// The sender.
     pub from: NodeId,
-    /// To whom.
+    /// The receiver.
     pub to: NodeId,
     /// What.
     pub message: RaftMessage<C>,

@@ -1,4 +1,4 @@
-//! What the core wants done.
+//! The outputs of the Raft core.
 
 use super::message::Envelope;
 use crate::machine::StateMachine;
@@ -16,7 +16,7 @@ pub enum RaftOutput<M: StateMachine> {
     SaveHardState {
         /// The term.
         term: Term,
-        /// To whom the vote of that term was given.
+        /// The candidate that got this node's vote in that term.
         vote: Option<NodeId>,
     },
     /// Save entries: from the first one's index on they replace what is there.

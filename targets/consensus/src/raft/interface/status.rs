@@ -1,4 +1,4 @@
-//! What a node tells about itself.
+//! The status that a Raft node reports.
 
 use serde::{Deserialize, Serialize};
 
@@ -28,9 +28,9 @@ pub struct Status {
     pub role: RaftRole,
     /// In which term.
     pub term: Term,
-    /// Who leads, as far as it knows.
+    /// The leader, as far as the node knows.
     pub leader: Option<NodeId>,
-    /// Whom it voted for in the term.
+    /// The candidate that it voted for in the term.
     pub vote: Option<NodeId>,
     /// The last entry known to be committed.
     pub commit: Index,
@@ -48,6 +48,6 @@ pub struct Status {
     pub voters: Vec<NodeId>,
     /// How many sessions are open.
     pub sessions: usize,
-    /// To whom it hands leadership over, if it does.
+    /// The node that it hands leadership over to, if any.
     pub transfer: Option<NodeId>,
 }

@@ -1,4 +1,4 @@
-//! Which entries are committed, and what follows from that.
+//! Advances the commit index, and applies the committed entries.
 
 use crate::bug::Bug;
 use crate::machine::StateMachine;
@@ -65,7 +65,7 @@ impl<M: StateMachine> Raft<M> {
         Some((AppliedUpTo { index, term }, self.state.apply(entry, rules)))
     }
 
-    /// Answers whoever waits for an entry.
+    /// Answers the request that waits for an entry.
     fn conclude(&mut self, proposal: RaftProposal, entry: AppliedUpTo, effect: Effect<M>) {
         let reply = match effect {
             _ if proposal.term != entry.term => Reply::Uncertain,

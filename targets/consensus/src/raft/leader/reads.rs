@@ -93,10 +93,10 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Whether a majority has promised, by an answer, to help nobody else yet (dissertation section
-    /// 6.4.1). The promise is for the shortest election timeout since the answered round began,
-    /// less a margin for ticks that fall between and for clocks that drift. Nobody who was told to
-    /// campaign at once keeps to it.
+    /// Whether a majority has promised, by an answer, to support no candidate yet (dissertation
+    /// section 6.4.1). The promise is for the shortest election timeout since the answered round
+    /// began, less a margin for ticks that fall between and for clocks that drift. A node that was
+    /// told to campaign at once does not keep that promise.
     fn is_leased(&self) -> bool {
         let Some(office) = self.office() else {
             return false;

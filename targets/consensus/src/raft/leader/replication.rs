@@ -1,4 +1,4 @@
-//! How a leader brings its log to the others: one batch under way to each of them at a time.
+//! Sends a leader's log to the followers, one batch at a time to each.
 
 use super::{Flight, Follower};
 use crate::bug::Bug;
@@ -64,7 +64,7 @@ impl<M: StateMachine> Raft<M> {
         self.config.check_quorum && !is_self_assured
     }
 
-    /// Speaks to everybody: heartbeats, and entries where none are under way.
+    /// Sends to every follower: heartbeats, and entries where none are under way.
     pub(in crate::raft) fn begin_round(&mut self) {
         let now = self.now;
         let heartbeat = u64::from(self.config.heartbeat_ticks);
@@ -77,7 +77,7 @@ impl<M: StateMachine> Raft<M> {
         followers.into_iter().for_each(|id| self.speak(id));
     }
 
-    /// Sends entries to those who lack some and have none under way.
+    /// Sends entries to the followers that lack some and have none under way.
     pub(in crate::raft) fn replicate(&mut self) {
         let last = self.log.last().index;
         let Some(office) = self.office() else { return };
@@ -209,7 +209,7 @@ impl<M: StateMachine> Raft<M> {
         index
     }
 
-    /// Follows a change of the members. Those who are new get the log from `next` on.
+    /// Follows a change of the members. New followers get the log from `next` on.
     pub(in crate::raft) fn enlist(&mut self, next: Index) {
         let voters = self.members.voters().clone();
         let (own, now) = (self.config.id, self.now);

@@ -50,7 +50,7 @@ impl<M: StateMachine> Raft<M> {
         }
     }
 
-    /// Somebody leads.
+    /// Some node leads.
     pub(in crate::raft) fn conclude_handover(&mut self, leader: NodeId) {
         let Some(handover) = self.handover.take() else {
             return;

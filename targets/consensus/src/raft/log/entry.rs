@@ -1,4 +1,4 @@
-//! What the log consists of.
+//! The entries of the log, and their indexes and terms.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ pub struct RaftEntry<C> {
 #[serde(rename_all = "kebab-case")]
 pub enum Payload<C> {
     /// These are the members, from the moment the entry is in a log. A leader begins its term with
-    /// one that restates the members, so every log says who takes part.
+    /// one that restates the members, so every log names them.
     Members(BTreeSet<NodeId>),
     /// Opens a session; its id is the index of the entry.
     OpenSession,

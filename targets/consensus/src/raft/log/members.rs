@@ -1,4 +1,4 @@
-//! Who takes part: the members as the log tells them. Pure.
+//! Tracks the members, as the entries of the log name them. Pure.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::replica::node_id::NodeId;
 /// entry that names them is in the log, committed or not (dissertation section 4.1).
 #[derive(Clone, Debug)]
 pub(in crate::raft) struct Members {
-    /// Where the entry is, and whom it names; by index. Never empty.
+    /// The index of each such entry and the members that it names, in order. Never empty.
     history: Vec<(Index, BTreeSet<NodeId>)>,
 }
 
@@ -21,7 +21,7 @@ impl Members {
         }
     }
 
-    /// Those who count now.
+    /// The current voters.
     pub(in crate::raft) fn voters(&self) -> &BTreeSet<NodeId> {
         &self.latest().1
     }
@@ -31,7 +31,7 @@ impl Members {
         self.latest().0
     }
 
-    /// Those who count as of an entry.
+    /// The voters as of an entry.
     pub(in crate::raft) fn at(&self, index: Index) -> &BTreeSet<NodeId> {
         let after = self.history.partition_point(|(since, _)| *since <= index);
         &self.history[after.saturating_sub(1)].1

@@ -1,4 +1,4 @@
-//! What a node does with what others tell it.
+//! Handles the messages that a primary or a backup receives.
 
 use super::{BackupMessage, BackupRecord, Output, PrimaryBackup};
 use crate::machine::StateMachine;
@@ -42,7 +42,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
         }
     }
 
-    /// Tells a primary of the past that it is one. Nobody else needs to know.
+    /// Tells a primary of the past that it is one. No other node needs to know.
     fn refuse(
         &self,
         to: NodeId,

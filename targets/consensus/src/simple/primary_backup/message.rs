@@ -1,4 +1,4 @@
-//! What primaries and backups tell each other.
+//! The messages between primaries and backups.
 
 use serde::{Deserialize, Serialize};
 

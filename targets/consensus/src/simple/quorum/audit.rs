@@ -1,4 +1,4 @@
-//! What must hold of the registers next to what clients see.
+//! Checks that each tag of a register has one value.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use crate::replica::{Audit, Breach, Output};
 /// tag could answer differently.
 ///
 /// It looks at what nodes keep of what others told them. What a node is about to save of its own
-/// may be lost in a crash before anybody else hears of it, and then the tag is free again.
+/// may be lost in a crash before another node hears of it, and then the tag is free again.
 #[derive(Debug, Default)]
 pub struct OneValuePerTag {
     values: BTreeMap<(String, Tag), Value>,

@@ -16,7 +16,7 @@ pub(super) struct Operation {
     pub(super) phase: Phase,
     /// The tick at which the phase began.
     pub(super) begun: u64,
-    /// Who has answered in it.
+    /// The nodes that have answered in it.
     by: BTreeSet<NodeId>,
 }
 
@@ -78,7 +78,7 @@ impl Operation {
         }
     }
 
-    /// What it sends to those who have not answered.
+    /// What it sends to the nodes that have not answered.
     pub(super) fn message(&self, round: Round) -> QuorumMessage {
         let key = self.key.clone();
         match &self.phase {
@@ -90,7 +90,7 @@ impl Operation {
         }
     }
 
-    /// Whom to answer, and what, now that a majority has.
+    /// The ticket and its reply, once a majority has answered.
     pub(super) fn into_reply(self) -> (u64, Reply<Store>) {
         let reply = match self.phase {
             Phase::Asking { highest, .. } => Reply::Answer(Response::Value(highest.value)),

@@ -33,7 +33,7 @@ fn value(value: impl Into<Value>) -> Option<Reply<Store>> {
 
 const DONE: Option<Reply<Store>> = Some(Reply::Applied(Response::Done));
 
-/// A write of 1 by n1 that reached n2 and nobody else, before its client was answered.
+/// A write of 1 by n1 that reached only n2, before its client was answered.
 fn half_written(mode: Option<&str>) -> (Cluster, u64) {
     let mut stage = Cluster::new(5, mode);
     let ticket = stage.send(1, write(1));

@@ -11,7 +11,7 @@ use crate::parts::ledger::Update;
 use crate::replica::Reply;
 use crate::replica::node_id::NodeId;
 
-/// After so many ticks those who have not voted are asked again.
+/// After this many ticks the participants that have not voted are asked again.
 const AGAIN: u64 = 5;
 /// After so many ticks a transaction without all votes is aborted.
 const PATIENCE: u64 = 15;
@@ -19,7 +19,7 @@ const PATIENCE: u64 = 15;
 /// A transaction that is voted on.
 pub(super) struct Open<C> {
     transaction: TwoPhaseTransaction<C>,
-    /// Who wants its updates, in order.
+    /// The tickets of its updates, in order.
     tickets: Vec<u64>,
     votes: BTreeSet<NodeId>,
     /// The tick at which it began.
@@ -160,7 +160,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
 }
 
 /// The updates with the numbers of the sessions that they open. These count what was committed, so
-/// an aborted one's may be used again: nobody was told it.
+/// the numbers of an aborted transaction may be used again: no client was told them.
 fn with_sessions<C>(updates: Vec<Update<C>>, first: u64) -> Vec<Update<C>> {
     let numbered = (first..).zip(updates);
     let with_session = |(number, update)| match update {

@@ -1,4 +1,4 @@
-//! What coordinator and participants keep over a crash.
+//! The durable state of the coordinator and the participants.
 
 use serde::{Deserialize, Serialize};
 

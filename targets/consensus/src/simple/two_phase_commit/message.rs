@@ -1,4 +1,4 @@
-//! What coordinator and participants tell each other.
+//! The messages between the coordinator and the participants.
 
 use serde::{Deserialize, Serialize};
 

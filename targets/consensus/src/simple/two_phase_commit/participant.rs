@@ -63,7 +63,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
         };
         outputs.push(Output::Save(TwoPhaseRecord::Ended { commits }));
         if commits {
-            // Whoever sent the updates was answered by the coordinator.
+            // The coordinator has answered the clients that sent the updates.
             self.execute(&transaction);
             self.compact_if_due(outputs);
         }

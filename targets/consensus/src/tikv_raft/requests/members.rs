@@ -39,7 +39,7 @@ impl<M: StateMachine> TikvRaft<M> {
         self.wait_for_entry(ticket, proposed);
     }
 
-    /// Those who count.
+    /// The current voters.
     pub(in crate::tikv_raft) fn voters(&self) -> impl Iterator<Item = NodeId> {
         self.members.voters.iter().copied().map(NodeId)
     }

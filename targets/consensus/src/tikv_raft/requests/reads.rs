@@ -1,5 +1,5 @@
 //! Reads without the log, by the crate's `ReadIndex`: it says from which entry on a read may be
-//! answered, once a majority has confirmed who leads.
+//! answered, once a majority has confirmed the leader.
 //!
 //! In the mode `lease-reads` it asks no majority, and in the mode `follower-reads` any node may be
 //! asked, which then asks its leader.

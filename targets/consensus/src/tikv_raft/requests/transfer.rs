@@ -25,7 +25,7 @@ impl<M: StateMachine> TikvRaft<M> {
         }
     }
 
-    /// If somebody else leads, whoever asked for it hears that.
+    /// Answers the request for a transfer once another node leads.
     pub(in crate::tikv_raft) fn conclude_handover(&mut self) {
         let own = self.id;
         let Some(leader) = self.leader().filter(|leader| *leader != own) else {

@@ -1,4 +1,4 @@
-//! A leader's lease (dissertation section 6.4.1): who is heard when is chosen here.
+//! A leader's lease (dissertation section 6.4.1). The tests choose when each message arrives.
 
 use testimony_consensus::NodeId;
 use testimony_consensus::raft::{Body, Role};
@@ -36,9 +36,9 @@ fn a_leased_read_needs_no_messages_and_ends_with_the_lease() {
     assert_eq!(read_at_once(&mut script, 1), None, "the lease is over");
 }
 
-/// Node 3 wins an election of the next term with the help of node 4, which promised node 1 just now
-/// to help nobody: a late answer has told node 4 of the later term. Knowing of a later term does
-/// not release it from its promise.
+/// Node 3 wins an election of the next term with the help of node 4, which has just promised node 1
+/// to support no candidate: a late answer has told node 4 of the later term. Knowing of a later
+/// term does not release it from its promise.
 #[test]
 fn a_follower_that_learns_of_a_later_term_keeps_its_promise() {
     let (mut script, session) = led_by_1();
@@ -50,7 +50,7 @@ fn a_follower_that_learns_of_a_later_term_keeps_its_promise() {
         Body::RequestVote { pre: true, .. }
     ));
     script.wire.clear();
-    // Node 3 asks, may campaign, and asks for votes, which nobody hears yet.
+    // Node 3 asks, may campaign, and asks for votes, but its requests are not delivered yet.
     script.tick(&[3, 5], 20);
     let asked = [script.take(3, 4), script.take(3, 5)].concat();
     script.deliver(asked);

@@ -1,4 +1,4 @@
-//! Nodes whose every tick and letter is chosen by the test.
+//! Nodes whose every tick and message is chosen by the test.
 
 use std::collections::BTreeMap;
 
@@ -124,7 +124,7 @@ impl Script {
         ticket
     }
 
-    /// Opens a session with everybody's help.
+    /// Opens a session with the help of all nodes.
     pub(crate) fn open(&mut self, leader: u64) -> u64 {
         let ticket = self.request(leader, Request::OpenSession);
         self.talk(&[1, 2, 3, 4, 5]);

@@ -45,7 +45,7 @@ type Asked = Arc<Mutex<Vec<(usize, String, Json)>>>;
 struct Scene {
     client: MapClient,
     asked: Asked,
-    /// The ports on which nobody listens.
+    /// The ports that refuse connections.
     _refusing: Vec<TcpSocket>,
 }
 

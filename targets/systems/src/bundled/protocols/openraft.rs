@@ -67,7 +67,7 @@ pub fn target(options: TargetOptions) -> Result<BundledTarget, TargetError> {
     }
 }
 
-/// A leader that is back before anybody has missed it goes on leading.
+/// A leader that is back before the others notice goes on leading.
 fn quick_restarts() -> RunProfile {
     RunProfile {
         nemesis: NemesisDraft {

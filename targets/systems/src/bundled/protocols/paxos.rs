@@ -1,4 +1,4 @@
-//! Paxos: what each of its three forms can be put under.
+//! The faults and workloads of the three forms of Paxos.
 //!
 //! All stand crashes, any network, and disks that fail; a disk that forgets and a node that lies
 //! are beyond what Paxos promises.
@@ -72,7 +72,7 @@ fn of(name: &str, summary: &str) -> TargetInfo {
     }
 }
 
-/// What a system can be put under in which nobody leads, and nothing is asked of an operator.
+/// The faults for a system without a leader and without operator requests.
 fn of_nodes() -> BTreeSet<FaultKind> {
     let of_leaders = [
         IsolateLeader,

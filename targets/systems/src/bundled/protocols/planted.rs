@@ -1,4 +1,4 @@
-//! What shows a planted bug, in the parts that all targets share.
+//! The profiles that expose the planted bugs which all targets share.
 
 use testimony_consensus::bug::Bug;
 use testimony_engine::{BugInfo, FaultKind, NemesisDraft, RunProfile, SpanRange, TargetInfo};

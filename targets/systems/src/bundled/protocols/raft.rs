@@ -1,4 +1,4 @@
-//! Raft: what it can be put under, and the faults and operations that show each planted bug.
+//! The faults and workloads of Raft, and the profile that exposes each planted bug.
 //!
 //! A profile chooses what happens to the cluster, never what the workload may be answered or how
 //! the history is judged.
@@ -80,9 +80,9 @@ fn power_losses() -> RunProfile {
 }
 
 /// A second vote in the same term counts if the voter restarts between its first vote and the first
-/// entries of the leader whom it elected, while another candidate of that term still asks. So there
-/// are few voters, who often campaign together; links on which votes and entries take their time;
-/// and whoever votes is killed right afterwards. Where that cannot be seen, restarts all the time.
+/// entries of the leader that it elected, while another candidate of that term still asks. So there
+/// are few voters, which often campaign together; votes and entries travel over slow links; and a
+/// node is killed right after it votes. Where that cannot be seen, restarts all the time.
 fn elections_with_restarts() -> RunProfile {
     let mut profile = faults(&[(KillVoter, 20), (KillOne, 4), (SlowLinks, 6), (Bridge, 1)]);
     let long = SpanRange::millis(2_000, 5_000);
@@ -107,10 +107,10 @@ fn forgotten_terms() -> RunProfile {
     profile
 }
 
-/// Figure 8: each leader is cut off with an entry that nobody else has, as soon as another one
+/// Figure 8: each leader is cut off with an entry that no other node has, as soon as another one
 /// leads instead; the first comes back, brings its entry to a majority, and is cut off again. So
 /// the cuts follow each other at once, and each lasts as long as an election. With few nodes the
-/// old leaders win them, since nobody else has as much.
+/// old leaders win them, since no other node has as long a log.
 fn leaders_that_come_and_go() -> RunProfile {
     let mut profile = faults(&[(IsolateLeader, 1)]);
     profile.nemesis.duration = Some(SpanRange::millis(250, 350));

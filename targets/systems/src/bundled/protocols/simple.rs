@@ -1,7 +1,7 @@
-//! The simpler protocols: what each can be put under.
+//! The faults and workloads of the simpler protocols.
 //!
-//! One function per protocol. A protocol that is correct in its failure model is put under nothing
-//! outside of it; where nobody leads, nothing aims at a leader.
+//! One function per protocol. A protocol that is correct in its failure model gets no fault outside
+//! of it. Without a leader, no fault aims at one.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! Answers of a system of the user's own as answers of a history. Pure.
+//! Turns the HTTP answers of the user's system into answers of a history. Pure.
 
 use serde_json::{Value as Json, json};
 use testimony_engine::WorkloadKind;
@@ -10,7 +10,7 @@ use crate::scenario::question::{self, value};
 /// What an answer that is `Ok`, `NoMatch` or `Absent` says to a call.
 ///
 /// # Errors
-/// If a part of it is missing or of the wrong kind: then nobody knows.
+/// If a part of it is missing or of the wrong kind. The outcome is then unknown.
 pub(crate) fn answer(
     call: &Call,
     workload: WorkloadKind,

@@ -190,7 +190,7 @@ impl OwnClient {
     }
 }
 
-/// Nobody knows; but that a call which changes nothing was not answered changes nothing either.
+/// The outcome is unknown, unless the call changes nothing: such a call certainly had no effect.
 fn unknown(call: &Call, error: &str) -> Met {
     Met::End(match only_reads(call) {
         true => Ending::Fail(error.into()),

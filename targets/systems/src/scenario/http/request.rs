@@ -1,4 +1,4 @@
-//! Calls as the requests that a scenario describes. Pure.
+//! Turns calls into the HTTP requests that a scenario describes. Pure.
 
 use std::collections::BTreeMap;
 

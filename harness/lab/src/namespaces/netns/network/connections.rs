@@ -1,4 +1,4 @@
-//! Connections between nodes, listed and reset by the kernel in the namespace of one of them.
+//! Lists and resets the TCP connections in a node's namespace.
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -9,8 +9,8 @@ const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const SOCK_DESTROY: u16 = 21;
 const AF_INET: u8 = 2;
 const IPPROTO_TCP: u8 = 6;
-/// Established, SYN sent, SYN received, and those of a connection that closes while somebody may
-/// still send. Kernels refuse to destroy one that only waits for the other end's last word.
+/// Established, SYN sent, SYN received, and the closing states in which one end may still send.
+/// Kernels refuse to destroy one that only waits for the other end's last word.
 const CONNECTED: u32 = (1 << 1) | (1 << 2) | (1 << 3) | (1 << 4) | (1 << 8) | (1 << 9);
 
 /// A socket, as the kernel names it: ports, addresses, device, and a number of its own.

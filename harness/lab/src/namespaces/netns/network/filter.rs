@@ -1,4 +1,4 @@
-//! What passes between the nodes, decided in the bridge that joins them.
+//! Cuts links with nftables rules in the bridge that joins the nodes.
 //!
 //! One change of the rules is one transaction of the kernel's, so a partition of the whole cluster
 //! begins and ends at one moment. The pairs of addresses have a direction, and the kernel counts

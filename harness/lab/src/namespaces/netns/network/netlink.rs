@@ -1,6 +1,7 @@
-//! The kernel's own protocol for links, addresses and sockets: the few messages that are needed.
+//! Encodes the few netlink messages that the lab needs, for links, addresses and sockets.
 //!
-//! A socket stays in the namespace of the thread that opened it, whoever uses it later.
+//! A socket stays in the namespace of the thread that opened it, whichever thread uses it later.
+//! The crate `netlink-packet-route` could encode these messages, but takes 19 s to compile.
 
 use std::io;
 use std::net::Ipv4Addr;

@@ -1,4 +1,4 @@
-//! Packets of the lab's own between the nodes' namespaces, to see from outside what passes.
+//! Sends probe packets between the nodes' namespaces, to verify cuts and heals.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;

@@ -1,4 +1,4 @@
-//! The network namespace of one node: an address of its own, and nothing of the machine's.
+//! Makes the network namespace of one node, with its own address.
 
 use std::fs::{self, File};
 use std::io;

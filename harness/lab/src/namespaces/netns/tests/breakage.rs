@@ -1,4 +1,4 @@
-//! What is done to packets, clocks, disks and the time of nodes, and how it is seen.
+//! Injects and verifies the faults of packets, clocks, disks and processor time.
 
 use std::fs;
 use std::io::ErrorKind;

@@ -1,4 +1,4 @@
-//! What single faults need: a switch, clocks, saves that are asked about, disks of one's own.
+//! Tries what single faults need: the packet switch, clocks, intercepted syncs and small disks.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -33,7 +33,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     }
 
     /// The members have changed, so the promises that this node has are of the wrong ones for what
-    /// comes. Everybody of before hears that the change is chosen, who is removed too; then the new
+    /// comes. All former members, a removed one too, hear that the change is chosen. Then the new
     /// ones are asked.
     pub(in crate::paxos::multi) fn go_on_among_new_members(&mut self) {
         let names: Vec<String> = self.state.members.iter().map(NodeId::to_string).collect();

@@ -1,4 +1,4 @@
-//! How a leader brings its proposals to the acceptors: one batch under way to each at a time.
+//! Sends a leader's proposals to the acceptors, one batch at a time to each.
 
 use crate::bug::Bug;
 use crate::machine::StateMachine;
@@ -31,14 +31,15 @@ impl<M: StateMachine> MultiPaxos<M> {
         if actions.is_empty() {
             return;
         }
-        // Whoever led only for a part of this step promised more since, and accepts nothing lower.
+        // A node that led for only a part of this step has promised more since, and accepts nothing
+        // lower.
         if let Some(office) = self.office() {
             let ballot = office.ballot;
             self.save(MultiRecord::Accepted { ballot, actions });
         }
     }
 
-    /// Steps down when it hears no majority any more, and speaks to everybody now and then.
+    /// Steps down when it no longer hears a majority, and sends heartbeats.
     pub(in crate::paxos::multi) fn tick_leader(&mut self) {
         let now = self.now;
         let patience = self.settings.election.end;
@@ -55,7 +56,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Speaks to everybody.
+    /// Sends a heartbeat to every follower.
     pub(in crate::paxos::multi) fn begin_beat(&mut self) {
         let speak_at = self.now + self.settings.heartbeat;
         let Some(office) = self.office_mut() else {
@@ -67,7 +68,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         followers.into_iter().for_each(|id| self.speak(id));
     }
 
-    /// Sends proposals to those who lack some and have none under way.
+    /// Sends proposals to the followers that lack some and have none under way.
     pub(in crate::paxos::multi) fn replicate(&mut self) {
         let Some(office) = self.office() else { return };
         let lacking = office

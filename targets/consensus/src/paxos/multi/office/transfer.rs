@@ -44,7 +44,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         }
     }
 
-    /// Somebody else leads.
+    /// Another node leads.
     pub(in crate::paxos::multi) fn conclude_handover(&mut self, leader: NodeId) {
         let Some(handover) = self.handover.take() else {
             return;
