@@ -15,6 +15,7 @@
 mod calls;
 mod final_reads;
 mod injections;
+mod monitoring;
 mod pace;
 mod processes;
 mod real_time;
@@ -33,6 +34,7 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
+use crate::finding::{FindingRules, Monitor, Required};
 use crate::plan::{CALL_GRACE, Plan};
 use crate::recording::summary::RunSummary;
 use crate::units::nanos::Nanos;
@@ -85,6 +87,7 @@ pub struct Conductor {
     /// Whether the faults are to end at the next step, whatever the schedule says.
     ends_faults: bool,
     real_time: Option<RealTime>,
+    monitor: Monitor,
     summary: RunSummary,
 }
 
@@ -114,6 +117,11 @@ impl Conductor {
             interruptions: 0,
             ends_faults: false,
             real_time: None,
+            monitor: Monitor::new(
+                plan.node_names(),
+                FindingRules::default(),
+                Required::default(),
+            ),
             summary: tally::blank(plan),
         }
     }
@@ -127,8 +135,10 @@ impl Conductor {
             return Vec::new();
         }
         self.keep_time();
+        self.monitor_signal(&signal);
         let mut commands = self.hear(signal);
         self.advance(&mut commands);
+        self.monitor_commands(&commands);
         commands.extend(self.arm());
         commands
     }
@@ -250,6 +260,7 @@ impl Conductor {
     fn replied(&mut self, process: ProcessId, ending: &Ending) -> Option<Command> {
         let open = self.processes.end(process)?;
         tally::ended(&mut self.summary, &open.call, ending);
+        self.monitor_call(process, &open, ending);
         if self.phase == Phase::Faults && matches!(ending, Ending::Ok(_)) {
             self.summary.completed_during_faults += 1;
         }

@@ -13,6 +13,7 @@ mod chance;
 mod cluster;
 pub mod conductor;
 pub mod fault;
+pub mod finding;
 pub mod labs;
 pub mod nemesis;
 pub mod plan;

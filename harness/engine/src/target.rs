@@ -12,11 +12,12 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_history::{Call, Model, Reply};
+use testimony_history::{Call, Model, Reply, Value};
 use thiserror::Error;
 
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::NodeStatus;
+use crate::finding::{Convergence, ReplicaState};
 
 pub use crate::plan::{BugInfo, RunProfile, TargetInfo};
 
@@ -99,6 +100,28 @@ pub trait Target: Send + Sync {
         cluster: &'a Cluster,
         node: &'a NodeName,
     ) -> BoxFuture<'a, Option<NodeStatus>>;
+
+    /// Whether at most one node leads in each term that [`status`](Self::status) reports.
+    fn has_one_leader_per_term(&self) -> bool {
+        true
+    }
+
+    /// What the system promises about the replica of `node`. `None` if it keeps none that
+    /// [`replica`](Self::replica) can read, or if replicas may differ, as in a quorum store.
+    fn convergence(&self, _node: &NodeName) -> Option<Convergence> {
+        None
+    }
+
+    /// What `node` holds by itself, or `None` if it does not answer. `keys` are those that clients
+    /// have used; they are given only after the last call.
+    fn replica<'a>(
+        &'a self,
+        _cluster: &'a Cluster,
+        _node: &'a NodeName,
+        _keys: &'a [Value],
+    ) -> BoxFuture<'a, Option<ReplicaState>> {
+        Box::pin(async { None })
+    }
 
     /// Asks the cluster, whoever leads it, for `action`. Ends when the action has taken effect.
     /// Most systems have no such operations here; this says so.

@@ -40,6 +40,7 @@ impl Conductor {
         self.plan.recovery = limits.recovery;
         self.plan.final_reads = limits.final_reads;
         self.injections.stretch(&limits);
+        self.monitor.in_real_time(first_start);
         self.real_time = Some(RealTime {
             limits,
             answered: Some(BTreeSet::new()),

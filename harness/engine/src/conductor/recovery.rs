@@ -37,6 +37,7 @@ impl Conductor {
                     .abandon("it was not undone in the time for recovery");
                 self.workload.look_back(self.now);
                 self.healed_at = Some(self.now);
+                self.monitor.await_recovery(self.now);
                 let calls = self.calls.as_ref();
                 let end = calls.map_or(self.now, |c| c.end(self.started_at, &self.plan));
                 self.deadline = self.now.max(end) + self.plan.recovery;
@@ -48,13 +49,18 @@ impl Conductor {
             Some(calls) if !calls.probes => return self.last_calls(Recovery::NotAsked),
             _ => {}
         }
-        let silent = self.silent();
+        let mut silent = self.silent();
         if silent.is_empty() {
+            self.monitor.recovered(self.now);
             let after = self.now.since(healed_at);
             self.last_calls(Recovery::Recovered { after });
         } else if self.is_late() {
-            let silent = silent.iter().filter(|name| self.had_time(name));
-            let silent: Vec<String> = silent.map(ToString::to_string).collect();
+            silent.retain(|name| self.had_time(name));
+            if let Some(longer) = self.patience_for(&silent) {
+                self.deadline = self.now + longer;
+                return;
+            }
+            let silent = Vec::from_iter(silent.iter().map(ToString::to_string));
             self.last_calls(match silent.is_empty() {
                 true => Recovery::NotAsked,
                 false => Recovery::NotRecovered { silent },
@@ -78,10 +84,14 @@ impl Conductor {
         is_update(&call.f) || !mix.iter().any(|(f, weight)| *weight > 0 && is_update(f))
     }
 
-    /// Those that have not served since.
+    /// The nodes that have not served since the last heal. A real node that has crashed is not
+    /// awaited, since the run has its finding.
     pub(super) fn silent(&self) -> Vec<NodeName> {
         let mut silent = self.remaining();
         silent.retain(|name| !(self.served.contains(name) && self.is_present(name)));
+        if self.real_time.is_some() && self.monitor.has_crash() {
+            silent.retain(|name| !self.monitor.has_died(name));
+        }
         silent
     }
 

@@ -1,0 +1,88 @@
+//! Tells the monitor what the conductor knows of faults and calls.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use testimony_history::{Ending, Value};
+
+use super::Conductor;
+use super::processes::OpenCall;
+use super::signal::{Command, Phase, Signal};
+use crate::cluster::node::{NodeName, ProcessId};
+use crate::finding::{Monitor, Silence};
+
+impl Conductor {
+    /// The findings of the run. The lab tells it what it sees of the nodes.
+    pub fn monitor(&mut self) -> &mut Monitor {
+        &mut self.monitor
+    }
+
+    /// The nodes that have to serve now, or else stall. The lab tells the monitor whether the
+    /// machine lets them run.
+    pub fn awaited_nodes(&self) -> Vec<NodeName> {
+        match self.phase {
+            Phase::Healing if self.healed_at.is_some() => self.silent(),
+            Phase::Done => self.remaining(),
+            _ => self.monitor.majority().to_vec(),
+        }
+    }
+
+    /// The keys that clients have used.
+    pub fn used_keys(&self) -> Vec<Value> {
+        let script = self.plan.script.iter().flat_map(|script| &script.calls);
+        let listed = script.filter_map(|call| call.call().key);
+        let drawn = self.workload.touched().iter().cloned();
+        Vec::from_iter(BTreeSet::from_iter(drawn.chain(listed)))
+    }
+
+    pub(super) fn monitor_signal(&mut self, signal: &Signal) {
+        self.monitor.tick(self.now);
+        match signal {
+            Signal::Injected { injection } => self.monitor.injected(self.now, *injection),
+            Signal::Healed { injection } => self.monitor.healed(self.now, *injection),
+            Signal::Status(status) => self.monitor.status(self.now, status),
+            _ => {}
+        }
+        // A simulation goes on, since its bytes depend on its plan alone.
+        if self.real_time.is_some() && self.monitor.has_crash() {
+            self.end_faults();
+        }
+    }
+
+    pub(super) fn monitor_commands(&mut self, commands: &[Command]) {
+        for command in commands {
+            match command {
+                Command::Inject {
+                    injection, action, ..
+                } => self.monitor.injecting(self.now, *injection, action),
+                Command::Heal { injection } => self.monitor.healing(self.now, *injection),
+                _ => {}
+            }
+        }
+    }
+
+    pub(super) fn monitor_call(&mut self, process: ProcessId, open: &OpenCall, ending: &Ending) {
+        if !self.shows_service(&open.call) {
+            return;
+        }
+        match ending {
+            Ending::Ok(_) => self.monitor.served(self.now, &open.node),
+            Ending::Fail(error) | Ending::Info(error) => {
+                let (times, home) = ([open.invoked_at, self.now], self.plan.home(process));
+                self.monitor.refused(times, [&home, &open.node], error);
+            }
+        }
+    }
+
+    /// How much longer to wait for nodes that have not served in the plan's time, if at all.
+    pub(super) fn patience_for(&mut self, silent: &[NodeName]) -> Option<Duration> {
+        let unanswering = silent.iter().filter(|node| !self.is_present(node));
+        let silence = Silence {
+            nodes: silent.to_vec(),
+            unanswering: unanswering.cloned().collect(),
+            recovery: self.plan.recovery,
+            is_interrupted: self.summary.interrupted,
+        };
+        self.monitor.not_recovered(self.now, &silence)
+    }
+}

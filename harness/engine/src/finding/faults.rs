@@ -1,0 +1,161 @@
+//! The faults that are in effect or have just ended, and what they explain.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use crate::cluster::node::{Link, NodeName};
+use crate::fault::action::Action;
+use crate::units::nanos::Nanos;
+
+/// How many healed faults are remembered.
+const RECENT_MAX: usize = 64;
+
+/// What the lab was asked to do to the cluster.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Faults {
+    /// The faults that were asked for and not seen healed, by their injection.
+    open: BTreeMap<u64, Open>,
+    /// The latest healed faults, with their ends.
+    recent: VecDeque<(Nanos, Action)>,
+    /// The nodes that lost synced data. Such a node may refuse to work at any later time.
+    pub(super) damaged: BTreeSet<NodeName>,
+    /// The nodes whose removal was not confirmed. It may take effect after its heal.
+    pub(super) unsure_members: BTreeSet<NodeName>,
+}
+
+#[derive(Clone, Debug)]
+struct Open {
+    action: Action,
+    is_verified: bool,
+    healing_since: Option<Nanos>,
+}
+
+impl Faults {
+    pub(super) fn asked(&mut self, now: Nanos, injection: u64, action: &Action) {
+        if let Action::Wipe { nodes } = action {
+            self.damaged.extend(nodes.iter().cloned());
+        }
+        if action.is_instant() {
+            return self.remember(now, action.clone());
+        }
+        let open = Open {
+            action: action.clone(),
+            is_verified: false,
+            healing_since: None,
+        };
+        self.open.insert(injection, open);
+    }
+
+    pub(super) fn verified(&mut self, injection: u64) {
+        if let Some(open) = self.open.get_mut(&injection) {
+            open.is_verified = true;
+        }
+    }
+
+    /// The heal begins. Returns the fault, unless an earlier attempt has failed.
+    pub(super) fn healing(&mut self, now: Nanos, injection: u64) -> Option<&Action> {
+        let open = self.open.get_mut(&injection)?;
+        if let (Action::Remove { node }, false) = (&open.action, open.is_verified) {
+            self.unsure_members.insert(node.clone());
+        }
+        let is_first = open.healing_since.is_none();
+        open.healing_since.get_or_insert(now);
+        is_first.then_some(&open.action)
+    }
+
+    /// The heal was seen. Returns how long it took.
+    pub(super) fn healed(&mut self, now: Nanos, injection: u64) -> Option<Duration> {
+        let open = self.open.remove(&injection)?;
+        self.remember(now, open.action);
+        Some(now.since(open.healing_since?))
+    }
+
+    fn remember(&mut self, now: Nanos, action: Action) {
+        self.recent.push_back((now, action));
+        if self.recent.len() > RECENT_MAX {
+            self.recent.pop_front();
+        }
+    }
+
+    pub(super) fn in_effect(&self) -> impl Iterator<Item = &Action> + Clone {
+        self.open.values().map(|open| &open.action)
+    }
+
+    /// The faults that were in effect at some time from `since` on.
+    pub(super) fn since(&self, since: Nanos) -> impl Iterator<Item = &Action> + Clone {
+        let recent = self.recent.iter().filter(move |(end, _)| *end >= since);
+        self.in_effect().chain(recent.map(|(_, action)| action))
+    }
+
+    /// Whether the node's disk has refused to save at some time from `since` on.
+    pub(super) fn has_failed_disk(&self, node: &NodeName, since: Nanos) -> bool {
+        self.since(since).any(|action| {
+            matches!(
+                action,
+                Action::FailDisk { .. } | Action::FillDisk { .. } | Action::LockDisk { .. }
+            ) && action.lives().contains(node)
+        })
+    }
+
+    /// More than half of the nodes, which run and all reach each other. `None` also while a fault
+    /// begins or ends, and under a fault whose effect on the nodes is not known exactly.
+    pub(super) fn connected_majority(&self, nodes: &[NodeName]) -> Option<Vec<NodeName>> {
+        let is_exact = |open: &Open| {
+            let is_known = links(&open.action).is_some() || !open.action.lives().is_empty();
+            is_known && open.is_verified && open.healing_since.is_none()
+        };
+        if !self.open.values().all(is_exact) || !self.damaged.is_empty() {
+            return None;
+        }
+        // A greedy search may miss a majority, and then accuses nothing.
+        let around = |first: &NodeName| {
+            let mut group: Vec<NodeName> = Vec::new();
+            for node in std::iter::once(first).chain(nodes.iter().filter(|it| *it != first)) {
+                let is_reached = |other| reaches(self.in_effect(), node, other);
+                if is_reached(node) && group.iter().all(is_reached) {
+                    group.push(node.clone());
+                }
+            }
+            group.sort();
+            group
+        };
+        nodes
+            .iter()
+            .map(around)
+            .find(|it| it.len() * 2 > nodes.len())
+    }
+}
+
+/// Whether both nodes run, and nothing disturbs the links between them.
+pub(super) fn reaches<'a>(
+    mut actions: impl Iterator<Item = &'a Action>,
+    one: &NodeName,
+    other: &NodeName,
+) -> bool {
+    let between = [Link::new(one, other), Link::new(other, one)];
+    !actions.any(|action| {
+        let (lives, links) = (action.lives(), links(action));
+        let is_disturbed = links.is_some_and(|it| between.iter().any(|link| it.contains(link)));
+        is_disturbed || lives.contains(one) || lives.contains(other)
+    })
+}
+
+/// The nodes that the heal of this fault starts again, if they do not run.
+pub(super) fn restarted(action: &Action) -> BTreeSet<&NodeName> {
+    match action {
+        Action::Pause { .. } | Action::Starve { .. } => BTreeSet::new(),
+        action => action.lives(),
+    }
+}
+
+fn links(action: &Action) -> Option<&BTreeSet<Link>> {
+    match action {
+        Action::Cut { links }
+        | Action::Slow { links, .. }
+        | Action::Throttle { links, .. }
+        | Action::Lossy { links, .. }
+        | Action::Corrupt { links, .. }
+        | Action::Reset { links } => Some(links),
+        _ => None,
+    }
+}

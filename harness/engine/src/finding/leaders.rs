@@ -1,0 +1,125 @@
+//! Finds two nodes that lead in one term.
+//!
+//! An answer says what was true when the node gave it, so its age does not matter. A real server
+//! may read its role and its term at different moments, though, or report the term of its last
+//! applied entry. Its claim therefore counts only if it repeats it, and only if it does not go on
+//! to lead in a later term without stepping down.
+
+use std::collections::BTreeMap;
+
+use super::record::{Finding, FindingKind};
+use crate::cluster::node::NodeName;
+use crate::cluster::status::{NodeStatus, Role};
+use crate::units::nanos::Nanos;
+
+/// The claims to lead.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Leaders {
+    /// The claim that each node has made in its latest answers.
+    present: BTreeMap<NodeName, Claim>,
+    /// The first claim that counted in each term.
+    counted: BTreeMap<u64, Claim>,
+    found: Option<Finding>,
+}
+
+#[derive(Clone, Debug)]
+struct Claim {
+    node: NodeName,
+    term: u64,
+    from: Nanos,
+    until: Nanos,
+    is_repeated: bool,
+}
+
+impl Leaders {
+    /// Takes a new answer of a real server.
+    pub(super) fn answered(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
+        // On a busy machine many answers come too late, which says nothing about the role.
+        if !status.alive {
+            return;
+        }
+        let claim = Claim::of(now, node, status);
+        match (self.present.get_mut(node), claim) {
+            (Some(known), Some(claim)) if known.term == claim.term => {
+                (known.until, known.is_repeated) = (now, true);
+            }
+            (Some(known), Some(claim)) if known.term < claim.term => *known = claim,
+            (_, claim) => {
+                self.end_claim(node);
+                self.present.extend(claim.map(|it| (node.clone(), it)));
+            }
+        }
+    }
+
+    /// Takes the state of a simulated node, which is read in one piece.
+    pub(super) fn seen_exactly(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
+        if let Some(claim) = Claim::of(now, node, status) {
+            self.count(claim);
+        }
+    }
+
+    /// The node has stepped down or died.
+    pub(super) fn end_claim(&mut self, node: &NodeName) {
+        if let Some(claim) = self.present.remove(node).filter(|it| it.is_repeated) {
+            self.count(claim);
+        }
+    }
+
+    /// The run is over, so the present claims count.
+    pub(super) fn finish(&mut self) {
+        for node in Vec::from_iter(self.present.keys().cloned()) {
+            self.end_claim(&node);
+        }
+    }
+
+    pub(super) fn found(&self) -> Option<&Finding> {
+        self.found.as_ref()
+    }
+
+    fn count(&mut self, claim: Claim) {
+        let known = self.counted.entry(claim.term).or_insert(claim.clone());
+        if known.node == claim.node {
+            known.until = claim.until;
+        } else if self.found.is_none() {
+            let mut both = [&*known, &claim];
+            both.sort_by_key(|it| it.from);
+            let [first, second] = both;
+            let text = format!(
+                "{} and {} both led in term {}: {}, and {}.",
+                first.node,
+                second.node,
+                claim.term,
+                first.in_words(),
+                second.in_words()
+            );
+            let nodes = both.map(|it| it.node.clone()).into();
+            self.found = Some(Finding::new(
+                FindingKind::TwoLeaders,
+                second.from,
+                nodes,
+                text,
+            ));
+        }
+    }
+}
+
+impl Claim {
+    /// Systems without terms report 0.
+    fn of(now: Nanos, node: &NodeName, status: &NodeStatus) -> Option<Self> {
+        let leads = status.alive && status.role == Some(Role::Leader);
+        Some(Claim {
+            term: status.term.filter(|term| leads && *term > 0)?,
+            node: node.clone(),
+            from: now,
+            until: now,
+            is_repeated: false,
+        })
+    }
+
+    fn in_words(&self) -> String {
+        match self.from == self.until {
+            true => format!("{} said so at {}", self.node, self.from),
+            false => format!("{} said so from {} to {}", self.node, self.from, self.until),
+        }
+    }
+}

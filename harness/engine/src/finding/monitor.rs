@@ -1,0 +1,400 @@
+//! Collects what a run shows of its nodes, and turns it into findings.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::exits::{self, Circumstances, Ended, Exit, lacks_resources};
+use super::faults::{Faults, restarted};
+use super::leaders::Leaders;
+use super::output::{Stream, Tail, is_unfinished, reason, without_numbers};
+use super::patience::{Patience, Scheduling, Wait};
+use super::record::{Finding, FindingKind, Severity, rounded};
+use super::replicas::{Convergence, ReplicaState, Replicas, Settling};
+use super::rules::{FindingRules, PanicRule, Required};
+use super::stalls::{Progress, STARVED, Service, Silence};
+use crate::cluster::node::NodeName;
+use crate::cluster::status::{ClusterStatus, NodeStatus};
+use crate::fault::action::Action;
+use crate::units::nanos::Nanos;
+use crate::units::span;
+
+/// How long after an explained exit the lab restarts the node.
+const RESTART_DELAY: Duration = Duration::from_millis(200);
+/// How many different panics are kept.
+const PANICS_MAX: usize = 10;
+
+/// The findings of one run. The [`Conductor`](crate::Conductor) tells it of faults and calls, and
+/// the lab tells it of the nodes.
+#[derive(Clone, Debug, Default)]
+pub struct Monitor {
+    nodes: Vec<NodeName>,
+    rules: FindingRules,
+    required: Required,
+    /// Whether the nodes are real programs, and not simulated.
+    is_real: bool,
+    faults: Faults,
+    leader: Option<NodeName>,
+    leaders: Leaders,
+    tails: BTreeMap<NodeName, Tail>,
+    ended: Vec<Ended>,
+    /// The nodes to start again after an explained exit, and when.
+    restarts: BTreeMap<NodeName, Nanos>,
+    panics: Vec<Finding>,
+    patience: Patience,
+    /// When a fault last began or ended, or an update last completed, in the time of faults.
+    last_event: Option<Nanos>,
+    service: Service,
+    progress: Option<Progress>,
+    /// The wait for recovery, from the last heal on.
+    recovery: Option<Wait>,
+    replicas: Replicas,
+    /// The findings that no later event changes.
+    found: Vec<Finding>,
+}
+
+/// What the lab tells and asks.
+impl Monitor {
+    /// All findings so far. Violations come first, and the earliest of them leads.
+    pub fn findings(&self) -> Vec<Finding> {
+        let mut all = self.found.clone();
+        all.extend(exits::findings(&self.ended));
+        all.extend(self.leaders.found().cloned());
+        // A panic that ends its node is a crash, or has the excuse of that exit.
+        let has_ended = |panic: &Finding| {
+            let is_of =
+                |it: &Ended| panic.nodes[0] == it.node && it.lines.contains(&panic.lines[0]);
+            self.ended.iter().any(is_of)
+        };
+        all.extend(self.panics.iter().filter(|it| !has_ended(it)).cloned());
+        all.sort_by_key(|finding| (finding.severity, finding.time));
+        all
+    }
+
+    /// What counts as a finding in this run.
+    pub fn rules(&self) -> &FindingRules {
+        &self.rules
+    }
+
+    /// Adds a finding that the lab has made by looking inside the nodes.
+    pub fn report(&mut self, finding: Finding) {
+        if !self.found.iter().any(|known| known.cause == finding.cause) {
+            self.found.push(finding);
+        }
+    }
+
+    /// A node has written a line.
+    pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
+        let tail = self.tails.entry(node.clone()).or_default();
+        let Some(lines) = tail.push(now, stream, line).filter(|it| !is_unfinished(it)) else {
+            return;
+        };
+        let since = now - self.patience.aftermath();
+        let is_explained =
+            self.faults.has_failed_disk(node, since) || self.faults.damaged.contains(node);
+        if is_explained || self.rules.panic == PanicRule::Ignore {
+            return;
+        }
+        let reason = reason(lines).unwrap_or_default();
+        let text = format!("{node} logged a panic and kept running: {reason}.");
+        let mut panic = Finding::new(FindingKind::Panic, now, vec![node.clone()], text)
+            .because(&without_numbers(&reason));
+        panic.lines = lines.to_vec();
+        if self.rules.panic == PanicRule::Warning || lacks_resources(lines).is_some() {
+            panic.severity = Severity::Warning;
+        }
+        if self.panics.len() < PANICS_MAX && self.panics.iter().all(|it| it.cause != panic.cause) {
+            self.panics.push(panic);
+        }
+    }
+
+    /// A node has ended by itself after its last [`logged`](Self::logged) line. A simulated node
+    /// has no `exit`. Returns whether the scenario or a fault explains it.
+    pub fn exited(&mut self, now: Nanos, node: &NodeName, exit: Option<Exit>) -> bool {
+        let since = now - self.patience.aftermath();
+        let tail = self.tails.remove(node).unwrap_or_default();
+        let mut ended = Ended {
+            time: now,
+            node: node.clone(),
+            exit,
+            lines: tail.last_lines(since),
+            excuse: None,
+        };
+        let earlier = self.ended.iter().rfind(|it| it.node == *node);
+        ended.excuse = ended.excuse_in(&Circumstances {
+            rules: &self.rules,
+            nodes: &self.nodes,
+            leader: self.leader.as_ref(),
+            faults: &self.faults,
+            since,
+            is_retry: earlier.is_some_and(|it| it.time >= since && is_explained(it)),
+        });
+        let is_explained = is_explained(&ended);
+        if is_explained && !self.faults.damaged.contains(node) {
+            self.restarts.insert(node.clone(), now + RESTART_DELAY);
+        }
+        self.ended.push(ended);
+        self.leaders.end_claim(node);
+        self.progress = None;
+        is_explained
+    }
+
+    /// The nodes that the lab has to start now, as a supervisor would after an explained exit.
+    pub fn take_restarts(&mut self, now: Nanos) -> Vec<NodeName> {
+        let faults = &self.faults;
+        let is_due = |node: &NodeName, at: &mut Nanos| {
+            *at <= now && !faults.in_effect().any(|it| restarted(it).contains(node))
+        };
+        let due = self.restarts.extract_if(.., is_due);
+        due.map(|(node, _)| node).collect()
+    }
+
+    /// A real server whose terms have one leader each has answered a status request anew.
+    pub fn answered(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
+        // A node that has lost its data may vote twice.
+        if self.rules.two_leaders && self.faults.damaged.is_empty() {
+            self.leaders.answered(now, node, status);
+        }
+    }
+
+    /// How the machine has treated the [awaited nodes](crate::Conductor::awaited_nodes) in the last
+    /// `span`.
+    pub fn scheduled(&mut self, span: Duration, nodes: &BTreeMap<NodeName, Scheduling>) {
+        let that_were = |how| nodes.iter().filter(move |it| *it.1 == how).map(|it| it.0);
+        if that_were(Scheduling::Starved).next().is_some() {
+            self.patience.lose(span);
+        }
+        self.service.absent = Some(that_were(Scheduling::Absent).cloned().collect());
+    }
+
+    /// Compares the states that the nodes have reported at about the same time.
+    pub fn compare(&mut self, now: Nanos, mut states: BTreeMap<NodeName, ReplicaState>) {
+        states.retain(|node, _| !self.faults.damaged.contains(node));
+        if let Some(finding) = self.replicas.compare(now, &states, &self.patience) {
+            self.report(finding);
+        }
+    }
+
+    /// The same after the final reads, for the `nodes` that keep a replica. Returns whether the
+    /// comparison is over; until then the lab reads the states again.
+    pub fn settle(
+        &mut self,
+        now: Nanos,
+        mut nodes: BTreeMap<NodeName, Convergence>,
+        mut states: BTreeMap<NodeName, ReplicaState>,
+    ) -> bool {
+        let faults = &self.faults;
+        nodes.retain(|it, _| !faults.damaged.contains(it) && !faults.unsure_members.contains(it));
+        states.retain(|node, _| nodes.contains_key(node));
+        self.compare(now, states.clone());
+        if self.is_decided() || self.faults.in_effect().next().is_some() {
+            return true;
+        }
+        let limit = (&self.patience, self.patience.limit(self.rules.patience));
+        match self.replicas.settle(now, (&nodes, &states), limit) {
+            Settling::Pending => false,
+            Settling::Done(finding) => {
+                self.found.extend(finding);
+                true
+            }
+        }
+    }
+
+    /// The lab is running at `now`. A long time without this call or a signal counts as starved.
+    pub fn tick(&mut self, now: Nanos) {
+        if self.is_real {
+            self.patience.hear(now);
+        }
+    }
+
+    /// The lab observes nothing more.
+    pub fn finish(&mut self) {
+        self.leaders.finish();
+    }
+}
+
+/// What the conductor tells and asks.
+impl Monitor {
+    pub(crate) fn new(nodes: Vec<NodeName>, rules: FindingRules, required: Required) -> Self {
+        Monitor {
+            nodes,
+            rules,
+            required,
+            ..Monitor::default()
+        }
+    }
+
+    /// The nodes are real programs, which first served after this time.
+    pub(crate) fn in_real_time(&mut self, first_start: Duration) {
+        self.is_real = true;
+        self.patience.measure(first_start);
+    }
+
+    pub(crate) fn status(&mut self, now: Nanos, status: &ClusterStatus) {
+        let leader = status.leader();
+        if leader.is_some() && leader != self.leader.as_ref() {
+            self.leader = leader.cloned();
+            self.service.disturb();
+        }
+        if !self.is_real && self.rules.two_leaders && self.faults.damaged.is_empty() {
+            for (node, status) in &status.nodes {
+                self.leaders.seen_exactly(now, node, status);
+            }
+        }
+    }
+
+    pub(crate) fn injecting(&mut self, now: Nanos, injection: u64, action: &Action) {
+        self.faults.asked(now, injection, action);
+        self.disturb(now);
+    }
+
+    pub(crate) fn injected(&mut self, now: Nanos, injection: u64) {
+        self.faults.verified(injection);
+        self.disturb(now);
+    }
+
+    pub(crate) fn healing(&mut self, now: Nanos, injection: u64) {
+        let action = self.faults.healing(now, injection);
+        for node in action.map(restarted).unwrap_or_default() {
+            self.tails.remove(node);
+            self.leaders.end_claim(node);
+        }
+        self.disturb(now);
+    }
+
+    pub(crate) fn healed(&mut self, now: Nanos, injection: u64) {
+        let took = self.faults.healed(now, injection);
+        self.patience.measure(took.unwrap_or_default());
+        self.disturb(now);
+    }
+
+    /// An update through this node has completed.
+    pub(crate) fn served(&mut self, now: Nanos, node: &NodeName) {
+        self.service.served(node, self.nodes.len());
+        if let Some(last) = self.last_event.take() {
+            self.patience.measure(now.since(last));
+        }
+        if let Some(Progress { majority, .. }) = self.progress.take() {
+            self.progress = Some(Progress::new(majority, self.patience.begin(now)));
+        }
+    }
+
+    /// An update of a client at `home` through `node` has failed, or its outcome is unknown.
+    pub(crate) fn refused(&mut self, times: [Nanos; 2], nodes: [&NodeName; 2], error: &str) {
+        let ([called, now], [home, node]) = (times, nodes);
+        if self.recovery.is_some() {
+            self.service.refused(node, error);
+        }
+        let (Some(progress), Some(limit)) = (&mut self.progress, self.required.progress) else {
+            return;
+        };
+        progress.failed(called, home, node);
+        if let Some(finding) = progress.judge(now, limit, &self.patience) {
+            let is_milder = |it: &Finding| it.cause == finding.cause && !it.is_violation();
+            self.found.retain(|known| !is_milder(known));
+            self.report(finding);
+        }
+    }
+
+    /// The majority that has to make progress now.
+    pub(crate) fn majority(&self) -> &[NodeName] {
+        self.progress.as_ref().map_or(&[], |it| &it.majority)
+    }
+
+    /// Whether the node has ended by itself, and nothing explains that.
+    pub(crate) fn has_died(&self, node: &NodeName) -> bool {
+        self.ended
+            .iter()
+            .any(|it| it.node == *node && !is_explained(it))
+    }
+
+    /// Whether a node has crashed.
+    pub(crate) fn has_crash(&self) -> bool {
+        self.ended.iter().any(|it| it.excuse.is_none())
+    }
+
+    /// The last heal is over, or was given up.
+    pub(crate) fn await_recovery(&mut self, now: Nanos) {
+        self.recovery = Some(self.patience.begin(now));
+        self.progress = None;
+    }
+
+    /// Every node serves again.
+    pub(crate) fn recovered(&mut self, now: Nanos) {
+        let wait = self.recovery.unwrap_or_default();
+        let after = now.since(wait.since);
+        self.patience.measure(after);
+        let is_whole = !self.nodes.iter().any(|node| self.has_died(node));
+        let Some(limit) = self.required.recovery.filter(|it| after > *it && is_whole) else {
+            return;
+        };
+        let (after, within) = (rounded(after), span::format(limit));
+        let text = format!("Every node served {after} after the last heal, not within {within}.");
+        let finding = Finding::new(FindingKind::Stall, now, Vec::new(), text).because("slow");
+        self.report(match self.patience.waited(wait, now) > limit {
+            true => finding,
+            false => finding.excused(Severity::Broken, STARVED),
+        });
+    }
+
+    /// The plan's time for recovery is over. Returns how much longer to wait for the silent nodes;
+    /// otherwise their silence is judged now.
+    pub(crate) fn not_recovered(&mut self, now: Nanos, silence: &Silence) -> Option<Duration> {
+        let has_died = self.nodes.iter().any(|node| self.has_died(node));
+        if has_died || !(self.rules.stall || self.required.recovery.is_some()) {
+            return None;
+        }
+        let (limit, nodes) = match self.required.recovery {
+            Some(limit) => (limit, silence.nodes.clone()),
+            None if !self.is_real => (silence.recovery, silence.nodes.clone()),
+            None if silence.is_interrupted || self.is_decided() => return None,
+            None => (
+                self.patience
+                    .limit(self.rules.patience)
+                    .max(silence.recovery),
+                self.service
+                    .suspects(silence, &self.faults, self.nodes.len()),
+            ),
+        };
+        let wait = self.recovery.unwrap_or_default();
+        let left = limit.saturating_sub(self.patience.waited(wait, now));
+        if nodes.is_empty() || (silence.is_interrupted && !left.is_zero()) {
+            return None;
+        }
+        if !left.is_zero() && now < wait.end(limit) {
+            // The lab's next report may show that a node is gone, or the user may interrupt.
+            return Some(left.min(Duration::from_secs(1)));
+        }
+        let mut finding = Finding::of_silence(now, nodes, limit);
+        let symptoms = finding.nodes.iter();
+        finding.lines = symptoms
+            .map(|it| self.service.symptom(it, silence))
+            .collect();
+        self.report(match left.is_zero() {
+            true => finding,
+            false => finding.excused(Severity::Broken, STARVED),
+        });
+        None
+    }
+
+    /// Whether the run cannot pass any more, so that no long wait is worth its time.
+    fn is_decided(&self) -> bool {
+        let findings = self.findings();
+        findings.iter().any(|it| it.severity != Severity::Warning)
+    }
+
+    /// A fault begins or ends, so the cluster may need a new leader.
+    fn disturb(&mut self, now: Nanos) {
+        self.last_event = Some(now);
+        self.service.disturb();
+        let is_whole = self.ended.is_empty() && self.recovery.is_none();
+        self.progress = None;
+        if self.required.progress.is_some() && is_whole {
+            let majority = self.faults.connected_majority(&self.nodes);
+            self.progress = majority.map(|it| Progress::new(it, self.patience.begin(now)));
+        }
+    }
+}
+
+fn is_explained(ended: &Ended) -> bool {
+    matches!(ended.excuse, Some((Severity::Warning, _)))
+}

@@ -1,0 +1,204 @@
+//! Reads the nodes' logs: their last lines, their panics, and the reason why a node ended.
+
+use std::collections::VecDeque;
+
+use crate::units::nanos::Nanos;
+
+/// How many lines of each stream are kept.
+const LINES_MAX: usize = 8;
+/// How many letters of a line are kept, and of a reason. The node's folder has all of them.
+const LINE_MAX: usize = 500;
+const REASON_MAX: usize = 120;
+
+/// What runtimes and sanitizers write when a program has found a bug in itself. Python's
+/// `Traceback` is absent, because servers print one for every client that hangs up.
+const PANICS: [&str; 10] = [
+    " panicked at ",
+    "http: panic serving",
+    "PANIC: ",
+    "AssertionError",
+    "assertion failed",
+    "Assertion failed",
+    "ASSERTION FAILED",
+    "TRAP: ",
+    "Sanitizer: ",
+    "WARNING: DATA RACE",
+];
+
+/// One of a node's two output files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stream {
+    /// Its standard output.
+    Stdout,
+    /// Its standard error.
+    Stderr,
+}
+
+/// The end of what a node has written since its start.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Tail {
+    stdout: VecDeque<String>,
+    stderr: VecDeque<String>,
+    /// The latest panic with the line after it. A stack trace pushes both out of the last lines.
+    panic: Option<(Nanos, Stream, Vec<String>)>,
+}
+
+impl Tail {
+    /// Adds a line. Returns the lines of a panic if this line belongs to one.
+    pub(super) fn push(&mut self, now: Nanos, stream: Stream, line: &str) -> Option<&[String]> {
+        let line = shortened(line.trim_end(), LINE_MAX);
+        if line.is_empty() {
+            return None;
+        }
+        let lines = match stream {
+            Stream::Stdout => &mut self.stdout,
+            Stream::Stderr => &mut self.stderr,
+        };
+        lines.push_back(line.clone());
+        if lines.len() > LINES_MAX {
+            lines.pop_front();
+        }
+        match &mut self.panic {
+            Some((_, of, panic)) if *of == stream && is_unfinished(panic) => panic.push(line),
+            _ if is_panic(&line) => self.panic = Some((now, stream, vec![line])),
+            _ => return None,
+        }
+        self.panic.as_ref().map(|(_, _, panic)| &panic[..])
+    }
+
+    /// The last lines, standard error last, after a panic that came at `since` or later.
+    pub(super) fn last_lines(&self, since: Nanos) -> Vec<String> {
+        let last = || self.stdout.iter().chain(&self.stderr);
+        let panic = self.panic.iter().filter(|(time, ..)| *time >= since);
+        let panic = panic.flat_map(|(_, _, lines)| lines);
+        let pushed_out = panic.filter(|line| !last().any(|kept| kept == *line));
+        pushed_out.chain(last()).cloned().collect()
+    }
+}
+
+/// Rust says where it panicked, and why in the next line.
+pub(super) fn is_unfinished(panic: &[String]) -> bool {
+    matches!(panic, [place] if place.ends_with(':'))
+}
+
+/// Whether a line reports a panic or a failed assertion.
+pub(super) fn is_panic(line: &str) -> bool {
+    is_fatal(line)
+        || line.starts_with("Exception in thread ")
+        || (line.contains("Assertion `") && line.ends_with("failed."))
+        || PANICS.iter().any(|words| line.contains(words))
+}
+
+/// Go and Rust begin their stack traces with the reason.
+fn is_fatal(line: &str) -> bool {
+    line.starts_with("panic: ")
+        || line.starts_with("fatal error: ")
+        || (line.starts_with("thread '") && line.contains(" panicked at "))
+}
+
+/// The line that says why a node ended. Most languages print it last, or last before an indented
+/// stack trace.
+pub(super) fn reason(lines: &[String]) -> Option<String> {
+    let is_remark = |line: &&String| {
+        line.starts_with(char::is_whitespace)
+            || line.starts_with("note: ")
+            || line.starts_with("Node.js v")
+    };
+    let fatal = lines.iter().rposition(|line| is_fatal(line));
+    let said = match fatal.map(|at| &lines[at..]) {
+        Some([place, why, ..]) if place.ends_with(':') => format!("{place} {why}"),
+        Some([why, ..]) => why.clone(),
+        _ => {
+            let telling = lines.iter().rfind(|line| !is_remark(line));
+            telling.or(lines.last())?.trim().to_owned()
+        }
+    };
+    Some(shortened(&said, REASON_MAX))
+}
+
+/// The text with `...` in place of each word that has a digit: a count, an address or a node.
+pub(super) fn without_numbers(text: &str) -> String {
+    let mut without = String::new();
+    for part in text.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()) {
+        let word = part.trim_end_matches(|letter: char| !letter.is_ascii_alphanumeric());
+        match word.contains(|letter: char| letter.is_ascii_digit()) {
+            true => without.extend(["...", &part[word.len()..]]),
+            false => without.push_str(part),
+        }
+    }
+    without
+}
+
+/// The text without anything that a terminal obeys: control characters, and the marks that turn
+/// the direction of writing.
+pub fn printable(text: &str) -> String {
+    let shown = |letter: char| match letter {
+        '\t' => ' ',
+        '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => '\u{fffd}',
+        _ if letter.is_control() => '\u{fffd}',
+        _ => letter,
+    };
+    text.chars().map(shown).collect()
+}
+
+/// At most `letters` of the text, printable.
+pub(super) fn shortened(text: &str, letters: usize) -> String {
+    match text.char_indices().nth(letters) {
+        Some((end, _)) => printable(&text[..end]) + "...",
+        None => printable(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn last_lines(stderr: &str) -> Vec<String> {
+        let mut tail = Tail::default();
+        for line in stderr.lines() {
+            tail.push(Nanos::ZERO, Stream::Stderr, line);
+        }
+        tail.last_lines(Nanos::ZERO)
+    }
+
+    #[test]
+    fn the_reason_is_found_where_each_language_says_it() {
+        let trace = "main.main()\n\t/x.go:4\n".repeat(50);
+        let go = format!("listening\npanic: no leader\n\ngoroutine 1 [running]:\n{trace}");
+        let rust = format!("\nthread 'main' (7) panicked at src/main.rs:2:5:\nno leader\n{trace}");
+        let ruby = "x.rb:3:in `go': no leader (RuntimeError)\n\tfrom x.rb:9:in `<main>'";
+        let java = "Exception in thread \"main\" Oops: no leader\n\tat Main.main(Main.java:3)";
+        let node =
+            "/x.js:3\n  throw e\n  ^\n\nError: no leader\n    at x.js:3:9\n\nNode.js v18.1.0";
+        let found = [&go, &rust, ruby, java, node].map(|it| reason(&last_lines(it)).unwrap());
+        assert_eq!(
+            found,
+            [
+                "panic: no leader",
+                "thread 'main' (7) panicked at src/main.rs:2:5: no leader",
+                "x.rb:3:in `go': no leader (RuntimeError)",
+                "Exception in thread \"main\" Oops: no leader",
+                "Error: no leader"
+            ]
+        );
+        assert_eq!(reason(&last_lines("  one\n  two")).unwrap(), "two");
+        assert_eq!(reason(&last_lines("\n \n")), None);
+    }
+
+    #[test]
+    fn a_cause_has_no_counts_addresses_or_nodes() {
+        let cause = without_numbers("n2 lost entry 17 at 0xc000a4f0 (état)");
+        assert_eq!(cause, "... lost entry ... at ... (état)");
+    }
+
+    #[test]
+    fn ordinary_errors_are_no_panics() {
+        let lines = [
+            "Traceback (most recent call last):",
+            "BrokenPipeError: [Errno 32] Broken pipe",
+            "config: panic-on-error=false",
+        ];
+        assert_eq!(lines.map(is_panic), [false; 3]);
+        assert!(is_panic("node: x.c:4: main: Assertion `n > 0' failed."));
+    }
+}

@@ -1,0 +1,95 @@
+//! How long a real cluster gets to recover, and how much of that time the machine has taken away.
+
+use std::time::Duration;
+
+use crate::units::nanos::Nanos;
+
+/// The patience is so many times the longest start, heal or failover of the run.
+const MULTIPLE: u32 = 10;
+/// The least patience, unless the scenario sets another. A run may never have measured a restart,
+/// and servers wait for leases and back off for tens of seconds.
+const LEAST: Duration = Duration::from_secs(60);
+/// A fault explains an exit for at least so long after its heal.
+const AFTERMATH: Duration = Duration::from_secs(5);
+/// The lab reports ten times a second, so after a longer silence it has not been running.
+const SILENCE_MAX: Duration = Duration::from_millis(400);
+/// On a starved machine a wait ends after twice its limit and so much more.
+const SLACK: Duration = Duration::from_secs(30);
+
+/// How the machine has treated a node since the lab last looked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scheduling {
+    /// It ran whenever it had work.
+    Unhindered,
+    /// It waited for a processor or a disk, or something had stopped it.
+    Starved,
+    /// It has no process.
+    Absent,
+}
+
+/// What the run has measured of the cluster and of the machine.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Patience {
+    /// The longest start, heal or failover.
+    longest: Duration,
+    /// The sum of the times in which the harness or an awaited node was starved.
+    lost: Duration,
+    /// When the lab last reported anything.
+    heard: Option<Nanos>,
+}
+
+/// A wait that does not count the time in which the machine is starved.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Wait {
+    pub(super) since: Nanos,
+    lost_before: Duration,
+}
+
+impl Patience {
+    pub(super) fn measure(&mut self, took: Duration) {
+        self.longest = self.longest.max(took);
+    }
+
+    pub(super) fn lose(&mut self, span: Duration) {
+        self.lost += span;
+    }
+
+    /// The lab has reported something.
+    pub(super) fn hear(&mut self, now: Nanos) {
+        let silence = now.since(self.heard.replace(now).unwrap_or(now));
+        if silence > SILENCE_MAX {
+            self.lose(silence);
+        }
+    }
+
+    /// How long to wait before a stall or a divergence is a finding, in whole seconds.
+    pub(super) fn limit(&self, least: Option<Duration>) -> Duration {
+        let measured = self.longest.saturating_mul(MULTIPLE).as_secs();
+        least.unwrap_or(LEAST).max(Duration::from_secs(measured))
+    }
+
+    /// How long after its heal a fault can explain an exit.
+    pub(super) fn aftermath(&self) -> Duration {
+        AFTERMATH.max(self.longest.saturating_mul(2))
+    }
+
+    pub(super) fn begin(&self, now: Nanos) -> Wait {
+        Wait {
+            since: now,
+            lost_before: self.lost,
+        }
+    }
+
+    /// How long the wait has lasted, less the time in which the machine was starved.
+    pub(super) fn waited(&self, wait: Wait, now: Nanos) -> Duration {
+        let lost = self.lost - wait.lost_before;
+        now.since(wait.since).saturating_sub(lost)
+    }
+}
+
+impl Wait {
+    /// When a wait for `limit` ends, however starved the machine is.
+    pub(super) fn end(self, limit: Duration) -> Nanos {
+        self.since + limit + limit + SLACK
+    }
+}

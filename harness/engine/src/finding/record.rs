@@ -1,0 +1,159 @@
+//! What was found about the nodes of a run: the lines of `findings.jsonl`.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::node::NodeName;
+use crate::units::nanos::Nanos;
+use crate::units::span;
+
+/// One thing that was wrong with the nodes, or that may have been.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Finding {
+    /// What went wrong.
+    pub kind: FindingKind,
+    /// What it means for the run.
+    pub severity: Severity,
+    /// When it was first seen.
+    pub time: Nanos,
+    /// The nodes that it is about.
+    pub nodes: Vec<NodeName>,
+    /// The same text for the same bug in every run: it has no numbers and no names of nodes.
+    pub cause: String,
+    /// What was seen, in sentences.
+    pub text: String,
+    /// The evidence, such as the last lines of a node's log.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lines: Vec<String>,
+}
+
+/// The ways in which nodes can be wrong. Later releases may add kinds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum FindingKind {
+    /// A node ended by itself.
+    Crash,
+    /// A node logged a panic or a failed assertion, and went on.
+    Panic,
+    /// Two nodes led in one term.
+    TwoLeaders,
+    /// Replicas that must be equal differed.
+    Divergence,
+    /// A node or the cluster did not serve when it had to.
+    Stall,
+    /// The simulator's audit saw an invariant of the protocol broken.
+    Invariant,
+}
+
+/// What a finding means for its run, from the worst to the mildest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Severity {
+    /// The system is wrong.
+    Violation,
+    /// The system may be right, but the run cannot show it.
+    Broken,
+    /// The outcome stays as it is.
+    Warning,
+}
+
+impl FindingKind {
+    /// Its name in `findings.jsonl`.
+    pub fn name(self) -> &'static str {
+        match self {
+            FindingKind::Crash => "crash",
+            FindingKind::Panic => "panic",
+            FindingKind::TwoLeaders => "two-leaders",
+            FindingKind::Divergence => "divergence",
+            FindingKind::Stall => "stall",
+            FindingKind::Invariant => "invariant",
+        }
+    }
+
+    /// The value of `finding` in `verdict.json`, where a stall has always been `unavailable`.
+    pub fn word(self) -> &'static str {
+        match self {
+            FindingKind::Stall => "unavailable",
+            kind => kind.name(),
+        }
+    }
+}
+
+impl Finding {
+    /// The name of the file in a run's folder.
+    pub const FILE: &'static str = "findings.jsonl";
+
+    /// A violation whose cause is its kind.
+    pub fn new(kind: FindingKind, time: Nanos, nodes: Vec<NodeName>, text: String) -> Self {
+        Finding {
+            kind,
+            severity: Severity::Violation,
+            time,
+            nodes,
+            cause: kind.name().to_owned(),
+            text,
+            lines: Vec::new(),
+        }
+    }
+
+    /// The simulator's audit has seen `seen`, which contradicts `invariant`.
+    pub fn of_invariant(time: Nanos, invariant: &str, seen: &str) -> Self {
+        let text = format!("{invariant} did not hold at {time}: {seen}.");
+        Finding::new(FindingKind::Invariant, time, Vec::new(), text).because(invariant)
+    }
+
+    /// These nodes did not serve `within` this time of the last heal.
+    pub fn of_silence(time: Nanos, nodes: Vec<NodeName>, within: Duration) -> Self {
+        let names = Vec::from_iter(nodes.iter().map(NodeName::as_str)).join(", ");
+        let within = span::format(within);
+        let text = format!("{names} did not serve within {within} of the last heal.");
+        Finding::new(FindingKind::Stall, time, nodes, text).because("no recovery")
+    }
+
+    /// The same finding with a more exact cause.
+    #[must_use]
+    pub fn because(mut self, cause: &str) -> Self {
+        self.cause = format!("{}: {cause}", self.kind.name());
+        self
+    }
+
+    /// The same finding with a milder severity, and a sentence that gives the reason.
+    #[must_use]
+    pub fn excused(mut self, severity: Severity, why: &str) -> Self {
+        self.severity = self.severity.max(severity);
+        self.text = format!("{} {why}", self.text);
+        self
+    }
+
+    /// Whether it makes its run a violation.
+    pub fn is_violation(&self) -> bool {
+        self.severity == Severity::Violation
+    }
+
+    /// The content of `findings.jsonl`.
+    pub fn to_lines(findings: &[Finding]) -> Vec<u8> {
+        let line = |it| serde_json::to_string(it).expect("a finding is words and numbers") + "\n";
+        String::from_iter(findings.iter().map(line)).into_bytes()
+    }
+}
+
+/// `n1`, `n1 and n2`, `n1, n2 and n3`.
+pub(super) fn listed(nodes: &[NodeName]) -> String {
+    match nodes {
+        [] => String::new(),
+        [one] => one.to_string(),
+        [others @ .., last] => {
+            let others = Vec::from_iter(others.iter().map(NodeName::as_str));
+            format!("{} and {last}", others.join(", "))
+        }
+    }
+}
+
+/// A measured span, to the millisecond.
+pub(super) fn rounded(span: Duration) -> String {
+    let millis = u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
+    span::format(Duration::from_millis(millis))
+}

@@ -1,0 +1,110 @@
+//! The scenario's table `[findings]`, which says what counts as a finding.
+
+use std::time::Duration;
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::units::span;
+
+/// What counts as a finding. By default every kind does, except a panic that the node survives.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a switch of the scenario"
+)]
+pub struct FindingRules {
+    /// If false, a node that ends by itself only breaks the run.
+    pub crash: bool,
+    /// If false, a node that does not serve after the last heal only breaks the run.
+    pub stall: bool,
+    /// If false, replicas are not compared.
+    pub divergence: bool,
+    /// If false, the terms of leaders are not compared.
+    pub two_leaders: bool,
+    /// What a panic in the log of a living node is.
+    pub panic: PanicRule,
+    /// The least time that a real cluster gets to recover and to converge, if not a minute.
+    #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
+    pub patience: Option<Duration>,
+    /// The exits that are no crash. The lab restarts the node after each.
+    #[serde(skip_serializing_if = "Vec::is_empty", deserialize_with = "exits")]
+    pub expected_exits: Vec<ExpectedExit>,
+}
+
+/// What a panic in the log of a living node is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum PanicRule {
+    /// The run is a violation.
+    Finding,
+    /// The report shows it.
+    Warning,
+    /// The report leaves it out.
+    Ignore,
+}
+
+/// An exit that the system makes on purpose. Every key that is given has to match.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct ExpectedExit {
+    /// Its exit code.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub code: Option<i32>,
+    /// The number of the signal that ends the node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub signal: Option<i32>,
+    /// A text in one of the node's last lines.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub log: Option<String>,
+}
+
+/// The time limits that the scenario promises.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Required {
+    /// Every node serves so soon after the last heal.
+    pub(crate) recovery: Option<Duration>,
+    /// A connected majority completes an update so often.
+    pub(crate) progress: Option<Duration>,
+}
+
+impl Default for FindingRules {
+    fn default() -> Self {
+        FindingRules {
+            crash: true,
+            stall: true,
+            divergence: true,
+            two_leaders: true,
+            panic: PanicRule::Warning,
+            patience: None,
+            expected_exits: Vec::new(),
+        }
+    }
+}
+
+impl FindingRules {
+    /// Whether a plan can leave the table out.
+    pub fn is_default(&self) -> bool {
+        *self == FindingRules::default()
+    }
+}
+
+/// An entry that matches every exit would hide all crashes, and one that matches none is a mistake.
+fn exits<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<ExpectedExit>, D::Error> {
+    let exits = Vec::<ExpectedExit>::deserialize(from)?;
+    for exit in &exits {
+        let log = exit.log.as_deref().map(str::trim);
+        if *exit == ExpectedExit::default() || log == Some("") {
+            let why = "an expected exit needs a `code`, a `signal`, or a `log` that is not empty";
+            return Err(D::Error::custom(why));
+        }
+        if exit.code.is_some() && exit.signal.is_some() {
+            let why = "an exit has a `code` or a `signal`, never both: list them as two exits";
+            return Err(D::Error::custom(why));
+        }
+    }
+    Ok(exits)
+}

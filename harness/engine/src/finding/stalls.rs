@@ -1,0 +1,156 @@
+//! Decides whether nodes have stalled: after the last heal, or as a majority during a fault.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::faults::Faults;
+use super::output::shortened;
+use super::patience::{Patience, Wait};
+use super::record::{Finding, FindingKind, Severity, listed};
+use crate::cluster::node::NodeName;
+use crate::fault::action::Action;
+use crate::units::nanos::Nanos;
+use crate::units::number::counted;
+use crate::units::span;
+
+pub(super) const STARVED: &str = "The machine was too busy in that time to blame the system: \
+     repeat the run with less other load.";
+
+/// How many letters of an error are shown.
+const ERROR_MAX: usize = 200;
+
+/// The nodes that have not served since the last heal.
+#[derive(Clone, Debug)]
+pub(crate) struct Silence {
+    pub(crate) nodes: Vec<NodeName>,
+    /// Those of them that have not even answered a status request.
+    pub(crate) unanswering: Vec<NodeName>,
+    /// The plan's `recovery`.
+    pub(crate) recovery: Duration,
+    pub(crate) is_interrupted: bool,
+}
+
+/// What the run has shown that the nodes can do. Only the loss of that is a stall: a replica that
+/// never takes updates, or a scenario that cannot read the answers, is no bug of the system.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Service {
+    /// The nodes that have served since the latest fault or change of leader.
+    serving: BTreeSet<NodeName>,
+    has_any_served: bool,
+    /// Whether all nodes have served under one leader, so that followers are known to serve.
+    have_all_served: bool,
+    /// The latest error of an update through each node since the last heal.
+    errors: BTreeMap<NodeName, String>,
+    /// The awaited nodes without a process. `None` in a lab that does not start the nodes.
+    pub(super) absent: Option<BTreeSet<NodeName>>,
+}
+
+impl Service {
+    pub(super) fn served(&mut self, node: &NodeName, nodes: usize) {
+        self.has_any_served = true;
+        if !self.have_all_served {
+            self.serving.insert(node.clone());
+            self.have_all_served = self.serving.len() == nodes;
+        }
+    }
+
+    pub(super) fn refused(&mut self, node: &NodeName, error: &str) {
+        self.errors
+            .insert(node.clone(), shortened(error, ERROR_MAX));
+    }
+
+    /// The leader may change now.
+    pub(super) fn disturb(&mut self) {
+        self.serving.clear();
+    }
+
+    /// The silent nodes whose silence nothing but the system explains.
+    pub(super) fn suspects(&self, silence: &Silence, faults: &Faults, all: usize) -> Vec<NodeName> {
+        // The heal of a kill or a pause fails if the node does not come back, which is the stall.
+        let is_unhealed = |action: &Action| match action {
+            Action::Kill { nodes } | Action::Pause { nodes } | Action::PowerLoss { nodes, .. } => {
+                !nodes.iter().any(|node| silence.nodes.contains(node))
+            }
+            _ => true,
+        };
+        let is_lab_at_fault = match &self.absent {
+            Some(absent) => !absent.is_empty(),
+            // The way from here to the cluster may be down.
+            None => silence.unanswering.len() == all,
+        };
+        let is_crippled = !faults.damaged.is_empty() || !faults.unsure_members.is_empty();
+        if is_lab_at_fault || is_crippled || faults.in_effect().any(is_unhealed) {
+            return Vec::new();
+        }
+        let could_serve = match silence.nodes.len() == all {
+            true => self.has_any_served,
+            false => self.have_all_served,
+        };
+        let is_suspect = |node: &&NodeName| could_serve || silence.unanswering.contains(node);
+        silence.nodes.iter().filter(is_suspect).cloned().collect()
+    }
+
+    /// What a silent node did instead of serving.
+    pub(super) fn symptom(&self, node: &NodeName, silence: &Silence) -> String {
+        match (silence.unanswering.contains(node), self.errors.get(node)) {
+            (true, _) => format!("{node} answered no status request"),
+            (false, Some(error)) => format!("the last update through {node} ended with: {error}"),
+            (false, None) => format!("no update through {node} ended"),
+        }
+    }
+}
+
+/// So many updates must have been tried in vain. One may have gone to a leader that was just lost.
+const ATTEMPTS_MIN: u64 = 3;
+
+/// A majority that has been connected, and has completed no update, since some time.
+#[derive(Clone, Debug)]
+pub(super) struct Progress {
+    pub(super) majority: Vec<NodeName>,
+    wait: Wait,
+    attempts: u64,
+    /// When the latest of the attempts was called.
+    tried_at: Nanos,
+}
+
+impl Progress {
+    pub(super) fn new(majority: Vec<NodeName>, wait: Wait) -> Self {
+        Progress {
+            majority,
+            wait,
+            attempts: 0,
+            tried_at: Nanos::ZERO,
+        }
+    }
+
+    /// An update did not complete. It counts if its client could reach the majority, wherever
+    /// the lab puts clients, and asked it.
+    pub(super) fn failed(&mut self, called: Nanos, home: &NodeName, asked: &NodeName) {
+        let is_within = self.majority.contains(home) && self.majority.contains(asked);
+        if is_within && called >= self.wait.since {
+            self.attempts += 1;
+            self.tried_at = self.tried_at.max(called);
+        }
+    }
+
+    /// The finding, once an update that was called after the limit has failed too.
+    pub(super) fn judge(&self, now: Nanos, limit: Duration, it: &Patience) -> Option<Finding> {
+        if self.attempts < ATTEMPTS_MIN || self.tried_at < self.wait.since + limit {
+            return None;
+        }
+        let text = format!(
+            "{} ran and reached each other from {} on, but completed no update within {} \
+             (`require_progress`), in {}.",
+            listed(&self.majority),
+            self.wait.since,
+            span::format(limit),
+            counted(self.attempts, "attempt")
+        );
+        let finding = Finding::new(FindingKind::Stall, now, self.majority.clone(), text);
+        let finding = finding.because("no progress");
+        Some(match it.waited(self.wait, self.tried_at) >= limit {
+            true => finding,
+            false => finding.excused(Severity::Broken, STARVED),
+        })
+    }
+}

@@ -1,0 +1,335 @@
+//! What the monitor accuses, and above all what it does not.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::Severity::{Broken, Violation, Warning};
+use super::*;
+use crate::chance::Chance;
+use crate::cluster::node::{Link, NodeName};
+use crate::cluster::status::{NodeStatus, Role};
+use crate::fault::action::Action;
+use crate::units::nanos::Nanos;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn n(number: u32) -> NodeName {
+    NodeName::numbered(number)
+}
+
+fn at(seconds: u64) -> Nanos {
+    Nanos::from_secs(seconds)
+}
+
+/// Three real nodes that took a second to start, and have all served.
+fn cluster(rules: &str, required: Required) -> Monitor {
+    let nodes = vec![n(1), n(2), n(3)];
+    let mut monitor = Monitor::new(nodes.clone(), toml::from_str(rules).unwrap(), required);
+    monitor.in_real_time(SECOND);
+    nodes.iter().for_each(|node| monitor.served(at(1), node));
+    monitor
+}
+
+fn usual() -> Monitor {
+    cluster("", Required::default())
+}
+
+fn severities(monitor: &Monitor) -> Vec<Severity> {
+    monitor.findings().iter().map(|it| it.severity).collect()
+}
+
+fn isolate(node: u32) -> Action {
+    let others = (1..=3).filter(|other| *other != node);
+    let links = others.map(|other| Link::new(&n(node), &n(other))).collect();
+    Action::Cut { links }
+}
+
+fn inject(monitor: &mut Monitor, action: &Action) {
+    monitor.injecting(at(2), 1, action);
+    monitor.injected(at(2), 1);
+}
+
+/// A negative `code` stands for a signal.
+fn exit(monitor: &mut Monitor, time: u64, node: u32, code: i32, log: &str) {
+    for line in log.lines() {
+        monitor.logged(at(time), &n(node), Stream::Stderr, line);
+    }
+    let (code, signal) = ((code >= 0).then_some(code), (code < 0).then_some(-code));
+    monitor.exited(at(time), &n(node), Some(Exit { code, signal }));
+}
+
+#[test]
+fn an_exit_is_a_crash_unless_the_machine_explains_it() {
+    for (code, log, severity) in [
+        (-6, "", Violation),
+        (0, "bye", Violation),
+        (
+            101,
+            "thread 'a' panicked at a.rs:1:1:\nno leader",
+            Violation,
+        ),
+        (-9, "", Broken),
+        (143, "", Broken),
+        (127, "sh: ./node: not found", Broken),
+        (1, "bind: Address already in use", Broken),
+        (1, "write: no space left on device", Broken),
+        (2, "fatal error: runtime: out of memory", Broken),
+        (0, "Received SIGTERM scheduling shutdown...", Broken),
+    ] {
+        let mut monitor = usual();
+        exit(&mut monitor, 3, 2, code, log);
+        assert_eq!(severities(&monitor), [severity], "{code} {log}");
+    }
+}
+
+#[test]
+fn nodes_that_ended_alike_share_a_finding_and_its_cause() {
+    let mut monitor = usual();
+    exit(&mut monitor, 3, 3, 1, "Traceback\n  x.pop()\nKeyError: 71");
+    let alone = monitor.findings().remove(0);
+    exit(&mut monitor, 4, 2, 1, "KeyError: 8");
+    let both = monitor.findings().remove(0);
+    assert_eq!(
+        alone.text,
+        "n3 ended by itself: KeyError: 71 (exit code 1)."
+    );
+    let text = "n2 and n3 ended by themselves: KeyError: ... (exit code 1).";
+    assert_eq!((both.text.as_str(), &both.cause), (text, &alone.cause));
+}
+
+#[test]
+fn a_fault_explains_only_the_exits_that_it_can_cause() {
+    let nodes = [n(2)].into();
+    let (disk, removal) = (Action::FailDisk { nodes }, Action::Remove { node: n(2) });
+    for (action, code, log, severity) in [
+        (&isolate(2), 0, "", Warning),
+        (&isolate(2), 1, "", Violation),
+        (&isolate(3), 0, "", Violation),
+        (&removal, 1, "removed", Warning),
+        (&removal, 2, "panic: no such member", Violation),
+        (&disk, 2, "panic: cannot sync", Warning),
+    ] {
+        let mut monitor = usual();
+        inject(&mut monitor, action);
+        exit(&mut monitor, 3, 2, code, log);
+        assert_eq!(severities(&monitor), [severity], "{action} {code}");
+    }
+    for (time, severity) in [(6, Warning), (60, Violation)] {
+        let mut monitor = usual();
+        inject(&mut monitor, &isolate(2));
+        monitor.healed(at(4), 1);
+        exit(&mut monitor, time, 2, 0, "");
+        assert_eq!(severities(&monitor), [severity]);
+    }
+}
+
+#[test]
+fn an_expected_exit_is_followed_by_one_restart() {
+    let rules = "expected_exits = [{ code = 3, log = 'fenced' }]";
+    let mut monitor = cluster(rules, Required::default());
+    exit(&mut monitor, 3, 2, 3, "I was fenced");
+    exit(&mut monitor, 3, 3, 3, "oops");
+    assert_eq!(severities(&monitor), [Violation, Warning]);
+    assert_eq!(monitor.take_restarts(at(4)), [n(2)]);
+    assert_eq!(monitor.take_restarts(at(5)), []);
+    for wrong in ["{}", "{ log = ' ' }", "{ code = 1, signal = 6 }"] {
+        assert!(toml::from_str::<FindingRules>(&format!("expected_exits = [{wrong}]")).is_err());
+    }
+}
+
+#[test]
+fn the_scenario_decides_what_a_survived_panic_is() {
+    for (rules, expected) in [
+        ("", &[Warning][..]),
+        ("panic = 'finding'", &[Violation]),
+        ("panic = 'ignore'", &[]),
+    ] {
+        let mut monitor = cluster(rules, Required::default());
+        for line in ["thread 'a' panicked at a.rs:1:1:", "no leader", "serving"] {
+            monitor.logged(at(3), &n(1), Stream::Stdout, line);
+        }
+        assert_eq!(severities(&monitor), expected);
+    }
+}
+
+/// Each answer is a node and the term in which it leads, or 0 as a follower.
+fn has_two_leaders(answers: &[(u32, u64)]) -> bool {
+    let mut monitor = usual();
+    for (time, (node, term)) in (1..).zip(answers) {
+        let status = NodeStatus {
+            alive: true,
+            role: Some([Role::Follower, Role::Leader][usize::from(*term > 0)]),
+            term: Some(*term),
+            ..NodeStatus::default()
+        };
+        monitor.answered(at(time), &n(*node), &status);
+    }
+    monitor.finish();
+    severities(&monitor) == [Violation]
+}
+
+#[test]
+fn two_leaders_need_repeated_claims_to_one_term() {
+    assert!(has_two_leaders(&[(1, 2), (2, 2), (1, 2), (2, 2)]));
+    assert!(has_two_leaders(&[(1, 2), (1, 2), (1, 0), (2, 2), (2, 2)]));
+    let deposed = [(1, 2), (2, 3), (1, 2), (2, 3), (1, 2)];
+    let torn = [(1, 2), (1, 2), (2, 3), (2, 3), (1, 3), (1, 0)];
+    let lagging = [(1, 2), (1, 2), (2, 2), (2, 2), (2, 3), (2, 3)];
+    assert!(!has_two_leaders(&deposed) && !has_two_leaders(&torn) && !has_two_leaders(&lagging));
+}
+
+/// Waits for n2 as the conductor does. Returns the second at which the monitor gave up.
+fn wait_for_n2(monitor: &mut Monitor, answers: bool, how: impl Fn(u64) -> Scheduling) -> u64 {
+    let silence = Silence {
+        nodes: vec![n(2)],
+        unanswering: Vec::from_iter((!answers).then(|| n(2))),
+        recovery: SECOND,
+        is_interrupted: false,
+    };
+    monitor.await_recovery(at(100));
+    let is_over = |second: &u64| {
+        monitor.scheduled(SECOND, &[(n(2), how(*second))].into());
+        monitor.not_recovered(at(100 + second), &silence).is_none()
+    };
+    (1..10_000).find(is_over).unwrap()
+}
+
+#[test]
+fn patience_follows_the_slowest_restart_and_skips_starved_time() {
+    let mut monitor = usual();
+    assert_eq!(
+        wait_for_n2(&mut monitor, true, |_| Scheduling::Unhindered),
+        60
+    );
+    assert_eq!(severities(&monitor), [Violation]);
+
+    let mut monitor = usual();
+    inject(&mut monitor, &isolate(2));
+    monitor.healing(at(3), 1);
+    monitor.healed(at(23), 1);
+    let at_first = |second| [Scheduling::Unhindered, Scheduling::Starved][usize::from(second <= 7)];
+    assert_eq!(wait_for_n2(&mut monitor, true, at_first), 207);
+
+    let mut monitor = usual();
+    wait_for_n2(&mut monitor, true, |_| Scheduling::Starved);
+    assert_eq!(severities(&monitor), [Broken]);
+}
+
+#[test]
+fn silence_that_something_else_explains_is_no_stall() {
+    let fresh = || {
+        let nodes = vec![n(1), n(2), n(3)];
+        let mut monitor = Monitor::new(nodes, FindingRules::default(), Required::default());
+        monitor.in_real_time(SECOND);
+        monitor
+    };
+    let (mut unhealed, mut killed, mut only_leaders_serve) = (usual(), usual(), fresh());
+    inject(&mut unhealed, &isolate(2));
+    exit(&mut killed, 3, 1, -9, "");
+    for node in 1..=3 {
+        inject(&mut only_leaders_serve, &isolate(node));
+        only_leaders_serve.healed(at(3), 1);
+        only_leaders_serve.served(at(3), &n(node));
+    }
+    let off = cluster("stall = false", Required::default());
+    for mut monitor in [unhealed, killed, only_leaders_serve, fresh(), off] {
+        assert_eq!(
+            wait_for_n2(&mut monitor, true, |_| Scheduling::Unhindered),
+            1
+        );
+        assert!(!severities(&monitor).contains(&Violation));
+    }
+    let mut never_started = usual();
+    wait_for_n2(&mut never_started, false, |_| Scheduling::Absent);
+    assert_eq!(severities(&never_started), []);
+
+    let (mut hangs, nodes) = (fresh(), [n(2)].into());
+    inject(&mut hangs, &Action::Kill { nodes });
+    wait_for_n2(&mut hangs, false, |_| Scheduling::Unhindered);
+    assert_eq!(severities(&hangs), [Violation]);
+}
+
+#[test]
+fn a_harness_that_did_not_run_accuses_no_slow_recovery() {
+    let recovery = Some(SECOND);
+    for (step, severity) in [(100, Violation), (5_000, Broken)] {
+        let progress = None;
+        let mut monitor = cluster("", Required { recovery, progress });
+        monitor.await_recovery(at(0));
+        for millis in (0..=5_000).step_by(step) {
+            monitor.tick(Nanos::from_millis(millis));
+        }
+        monitor.recovered(at(5));
+        assert_eq!(severities(&monitor), [severity]);
+    }
+}
+
+#[test]
+fn only_a_connected_majority_has_to_make_progress() {
+    let nodes = [n(1), n(2)].into();
+    for (action, through, expected) in [
+        (isolate(1), 2, &[Violation][..]),
+        (isolate(1), 1, &[]),
+        (Action::Pause { nodes }, 3, &[]),
+    ] {
+        let (recovery, progress) = (None, Some(5 * SECOND));
+        let mut monitor = cluster("", Required { recovery, progress });
+        inject(&mut monitor, &action);
+        for second in 3..9 {
+            let node = n(through);
+            monitor.refused([at(second), at(second + 1)], [&node, &node], "timeout");
+        }
+        assert_eq!(severities(&monitor), expected, "{action}");
+    }
+}
+
+type Told = [(u64, u64); 3];
+
+/// Each node's position, if it is not 0, and its digest.
+fn states(told: Told) -> BTreeMap<NodeName, ReplicaState> {
+    let state = |(position, digest): (u64, u64)| {
+        let position = (position > 0).then(|| position.to_string());
+        ReplicaState::of_digest(digest.to_string(), position)
+    };
+    (1..).map(n).zip(told.map(state)).collect()
+}
+
+/// The second at which the comparison ends, and what it finds.
+fn settle(promise: Convergence, told: impl Fn(u64) -> Told) -> (u64, Vec<Severity>) {
+    let (mut monitor, nodes) = (usual(), [1, 2, 3].map(|it| (n(it), promise)));
+    let is_over = |it: &u64| monitor.settle(at(*it), nodes.clone().into(), states(told(*it)));
+    ((0..10_000).find(is_over).unwrap(), severities(&monitor))
+}
+
+#[test]
+fn replicas_diverge_at_equal_positions_or_once_they_stand_still() {
+    use Convergence::{AtEqualPositions, Eventually};
+    let unequal = |_| [(5, 1), (5, 1), (5, 2)];
+    assert_eq!(settle(AtEqualPositions, unequal), (2, vec![Violation]));
+    let behind = |_| [(5, 1), (5, 1), (4, 2)];
+    assert_eq!(settle(AtEqualPositions, behind), (0, vec![]));
+    assert_eq!(settle(Eventually, behind), (60, vec![Violation]));
+    let catching_up = |second: u64| [(0, 100), (0, 100), (0, second.min(100))];
+    assert_eq!(settle(Eventually, catching_up), (100, vec![]));
+    let restless = |second| [(0, second), (0, second), (0, second + 1)];
+    assert_eq!(settle(Eventually, restless).1, [Broken]);
+}
+
+#[test]
+fn replicas_that_lag_or_tear_single_answers_never_diverge() {
+    for seed in 0..200 {
+        let (mut monitor, mut chance) = (usual(), Chance::new(seed, "replicas"));
+        for second in 1..100 {
+            let level = second * 10;
+            // Two answers in a row of one node are torn at most, and then all nodes agree.
+            let must_agree = second % 3 == 0;
+            let told = [(); 3].map(|()| {
+                let position = level - u64::from(!must_agree && chance.percent(30));
+                let torn = u64::from(!must_agree && chance.percent(30));
+                (position, position + torn)
+            });
+            monitor.compare(at(second), states(told));
+        }
+        assert_eq!(severities(&monitor), [], "seed {seed}");
+    }
+}
