@@ -183,3 +183,20 @@ fn flapping_and_rolling_restarts_are_several_injections() {
 fn no_weights_no_faults() {
     assert_eq!(schedule(1, &NemesisParams::of([]), 5, TIME), []);
 }
+
+/// Users store seeds, so the schedules of the 41 released kinds must never change.
+#[test]
+fn seeds_keep_their_schedules() {
+    let kinds = || FaultKind::known().take(41);
+    let alone = kinds().map(|kind| NemesisParams::of([kind]));
+    let mut hash: u64 = 0xcbf2_9ce4_8422_2325;
+    for params in alone.chain([NemesisParams::of(kinds())]) {
+        for (seed, nodes) in (0..28).zip((1..=7).cycle()) {
+            let drawn = serde_json::to_vec(&schedule(seed, &params, nodes, TIME)).unwrap();
+            for byte in drawn {
+                hash = (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+            }
+        }
+    }
+    assert_eq!(format!("{hash:016x}"), "8bfb5a23b2f97302");
+}
