@@ -1,6 +1,7 @@
 //! What a nemesis can break: faults that still name nodes by their role.
 
 pub mod action;
+pub(crate) mod draw;
 
 use std::time::Duration;
 
@@ -13,11 +14,14 @@ mod planned;
 mod rename;
 mod resolve;
 mod selector;
+mod table;
 
-pub use kind::{FaultKind, UnknownFaultKind};
+pub use kind::UnknownFaultKind;
 pub use planned::PlannedInjection;
 pub(crate) use resolve::Unresolved;
 pub use selector::Selector;
+pub use table::FaultKind;
+pub(crate) use table::Lane;
 
 /// One thing to break, its nodes still named by their role. The conductor resolves it to an
 /// [`Action`](crate::Action) when the injection starts. Later releases may add faults.

@@ -6,7 +6,7 @@ use std::fmt;
 
 use Capability::{
     Admin, Clocks, Commands, CorruptMessages, Cpu, Disks, Internals, Links, LoseMessages, Mounts,
-    Power, Processes, Upgrades,
+    Power, Processes, Programs,
 };
 
 /// What a lab can do to a cluster. Each kind of fault needs one capability.
@@ -19,8 +19,8 @@ pub enum Capability {
     Processes,
     /// Ask the system to change its members or its leader, or to take a snapshot.
     Admin,
-    /// Restart a node as its next version.
-    Upgrades,
+    /// Signal a node's programs, and restart the node as its next version.
+    Programs,
     /// Lose, duplicate and reorder single messages.
     LoseMessages,
     /// Damage single messages.
@@ -109,12 +109,12 @@ macro_rules! labs {
 labs! {
     /// Local processes on loopback, with a proxy for each link.
     Process = "process" {
-        capabilities: &[Links, Processes, Admin, Upgrades],
+        capabilities: &[Links, Processes, Admin, Programs],
     }
     /// Local processes in network namespaces, joined by a bridge.
     Netns = "netns" {
         capabilities: &[
-            Links, Processes, Admin, Upgrades, LoseMessages, CorruptMessages, Clocks, Disks, Mounts,
+            Links, Processes, Admin, Programs, LoseMessages, CorruptMessages, Clocks, Disks, Mounts,
             Cpu, Power,
         ],
         has_addresses: true,
@@ -133,7 +133,7 @@ labs! {
     /// The process lab under a supervisor that decides time, chance and the order of threads. A
     /// lost packet delays its stream.
     Virtual = "virtual" {
-        capabilities: &[Links, Processes, Admin, Upgrades, LoseMessages, Clocks],
+        capabilities: &[Links, Processes, Admin, Programs, LoseMessages, Clocks],
         repeatable: true,
         has_interleavings: true,
     }

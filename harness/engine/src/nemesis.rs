@@ -1,7 +1,5 @@
 //! Which faults, when: a schedule drawn from a seed before the run begins.
 
-mod episode;
-mod lanes;
 mod once;
 mod params;
 mod power;

@@ -75,7 +75,7 @@ fn of(name: &str, summary: &str) -> TargetInfo {
             Model::Counter,
             Model::Mutex,
         ],
-        beyond: FaultKind::of_power().chain([WipeDisk, Lie]).collect(),
+        beyond: FaultKind::on_request().chain([WipeDisk, Lie]).collect(),
         settings: settings::with(&[]),
         ..TargetInfo::default()
     }

@@ -27,53 +27,9 @@ pub struct NemesisParams {
 }
 
 impl NemesisParams {
-    /// How often a kind is drawn if nobody says otherwise. What has found most in real systems,
-    /// faults that depose a leader, comes most often.
+    /// How often a kind is drawn, unless the scenario gives it a weight.
     pub fn default_weight(kind: FaultKind) -> u32 {
-        match kind {
-            // It comes once, and needs room for every node.
-            FaultKind::RollingUpgrade => 20,
-            FaultKind::IsolateLeader => 4,
-            FaultKind::Halves
-            | FaultKind::OneWay
-            | FaultKind::KillLeader
-            | FaultKind::PauseLeader => 3,
-            FaultKind::MajoritiesRing
-            | FaultKind::Bridge
-            | FaultKind::KillOne
-            | FaultKind::KillMinority
-            | FaultKind::SlowLinks
-            | FaultKind::LossyLinks
-            | FaultKind::DiskFailure
-            | FaultKind::KillVoter
-            | FaultKind::KillNewLeader
-            | FaultKind::WipeDisk
-            | FaultKind::Lie
-            | FaultKind::Starve
-            | FaultKind::Membership
-            | FaultKind::ReplaceNode
-            | FaultKind::TransferLeader
-            | FaultKind::SnapshotNow => 2,
-            FaultKind::Flapping
-            | FaultKind::KillAll
-            | FaultKind::PauseOne
-            | FaultKind::RollingRestart
-            | FaultKind::Throttle
-            | FaultKind::CutSite
-            | FaultKind::KillSite
-            | FaultKind::ClockSkew
-            | FaultKind::SlowDisk
-            | FaultKind::CorruptLinks
-            | FaultKind::FullDisk
-            | FaultKind::ReadOnlyDisk
-            | FaultKind::Command
-            | FaultKind::LoseLeader
-            | FaultKind::PowerLoss
-            | FaultKind::PowerLossAll
-            | FaultKind::PowerLossMajority
-            | FaultKind::PowerLossOne
-            | FaultKind::DropConnections => 1,
-        }
+        kind.row().weight
     }
 
     /// These kinds with their usual weights and spans.

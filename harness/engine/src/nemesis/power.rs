@@ -1,26 +1,7 @@
-//! Draws power losses: the nodes, and the share of unsynced pages that survives.
+//! Draws the share of unsynced pages that survives each power loss.
 
 use crate::chance::Chance;
-use crate::fault::{Fault, FaultKind, PlannedInjection, Selector};
-
-/// A loss of some of `nodes`. A loss of all draws nothing, so its schedule is that of `kill-all`.
-pub(super) fn loss(kind: FaultKind, mut nodes: Vec<Selector>, chance: &mut Chance) -> Fault {
-    let (all, majority) = (nodes.len(), nodes.len() / 2 + 1);
-    let count = match kind {
-        FaultKind::PowerLossAll => all,
-        FaultKind::PowerLossMajority => majority,
-        FaultKind::PowerLossOne => 1,
-        _ => [all, all, majority, 1][chance.index(4)],
-    };
-    if count < all {
-        chance.shuffle(&mut nodes);
-        nodes.truncate(count);
-    }
-    Fault::PowerLoss {
-        nodes,
-        written_back: 0,
-    }
-}
+use crate::fault::{Fault, PlannedInjection};
 
 /// Lets half of the losses keep some unsynced pages. The first keeps none: a system that never
 /// syncs then shows a lost write, which is easier to understand than a torn file.

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::episode::{Episode, room_needed};
-use super::lanes::{Lane, Lanes};
 use super::{NemesisParams, power};
 use crate::chance::Chance;
-use crate::fault::{FaultKind, PlannedInjection};
+use crate::fault::draw::{Draw, Pattern};
+use crate::fault::{FaultKind, Lane, PlannedInjection};
+use crate::units::span::SpanRange;
 
 /// The most faults in a drawn plan. The longest run, a week, has about half as many at the usual
 /// durations and gaps.
@@ -55,7 +55,7 @@ pub(crate) fn schedule_up_to(
                 let over = drawing.episode(kind, at);
                 at = drawing.next(at, over);
             }
-            None if at < drawing.lanes.all_free_at() => at = drawing.lanes.all_free_at(),
+            None if at < drawing.all_free_at() => at = drawing.all_free_at(),
             None => return Some(power::with_write_back(seed, drawing.finish())),
         }
     }
@@ -70,7 +70,8 @@ struct Drawing<'a> {
     rest: Duration,
     chance: Chance,
     weights: Vec<(FaultKind, u32)>,
-    lanes: Lanes,
+    /// When each lane is free again.
+    lanes: BTreeMap<Lane, Duration>,
     /// How many injections of each kind were drawn.
     times: BTreeMap<FaultKind, u64>,
     drawn: Vec<PlannedInjection>,
@@ -85,7 +86,7 @@ impl<'a> Drawing<'a> {
             rest: REST_MAX.min(params.gap.min),
             chance: Chance::new(seed, "nemesis"),
             weights: weights(seed, params, nodes),
-            lanes: Lanes::default(),
+            lanes: BTreeMap::new(),
             times: BTreeMap::new(),
             drawn: Vec::new(),
         }
@@ -105,11 +106,11 @@ impl<'a> Drawing<'a> {
     /// The weight of a kind at `at`: none if it is impossible; in a swarm less for each injection
     /// of it, so that one run sees many kinds.
     fn weight(&self, kind: FaultKind, weight: u32, at: Duration, room: Duration) -> u64 {
-        let free = self.lanes.is_free(Lane::of(kind), at);
+        let free = self.is_free(kind, at);
         // With a second node gone for good a cluster of three could not serve any more.
         let comes_once = kind.is_for_good() || kind == FaultKind::RollingUpgrade;
         let is_spent = comes_once && self.times.contains_key(&kind);
-        if !free || is_spent || room_needed(kind, self.params) > room {
+        if !free || is_spent || self.room_needed(kind) > room {
             return 0;
         }
         let times = if self.params.swarm {
@@ -120,15 +121,46 @@ impl<'a> Drawing<'a> {
         (u64::from(weight) * FRESH / (1 + times)).max(1)
     }
 
+    /// The shortest time in which a kind can be drawn. A fault may be cut to a third of its usual
+    /// shortest duration.
+    fn room_needed(&self, kind: FaultKind) -> Duration {
+        match kind.row().draw {
+            Pattern::Series(room, _) => room,
+            Pattern::One(_) if kind.row().lane == Lane::Instant => Duration::ZERO,
+            Pattern::One(_) => self.span_of(kind).min / 3,
+        }
+    }
+
+    fn span_of(&self, kind: FaultKind) -> SpanRange {
+        let own = self.params.durations.get(&kind);
+        own.copied().unwrap_or(self.params.duration)
+    }
+
+    fn is_free(&self, kind: FaultKind, at: Duration) -> bool {
+        let free_at = self.lanes.get(&kind.row().lane);
+        free_at.is_none_or(|free_at| *free_at <= at)
+    }
+
+    fn all_free_at(&self) -> Duration {
+        self.lanes.values().max().copied().unwrap_or_default()
+    }
+
     /// Draws the faults of a kind from `at` on, and says when they are over.
     fn episode(&mut self, kind: FaultKind, at: Duration) -> Duration {
-        let room = self.end - at;
-        let episode = Episode::draw(kind, self.params, self.nodes, room, &mut self.chance);
-        let over = at + episode.length();
-        *self.times.entry(kind).or_default() += u64::try_from(episode.steps.len()).unwrap_or(1);
-        self.lanes.take(Lane::of(kind), over + self.rest);
+        let mut draw = Draw {
+            nodes: self.nodes,
+            span: self.span_of(kind),
+            room: self.end - at,
+            commands: &self.params.commands,
+            chance: &mut self.chance,
+        };
+        let steps = draw.steps(kind.row().draw);
+        let ends = steps.iter().map(|step| step.after + step.duration);
+        let over = at + ends.max().unwrap_or_default();
+        *self.times.entry(kind).or_default() += u64::try_from(steps.len()).unwrap_or(1);
+        self.lanes.insert(kind.row().lane, over + self.rest);
         self.drawn
-            .extend(episode.steps.into_iter().map(|step| PlannedInjection {
+            .extend(steps.into_iter().map(|step| PlannedInjection {
                 id: 0,
                 at: at + step.after,
                 duration: step.duration,
@@ -141,13 +173,13 @@ impl<'a> Drawing<'a> {
     /// When the next fault begins: in the middle of this one, or when all are over and a gap has
     /// passed.
     fn next(&mut self, at: Duration, over: Duration) -> Duration {
-        let others = |&(kind, _): &(FaultKind, u32)| self.lanes.is_free(Lane::of(kind), at);
+        let others = |&(kind, _): &(FaultKind, u32)| self.is_free(kind, at);
         if self.weights.iter().any(others) && self.chance.percent(self.params.overlap) {
             let length = over.saturating_sub(at).max(REST_MAX);
             return at
                 + whole_millis(length * u32_of(self.chance.between(10, 80)) / 100).max(STEP_MIN);
         }
-        let free = self.lanes.all_free_at().saturating_sub(self.rest);
+        let free = self.all_free_at().saturating_sub(self.rest);
         free.max(at) + self.chance.span(self.params.gap).max(STEP_MIN)
     }
 
@@ -204,7 +236,6 @@ fn swarm(weights: &mut Vec<(FaultKind, u32)>, chance: &mut Chance) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::units::span::SpanRange;
 
     #[test]
     fn drawing_stops_at_the_limit_and_not_before() {

@@ -11,7 +11,7 @@ fn offering(faults: impl IntoIterator<Item = FaultKind>) -> TargetInfo {
     TargetInfo {
         labs: vec!["process".into(), "netns".into()],
         faults: faults.into_iter().collect(),
-        beyond: FaultKind::of_power().collect(),
+        beyond: FaultKind::on_request().collect(),
         ..target()
     }
 }

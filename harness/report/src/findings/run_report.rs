@@ -400,18 +400,9 @@ impl RunReport<'_> {
 
     /// That the plan goes beyond what any protocol here claims to stand, if it does.
     pub(crate) fn beyond(&self) -> Option<String> {
-        let stood: BTreeSet<FaultKind> = FaultKind::of_crashes()
-            .chain(FaultKind::of_consensus())
-            .chain(FaultKind::of_power())
-            // What a command does only its user knows.
-            .chain([
-                FaultKind::LoseLeader,
-                FaultKind::Command,
-                FaultKind::RollingUpgrade,
-            ])
-            .collect();
         let planned = self.plan.injections.iter().map(|injection| injection.kind);
-        let beyond: BTreeSet<FaultKind> = planned.filter(|kind| !stood.contains(kind)).collect();
+        let beyond: BTreeSet<FaultKind> =
+            planned.filter(|kind| !kind.is_in_crash_model()).collect();
         let words: Vec<&str> = beyond.into_iter().map(FaultKind::name).collect();
         (!words.is_empty()).then(|| {
             format!(

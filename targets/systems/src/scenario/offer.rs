@@ -41,7 +41,7 @@ pub fn info_in(system: &Description, external: Option<&External>, lab: Option<&s
     TargetInfo {
         leaderless: !system.is_led(),
         faults: faults(system, external, connected).collect(),
-        beyond: FaultKind::of_power().collect(),
+        beyond: FaultKind::on_request().collect(),
         profile: RunProfile {
             workload: usual_workload(system),
             ..RunProfile::default()

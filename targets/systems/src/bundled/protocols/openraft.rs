@@ -23,7 +23,7 @@ pub fn info() -> TargetInfo {
         faults: FaultKind::of_crashes()
             .filter(|kind| *kind != TransferLeader)
             .collect(),
-        beyond: FaultKind::of_power().collect(),
+        beyond: FaultKind::on_request().collect(),
         // A leader saves entry by entry, and twice for each: the disk of a busy machine does not
         // follow much more.
         profile: RunProfile {

@@ -1,0 +1,357 @@
+//! Draws the nodes, sizes and times of faults. Seeds depend on the order of the random draws here.
+
+use std::time::Duration;
+
+use super::{Fault, Flaws, Selector, Turn};
+use crate::chance::Chance;
+use crate::cluster::node::NodeName;
+use crate::cluster::site::Site;
+use crate::scenario::Aim;
+use crate::units::span::SpanRange;
+
+/// How long a flapping node is cut off, and how long it is connected in between.
+const FLAP: SpanRange = SpanRange::millis(150, 500);
+/// How long each node is down in a rolling restart, and up before the next one goes down.
+const ROLL_DOWN: SpanRange = SpanRange::millis(200, 700);
+const ROLL_UP: SpanRange = SpanRange::millis(300, 800);
+/// How long a leader is down when it is killed to provoke an election.
+const PROVOKED: Duration = Duration::from_millis(40);
+
+pub(super) const FLAP_ROOM: Duration = FLAP.min.saturating_mul(3);
+pub(super) const ROLL_ROOM: Duration = ROLL_DOWN.min;
+pub(super) const AMBUSH_ROOM: Duration = PROVOKED.saturating_mul(10);
+
+/// How the injections of a kind are drawn.
+#[derive(Clone, Copy)]
+pub(crate) enum Pattern {
+    /// One injection of the usual duration.
+    One(fn(&mut Draw<'_>) -> Fault),
+    /// Several injections in a row, which need at least this much time.
+    Series(Duration, fn(&mut Draw<'_>) -> Vec<Step>),
+}
+
+/// One drawn injection.
+pub(crate) struct Step {
+    /// When it begins, counted from the first injection of its series.
+    pub(crate) after: Duration,
+    pub(crate) duration: Duration,
+    pub(crate) fault: Fault,
+}
+
+/// What a draw depends on.
+pub(crate) struct Draw<'a> {
+    pub(crate) nodes: u32,
+    /// How long faults of this kind usually last.
+    pub(crate) span: SpanRange,
+    /// Every step must be over within this time.
+    pub(crate) room: Duration,
+    pub(crate) commands: &'a [(String, Aim)],
+    pub(crate) chance: &'a mut Chance,
+}
+
+impl Step {
+    fn new(after: Duration, duration: Duration, fault: Fault) -> Step {
+        Step {
+            after,
+            duration,
+            fault,
+        }
+    }
+}
+
+impl Draw<'_> {
+    pub(crate) fn steps(&mut self, pattern: Pattern) -> Vec<Step> {
+        let fault = match pattern {
+            Pattern::Series(_, series) => return series(self),
+            Pattern::One(fault) => fault(self),
+        };
+        let drawn = self.chance.span(self.span).min(self.room);
+        let duration = match fault.is_instant() {
+            true => Duration::ZERO,
+            false => drawn,
+        };
+        vec![Step::new(Duration::ZERO, duration, fault)]
+    }
+
+    pub(super) fn flapping(&mut self) -> Vec<Step> {
+        let fault = match self.chance.percent(60) {
+            true => self.isolate_leader(),
+            false => isolate(self.any_name(), self.names()),
+        };
+        let (mut steps, mut after) = (Vec::new(), Duration::ZERO);
+        for _ in 0..self.chance.between(3, 6) {
+            let duration = self.chance.span(FLAP);
+            if after + duration > self.room {
+                break;
+            }
+            steps.push(Step::new(after, duration, fault.clone()));
+            after += duration + self.chance.span(FLAP);
+        }
+        steps
+    }
+
+    pub(super) fn rolling_restart(&mut self) -> Vec<Step> {
+        self.kill_in_turn(ROLL_UP)
+    }
+
+    /// Each mixture of versions runs for the usual duration of a fault.
+    pub(super) fn rolling_upgrade(&mut self) -> Vec<Step> {
+        self.kill_in_turn(self.span)
+    }
+
+    fn kill_in_turn(&mut self, up: SpanRange) -> Vec<Step> {
+        let (mut steps, mut after) = (Vec::new(), Duration::ZERO);
+        for node in self.shuffled_names() {
+            let left = self.room.saturating_sub(after);
+            let down = self.chance.span(ROLL_DOWN).min(left);
+            if down < ROLL_DOWN.min {
+                break;
+            }
+            steps.push(Step::new(after, down, Fault::Kill { nodes: vec![node] }));
+            after += down + self.chance.span(up);
+        }
+        steps
+    }
+
+    pub(super) fn kill_voter(&mut self) -> Vec<Step> {
+        self.ambush(Turn::Votes, Duration::ZERO).into()
+    }
+
+    pub(super) fn kill_new_leaders(&mut self) -> Vec<Step> {
+        let (mut steps, mut after) = (Vec::new(), Duration::ZERO);
+        for _ in 0..self.chance.between(3, 6) {
+            if after + PROVOKED * 4 > self.room {
+                break;
+            }
+            let [provocation, ambush] = self.ambush(Turn::Leads, after);
+            after = ambush.after + ambush.duration + PROVOKED;
+            steps.extend([provocation, ambush]);
+        }
+        steps
+    }
+
+    /// Kills the leader for a moment first. Otherwise there might be no election to wait for.
+    fn ambush(&mut self, turn: Turn, after: Duration) -> [Step; 2] {
+        let nodes = vec![Selector::Leader];
+        let provocation = Step::new(after, PROVOKED, Fault::Kill { nodes });
+        let (after, nodes) = (after + PROVOKED * 2, self.names());
+        let left = self.room.saturating_sub(after);
+        let duration = self.chance.span(self.span).min(left);
+        let ambush = Step::new(after, duration, Fault::Ambush { nodes, turn });
+        [provocation, ambush]
+    }
+
+    pub(super) fn isolate_leader(&mut self) -> Fault {
+        isolate(Selector::Leader, self.roles())
+    }
+
+    /// Half of the time, the leader is certain to be on the smaller side.
+    pub(super) fn halves(&mut self) -> Fault {
+        let mut order = match self.chance.percent(50) {
+            true => self.leader_first(),
+            false => self.shuffled_names(),
+        };
+        let rest = order.split_off(order.len() / 2);
+        Fault::Partition {
+            groups: vec![order, rest],
+        }
+    }
+
+    /// The first node of a random order is in neither group, so it reaches both.
+    pub(super) fn bridge(&mut self) -> Fault {
+        let mut left = self.shuffled_names().split_off(1);
+        let right = left.split_off(left.len() / 2);
+        Fault::Partition {
+            groups: vec![left, right],
+        }
+    }
+
+    pub(super) fn one_way(&mut self) -> Fault {
+        let all_followers = self.chance.percent(50);
+        let mut leader = self.leader_first();
+        let mut others = leader.split_off(1);
+        if !all_followers {
+            others.truncate(1);
+        }
+        let (from, to) = match self.chance.percent(50) {
+            true => (leader, others),
+            false => (others, leader),
+        };
+        Fault::OneWay { from, to }
+    }
+
+    pub(super) fn slow(&mut self) -> Fault {
+        let delay = self.chance.between(20, 400);
+        let jitter = self.chance.between(0, delay);
+        Fault::Slow {
+            nodes: self.some_nodes(),
+            delay: Duration::from_millis(delay),
+            jitter: Duration::from_millis(jitter),
+        }
+    }
+
+    pub(super) fn throttle(&mut self) -> Fault {
+        Fault::Throttle {
+            nodes: self.some_nodes(),
+            bytes_per_second: self.chance.between(2, 20) * 1_000,
+        }
+    }
+
+    pub(super) fn lossy(&mut self) -> Fault {
+        let flaws = Flaws {
+            lateness: Duration::from_millis(self.chance.between(100, 3_000)),
+            lost: self.between(0, 30),
+            doubled: self.between(0, 20),
+            late: self.between(0, 20),
+        };
+        let nodes = self.some_nodes();
+        Fault::Lossy { nodes, flaws }
+    }
+
+    pub(super) fn corrupt(&mut self) -> Fault {
+        let (nodes, percent) = (self.some_nodes(), self.between(1, 20));
+        Fault::Corrupt { nodes, percent }
+    }
+
+    pub(super) fn kill_site(&mut self) -> Fault {
+        let [nodes, _] = self.site();
+        Fault::Kill { nodes }
+    }
+
+    pub(super) fn starve(&mut self) -> Fault {
+        let (nodes, percent) = (vec![self.any_role()], self.between(1, 20));
+        Fault::Starve { nodes, percent }
+    }
+
+    pub(super) fn skew(&mut self) -> Fault {
+        let mut around = |most: i64| {
+            let drawn = self.chance.below(most.unsigned_abs() * 2 + 1);
+            i64::try_from(drawn).unwrap_or(most) - most
+        };
+        Fault::Skew {
+            jump_ms: around(2_000),
+            drift_ppm: around(100_000),
+            nodes: self.one_node(),
+        }
+    }
+
+    pub(super) fn slow_disk(&mut self) -> Fault {
+        Fault::SlowDisk {
+            nodes: self.some_nodes(),
+            delay: Duration::from_millis(self.chance.between(5, 200)),
+        }
+    }
+
+    pub(super) fn any_power_loss(&mut self) -> Fault {
+        let count = [self.nodes, self.nodes, self.nodes / 2 + 1, 1][self.chance.index(4)];
+        self.power_loss(count)
+    }
+
+    /// A loss of all nodes makes no random draw, so its schedule is that of `kill-all`.
+    pub(super) fn power_loss(&mut self, count: u32) -> Fault {
+        let mut nodes = match count < self.nodes {
+            true => self.shuffled_names(),
+            false => self.names(),
+        };
+        nodes.truncate(count as usize);
+        Fault::PowerLoss {
+            nodes,
+            written_back: 0,
+        }
+    }
+
+    pub(super) fn command(&mut self) -> Fault {
+        let index = self.chance.index(self.commands.len());
+        let (name, aim) = self.commands.get(index).cloned().unwrap_or_default();
+        let node = match aim {
+            Aim::Leader => Selector::Leader,
+            Aim::Follower if self.nodes > 1 => self.any_follower(),
+            Aim::Any | Aim::Follower => self.any_role(),
+        };
+        Fault::Command { name, node }
+    }
+
+    /// The nodes of one site, and all others.
+    pub(super) fn site(&mut self) -> [Vec<Selector>; 2] {
+        let site = Site::of(self.chance.index(Site::ALL.len()));
+        let mut sides = [Vec::new(), Vec::new()];
+        for (place, name) in self.names().into_iter().enumerate() {
+            sides[usize::from(Site::of(place) != site)].push(name);
+        }
+        sides
+    }
+
+    /// The largest minority. Half of the time, the leader is certain to be in it.
+    pub(super) fn minority(&mut self) -> Vec<Selector> {
+        let mut order = self.shuffled_names();
+        if self.chance.percent(50) {
+            order = self.leader_first();
+        }
+        order.truncate((order.len() - 1) / 2);
+        order
+    }
+
+    /// All nodes, the leader, or any one node.
+    pub(super) fn some_nodes(&mut self) -> Vec<Selector> {
+        match self.chance.below(3) {
+            0 => self.names(),
+            1 => vec![Selector::Leader],
+            _ => self.one_node(),
+        }
+    }
+
+    pub(super) fn one_node(&mut self) -> Vec<Selector> {
+        vec![self.any_name()]
+    }
+
+    /// The leader or a follower.
+    pub(super) fn any_role(&mut self) -> Selector {
+        match self.nodes == 1 || self.chance.percent(40) {
+            true => Selector::Leader,
+            false => self.any_follower(),
+        }
+    }
+
+    pub(super) fn any_follower(&mut self) -> Selector {
+        Selector::Follower(self.between(1, self.nodes.saturating_sub(1).max(1)))
+    }
+
+    fn any_name(&mut self) -> Selector {
+        let mut names = self.names();
+        names.swap_remove(self.chance.index(names.len()))
+    }
+
+    pub(super) fn shuffled_names(&mut self) -> Vec<Selector> {
+        let mut names = self.names();
+        self.chance.shuffle(&mut names);
+        names
+    }
+
+    pub(super) fn names(&self) -> Vec<Selector> {
+        let names = (1..=self.nodes).map(NodeName::numbered);
+        names.map(Selector::Node).collect()
+    }
+
+    /// The leader, then the followers in a random order.
+    fn leader_first(&mut self) -> Vec<Selector> {
+        let mut roles = self.roles();
+        self.chance.shuffle(&mut roles[1..]);
+        roles
+    }
+
+    fn roles(&self) -> Vec<Selector> {
+        let followers = (1..self.nodes).map(Selector::Follower);
+        [Selector::Leader].into_iter().chain(followers).collect()
+    }
+
+    fn between(&mut self, least: u32, most: u32) -> u32 {
+        u32::try_from(self.chance.between(least.into(), most.into())).unwrap_or(most)
+    }
+}
+
+fn isolate(alone: Selector, mut rest: Vec<Selector>) -> Fault {
+    rest.retain(|selector| *selector != alone);
+    Fault::Partition {
+        groups: vec![vec![alone], rest],
+    }
+}
