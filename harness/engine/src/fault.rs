@@ -1,4 +1,4 @@
-//! What a nemesis can break: faults that still name nodes by their role.
+//! Faults as a plan states them, with nodes named by their role, and the actions that they become.
 
 pub mod action;
 pub(crate) mod draw;
@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::node::NodeName;
 use crate::units::span;
+use action::Action;
+use resolve::{Roles, between, directed, ring};
 
 mod kind;
 mod planned;
-mod rename;
 mod resolve;
 mod selector;
 mod table;
@@ -106,7 +108,7 @@ pub enum Fault {
         #[serde(flatten)]
         flaws: Flaws,
     },
-    /// Lets clocks jump and run at another rate; the heal sets them right.
+    /// Lets clocks jump and run at another rate; the heal resets them.
     Skew {
         /// The nodes.
         nodes: Vec<Selector>,
@@ -123,7 +125,7 @@ pub enum Fault {
         #[serde(with = "span::text")]
         delay: Duration,
     },
-    /// Lets disks fail to save, which kills the nodes; the heal mends and restarts.
+    /// Lets syncs fail; the heal ends that, and restarts the nodes that exited.
     FailDisk {
         /// The nodes.
         nodes: Vec<Selector>,
@@ -145,13 +147,12 @@ pub enum Fault {
         /// How many messages in a hundred are damaged.
         percent: u32,
     },
-    /// Leaves no room on disks; the heal makes room, and restarts who ended.
+    /// Leaves no room on disks; the heal makes room, and restarts the nodes that exited.
     FillDisk {
         /// The nodes.
         nodes: Vec<Selector>,
     },
-    /// Kills, and lets nobody write to the disk when the node is back; the heal lets it write, and
-    /// restarts who ended.
+    /// Restarts on a read-only disk; the heal unlocks it, and restarts the nodes that exited.
     LockDisk {
         /// The nodes.
         nodes: Vec<Selector>,
@@ -211,14 +212,22 @@ pub struct Flaws {
     pub lateness: Duration,
 }
 
-impl Fault {
-    /// Every selector in it.
-    pub fn selectors(&self) -> Vec<&Selector> {
-        match self {
-            Fault::Partition { groups } => groups.iter().flatten().collect(),
-            Fault::OneWay { from, to } => from.iter().chain(to).collect(),
-            Fault::Ring { order } => order.iter().collect(),
-            Fault::Slow { nodes, .. }
+/// The fields of a fault that name nodes, behind shared or mutable references.
+enum Fields<Groups, List, One> {
+    Groups(Groups),
+    Sides(List, List),
+    List(List),
+    One(One),
+}
+
+/// Finds the [`Fields`] of a `&Fault` or a `&mut Fault`.
+macro_rules! fields {
+    ($fault:expr) => {
+        match $fault {
+            Fault::Partition { groups } => Fields::Groups(groups),
+            Fault::OneWay { from, to } => Fields::Sides(from, to),
+            Fault::Ring { order: nodes }
+            | Fault::Slow { nodes, .. }
             | Fault::Throttle { nodes, .. }
             | Fault::Reset { nodes }
             | Fault::Kill { nodes }
@@ -234,13 +243,106 @@ impl Fault {
             | Fault::LockDisk { nodes }
             | Fault::Starve { nodes, .. }
             | Fault::Ambush { nodes, .. }
-            | Fault::Pause { nodes } => nodes.iter().collect(),
+            | Fault::Pause { nodes } => Fields::List(nodes),
             Fault::Remove { node }
             | Fault::Replace { node }
             | Fault::Transfer { to: node }
             | Fault::Command { node, .. }
-            | Fault::Snapshot { node } => vec![node],
+            | Fault::Snapshot { node } => Fields::One(node),
         }
+    };
+}
+
+impl Fault {
+    /// Every selector in it.
+    pub fn selectors(&self) -> Vec<&Selector> {
+        match fields!(self) {
+            Fields::Groups(groups) => groups.iter().flatten().collect(),
+            Fields::Sides(from, to) => from.iter().chain(to).collect(),
+            Fields::List(nodes) => nodes.iter().collect(),
+            Fields::One(node) => vec![node],
+        }
+    }
+
+    /// The fault with each node as `name` calls it, and without the nodes that `name` drops.
+    /// `None` if no node is left.
+    pub(crate) fn renamed(&self, name: impl Fn(&Selector) -> Option<Selector>) -> Option<Fault> {
+        let rename = |nodes: &mut Vec<Selector>| *nodes = nodes.iter().filter_map(&name).collect();
+        let mut fault = self.clone();
+        match fields!(&mut fault) {
+            Fields::Groups(groups) => {
+                groups.iter_mut().for_each(rename);
+                groups.retain(|group| !group.is_empty());
+            }
+            Fields::Sides(from, to) => [from, to].into_iter().for_each(rename),
+            Fields::List(nodes) => rename(nodes),
+            Fields::One(node) => *node = name(node)?,
+        }
+        (!fault.selectors().is_empty()).then_some(fault)
+    }
+
+    /// What a lab is to do now that `leader` leads the cluster of `all`.
+    pub(crate) fn resolve(
+        &self,
+        all: &[NodeName],
+        leader: Option<&NodeName>,
+    ) -> Result<Action, Unresolved> {
+        let named = Roles { all, leader }.names(&self.selectors())?;
+        let node = named.first().ok_or(Unresolved::Nothing)?.clone();
+        let nodes = named.iter().cloned().collect();
+        let links = match self {
+            Fault::Partition { groups } => between(&named, groups.iter().map(Vec::len)),
+            Fault::OneWay { from, .. } => directed(&named[..from.len()], &named[from.len()..]),
+            Fault::Ring { .. } => ring(&named),
+            _ => &directed(&named, all) | &directed(all, &named),
+        };
+        let action = match self.clone() {
+            Fault::Partition { .. } | Fault::OneWay { .. } | Fault::Ring { .. } => {
+                Action::Cut { links }
+            }
+            Fault::Slow { delay, jitter, .. } => Action::Slow {
+                links,
+                delay,
+                jitter,
+            },
+            Fault::Throttle {
+                bytes_per_second, ..
+            } => Action::Throttle {
+                links,
+                bytes_per_second,
+            },
+            Fault::Reset { .. } => Action::Reset { links },
+            Fault::Lossy { flaws, .. } => Action::Lossy { links, flaws },
+            Fault::Corrupt { percent, .. } => Action::Corrupt { links, percent },
+            Fault::Kill { .. } => Action::Kill { nodes },
+            Fault::Pause { .. } => Action::Pause { nodes },
+            Fault::Remove { .. } => Action::Remove { node },
+            Fault::Replace { .. } => Action::Replace { node },
+            Fault::Transfer { .. } => Action::Transfer { to: node },
+            Fault::Snapshot { .. } => Action::Snapshot { node },
+            Fault::Skew {
+                jump_ms, drift_ppm, ..
+            } => Action::Skew {
+                nodes,
+                jump_ms,
+                drift_ppm,
+            },
+            Fault::SlowDisk { delay, .. } => Action::SlowDisk { nodes, delay },
+            Fault::FailDisk { .. } => Action::FailDisk { nodes },
+            Fault::Wipe { .. } => Action::Wipe { nodes },
+            Fault::Lie { .. } => Action::Lie { nodes },
+            Fault::FillDisk { .. } => Action::FillDisk { nodes },
+            Fault::LockDisk { .. } => Action::LockDisk { nodes },
+            Fault::Starve { percent, .. } => Action::Starve { nodes, percent },
+            Fault::Command { name, .. } => Action::Command { name, node },
+            Fault::Ambush { turn, .. } => Action::Ambush { nodes, turn },
+            Fault::PowerLoss { written_back, .. } => Action::PowerLoss {
+                nodes,
+                written_back,
+            },
+        };
+        let has_targets = !action.targets().is_empty();
+        has_targets.then_some(action).ok_or(Unresolved::Nothing)
     }
 
     /// Whether it is over as soon as it has taken effect, so that there is nothing to heal.

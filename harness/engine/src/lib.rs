@@ -39,7 +39,7 @@ pub use cluster::site::{Site, SiteDelays};
 pub use cluster::status::{ClusterStatus, NodeStatus, Role, StatusSample};
 pub use conductor::Conductor;
 pub use conductor::signal::{Command, Phase, Signal};
-pub use fault::action::Action;
+pub use fault::action::{Action, Targets};
 pub use fault::{Fault, FaultKind, Flaws, PlannedInjection, Selector, Turn};
 pub use labs::{Capability, LabKind, LabRow, NodeSource};
 pub use nemesis::NemesisParams;

@@ -300,10 +300,7 @@ impl Injections {
     fn action(&self, index: usize, status: Option<&ClusterStatus>) -> Result<Action, Obstacle> {
         let down = self.down();
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
-        let action = self.list[index]
-            .planned
-            .fault
-            .resolve(&self.nodes, leader)?;
+        let action = self.list[index].planned.resolve(&self.nodes, leader)?;
         for (id, kind, other) in self.in_effect() {
             if action.fights(other) || takes_turns(self.list[index].planned.kind, kind) {
                 return Err(Obstacle::Fights { id, kind });

@@ -82,7 +82,7 @@ pub enum Action {
         #[serde(flatten)]
         flaws: Flaws,
     },
-    /// Clocks jump and run at another rate. The heal sets them right.
+    /// Clocks jump and run at another rate. The heal resets them.
     Skew {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
@@ -99,7 +99,7 @@ pub enum Action {
         #[serde(with = "span::text")]
         delay: Duration,
     },
-    /// Disks fail to save, which kills the nodes. The heal mends and restarts.
+    /// Syncs fail. The heal ends that, and restarts the nodes that exited.
     FailDisk {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
@@ -121,13 +121,13 @@ pub enum Action {
         /// How many in a hundred.
         percent: u32,
     },
-    /// Disks have no room left. The heal makes room, and restarts who ended.
+    /// Disks have no room left. The heal makes room, and restarts the nodes that exited.
     FillDisk {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
     },
     /// The nodes are killed, and cannot write to their disks when they are back. The heal lets
-    /// them, and restarts who ended.
+    /// them write, and restarts the nodes that exited.
     LockDisk {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
@@ -161,9 +161,69 @@ pub enum Action {
         #[serde(default)]
         written_back: u32,
     },
+    /// The nodes are killed. The heal restarts them as their next version.
+    Upgrade {
+        /// The nodes.
+        nodes: BTreeSet<NodeName>,
+    },
+}
+
+/// The links or the nodes that an action affects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Targets<'a> {
+    /// Directed links.
+    Links(&'a BTreeSet<Link>),
+    /// Nodes.
+    Nodes(BTreeSet<&'a NodeName>),
+}
+
+impl Targets<'_> {
+    /// Whether there is none.
+    pub fn is_empty(&self) -> bool {
+        self.names().is_empty()
+    }
+
+    /// Each link or node, as a history writes it.
+    pub fn names(&self) -> Vec<String> {
+        match self {
+            Targets::Links(links) => links.iter().map(ToString::to_string).collect(),
+            Targets::Nodes(nodes) => nodes.iter().map(ToString::to_string).collect(),
+        }
+    }
 }
 
 impl Action {
+    /// The links or the nodes that it affects.
+    pub fn targets(&self) -> Targets<'_> {
+        match self {
+            Action::Cut { links }
+            | Action::Slow { links, .. }
+            | Action::Throttle { links, .. }
+            | Action::Lossy { links, .. }
+            | Action::Corrupt { links, .. }
+            | Action::Reset { links } => Targets::Links(links),
+            Action::Kill { nodes }
+            | Action::Pause { nodes }
+            | Action::Skew { nodes, .. }
+            | Action::SlowDisk { nodes, .. }
+            | Action::FailDisk { nodes }
+            | Action::Ambush { nodes, .. }
+            | Action::PowerLoss { nodes, .. }
+            | Action::Wipe { nodes }
+            | Action::FillDisk { nodes }
+            | Action::LockDisk { nodes }
+            | Action::Starve { nodes, .. }
+            | Action::Upgrade { nodes }
+            | Action::Lie { nodes } => Targets::Nodes(nodes.iter().collect()),
+            Action::Remove { node }
+            | Action::Replace { node }
+            | Action::Transfer { to: node }
+            | Action::Command { node, .. }
+            | Action::Snapshot { node } => Targets::Nodes([node].into()),
+        }
+    }
+
     /// Whether it is over as soon as it has taken effect: no heal is asked for.
     pub fn is_instant(&self) -> bool {
         matches!(
@@ -172,32 +232,38 @@ impl Action {
         )
     }
 
-    /// The nodes whose life it decides: killed, perhaps killed, stopped, or removed from the
-    /// members.
+    /// The nodes that it may take out of service: killed, stopped, or removed from the members.
     pub fn lives(&self) -> BTreeSet<&NodeName> {
+        let keeps_them_running = matches!(
+            self,
+            Action::Skew { .. }
+                | Action::SlowDisk { .. }
+                | Action::Lie { .. }
+                | Action::Command { .. }
+        );
+        match self.targets() {
+            Targets::Nodes(nodes) if !keeps_them_running && !self.is_instant() => nodes,
+            _ => BTreeSet::new(),
+        }
+    }
+
+    /// Whether it certainly ends all its nodes, and they are started again.
+    pub fn restarts(&self) -> bool {
+        matches!(
+            self,
+            Action::Kill { .. }
+                | Action::Upgrade { .. }
+                | Action::Wipe { .. }
+                | Action::LockDisk { .. }
+                | Action::PowerLoss { .. }
+        )
+    }
+
+    /// The nodes whose stored data it damages. From then on they may refuse to run.
+    pub fn damaged(&self) -> BTreeSet<&NodeName> {
         match self {
-            Action::Kill { nodes }
-            | Action::Pause { nodes }
-            | Action::FailDisk { nodes }
-            | Action::FillDisk { nodes }
-            | Action::LockDisk { nodes }
-            | Action::Starve { nodes, .. }
-            | Action::Ambush { nodes, .. }
-            | Action::PowerLoss { nodes, .. }
-            | Action::Wipe { nodes } => nodes.iter().collect(),
-            Action::Remove { node } | Action::Replace { node } => [node].into(),
-            Action::Cut { .. }
-            | Action::Slow { .. }
-            | Action::Throttle { .. }
-            | Action::Reset { .. }
-            | Action::Transfer { .. }
-            | Action::Lossy { .. }
-            | Action::Corrupt { .. }
-            | Action::Skew { .. }
-            | Action::SlowDisk { .. }
-            | Action::Lie { .. }
-            | Action::Command { .. }
-            | Action::Snapshot { .. } => BTreeSet::new(),
+            Action::Wipe { .. } => self.lives(),
+            _ => BTreeSet::new(),
         }
     }
 
@@ -220,11 +286,11 @@ impl Action {
             }
             (Action::Skew { nodes: a, .. }, Action::Skew { nodes: b, .. })
             | (Action::SlowDisk { nodes: a, .. }, Action::SlowDisk { nodes: b, .. })
-            // A save is late or fails: the mending of one would end the other.
+            // A save is late or fails: healing one would end the other.
             | (Action::SlowDisk { nodes: a, .. }, Action::FailDisk { nodes: b })
             | (Action::FailDisk { nodes: a }, Action::SlowDisk { nodes: b, .. })
             | (Action::Lie { nodes: a }, Action::Lie { nodes: b }) => !a.is_disjoint(b),
-            // Nobody knows what the commands do, so neither could be verified or healed by itself.
+            // The effect of a command is unknown, so neither could be verified or healed by itself.
             (Action::Command { .. }, Action::Command { .. }) => true,
             _ => false,
         }
@@ -234,84 +300,50 @@ impl Action {
 /// A sentence's verb and object: `cut n1>n2 n2>n1`, `kill n3`.
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Action::Cut { links } => words(f, "cut", links),
-            Action::Slow {
-                links,
-                delay,
-                jitter,
-            } => {
-                let (delay, jitter) = (span::format(*delay), span::format(*jitter));
-                words(f, &format!("slow by {delay} (±{jitter})"), links)
+        let time = |duration: &Duration| span::format(*duration);
+        let verb: &str = match self {
+            Action::Remove { node } => return write!(f, "remove {node} from the members"),
+            Action::Replace { node } => return write!(f, "replace {node} by a new node"),
+            Action::Cut { .. } => "cut",
+            Action::Slow { delay, jitter, .. } => {
+                &format!("slow by {} (±{})", time(delay), time(jitter))
             }
             Action::Throttle {
-                links,
-                bytes_per_second,
-            } => words(f, &format!("throttle to {bytes_per_second} bytes/s"), links),
-            Action::Reset { links } => words(f, "reset", links),
-            Action::Kill { nodes } => words(f, "kill", nodes),
-            Action::Pause { nodes } => words(f, "pause", nodes),
-            Action::Remove { node } => write!(f, "remove {node} from the members"),
-            Action::Replace { node } => write!(f, "replace {node} by a new node"),
-            Action::Transfer { to } => write!(f, "transfer leadership to {to}"),
-            Action::Snapshot { node } => write!(f, "take a snapshot on {node}"),
-            Action::Lossy { links, flaws } => {
-                let Flaws {
-                    lost,
-                    doubled,
-                    late,
-                    lateness,
-                } = flaws;
-                let lateness = span::format(*lateness);
-                let verb = format!(
-                    "lose {lost}%, double {doubled}%, delay {late}% by up to {lateness} on"
-                );
-                words(f, &verb, links)
+                bytes_per_second, ..
+            } => &format!("throttle to {bytes_per_second} bytes/s"),
+            Action::Reset { .. } => "reset",
+            Action::Kill { .. } => "kill",
+            Action::Pause { .. } => "pause",
+            Action::Transfer { .. } => "transfer leadership to",
+            Action::Snapshot { .. } => "take a snapshot on",
+            Action::Lossy { flaws, .. } => {
+                let (lost, doubled, late) = (flaws.lost, flaws.doubled, flaws.late);
+                let lateness = time(&flaws.lateness);
+                &format!("lose {lost}%, double {doubled}%, delay {late}% by up to {lateness} on")
             }
             Action::Skew {
-                nodes,
-                jump_ms,
-                drift_ppm,
-            } => words(
-                f,
-                &format!("set clocks by {jump_ms:+} ms, running {drift_ppm:+} ppm, on"),
-                nodes,
-            ),
-            Action::SlowDisk { nodes, delay } => words(
-                f,
-                &format!("slow disks by {} on", span::format(*delay)),
-                nodes,
-            ),
-            Action::FailDisk { nodes } => words(f, "fail the disks of", nodes),
-            Action::Wipe { nodes } => words(f, "kill and wipe", nodes),
-            Action::PowerLoss { nodes, .. } => words(f, "cut the power of", nodes),
-            Action::Lie { nodes } => words(f, "let lie", nodes),
-            Action::Corrupt { links, percent } => words(f, &format!("damage {percent}% on"), links),
-            Action::FillDisk { nodes } => words(f, "fill the disks of", nodes),
-            Action::LockDisk { nodes } => words(f, "restart with unwritable disks", nodes),
-            Action::Starve { nodes, percent } => {
-                words(f, &format!("leave {percent}% of the time to"), nodes)
-            }
-            Action::Command { name, node } => write!(f, "{name} {node}"),
-            Action::Ambush { nodes, turn } => words(f, ambush(*turn), nodes),
-        }
+                jump_ms, drift_ppm, ..
+            } => &format!("set clocks by {jump_ms:+} ms, running {drift_ppm:+} ppm, on"),
+            Action::SlowDisk { delay, .. } => &format!("slow disks by {} on", time(delay)),
+            Action::FailDisk { .. } => "fail the disks of",
+            Action::Wipe { .. } => "kill and wipe",
+            Action::PowerLoss { .. } => "cut the power of",
+            Action::Lie { .. } => "let lie",
+            Action::Corrupt { percent, .. } => &format!("damage {percent}% on"),
+            Action::FillDisk { .. } => "fill the disks of",
+            Action::LockDisk { .. } => "restart with unwritable disks",
+            Action::Starve { percent, .. } => &format!("leave {percent}% of the time to"),
+            Action::Command { name, .. } => name,
+            Action::Ambush { turn, .. } => match turn {
+                Turn::Votes => "kill when it has voted, the first of",
+                Turn::Leads => "kill when it begins to lead, the first of",
+            },
+            Action::Upgrade { .. } => "kill and upgrade",
+        };
+        f.write_str(verb)?;
+        let targets = self.targets().names();
+        targets.iter().try_for_each(|name| write!(f, " {name}"))
     }
-}
-
-fn ambush(turn: Turn) -> &'static str {
-    match turn {
-        Turn::Votes => "kill when it has voted, the first of",
-        Turn::Leads => "kill when it begins to lead, the first of",
-    }
-}
-
-fn words<T: fmt::Display>(
-    f: &mut fmt::Formatter<'_>,
-    verb: &str,
-    objects: &BTreeSet<T>,
-) -> fmt::Result {
-    f.write_str(verb)?;
-    objects.iter().try_for_each(|object| write!(f, " {object}"))
 }
 
 #[cfg(test)]

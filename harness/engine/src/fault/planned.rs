@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fault, FaultKind};
+use super::action::Action;
+use super::{Fault, FaultKind, Unresolved};
+use crate::cluster::node::NodeName;
 use crate::units::span;
 
 /// One fault of the schedule.
@@ -28,6 +30,19 @@ pub struct PlannedInjection {
 }
 
 impl PlannedInjection {
+    /// What a lab is to do now that `leader` leads the cluster of `all`.
+    pub(crate) fn resolve(
+        &self,
+        all: &[NodeName],
+        leader: Option<&NodeName>,
+    ) -> Result<Action, Unresolved> {
+        Ok(match (self.kind, self.fault.resolve(all, leader)?) {
+            // Plans state an upgrade as a kill of this kind.
+            (FaultKind::RollingUpgrade, Action::Kill { nodes }) => Action::Upgrade { nodes },
+            (_, action) => action,
+        })
+    }
+
     /// What to call it: its kind, or what the user calls a fault of their own.
     pub fn name(&self) -> &str {
         match &self.fault {

@@ -1,17 +1,16 @@
-//! From roles to nodes: what a fault means while a certain node leads.
+//! Finds the nodes that selectors name, and the links between groups of nodes.
 
 use std::collections::BTreeSet;
 
 use thiserror::Error;
 
-use super::action::Action;
-use super::{Fault, Selector};
+use super::Selector;
 use crate::cluster::node::{Link, NodeName};
 
 /// Why a fault means nothing now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub(crate) enum Unresolved {
-    /// It names nodes by their role, and nobody is known to lead.
+    /// It names nodes by their role, and no node is known to lead.
     #[error("no leader is known")]
     NoLeader,
     /// Nothing is left to do once the roles are replaced by nodes.
@@ -19,162 +18,10 @@ pub(crate) enum Unresolved {
     Nothing,
 }
 
-impl Fault {
-    /// What to do now that `leader` leads the cluster of `nodes`.
-    pub(crate) fn resolve(
-        &self,
-        nodes: &[NodeName],
-        leader: Option<&NodeName>,
-    ) -> Result<Action, Unresolved> {
-        let roles = Roles { nodes, leader };
-        let action = match self {
-            Fault::Partition { groups } => Action::Cut {
-                links: roles.between(groups)?,
-            },
-            Fault::OneWay { from, to } => Action::Cut {
-                links: directed(&roles.all(from)?, &roles.all(to)?),
-            },
-            Fault::Ring { order } => Action::Cut {
-                links: ring(&roles.all(order)?),
-            },
-            Fault::Slow {
-                nodes,
-                delay,
-                jitter,
-            } => Action::Slow {
-                links: roles.touching(nodes)?,
-                delay: *delay,
-                jitter: *jitter,
-            },
-            Fault::Throttle {
-                nodes,
-                bytes_per_second,
-            } => Action::Throttle {
-                links: roles.touching(nodes)?,
-                bytes_per_second: *bytes_per_second,
-            },
-            Fault::Reset { nodes } => Action::Reset {
-                links: roles.touching(nodes)?,
-            },
-            Fault::Kill { nodes } => Action::Kill {
-                nodes: roles.set(nodes)?,
-            },
-            Fault::Pause { nodes } => Action::Pause {
-                nodes: roles.set(nodes)?,
-            },
-            Fault::Remove { node } => Action::Remove {
-                node: roles.one(node)?,
-            },
-            Fault::Replace { node } => Action::Replace {
-                node: roles.one(node)?,
-            },
-            Fault::Transfer { to } => Action::Transfer { to: roles.one(to)? },
-            Fault::Snapshot { node } => Action::Snapshot {
-                node: roles.one(node)?,
-            },
-            _ => self.resolve_inside(&roles)?,
-        };
-        if does_nothing(&action) {
-            Err(Unresolved::Nothing)
-        } else {
-            Ok(action)
-        }
-    }
-
-    /// As [`resolve`](Self::resolve), of what does more to a node than to kill it or cut it off.
-    fn resolve_inside(&self, roles: &Roles<'_>) -> Result<Action, Unresolved> {
-        Ok(match self {
-            Fault::Lossy { nodes, flaws } => Action::Lossy {
-                links: roles.touching(nodes)?,
-                flaws: *flaws,
-            },
-            Fault::Skew {
-                nodes,
-                jump_ms,
-                drift_ppm,
-            } => Action::Skew {
-                nodes: roles.set(nodes)?,
-                jump_ms: *jump_ms,
-                drift_ppm: *drift_ppm,
-            },
-            Fault::SlowDisk { nodes, delay } => Action::SlowDisk {
-                nodes: roles.set(nodes)?,
-                delay: *delay,
-            },
-            Fault::FailDisk { nodes } => Action::FailDisk {
-                nodes: roles.set(nodes)?,
-            },
-            Fault::Wipe { nodes } => Action::Wipe {
-                nodes: roles.set(nodes)?,
-            },
-            Fault::Lie { nodes } => Action::Lie {
-                nodes: roles.set(nodes)?,
-            },
-            Fault::Corrupt { nodes, percent } => Action::Corrupt {
-                links: roles.touching(nodes)?,
-                percent: *percent,
-            },
-            Fault::FillDisk { nodes } => Action::FillDisk {
-                nodes: roles.set(nodes)?,
-            },
-            Fault::LockDisk { nodes } => Action::LockDisk {
-                nodes: roles.set(nodes)?,
-            },
-            Fault::Starve { nodes, percent } => Action::Starve {
-                nodes: roles.set(nodes)?,
-                percent: *percent,
-            },
-            Fault::Command { name, node } => Action::Command {
-                name: name.clone(),
-                node: roles.one(node)?,
-            },
-            Fault::Ambush { nodes, turn } => Action::Ambush {
-                nodes: roles.set(nodes)?,
-                turn: *turn,
-            },
-            Fault::PowerLoss {
-                nodes,
-                written_back,
-            } => Action::PowerLoss {
-                nodes: roles.set(nodes)?,
-                written_back: *written_back,
-            },
-            _ => return Err(Unresolved::Nothing),
-        })
-    }
-}
-
-fn does_nothing(action: &Action) -> bool {
-    match action {
-        Action::Cut { links }
-        | Action::Slow { links, .. }
-        | Action::Throttle { links, .. }
-        | Action::Lossy { links, .. }
-        | Action::Corrupt { links, .. }
-        | Action::Reset { links } => links.is_empty(),
-        Action::Kill { nodes }
-        | Action::Pause { nodes }
-        | Action::Skew { nodes, .. }
-        | Action::SlowDisk { nodes, .. }
-        | Action::FailDisk { nodes }
-        | Action::PowerLoss { nodes, .. }
-        | Action::Wipe { nodes }
-        | Action::Lie { nodes }
-        | Action::Ambush { nodes, .. }
-        | Action::FillDisk { nodes }
-        | Action::LockDisk { nodes }
-        | Action::Starve { nodes, .. } => nodes.is_empty(),
-        Action::Remove { .. }
-        | Action::Replace { .. }
-        | Action::Transfer { .. }
-        | Action::Command { .. }
-        | Action::Snapshot { .. } => false,
-    }
-}
-
-struct Roles<'a> {
-    nodes: &'a [NodeName],
-    leader: Option<&'a NodeName>,
+/// The nodes of a cluster in the order of the plan, and its leader.
+pub(super) struct Roles<'a> {
+    pub(super) all: &'a [NodeName],
+    pub(super) leader: Option<&'a NodeName>,
 }
 
 impl Roles<'_> {
@@ -185,54 +32,37 @@ impl Roles<'_> {
             Selector::Follower(number) => usize::try_from(*number).unwrap_or(usize::MAX),
         };
         let leader = self.leader.ok_or(Unresolved::NoLeader)?;
-        let place = self.nodes.iter().position(|name| name == leader);
+        let place = self.all.iter().position(|name| name == leader);
         let round = self
-            .nodes
+            .all
             .iter()
             .cycle()
             .skip(place.ok_or(Unresolved::NoLeader)?);
-        let found = round.take(self.nodes.len()).nth(steps);
+        let found = round.take(self.all.len()).nth(steps);
         found.cloned().ok_or(Unresolved::Nothing)
     }
 
-    fn all(&self, selectors: &[Selector]) -> Result<Vec<NodeName>, Unresolved> {
-        selectors
-            .iter()
-            .map(|selector| self.one(selector))
-            .collect()
-    }
-
-    fn set(&self, selectors: &[Selector]) -> Result<BTreeSet<NodeName>, Unresolved> {
-        selectors
-            .iter()
-            .map(|selector| self.one(selector))
-            .collect()
-    }
-
-    /// Both directions of every link between two groups.
-    fn between(&self, groups: &[Vec<Selector>]) -> Result<BTreeSet<Link>, Unresolved> {
-        let groups: Result<Vec<_>, _> = groups.iter().map(|group| self.all(group)).collect();
-        let groups = groups?;
-        let mut links = BTreeSet::new();
-        for (index, one) in groups.iter().enumerate() {
-            for other in groups.iter().skip(index + 1) {
-                links.extend(directed(one, other));
-                links.extend(directed(other, one));
-            }
-        }
-        Ok(links)
-    }
-
-    /// Every link that begins or ends at one of the selected nodes.
-    fn touching(&self, selectors: &[Selector]) -> Result<BTreeSet<Link>, Unresolved> {
-        let selected = self.all(selectors)?;
-        let mut links = directed(&selected, self.nodes);
-        links.extend(directed(self.nodes, &selected));
-        Ok(links)
+    pub(super) fn names(&self, selectors: &[&Selector]) -> Result<Vec<NodeName>, Unresolved> {
+        selectors.iter().map(|it| self.one(it)).collect()
     }
 }
 
-fn directed(from: &[NodeName], to: &[NodeName]) -> BTreeSet<Link> {
+/// Both directions of every link between two groups. `nodes` lists the groups one after the other.
+pub(super) fn between(
+    mut nodes: &[NodeName],
+    sizes: impl Iterator<Item = usize>,
+) -> BTreeSet<Link> {
+    let mut links = BTreeSet::new();
+    for size in sizes {
+        let (group, rest) = nodes.split_at(size);
+        links.extend(directed(group, rest));
+        links.extend(directed(rest, group));
+        nodes = rest;
+    }
+    links
+}
+
+pub(super) fn directed(from: &[NodeName], to: &[NodeName]) -> BTreeSet<Link> {
     let pairs = from
         .iter()
         .flat_map(|from| to.iter().map(move |to| (from, to)));
@@ -244,7 +74,7 @@ fn directed(from: &[NodeName], to: &[NodeName]) -> BTreeSet<Link> {
 
 /// Cuts all but the links to the nearest neighbours, so many that each node reaches a majority,
 /// itself included.
-fn ring(order: &[NodeName]) -> BTreeSet<Link> {
+pub(super) fn ring(order: &[NodeName]) -> BTreeSet<Link> {
     let reach = (order.len() / 2).div_ceil(2);
     let far = |a: usize, b: usize| {
         let apart = a.abs_diff(b);
@@ -262,6 +92,8 @@ fn ring(order: &[NodeName]) -> BTreeSet<Link> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fault::Fault;
+    use crate::fault::action::Action;
 
     fn names(count: u32) -> Vec<NodeName> {
         (1..=count).map(NodeName::numbered).collect()

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{
-    Action, BoxFuture, Client, ClientOptions, Cluster, FaultKind, NodeName, NodeStatus, Plan,
-    ProcessId, Target,
+    Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
+    Target,
 };
 
 use crate::lab::Lab;
@@ -56,17 +56,7 @@ pub async fn run(
                 host.spaces
                     .get_or_init(|| site.nodes.names().map(space).collect());
             }
-            let upgrades = plan
-                .injections
-                .iter()
-                .filter(|it| it.kind == FaultKind::RollingUpgrade);
-            let upgrades = upgrades.map(|it| it.id).collect();
-            Ok(Arc::new(Processes {
-                site,
-                faults,
-                host,
-                upgrades,
-            }) as _)
+            Ok(Arc::new(Processes { site, faults, host }) as _)
         })
     });
     perform(plan, build, options).await
@@ -77,8 +67,6 @@ struct Processes {
     site: Arc<LocalCluster>,
     faults: Faults,
     host: Option<Arc<LabHost>>,
-    /// The kills after which a node restarts as the next version.
-    upgrades: Vec<u64>,
 }
 
 impl Lab for Processes {
@@ -141,11 +129,6 @@ impl Lab for Processes {
     }
 
     fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {
-        if let Action::Kill { nodes } = action
-            && self.upgrades.contains(&injection)
-        {
-            nodes.iter().for_each(|node| self.site.target.upgrade(node));
-        }
         Box::pin(self.faults.inject(injection, action))
     }
 

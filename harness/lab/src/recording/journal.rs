@@ -105,7 +105,8 @@ impl<W: Write + Send> Journal<W> {
 
     fn event(&self, record: &InjectionRecord, state: InjectionState) -> Nanos {
         let action = Value::str(&record.action.to_string());
-        let objects = Value::list(objects(&record.action).iter().map(|name| Value::str(name)));
+        let targets = record.action.targets().names();
+        let objects = Value::list(targets.iter().map(|name| Value::str(name)));
         let (kind, extra) = (record.kind.name(), [("action", action)]);
         Nanos(
             self.recorder
@@ -130,33 +131,4 @@ fn note(record: &mut InjectionRecord, seen: &Seen) {
         Some(before) => format!("{before}; {text}"),
         None => text.clone(),
     });
-}
-
-/// The links or nodes that an action is about.
-fn objects(action: &Action) -> Vec<String> {
-    match action {
-        Action::Cut { links }
-        | Action::Slow { links, .. }
-        | Action::Throttle { links, .. }
-        | Action::Lossy { links, .. }
-        | Action::Corrupt { links, .. }
-        | Action::Reset { links } => links.iter().map(ToString::to_string).collect(),
-        Action::Kill { nodes }
-        | Action::Pause { nodes }
-        | Action::Skew { nodes, .. }
-        | Action::SlowDisk { nodes, .. }
-        | Action::FailDisk { nodes }
-        | Action::Ambush { nodes, .. }
-        | Action::PowerLoss { nodes, .. }
-        | Action::Wipe { nodes }
-        | Action::FillDisk { nodes }
-        | Action::LockDisk { nodes }
-        | Action::Starve { nodes, .. }
-        | Action::Lie { nodes } => nodes.iter().map(ToString::to_string).collect(),
-        Action::Remove { node }
-        | Action::Replace { node }
-        | Action::Transfer { to: node }
-        | Action::Command { node, .. }
-        | Action::Snapshot { node } => vec![node.to_string()],
-    }
 }

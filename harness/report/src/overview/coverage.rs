@@ -168,10 +168,7 @@ impl Leaders {
 fn restarts(fault: &InjectionRecord) -> u64 {
     match &fault.action {
         _ if !fault.verified || !fault.healed || fault.kind.is_for_good() => 0,
-        Action::Kill { nodes }
-        | Action::Wipe { nodes }
-        | Action::LockDisk { nodes }
-        | Action::PowerLoss { nodes, .. } => nodes.len() as u64,
+        action if action.restarts() => action.lives().len() as u64,
         Action::Ambush { .. } => 1,
         _ => 0,
     }

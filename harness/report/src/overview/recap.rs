@@ -163,7 +163,9 @@ fn fault_steps(
 ) -> Vec<Step> {
     let names = Vec::from_iter(fault.action.lives().into_iter().map(NodeName::as_str)).join(", ");
     let (what, undone) = match fault.action {
-        Action::Kill { .. } => (format!("{names} killed"), format!("{names} restarted")),
+        Action::Kill { .. } | Action::Upgrade { .. } => {
+            (format!("{names} killed"), format!("{names} restarted"))
+        }
         Action::PowerLoss { .. } => (format!("{names} lost power"), format!("{names} restarted")),
         Action::Pause { .. } => (format!("{names} paused"), format!("{names} resumed")),
         _ => (

@@ -88,11 +88,13 @@ fn faults(record: &InjectionRecord) -> Vec<Moment> {
     let mut ends = Vec::from_iter(
         (!record.action.is_instant()).then_some(Happening::Healed { injection, action }),
     );
-    if let Action::Kill { nodes } | Action::Pause { nodes } = &record.action {
+    if let Action::Kill { nodes } | Action::Upgrade { nodes } | Action::Pause { nodes } =
+        &record.action
+    {
         for name in nodes {
             let [one, node] = [(); 2].map(|()| name.to_string());
             let (begin, end) = match record.action {
-                Action::Kill { .. } => (
+                Action::Kill { .. } | Action::Upgrade { .. } => (
                     Happening::Crashed { node: one, lost: 0 },
                     Happening::Started { node },
                 ),

@@ -116,6 +116,10 @@ impl Faults {
         let site = &*self.site;
         match action {
             Action::Kill { nodes } => processes::kill(site, nodes).await,
+            Action::Upgrade { nodes } => {
+                nodes.iter().for_each(|node| site.target.upgrade(node));
+                processes::kill(site, nodes).await
+            }
             Action::Pause { nodes } => self.pause(nodes).await,
             Action::Starve { nodes, percent } => self.starve(injection, nodes, *percent).await,
             Action::Remove { node } => members::remove(site, node).await,
@@ -188,7 +192,7 @@ impl Faults {
                 Wires::Proxies(proxies) => self.hasten(proxies, injection, links).await,
                 Wires::Bridge(network) => self.let_be(network, injection, links).await,
             },
-            Action::Kill { nodes } => self.restart(nodes).await,
+            Action::Kill { nodes } | Action::Upgrade { nodes } => self.restart(nodes).await,
             Action::PowerLoss { nodes, .. } => self.restore_power(nodes).await,
             Action::Pause { nodes } => self.resume(nodes).await,
             Action::Starve { nodes, .. } => self.feed(injection, nodes).await,

@@ -140,6 +140,7 @@ impl World<'_> {
             Action::Corrupt { .. }
             | Action::LockDisk { .. }
             | Action::PowerLoss { .. }
+            | Action::Upgrade { .. }
             | Action::Command { .. }
             | Action::Starve { .. } => {
                 let seen = Err("a simulated node has nothing to do it to".to_owned());
