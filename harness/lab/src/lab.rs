@@ -2,9 +2,11 @@
 
 pub(crate) mod death;
 pub(crate) mod error;
+pub(crate) mod injection;
 pub(crate) mod verification;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
@@ -16,7 +18,7 @@ use crate::namespaces::netns::ClientThread;
 use crate::os::clock::Clock;
 use death::Death;
 use error::LabError;
-use verification::{Seen, VerifyTimeout};
+use injection::Prepared;
 
 /// The nodes, whatever they are, and what can be done to them.
 pub(crate) trait Lab: Send + Sync {
@@ -50,16 +52,8 @@ pub(crate) trait Lab: Send + Sync {
     /// A client for one process.
     fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client>;
 
-    /// The limit for faults and heals, where it depends on how fast nodes start.
-    fn verify_timeout(&self) -> Option<&VerifyTimeout> {
-        None
-    }
-
-    /// Does the action and sees that it took effect.
-    fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen>;
-
-    /// Undoes what the injection did, and sees that it is undone.
-    fn heal(&self, injection: u64) -> BoxFuture<'_, Seen>;
+    /// How this lab carries out the action of injection `id`, or why it cannot.
+    fn prepare(self: Arc<Self>, id: u64, action: &Action) -> Result<Prepared, String>;
 
     /// What the lab has seen that may be why the cluster does not serve, or completes nothing.
     fn clue(&self) -> Option<&'static str> {

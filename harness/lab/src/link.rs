@@ -1,5 +1,6 @@
 //! The network between the nodes: one proxy for each directed link.
 
+mod effect;
 mod gate;
 mod pipe;
 mod probe;
@@ -10,10 +11,11 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use testimony_engine::{Action, Link, NodeName};
+use testimony_engine::{Link, NodeName};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+pub(crate) use effect::{Effect, LinkFault, LinkFaults};
 pub(crate) use gate::RESEND;
 pub use gate::{Shape, Traffic};
 pub(crate) use probe::Probe;
@@ -152,48 +154,5 @@ impl Links {
         self.proxies
             .get(link)
             .ok_or_else(|| NoSuchLink(link.clone()))
-    }
-}
-
-/// What an action by itself makes of a link.
-pub(crate) fn shape(action: &Action, link: &Link) -> Shape {
-    let links = match action {
-        Action::Cut { links } | Action::Slow { links, .. } | Action::Throttle { links, .. } => {
-            links
-        }
-        _ => return Shape::default(),
-    };
-    match action {
-        _ if !links.contains(link) => Shape::default(),
-        Action::Cut { .. } => Shape {
-            cut: true,
-            ..Shape::default()
-        },
-        // Up and down by `jitter`: that is from a smaller delay upwards, by twice as much.
-        Action::Slow { delay, jitter, .. } => {
-            let (delay, jitter) = (delay.saturating_sub(*jitter), *jitter * 2);
-            Shape {
-                delay,
-                jitter,
-                ..Shape::default()
-            }
-        }
-        Action::Throttle {
-            bytes_per_second, ..
-        } => Shape {
-            bytes_per_second: Some(*bytes_per_second),
-            ..Shape::default()
-        },
-        _ => Shape::default(),
-    }
-}
-
-/// How many packets in a hundred an action by itself makes a link's sender send again.
-pub(crate) fn losses(action: &Action, link: &Link) -> u32 {
-    match action {
-        Action::Lossy { links, flaws } if links.contains(link) => {
-            flaws.lost.saturating_add(flaws.late)
-        }
-        _ => 0,
     }
 }

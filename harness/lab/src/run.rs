@@ -2,6 +2,7 @@
 //! down.
 
 pub(crate) mod host;
+pub(crate) mod injections;
 mod observer;
 mod options;
 mod output_sizes;

@@ -1,38 +1,13 @@
-//! Verifies that a fault or a heal took effect: on every node, and in time.
+//! Verifies that a fault or a heal took effect on every node.
 
 use std::collections::BTreeSet;
-use std::sync::OnceLock;
-use std::time::Duration;
+use std::fmt::Display;
 
 use futures_util::future::join_all;
 use testimony_engine::NodeName;
-use tokio::time::timeout;
 
 /// What was seen of an injection or a heal; on failure, why it is not as it should be.
 pub(crate) type Seen = Result<Option<String>, String>;
-
-/// How long a fault or a heal may take: the plan's `verify_timeout`, until the first start has
-/// shown how slow the nodes are.
-#[derive(Debug)]
-pub(crate) struct VerifyTimeout {
-    planned: Duration,
-    measured: OnceLock<Duration>,
-}
-
-impl VerifyTimeout {
-    pub(crate) fn new(planned: Duration) -> Self {
-        let measured = OnceLock::new();
-        VerifyTimeout { planned, measured }
-    }
-
-    pub(crate) fn get(&self) -> Duration {
-        *self.measured.get().unwrap_or(&self.planned)
-    }
-
-    pub(crate) fn settle(&self, limit: Duration) {
-        self.measured.get_or_init(|| limit);
-    }
-}
 
 /// Does the same to every node, all at once, and goes on to the end also if one of them fails.
 pub(crate) async fn all<'a, F>(
@@ -51,17 +26,12 @@ where
     }
 }
 
-/// What is not seen within the limit was not done; `what` goes on after the time that it took.
-pub(crate) async fn within(
-    limit: Duration,
-    what: &str,
-    seeing: impl Future<Output = Seen>,
-) -> Seen {
-    let millis = limit.as_millis();
-    let late = |_| {
-        Err(format!(
-            "took longer than {millis} ms {what} (`verify_timeout`)"
-        ))
-    };
-    timeout(limit, seeing).await.unwrap_or_else(late)
+/// Turns an error into a reason that names its node or link.
+pub(crate) fn at<E: Display>(place: impl Display) -> impl FnOnce(E) -> String {
+    move |error| format!("{place}: {error}")
+}
+
+/// Turns an error into a reason.
+pub(crate) fn text(error: impl Display) -> String {
+    format!("{error}")
 }

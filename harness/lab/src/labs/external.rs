@@ -5,19 +5,20 @@
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::scenario::{External, InCommand, Template, UserFault};
+use testimony_engine::scenario::{External, InCommand, Template};
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeName, NodeStatus, Plan,
     ProcessId, Target,
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use crate::lab::Lab;
 use crate::lab::error::LabError;
+use crate::lab::injection::{Injection, Prepared};
 use crate::lab::verification::Seen;
 use crate::os::process::secrets_of;
 use crate::run::host::LabHost;
@@ -66,9 +67,6 @@ struct ExternalCluster {
     variables: BTreeMap<String, String>,
     secrets: Secrets,
     host: Arc<LabHost>,
-    verify_timeout: Duration,
-    /// What was injected and is not seen to be undone: the fault and its node.
-    active: Mutex<BTreeMap<u64, (UserFault, NodeName)>>,
 }
 
 impl ExternalCluster {
@@ -93,46 +91,7 @@ impl ExternalCluster {
             variables: plan.variables_with(&secrets),
             secrets,
             host,
-            verify_timeout: plan.verify_timeout,
-            active: Mutex::new(BTreeMap::new()),
         })
-    }
-
-    async fn begin(&self, injection: u64, action: &Action) -> Seen {
-        let Action::Command { name, node } = action else {
-            return Err("the external lab injects only the faults in [external.faults]".to_owned());
-        };
-        let fault = self.external.faults.get(name);
-        let fault = fault.ok_or_else(|| format!("there is no [external.faults.{name}]"))?;
-        let noted = (fault.clone(), node.clone());
-        self.active().insert(injection, noted);
-        self.call(&fault.inject, node).await?;
-        loop {
-            match self.call(&fault.verify, node).await {
-                Ok(said) => return Ok(said),
-                Err(why) => tracing::debug!(injection, why, "not in effect yet"),
-            }
-            sleep(LOOK_INTERVAL).await;
-        }
-    }
-
-    async fn end(&self, fault: &UserFault, node: &NodeName) -> Seen {
-        self.call(&fault.heal, node).await?;
-        loop {
-            let is_undone = match &fault.verify_heal {
-                Some(verify) => self.call(verify, node).await.is_ok(),
-                None => self.call(&fault.verify, node).await.is_err(),
-            };
-            if is_undone {
-                return Ok(None);
-            }
-            sleep(LOOK_INTERVAL).await;
-        }
-    }
-
-    /// Runs a command for a node. What it said last, or why it counts as failed.
-    async fn call(&self, command: &Template<InCommand>, node: &NodeName) -> Seen {
-        self.host.shell.run(&self.filled(command, node)?).await
     }
 
     fn filled(&self, command: &Template<InCommand>, node: &NodeName) -> Result<String, String> {
@@ -145,21 +104,51 @@ impl ExternalCluster {
             _ => endpoint.port().to_string(),
         }))
     }
+}
 
-    async fn bounded(&self, what: &str, seeing: impl Future<Output = Seen>) -> Seen {
-        let limit = self.verify_timeout;
-        let late = |_| {
-            let limit = limit.as_millis();
-            Err(format!(
-                "`verify` did not show within {limit} ms that the fault is {what}; increase \
-                 `verify_timeout` in the scenario"
-            ))
-        };
-        timeout(limit, seeing).await.unwrap_or_else(late)
+/// A fault from `[external.faults]`, with its commands filled in for one node.
+struct UserCommands {
+    host: Arc<LabHost>,
+    inject: String,
+    verify: String,
+    heal: String,
+    verify_heal: Option<String>,
+    /// What the user is told if the last heal fails.
+    advice: String,
+}
+
+impl Injection for UserCommands {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            self.host.shell.run(&self.inject).await?;
+            loop {
+                match self.host.shell.run(&self.verify).await {
+                    Ok(said) => return Ok(said),
+                    Err(why) => tracing::debug!(why, "not in effect yet"),
+                }
+                sleep(LOOK_INTERVAL).await;
+            }
+        })
     }
 
-    fn active(&self) -> MutexGuard<'_, BTreeMap<u64, (UserFault, NodeName)>> {
-        self.active.lock().unwrap_or_else(PoisonError::into_inner)
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            self.host.shell.run(&self.heal).await?;
+            loop {
+                let is_undone = match &self.verify_heal {
+                    Some(verify) => self.host.shell.run(verify).await.is_ok(),
+                    None => self.host.shell.run(&self.verify).await.is_err(),
+                };
+                if is_undone {
+                    return Ok(None);
+                }
+                sleep(LOOK_INTERVAL).await;
+            }
+        })
+    }
+
+    fn manual_heal(&self) -> Option<String> {
+        Some(self.advice.clone())
     }
 }
 
@@ -188,38 +177,27 @@ impl Lab for ExternalCluster {
         self.target.client(&self.cluster, process, options)
     }
 
-    fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {
-        Box::pin(self.bounded("in effect", self.begin(injection, action)))
+    fn prepare(self: Arc<Self>, _id: u64, action: &Action) -> Result<Prepared, String> {
+        let Action::Command { name, node } = action else {
+            return Err("the external lab injects only the faults in [external.faults]".to_owned());
+        };
+        let fault = self.external.faults.get(name);
+        let fault = fault.ok_or_else(|| format!("there is no [external.faults.{name}]"))?;
+        let filled = |command| self.filled(command, node);
+        let heal = filled(&fault.heal)?;
+        let shown = self.secrets.redact(&heal);
+        Ok(Prepared::lasting(UserCommands {
+            host: Arc::clone(&self.host),
+            inject: filled(&fault.inject)?,
+            verify: filled(&fault.verify)?,
+            verify_heal: fault.verify_heal.as_ref().map(filled).transpose()?,
+            advice: format!("run `{shown}` by hand: {node} is not healed"),
+            heal,
+        }))
     }
 
-    fn heal(&self, injection: u64) -> BoxFuture<'_, Seen> {
-        Box::pin(async move {
-            let Some((fault, node)) = self.active().get(&injection).cloned() else {
-                return Ok(None);
-            };
-            let seen = self.bounded("healed", self.end(&fault, &node)).await;
-            if seen.is_ok() {
-                self.active().remove(&injection);
-            }
-            seen
-        })
-    }
-
-    /// What a run that broke off has left broken is mended.
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {
-        Box::pin(async {
-            let left = self.active().clone();
-            let mut remarks = Vec::new();
-            for (fault, node) in left.into_values() {
-                let mended = self.bounded("healed", self.end(&fault, &node)).await;
-                if let Err(why) = mended {
-                    let heal = self.filled(&fault.heal, &node).unwrap_or_default();
-                    let heal = self.secrets.redact(&heal);
-                    remarks.push(format!("run `{heal}` by hand: {node} is not healed: {why}"));
-                }
-            }
-            remarks
-        })
+        Box::pin(async { Vec::new() })
     }
 
     /// A cluster that was not started here is not ended here.

@@ -3,13 +3,13 @@
 
 pub(crate) mod cluster;
 mod equipment;
-pub(crate) mod faults;
+mod faults;
+pub(crate) mod network;
 pub(crate) mod nodes;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
     Target,
@@ -17,13 +17,14 @@ use testimony_engine::{
 
 use crate::lab::Lab;
 use crate::lab::error::LabError;
-use crate::lab::verification::{Seen, VerifyTimeout};
+use crate::lab::injection::Prepared;
 use crate::namespaces::netns::ClientThread;
-use crate::recording::messages;
+use crate::os::clock::Clock;
+use crate::recording::folder::Folder;
 use crate::run::host::LabHost;
 use crate::run::{BuildLab, Ended, LabOptions, perform};
-use cluster::{LocalCluster, Wires};
-use faults::{Faults, Power};
+use cluster::LocalCluster;
+use faults::Power;
 
 /// Runs a plan: starts the nodes, drives the conductor, and records into the folder
 /// `history.jsonl`, `injections.jsonl`, `status.jsonl`, and `nodes/<name>/{stdout,stderr}`.
@@ -44,36 +45,47 @@ pub async fn run(
             let attach =
                 |_| LabHost::attach(plan, &*target, launcher.clone(), folder, notes.breaks);
             let host = plan.system.as_ref().map(attach).transpose()?;
-            let site =
-                Arc::new(LocalCluster::build(plan, target, launcher, folder, notes.deaths).await?);
-            if let (Wires::Proxies(links), VIRTUAL) = (&site.wires, plan.lab.as_str()) {
-                links.watch(messages::note_in(folder, notes.clock)?);
-            }
-            let power = Power::new(Arc::clone(&site), plan, folder, notes.clock);
-            let faults = Faults::new(Arc::clone(&site), plan.verify_timeout).with_power(power);
+            let (deaths, clock) = (notes.deaths, notes.clock);
+            let local = LocalCluster::build(plan, target, launcher, folder, deaths, clock).await?;
             if let Some(host) = &host {
-                let space = |node: &NodeName| (node.clone(), site.wires.space(node));
+                let space = |node: &NodeName| (node.clone(), local.network.space(node));
                 host.spaces
-                    .get_or_init(|| site.nodes.names().map(space).collect());
+                    .get_or_init(|| local.nodes.names().map(space).collect());
             }
-            Ok(Arc::new(Processes { site, faults, host }) as _)
+            let lab = LocalLab::new(Arc::new(local), plan, folder, clock);
+            Ok(Arc::new(LocalLab { host, ..lab }) as _)
         })
     });
     perform(plan, build, options).await
 }
 
-/// Nodes that are processes which reach each other over links of the lab.
-struct Processes {
-    site: Arc<LocalCluster>,
-    faults: Faults,
+/// A lab whose nodes are processes on this machine.
+pub(crate) struct LocalLab {
+    local: Arc<LocalCluster>,
+    power: Arc<Power>,
     host: Option<Arc<LabHost>>,
 }
 
-impl Lab for Processes {
+impl LocalLab {
+    pub(crate) fn new(
+        local: Arc<LocalCluster>,
+        plan: &Plan,
+        folder: &Folder,
+        clock: Clock,
+    ) -> Self {
+        LocalLab {
+            power: Arc::new(Power::new(Arc::clone(&local), plan, folder, clock)),
+            local,
+            host: None,
+        }
+    }
+}
+
+impl Lab for LocalLab {
     fn start(&self) -> BoxFuture<'_, Result<(), LabError>> {
         Box::pin(async {
-            for node in self.site.cluster.nodes.iter().map(|node| &node.name) {
-                let started = self.site.nodes.start(node).await;
+            for node in self.local.cluster.nodes.iter().map(|node| &node.name) {
+                let started = self.local.nodes.start(node).await;
                 started.map_err(|source| LabError::Start {
                     node: node.clone(),
                     source,
@@ -85,67 +97,58 @@ impl Lab for Processes {
 
     fn set_up(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async {
-            self.site.target.set_up(&self.site.cluster).await?;
+            self.local.target.set_up(&self.local.cluster).await?;
             // As after a longer life: few systems survive a power loss during their installation.
-            self.site.nodes.names().try_for_each(|node| {
-                let settled = self.site.equipment.settle(node);
+            self.local.nodes.names().try_for_each(|node| {
+                let settled = self.local.equipment.settle(node);
                 settled.map_err(|error| format!("cannot follow the syncs of {node}: {error}"))
             })
         })
     }
 
     fn investigates(&self, node: &NodeName) -> bool {
-        self.faults.has_lost_power(node)
+        self.power.was_lost_by(node)
     }
 
     fn investigate(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.faults.investigate())
+        Box::pin(self.power.investigate())
     }
 
     fn target(&self) -> Option<(&dyn Target, &Cluster)> {
-        Some((&*self.site.target, &self.site.cluster))
+        Some((&*self.local.target, &self.local.cluster))
     }
 
     fn is_leaderless(&self) -> bool {
-        self.site.target.info().leaderless
+        self.local.target.info().leaderless
     }
 
     fn status<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Option<NodeStatus>> {
-        Box::pin(self.site.status(node))
+        Box::pin(self.local.status(node))
     }
 
     fn client_threads(&self, plan: &Plan) -> Result<BTreeMap<NodeName, ClientThread>, LabError> {
-        self.site.client_threads(plan)
+        self.local.client_threads(plan)
     }
 
     fn client(&self, process: ProcessId, options: &ClientOptions) -> Box<dyn Client> {
         let (target, cluster): (&Arc<dyn Target>, &Cluster) =
-            (&self.site.target, &self.site.cluster);
+            (&self.local.target, &self.local.cluster);
         target.client(cluster, process, options)
     }
 
-    fn verify_timeout(&self) -> Option<&VerifyTimeout> {
-        Some(&self.faults.verify_timeout)
-    }
-
-    fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {
-        Box::pin(self.faults.inject(injection, action))
-    }
-
-    fn heal(&self, injection: u64) -> BoxFuture<'_, Seen> {
-        Box::pin(self.faults.heal(injection))
+    fn prepare(self: Arc<Self>, id: u64, action: &Action) -> Result<Prepared, String> {
+        faults::prepare(&self.local, &self.power, id, action)
     }
 
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {
         // A server may wait for its clients to disconnect.
         self.host.iter().for_each(|host| host.destroy());
-        Box::pin(self.site.nodes.stop())
+        Box::pin(self.local.nodes.stop())
     }
 
     fn clue(&self) -> Option<&'static str> {
-        let is_cluster = self.site.cluster.nodes.len() > 1;
-        let is_unused = matches!(&self.site.wires, Wires::Proxies(links) if !links.are_used());
-        (is_cluster && is_unused).then_some(
+        let is_cluster = self.local.cluster.nodes.len() > 1;
+        (is_cluster && self.local.network.is_unused()).then_some(
             "no node has connected to another over the links of this lab: do the nodes understand \
              `{peers}` as it is written? The process and virtual labs carry no UDP between nodes; \
              for UDP, use --lab netns",
@@ -153,11 +156,11 @@ impl Lab for Processes {
     }
 
     fn put_away(&self, keep_data: bool) {
-        self.site.equipment.put_away(keep_data);
+        self.local.equipment.put_away(keep_data);
     }
 
     fn destroy(&self) {
         self.host.iter().for_each(|host| host.destroy());
-        self.site.nodes.destroy();
+        self.local.nodes.destroy();
     }
 }

@@ -26,9 +26,8 @@ use testimony_engine::Plan;
 
 use cores::{Cluster, Cores};
 pub use finding::{Costs, Finding, Latency, SimError, Simulated, Traffic};
-pub(crate) use network::{Network, Passage, worse};
+pub(crate) use network::{Network, Passage};
 use world::World;
-pub(crate) use world::faults::{flaws, links};
 
 /// What a simulated run is to leave besides what every run leaves.
 #[derive(Clone, Copy, Debug, Default)]

@@ -14,6 +14,7 @@ use testimony_engine::{
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
 
+use super::injections::Injections;
 use super::observer::{self, Observer};
 use super::options::{BuildLab, Ended, LabOptions};
 use super::processes::Processes;
@@ -36,6 +37,7 @@ pub(super) struct RunLoop {
     folder: Folder,
     options: LabOptions,
     lab: Arc<dyn Lab>,
+    injections: Injections,
     works: FuturesUnordered<BoxFuture<'static, Work>>,
     recording: Recording,
     journal: Journal<File>,
@@ -114,6 +116,7 @@ impl RunLoop {
             clock,
             conductor: Conductor::new(plan),
             options,
+            injections: Injections::new(Arc::clone(&lab), plan.verify_timeout),
             works: FuturesUnordered::new(),
             recording,
             journal,
@@ -158,7 +161,8 @@ impl RunLoop {
         let clue = lab
             .clue()
             .filter(|_| finished.completed() == 0 && !finished.interrupted);
-        let mut remarks = lab.stop().await;
+        let mut remarks = self.injections.finish().await;
+        remarks.extend(lab.stop().await);
         remarks.extend(clue.map(str::to_owned));
         // Why a run broke off is told; its other nodes may have ended for the same reason just now.
         if performed.is_ok() {
@@ -285,8 +289,8 @@ impl RunLoop {
     /// Derives the limits of the run from the time that the cluster took to serve.
     fn adapt_to(&mut self, first_start: Duration) {
         self.conductor = self.conductor.clone().in_real_time(first_start);
-        if let Some((limit, stretch)) = self.lab.verify_timeout().zip(self.conductor.stretch()) {
-            limit.settle(stretch.verify_timeout);
+        if let Some(stretch) = self.conductor.stretch() {
+            self.injections.timeout = stretch.verify_timeout;
         }
     }
 
@@ -355,16 +359,16 @@ impl RunLoop {
         tracing::info!(injection, %kind, %action, "injecting");
         self.journal
             .requested(injection, kind, action.clone(), self.clock.now());
-        let lab = Arc::clone(&self.lab);
+        let injections = self.injections.clone();
         self.works.push(Box::pin(async move {
-            Work::Injected(injection, lab.inject(injection, &action).await)
+            Work::Injected(injection, injections.inject(injection, &action).await)
         }));
     }
 
     fn heal(&mut self, injection: u64) {
         tracing::info!(injection, "healing");
-        let lab = Arc::clone(&self.lab);
-        let work = async move { Work::Healed(injection, lab.heal(injection).await) };
+        let injections = self.injections.clone();
+        let work = async move { Work::Healed(injection, injections.heal(injection).await) };
         self.works.push(Box::pin(work));
     }
 

@@ -6,6 +6,7 @@ use testimony_engine::scenario::UserFault;
 
 use super::*;
 use crate::recording::folder::Folder;
+use crate::run::injections::Injections;
 use crate::testing::{DEADLINE, Fake, launcher};
 
 fn fault(inject: &str, heal: &str, verify: &str) -> UserFault {
@@ -14,7 +15,7 @@ fn fault(inject: &str, heal: &str, verify: &str) -> UserFault {
 }
 
 /// A cluster of one node, in a folder in which faults leave traces.
-fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -> ExternalCluster {
+fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -> Injections {
     let external = serde_json::json!({ "nodes": { "n1": "http://127.0.0.1:9" } });
     let mut external: External = serde_json::from_value(external).unwrap();
     external.faults.insert("break".to_owned(), fault);
@@ -23,16 +24,15 @@ fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -
     let draft = testimony_engine::Draft::from_toml("seed = 1").unwrap();
     let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
     let host = LabHost::attach(&plan, &target, launcher(), &folder, breaks).unwrap();
-    ExternalCluster {
+    let lab = ExternalCluster {
         cluster: Cluster::default(),
         target: Arc::new(target),
         external,
         variables: BTreeMap::new(),
         secrets: Secrets::default(),
         host,
-        verify_timeout: patience,
-        active: Mutex::default(),
-    }
+    };
+    Injections::new(Arc::new(lab), patience)
 }
 
 fn action() -> Action {
@@ -72,7 +72,7 @@ async fn a_fault_is_in_effect_when_verify_says_so_and_healed_when_it_no_longer_d
     assert!(fs::exists(&trace).unwrap());
     place.heal(1).await.unwrap();
     assert!(!fs::exists(&trace).unwrap());
-    assert!(place.stop().await.is_empty());
+    assert!(place.finish().await.is_empty());
 }
 
 #[tokio::test]
@@ -93,8 +93,8 @@ async fn a_fault_that_verify_does_not_confirm_did_not_take_effect() {
     let fault = fault("true", "true", "false");
     let place = elsewhere(&folder, fault, Duration::from_millis(500));
     let error = place.inject(1, &action()).await.unwrap_err();
-    assert!(error.contains("`verify` did not show"), "{error}");
-    // Parts of it may have been done, so it is mended all the same.
+    assert!(error.contains("500 ms to verify the fault"), "{error}");
+    // Parts of it may have been done, so it is healed all the same.
     assert_eq!(place.heal(1).await, Ok(None));
 }
 
@@ -105,7 +105,7 @@ async fn a_fault_that_does_not_go_away_is_not_healed() {
     let place = elsewhere(&folder, fault, Duration::from_millis(500));
     place.inject(1, &action()).await.unwrap();
     assert!(place.heal(1).await.is_err());
-    let remarks = place.stop().await;
+    let remarks = place.finish().await;
     assert!(
         remarks[0].contains("run `mend n1; true` by hand"),
         "{remarks:?}"
@@ -113,7 +113,7 @@ async fn a_fault_that_does_not_go_away_is_not_healed() {
 }
 
 #[tokio::test]
-async fn what_a_run_that_broke_off_has_left_broken_is_mended() {
+async fn what_a_run_that_broke_off_has_left_broken_is_healed() {
     let folder = tempfile::tempdir().unwrap();
     let trace = folder.path().join("trace").display().to_string();
     let fault = fault(
@@ -123,6 +123,6 @@ async fn what_a_run_that_broke_off_has_left_broken_is_mended() {
     );
     let place = elsewhere(&folder, fault, DEADLINE);
     place.inject(1, &action()).await.unwrap();
-    assert!(place.stop().await.is_empty());
+    assert!(place.finish().await.is_empty());
     assert!(!fs::exists(&trace).unwrap());
 }

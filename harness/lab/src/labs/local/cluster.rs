@@ -1,48 +1,48 @@
-//! A local cluster: its nodes, the network between them, and the observer of their status.
+//! A local cluster: its nodes, the network between them, and what faults share.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use testimony_engine::{ClientPlace, Cluster, ClusterNode, NodeName, NodeStatus, Plan, Target};
 use tokio::net::TcpStream;
-use tokio::sync::mpsc;
+use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, mpsc};
 
 use super::equipment::{self, Equipment};
+use super::network::Network;
+use super::network::bridge::Bridge;
+use super::network::proxies::Proxies;
 use super::nodes::{Nodes, Place};
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::link::Links;
-use crate::namespaces::netns::{self, ClientThread, Network};
+use crate::namespaces::clocks::Skew;
+use crate::namespaces::netns::{self, ClientThread};
+use crate::os::clock::Clock;
 use crate::os::process::{Launcher, ReservedPort, Spawner};
 use crate::recording::folder::Folder;
-use crate::run::host::EXTRA_PORT;
+use crate::recording::messages;
 
 /// Where a node with an address of its own hears the others.
 const PEER_PORT: u16 = 7_000;
 /// Where a node with an address of its own hears clients.
 const CLIENT_PORT: u16 = 8_000;
 
-/// Everything that can be done something to.
+/// The nodes of a run and their network.
 pub(crate) struct LocalCluster {
     pub(crate) cluster: Cluster,
     /// Before the network: a namespace that processes live in stays.
     pub(crate) nodes: Nodes,
-    pub(crate) wires: Wires,
+    pub(crate) network: Arc<dyn Network>,
     pub(crate) target: Arc<dyn Target>,
     pub(crate) equipment: Equipment,
+    /// The clocks that are skewed, also those of nodes that are down at the moment.
+    skews: Mutex<BTreeMap<NodeName, Skew>>,
+    /// One lock for each node; see [`turn`](Self::turn).
+    turns: BTreeMap<NodeName, Arc<AsyncMutex<()>>>,
     /// Held to the end: the nodes keep their addresses when they are restarted.
     _ports: Vec<ReservedPort>,
-}
-
-/// What the nodes reach each other by.
-pub(crate) enum Wires {
-    /// On one address, by a proxy for each link.
-    Proxies(Links),
-    /// On addresses of their own, by packets.
-    Bridge(Network),
 }
 
 impl LocalCluster {
@@ -53,25 +53,24 @@ impl LocalCluster {
         launcher: Launcher,
         folder: &Folder,
         deaths: mpsc::UnboundedSender<Death>,
+        clock: Clock,
     ) -> Result<LocalCluster, LabError> {
         let names = plan.node_names();
-        let network = async {
-            match plan.lab.as_str() {
-                netns::LAB => bridged(&names, equipment::switch_seed(plan), folder).await,
-                _ => proxied(&names, plan.seed, folder).await,
-            }
-        };
-        let (nodes, wires, mut ports) = network.await.map_err(LabError::Network)?;
+        let (nodes, network, mut ports) = match plan.lab_kind().row().has_addresses {
+            true => bridged(&names, equipment::switch_seed(plan), folder).await,
+            false => proxied(plan, folder, clock).await,
+        }
+        .map_err(LabError::Network)?;
         let cluster = Cluster { nodes };
         let equipment = Equipment::of(plan, folder).map_err(LabError::Equipment)?;
         let spec = |name: &NodeName| {
             let place = Place {
                 folder: folder.node(name),
                 data: folder.data(name),
-                net: wires.space(name),
+                net: network.space(name),
                 supervisor: equipment.supervisor(name),
             };
-            let port = wires.extra_port(&mut ports)?;
+            let port = network.extra_port(&mut ports)?;
             let spec = target.node_with_extra_port(&cluster, name, port);
             Ok((name.clone(), (spec, place)))
         };
@@ -82,7 +81,9 @@ impl LocalCluster {
         Ok(LocalCluster {
             cluster,
             nodes,
-            wires,
+            network,
+            skews: Mutex::default(),
+            turns: names.into_iter().map(|it| (it, Arc::default())).collect(),
             target,
             equipment,
             _ports: ports,
@@ -94,15 +95,23 @@ impl LocalCluster {
         &self,
         plan: &Plan,
     ) -> Result<BTreeMap<NodeName, ClientThread>, LabError> {
-        let (Wires::Bridge(network), Some(ClientPlace::Beside)) = (&self.wires, plan.clients_at)
-        else {
-            return Ok(BTreeMap::new());
-        };
-        let names = plan.node_names().into_iter();
-        let client_threads = names.map(|name| Ok((name.clone(), network.client_thread(&name)?)));
-        client_threads
+        let beside = plan.clients_at == Some(ClientPlace::Beside);
+        let threads = self.nodes.names().filter(|_| beside).filter_map(|name| {
+            let thread = self.network.client_thread(name)?;
+            Some(thread.map(|thread| (name.clone(), thread)))
+        });
+        threads
             .collect::<io::Result<_>>()
             .map_err(LabError::Network)
+    }
+
+    /// Waits until no other fault stops or continues the node's processes.
+    pub(super) async fn turn(&self, node: &NodeName) -> Option<OwnedMutexGuard<()>> {
+        Some(Arc::clone(self.turns.get(node)?).lock_owned().await)
+    }
+
+    pub(super) fn skews(&self) -> MutexGuard<'_, BTreeMap<NodeName, Skew>> {
+        self.skews.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// What a node says of itself.
@@ -110,7 +119,7 @@ impl LocalCluster {
         self.target.status(&self.cluster, node).await
     }
 
-    /// Whether clients of the node are refused, as they are when nobody listens on its port.
+    /// Whether clients of the node are refused, as they are when no process listens on its port.
     pub(crate) async fn refuses(&self, node: &NodeName) -> bool {
         let Some(address) = self.client_address(node) else {
             return true;
@@ -124,28 +133,11 @@ impl LocalCluster {
     }
 }
 
-impl Wires {
-    /// One more port for a node; where nodes share an address it is reserved among `ports`.
-    fn extra_port(&self, ports: &mut Vec<ReservedPort>) -> io::Result<u16> {
-        match self {
-            Wires::Bridge(_) => Ok(EXTRA_PORT),
-            Wires::Proxies(_) => Ok(ports.push_mut(ReservedPort::new()?).address().port()),
-        }
-    }
-
-    /// Where a process of ours finds the network namespace of a node, if it has one of its own.
-    pub(super) fn space(&self, node: &NodeName) -> Option<PathBuf> {
-        match self {
-            Wires::Proxies(_) => None,
-            Wires::Bridge(network) => network.space(node),
-        }
-    }
-}
-
-type Wired = (Vec<ClusterNode>, Wires, Vec<ReservedPort>);
+type Wired = (Vec<ClusterNode>, Arc<dyn Network>, Vec<ReservedPort>);
 
 /// Reserves the ports and opens the links.
-async fn proxied(names: &[NodeName], seed: u64, folder: &Folder) -> io::Result<Wired> {
+async fn proxied(plan: &Plan, folder: &Folder, clock: Clock) -> io::Result<Wired> {
+    let names = plan.node_names();
     let reserve = || {
         names
             .iter()
@@ -157,7 +149,10 @@ async fn proxied(names: &[NodeName], seed: u64, folder: &Folder) -> io::Result<W
         .iter()
         .cloned()
         .zip(peers.iter().map(ReservedPort::address));
-    let links = Links::open(&listens.collect(), seed).await?;
+    let links = Links::open(&listens.collect(), plan.seed).await?;
+    if plan.lab_kind().row().has_interleavings {
+        links.watch(messages::note_in(folder, clock).map_err(io::Error::other)?);
+    }
     let node = |(name, (peer, client)): (&NodeName, (&ReservedPort, &ReservedPort))| ClusterNode {
         name: name.clone(),
         ip: peer.address().ip(),
@@ -172,12 +167,12 @@ async fn proxied(names: &[NodeName], seed: u64, folder: &Folder) -> io::Result<W
         .map(node)
         .collect();
     let ports = peers.into_iter().chain(clients).collect();
-    Ok((nodes, Wires::Proxies(links), ports))
+    Ok((nodes, Arc::new(Proxies::new(links)), ports))
 }
 
 /// Gives every node an address of its own.
 async fn bridged(names: &[NodeName], switched: Option<u64>, folder: &Folder) -> io::Result<Wired> {
-    let network = Network::build(names, switched).await?;
+    let network = netns::Network::build(names, switched).await?;
     let addresses: BTreeMap<_, _> = names
         .iter()
         .filter_map(|name| Some((name.clone(), network.address(name)?)))
@@ -201,5 +196,5 @@ async fn bridged(names: &[NodeName], switched: Option<u64>, folder: &Folder) -> 
         .filter_map(|name| Some((name, addresses.get(name)?)))
         .map(node)
         .collect();
-    Ok((nodes, Wires::Bridge(network), Vec::new()))
+    Ok((nodes, Arc::new(Bridge::new(network)), Vec::new()))
 }

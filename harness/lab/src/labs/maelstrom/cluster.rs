@@ -1,7 +1,7 @@
 //! The place of a run: the nodes, the network between them, and what is broken at present.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -11,12 +11,13 @@ use testimony_engine::{
 use tokio::task::JoinHandle;
 
 use super::client::MaelstromClient;
-use super::faults::Active;
+use super::faults;
 use super::network::Network;
 use super::node::Node;
 use crate::lab::error::LabError;
-use crate::lab::verification::{Seen, VerifyTimeout};
+use crate::lab::injection::Prepared;
 use crate::lab::{Lab, Notes};
+use crate::link::LinkFaults;
 use crate::os::process::{Launcher, Spawner};
 use crate::recording::folder::Folder;
 
@@ -28,8 +29,7 @@ pub(crate) struct Cluster {
     pub(super) network: Arc<Network>,
     pub(super) nodes: BTreeMap<NodeName, Node>,
     pub(super) spawner: Spawner,
-    pub(super) verify_timeout: VerifyTimeout,
-    pub(super) active: Mutex<BTreeMap<u64, Active>>,
+    pub(super) link_faults: LinkFaults,
     notes: Notes,
     delivery: JoinHandle<()>,
 }
@@ -61,8 +61,7 @@ impl Cluster {
         Ok(Cluster {
             nodes: names.iter().enumerate().map(node).collect(),
             spawner: Spawner::for_plan(launcher, plan).map_err(LabError::Network)?,
-            verify_timeout: VerifyTimeout::new(plan.verify_timeout),
-            active: Mutex::new(BTreeMap::new()),
+            link_faults: LinkFaults::default(),
             delivery: tokio::spawn(Arc::clone(&network).deliver()),
             network,
             notes,
@@ -113,16 +112,8 @@ impl Lab for Cluster {
         ))
     }
 
-    fn verify_timeout(&self) -> Option<&VerifyTimeout> {
-        Some(&self.verify_timeout)
-    }
-
-    fn inject<'a>(&'a self, injection: u64, action: &'a Action) -> BoxFuture<'a, Seen> {
-        Box::pin(self.break_it(injection, action))
-    }
-
-    fn heal(&self, injection: u64) -> BoxFuture<'_, Seen> {
-        Box::pin(self.mend(injection))
+    fn prepare(self: Arc<Self>, _id: u64, action: &Action) -> Result<Prepared, String> {
+        faults::prepare(self, action)
     }
 
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {

@@ -1,16 +1,17 @@
-//! What the lab's own messages show of links: they go the way that those of the nodes go.
+//! Verifies faults of links with probes, which take the same way as the nodes' messages.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use testimony_engine::{Action, Flaws, Link};
+use testimony_engine::Link;
 use tokio::time::{sleep, timeout};
 
 use super::cluster::Cluster;
 use super::network::Probe;
+use crate::lab::injection::ALL_CUT;
 use crate::lab::verification::Seen;
-use crate::link::shape;
+use crate::link::{LinkFault, Shape};
 
 /// How long links are watched. Where nothing is broken, a message takes a few milliseconds.
 const WATCH: Duration = Duration::from_millis(40);
@@ -40,21 +41,21 @@ impl Cluster {
     }
 
     /// Seen in effect when what is sent takes as long as it must.
-    pub(super) async fn see_slow(&self, action: &Action, links: &BTreeSet<Link>) -> Seen {
-        let measures = self.open(links).map(|link| self.measure(action, link));
+    pub(super) async fn see_slow(&self, fault: &LinkFault) -> Seen {
+        let open = self.link_faults.open(fault).into_iter();
+        let measures = open.map(|link| self.measure(fault.effect.shape, link));
         let took: Result<Vec<_>, String> = join_all(measures).await.into_iter().collect();
         match took?.into_iter().flatten().min() {
             Some(least) => Ok(Some(format!(
                 "probes took {} ms or more",
                 least.as_millis()
             ))),
-            None => Err("cannot verify the fault: all its links are cut".to_owned()),
+            None => Err(ALL_CUT.to_owned()),
         }
     }
 
     /// How long a probe took; `None` if the link was cut by another injection meanwhile.
-    async fn measure(&self, action: &Action, link: &Link) -> Result<Option<Duration>, String> {
-        let shape = shape(action, link);
+    async fn measure(&self, shape: Shape, link: &Link) -> Result<Option<Duration>, String> {
         let (bytes, throttled) = match shape.bytes_per_second {
             None => (1, Duration::ZERO),
             Some(rate) => {
@@ -79,16 +80,16 @@ impl Cluster {
 
     /// Seen in effect when, of many probes, some are missing and some have come twice, as far as
     /// these flaws are among those asked for.
-    pub(super) async fn see_flaws(&self, links: &BTreeSet<Link>, flaws: Flaws) -> Seen {
-        let (loses, doubles) = (flaws.lost + flaws.late > 0, flaws.doubled > 0);
+    pub(super) async fn see_flaws(&self, fault: &LinkFault) -> Seen {
+        let (loses, doubles) = (fault.effect.resent() > 0, fault.effect.flaws.doubled > 0);
         if !loses && !doubles {
             return Err("the fault neither loses, duplicates nor delays messages".to_owned());
         }
         let (mut sent, mut missing, mut doubled) = (0, 0, 0);
         while (loses && missing == 0) || (doubles && doubled == 0) {
-            let open: Vec<&Link> = self.open(links).collect();
+            let open = self.link_faults.open(fault);
             if open.is_empty() {
-                return Err("cannot verify the fault: all its links are cut".to_owned());
+                return Err(ALL_CUT.to_owned());
             }
             let volley = open
                 .iter()
@@ -126,9 +127,9 @@ impl Cluster {
 
     /// Seen when a probe has crossed each link, but for those that another injection cuts, or
     /// throttles, so that what was sent before has to pass first.
-    pub(super) async fn see_passing(&self, links: &BTreeSet<Link>) -> Seen {
-        let is_free = |link: &&Link| self.shape_of(link).bytes_per_second.is_none();
-        let open = self.open(links).filter(is_free);
+    pub(super) async fn see_passing(&self, fault: &LinkFault) -> Seen {
+        let is_free = |link: &&Link| self.link_faults.on(link).shape.bytes_per_second.is_none();
+        let open = self.link_faults.open(fault).into_iter().filter(is_free);
         join_all(open.map(|link| self.crossing(link, 1))).await;
         Ok(None)
     }
@@ -141,15 +142,10 @@ impl Cluster {
             if let Ok(Some(took)) = took {
                 return Some(took);
             }
-            if self.shape_of(link).cut {
+            if self.link_faults.is_cut(link) {
                 return None;
             }
             sleep(WATCH).await;
         }
-    }
-
-    /// The links that are not cut.
-    fn open<'a>(&'a self, links: &'a BTreeSet<Link>) -> impl Iterator<Item = &'a Link> {
-        links.iter().filter(|link| !self.shape_of(link).cut)
     }
 }

@@ -16,6 +16,7 @@ use crate::lab::{Lab, Notes};
 use crate::link::Shape;
 use crate::os::process::Launcher;
 use crate::recording::folder::Folder;
+use crate::run::injections::Injections;
 use crate::testing::{DEADLINE, eventually};
 
 /// A node that answers `init` and nothing else.
@@ -32,7 +33,8 @@ fn launcher() -> Launcher {
 }
 
 struct Scene {
-    cluster: Cluster,
+    cluster: Arc<Cluster>,
+    faults: Injections,
     breaks: mpsc::UnboundedReceiver<LabError>,
     _folder: tempfile::TempDir,
 }
@@ -42,7 +44,6 @@ async fn scene(script: &str) -> Scene {
         seed: Some(1),
         nodes: Some(3),
         program: Some(vec!["sh".into(), "-c".into(), script.into()]),
-        verify_timeout: Some(DEADLINE),
         nemesis: Some(testimony_engine::NemesisDraft::only([])),
         ..Draft::default()
     };
@@ -55,9 +56,10 @@ async fn scene(script: &str) -> Scene {
         deaths,
         breaks: sender,
     };
-    let cluster = Cluster::new(&plan, launcher(), &folder, notes).unwrap();
+    let cluster = Arc::new(Cluster::new(&plan, launcher(), &folder, notes).unwrap());
     cluster.start().await.unwrap();
     Scene {
+        faults: Injections::new(Arc::clone(&cluster) as _, DEADLINE),
         cluster,
         breaks,
         _folder: files,
@@ -108,11 +110,11 @@ async fn every_fault_of_links_is_seen_in_effect_and_healed() {
         },
     ];
     for (number, fault) in (1..).zip(faults) {
-        scene.cluster.inject(number, &fault).await.unwrap();
-        scene.cluster.heal(number).await.unwrap();
+        scene.faults.inject(number, &fault).await.unwrap();
+        scene.faults.heal(number).await.unwrap();
     }
     let reset = Action::Reset { links: both() };
-    scene.cluster.inject(9, &reset).await.unwrap();
+    scene.faults.inject(9, &reset).await.unwrap();
 }
 
 /// Each would put back what the other did, if it still counted while it is healed.
@@ -128,9 +130,9 @@ async fn faults_that_are_healed_together_leave_nothing() {
     let cut = Action::Cut {
         links: links("n1>n2"),
     };
-    cluster.inject(1, &slow).await.unwrap();
-    cluster.inject(2, &cut).await.unwrap();
-    let (cut, slow) = tokio::join!(cluster.heal(2), cluster.heal(1));
+    scene.faults.inject(1, &slow).await.unwrap();
+    scene.faults.inject(2, &cut).await.unwrap();
+    let (cut, slow) = tokio::join!(scene.faults.heal(2), scene.faults.heal(1));
     assert!(cut.is_ok() && slow.is_ok(), "{cut:?} {slow:?}");
     let mut probe = cluster.network.probe(&"n1>n2".parse().unwrap(), 1);
     let arrival = timeout(DEADLINE, probe.arrival()).await.unwrap();
@@ -144,19 +146,19 @@ async fn a_fault_of_links_that_are_cut_cannot_be_seen() {
     let cut = Action::Cut {
         links: links.clone(),
     };
-    scene.cluster.inject(1, &cut).await.unwrap();
+    scene.faults.inject(1, &cut).await.unwrap();
     let (delay, jitter) = (Duration::from_millis(10), Duration::ZERO);
     let slow = Action::Slow {
         links: links.clone(),
         delay,
         jitter,
     };
-    assert!(scene.cluster.inject(2, &slow).await.is_err());
+    assert!(scene.faults.inject(2, &slow).await.is_err());
     let none = Action::Lossy {
         links,
         flaws: Flaws::default(),
     };
-    assert!(scene.cluster.inject(3, &none).await.is_err());
+    assert!(scene.faults.inject(3, &none).await.is_err());
 }
 
 #[tokio::test]
@@ -167,14 +169,14 @@ async fn a_killed_node_is_gone_and_comes_back_and_a_paused_one_stands_still() {
     let kill = Action::Kill {
         nodes: nodes("n1 n2"),
     };
-    cluster.inject(1, &kill).await.unwrap();
+    scene.faults.inject(1, &kill).await.unwrap();
     assert!(!serves("n1") && !serves("n2") && serves("n3"));
-    cluster.heal(1).await.unwrap();
+    scene.faults.heal(1).await.unwrap();
     assert!(serves("n1") && serves("n2"));
     let pause = Action::Pause { nodes: nodes("n3") };
-    cluster.inject(2, &pause).await.unwrap();
+    scene.faults.inject(2, &pause).await.unwrap();
     assert!(!serves("n3"));
-    cluster.heal(2).await.unwrap();
+    scene.faults.heal(2).await.unwrap();
     assert!(serves("n3"));
     assert!(cluster.stop().await.is_empty());
 }

@@ -178,16 +178,6 @@ fn up_to(max: Duration, chance: &mut Chance<impl Rng>) -> Duration {
     Duration::from_nanos(chance.between(0, nanos(max)))
 }
 
-/// The flaws of all injections together: the worse of each.
-pub(crate) fn worse(one: Flaws, other: Flaws) -> Flaws {
-    Flaws {
-        lost: one.lost.max(other.lost),
-        doubled: one.doubled.max(other.doubled),
-        late: one.late.max(other.late),
-        lateness: one.lateness.max(other.lateness),
-    }
-}
-
 /// Messages counted by kind: how many, and how many bytes. A protocol has a handful of kinds.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Traffic {

@@ -1,5 +1,6 @@
 //! Networks of namespaces, in namespaces of the tests' own; skipped where those are not allowed.
 
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
@@ -15,9 +16,12 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::Network;
-use crate::labs::local::cluster::{LocalCluster, Wires};
-use crate::labs::local::faults::Faults;
+use crate::labs::local::LocalLab;
+use crate::labs::local::cluster::LocalCluster;
+use crate::labs::local::network::bridge::Bridge;
+use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
+use crate::run::injections::Injections;
 use crate::testing::{DEADLINE, Fake, eventually, is_inside, launcher};
 
 mod breakage;
@@ -36,7 +40,7 @@ fn links(words: &str) -> BTreeSet<Link> {
 /// Three nodes that run, each a process in a namespace of its own.
 struct Scene {
     site: Arc<LocalCluster>,
-    faults: Faults,
+    faults: Injections,
     _folder: tempfile::TempDir,
 }
 
@@ -66,10 +70,11 @@ impl Scene {
         plan.injections = kinds.iter().map(planned).collect();
         let files = Folder::create(folder.path(), &plan.node_names()).unwrap();
         let (notes, _) = mpsc::unbounded_channel();
-        let site = LocalCluster::build(&plan, target, launcher(), &files, notes)
+        let site = LocalCluster::build(&plan, target, launcher(), &files, notes, Clock::start())
             .await
             .unwrap();
         let site = Arc::new(site);
+        let lab = LocalLab::new(Arc::clone(&site), &plan, &files, Clock::start());
         for node in site.nodes.names() {
             site.nodes.start(node).await.unwrap();
             while site.status(node).await.is_none() {
@@ -77,17 +82,15 @@ impl Scene {
             }
         }
         Scene {
-            faults: Faults::new(Arc::clone(&site), DEADLINE),
+            faults: Injections::new(Arc::new(lab), DEADLINE),
             site,
             _folder: folder,
         }
     }
 
     fn network(&self) -> &Network {
-        match &self.site.wires {
-            Wires::Bridge(network) => network,
-            Wires::Proxies(_) => panic!("this is the netns lab"),
-        }
+        let network: &dyn Any = &*self.site.network;
+        &network.downcast_ref::<Bridge>().unwrap().net
     }
 
     /// Whether a client beside one node is answered by another.

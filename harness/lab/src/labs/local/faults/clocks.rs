@@ -1,79 +1,76 @@
-//! Faults of clocks: they jump and drift, in every process of a node and after its restart.
+//! Faults of clocks: they jump and drift in every process of a node, also after its restart.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use testimony_box::inside;
-use testimony_engine::NodeName;
+use testimony_engine::{BoxFuture, NodeName};
 use tokio::time::{Instant, sleep};
 
-use super::Faults;
-use crate::lab::verification::{Seen, all};
+use super::processes::NodeGroup;
+use crate::lab::injection::Injection;
+use crate::lab::verification::{Seen, all, at};
+use crate::labs::local::cluster::LocalCluster;
 use crate::namespaces::clocks::{self, Skew};
 use crate::os::process::has_become_its_program;
 
-/// A program that has just begun has not looked yet for what tells the time.
+/// The clock of a program that has just started cannot be changed yet, so it is tried this long.
 const BEGINNING: Duration = Duration::from_secs(2);
 const LOOK_INTERVAL: Duration = Duration::from_millis(5);
 
-impl Faults {
-    /// Seen in effect when what tells the time in every process reads back as changed, and the
-    /// process has it among its variables. Fails where that is impossible.
-    pub(super) async fn skew(&self, nodes: &BTreeSet<NodeName>, skew: Skew) -> Seen {
-        for node in nodes {
-            self.skews().insert(node.clone(), skew);
-        }
-        all(nodes, |node| async move {
-            // The caller has a deadline.
-            while !self.site.nodes.is_running(node) {
-                sleep(LOOK_INTERVAL).await;
-            }
-            self.skew_again(node).await
+pub(super) struct ClockSkew(pub(super) NodeGroup, pub(super) Skew);
+
+impl Injection for ClockSkew {
+    /// Verified when the clock functions of every process read back as changed.
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        let ClockSkew(NodeGroup { local, nodes }, skew) = &*self;
+        Box::pin(async move {
+            let skewed = nodes.iter().map(|node| (node.clone(), *skew));
+            local.skews().extend(skewed);
+            all(nodes, |node| async move {
+                while !local.nodes.is_running(node) {
+                    sleep(LOOK_INTERVAL).await;
+                }
+                local.apply_skew(node).await
+            })
+            .await?;
+            let processes = nodes.iter().flat_map(|node| local.nodes.processes(node));
+            let whose = match processes.count() {
+                1 => "one process and its children".to_owned(),
+                count => format!("{count} processes and their children"),
+            };
+            Ok(Some(format!("the clocks of {whose} were changed")))
         })
-        .await?;
-        let processes: usize = nodes
-            .iter()
-            .map(|node| self.site.nodes.processes(node).len())
-            .sum();
-        let whose = match processes {
-            1 => "one process and its children".to_owned(),
-            _ => format!("{processes} processes and their children"),
-        };
-        Ok(Some(format!("the clocks of {whose} were changed")))
     }
 
-    /// Seen when what tells the time in every process is as it was. A node that does not run begins
-    /// with the right time.
-    pub(super) async fn set_right(&self, nodes: &BTreeSet<NodeName>) -> Seen {
-        self.skews().retain(|node, _| !nodes.contains(node));
-        all(nodes, |node| async move {
-            let _turn = self.turn(node).await;
-            for process in self.site.nodes.processes(node) {
+    /// Verified when the clock functions are as before. A node that is down starts with true time.
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        let NodeGroup { local, nodes } = &self.0;
+        local.skews().retain(|node, _| !nodes.contains(node));
+        Box::pin(all(nodes, move |node| async move {
+            let _turn = local.turn(node).await;
+            for process in local.nodes.processes(node) {
                 if let Err(error) = change(process, None).await
-                    && self.site.nodes.processes(node).contains(&process)
+                    && local.nodes.processes(node).contains(&process)
                 {
-                    return Err(format!("{node}: {error}"));
+                    return Err(at(node)(error));
                 }
             }
             Ok(())
-        })
-        .await
+        }))
     }
+}
 
-    /// Gives a node the wrong time that it is to have, if any.
-    pub(super) async fn skew_again(&self, node: &NodeName) -> Result<(), String> {
+impl LocalCluster {
+    /// Gives the node's processes the skew that an injection wants for it, if any.
+    pub(super) async fn apply_skew(&self, node: &NodeName) -> Result<(), String> {
         let Some(skew) = self.skews().get(node).copied() else {
             return Ok(());
         };
         let deadline = Instant::now() + BEGINNING;
-        for process in self.site.nodes.processes(node) {
-            loop {
-                let Err(error) = self.skew_one(node, process, skew).await else {
-                    break;
-                };
+        for process in self.nodes.processes(node) {
+            while let Err(error) = self.skew_one(node, process, skew).await {
                 if Instant::now() > deadline {
-                    return Err(format!("{node}: {error}"));
+                    return Err(at(node)(error));
                 }
                 sleep(LOOK_INTERVAL).await;
             }
@@ -88,13 +85,9 @@ impl Faults {
         }
         change(process, Some(skew)).await
     }
-
-    fn skews(&self) -> MutexGuard<'_, BTreeMap<NodeName, Skew>> {
-        self.skews.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
-/// Skews the clocks of a process and its descendants, or sets them right. In the box the supervisor
+/// Skews or resets the clocks of a process and its descendants. In the virtual lab the supervisor
 /// keeps them.
 async fn change(process: u32, skew: Option<Skew>) -> Result<(), String> {
     if inside::is_inside() {

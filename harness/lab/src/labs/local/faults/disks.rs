@@ -1,207 +1,207 @@
-//! Faults of disks: saves that are late or fail, disks that are full or cannot be written.
+//! Faults of disks: syncs are slow or fail, or the disk is full or read-only.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use testimony_engine::{Action, NodeName};
+use testimony_engine::{BoxFuture, NodeName};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::Faults;
-use super::processes::answers;
-use crate::lab::verification::{Seen, all};
+use super::processes::NodeGroup;
+use crate::lab::injection::Injection;
+use crate::lab::verification::{Seen, all, at};
 use crate::labs::local::cluster::LocalCluster;
 use crate::namespaces::disks::{SaveCounts, Saves, SmallDisk, Supervisor};
 
 const LOOK_INTERVAL: Duration = Duration::from_millis(5);
-/// So long is waited for a node to end that could not save.
+/// How long a node whose sync has failed is watched for its exit.
 const END_WATCH: Duration = Duration::from_millis(500);
-/// So long is waited for a save.
+/// How long a heal waits for the next sync.
 const SAVE_WATCH: Duration = Duration::from_millis(500);
 /// A node that has outlived a fault of its disk answers within this time, or it is restarted.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// Seen in effect when a save of every node is late. A node that saves nothing has no slow disk.
-pub(super) async fn slow(site: &LocalCluster, nodes: &BTreeSet<NodeName>, delay: Duration) -> Seen {
-    decide(site, nodes, Saves::Late(delay), |counts| counts.delayed).await?;
-    Ok(Some("a save was delayed on every node".to_owned()))
+/// Every sync of the nodes takes so much longer.
+pub(super) struct SlowDisk(pub(super) NodeGroup, pub(super) Duration);
+
+impl Injection for SlowDisk {
+    /// Verified when a sync of every node was delayed. A node that never syncs has no slow disk.
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            decide(&self.0, Saves::Late(self.1), |counts| counts.delayed).await?;
+            Ok(Some("a save was delayed on every node".to_owned()))
+        })
+    }
+
+    /// Verified when the next sync of every node is not delayed, or none comes for a while.
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        let NodeGroup { local, nodes } = &self.0;
+        Box::pin(all(nodes, move |node| async move {
+            let supervisor = supervisor(local, node)?;
+            supervisor.decide(node, Saves::AsUsual);
+            let before = supervisor.counts(node);
+            let deadline = Instant::now() + SAVE_WATCH;
+            while supervisor.counts(node).asked == before.asked && Instant::now() < deadline {
+                sleep(LOOK_INTERVAL).await;
+            }
+            match supervisor.counts(node).delayed - before.delayed {
+                0 => Ok(()),
+                count => Err(format!(
+                    "{count} saves of {node} were delayed after the heal"
+                )),
+            }
+        }))
+    }
 }
 
-/// Seen when the next save of every node is not late; a node that saves nothing for a while has
-/// none that could be.
-pub(super) async fn hasten(site: &LocalCluster, nodes: &BTreeSet<NodeName>) -> Seen {
-    all(nodes, |node| async move {
-        let supervisor = supervisor(site, node)?;
-        supervisor.decide(node, Saves::AsUsual);
-        let before = supervisor.counts(node);
-        let deadline = Instant::now() + SAVE_WATCH;
-        while supervisor.counts(node).asked == before.asked && Instant::now() < deadline {
-            sleep(LOOK_INTERVAL).await;
-        }
-        match supervisor.counts(node).delayed - before.delayed {
-            0 => Ok(()),
-            count => Err(format!(
-                "{count} saves of {node} were delayed after the heal"
-            )),
-        }
-    })
-    .await
+/// Why a disk takes no writes.
+#[derive(Clone, Copy)]
+pub(super) enum DiskError {
+    Failing,
+    Full,
+    ReadOnly,
 }
 
-/// Seen in effect when a save of every node has failed.
-pub(super) async fn fail(site: &LocalCluster, nodes: &BTreeSet<NodeName>) -> Seen {
-    nodes.iter().for_each(|node| site.nodes.let_end(node, true));
-    decide(site, nodes, Saves::Fail, |counts| counts.failed).await?;
+/// The nodes cannot write to their disks, and may exit because of it.
+pub(super) struct BrokenDisk {
+    group: NodeGroup,
+    error: DiskError,
+    /// For each node: how often it had logged the error before, and what became of it.
+    nodes: BTreeMap<NodeName, (usize, OnceLock<String>)>,
+}
+
+impl Injection for BrokenDisk {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        let NodeGroup { local, nodes } = &self.group;
+        for node in nodes {
+            local.nodes.let_end(node, true);
+            let before = (self.complaints(node), OnceLock::new());
+            self.nodes.insert(node.clone(), before);
+        }
+        match self.error {
+            DiskError::Failing => Box::pin(fail(&self.group)),
+            DiskError::Full => Box::pin(fill(&self.group)),
+            DiskError::ReadOnly => Box::pin(all(nodes, |node| lock(local, node))),
+        }
+    }
+
+    /// Verified when the disks take writes again and every node answers. The note tells what became
+    /// of each node.
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        let this = &*self;
+        Box::pin(async move {
+            all(&this.group.nodes, |node| this.heal_one(node)).await?;
+            let fates = this.nodes.values().filter_map(|(_, fate)| fate.get());
+            Ok(Some(Vec::from_iter(fates.cloned()).join(", ")))
+        })
+    }
+}
+
+impl BrokenDisk {
+    pub(super) fn new(group: NodeGroup, error: DiskError) -> Self {
+        BrokenDisk {
+            group,
+            error,
+            nodes: BTreeMap::new(),
+        }
+    }
+
+    async fn heal_one(&self, node: &NodeName) -> Result<(), String> {
+        let local = &*self.group.local;
+        match self.error {
+            DiskError::Failing => supervisor(local, node)?.decide(node, Saves::AsUsual),
+            DiskError::Full => disk(local, node)?.make_room().map_err(at(node))?,
+            DiskError::ReadOnly => disk(local, node)?.unlock().map_err(at(node))?,
+        }
+        // This happens once: a repeated heal must not kill a node that is slow to start.
+        if let Some((before, fate)) = self.nodes.get(node)
+            && fate.get().is_none()
+        {
+            let logged = match self.complaints(node) > *before {
+                true => "logged the disk error, and ",
+                false => "",
+            };
+            let outcome = kill_if_silent(local, node).await?;
+            fate.get_or_init(|| format!("{node} {logged}{outcome}"));
+        }
+        local.restart(node).await?;
+        local.nodes.let_end(node, false);
+        Ok(())
+    }
+
+    /// How often the node has logged the kernel's message. Only that shows that it tried to write.
+    fn complaints(&self, node: &NodeName) -> usize {
+        let message = match self.error {
+            DiskError::Failing => return 0,
+            DiskError::Full => "no space left on device",
+            DiskError::ReadOnly => "read-only file system",
+        };
+        self.group.local.nodes.lines_with(node, message)
+    }
+}
+
+/// Verified when a sync of every node has failed.
+async fn fail(group: &NodeGroup) -> Seen {
+    decide(group, Saves::Fail, |counts| counts.failed).await?;
+    let NodeGroup { local, nodes } = group;
     let deadline = Instant::now() + END_WATCH;
-    let goes_on = || nodes.iter().filter(|node| site.nodes.is_running(node));
-    while goes_on().next().is_some() && Instant::now() < deadline {
+    let running = || nodes.iter().filter(|it| local.nodes.is_running(it)).count();
+    while running() > 0 && Instant::now() < deadline {
         sleep(LOOK_INTERVAL).await;
     }
-    let said = match goes_on().count() {
+    let all = nodes.len();
+    Ok(Some(match running() {
         0 => "a save failed on every node, and the nodes exited".to_owned(),
-        count => format!(
-            "a save failed on every node; {count} of {} kept running",
-            nodes.len()
-        ),
-    };
-    Ok(Some(said))
+        count => format!("a save failed on every node; {count} of {all} kept running"),
+    }))
 }
 
-/// Seen in effect when nothing can be written to the disks, since they are full.
-pub(super) async fn fill(site: &LocalCluster, nodes: &BTreeSet<NodeName>) -> Seen {
+/// Verified when the lab's own write finds no room.
+async fn fill(NodeGroup { local, nodes }: &NodeGroup) -> Seen {
     let mut notes = Vec::new();
     for node in nodes {
-        site.nodes.let_end(node, true);
-        let used = disk(site, node)?.fill();
-        let used = used.map_err(|error| format!("{node}: {error}"))?;
+        let used = disk(local, node)?.fill().map_err(at(node))?;
         notes.push(format!("{node} has no room beyond {} KiB", used / 1_024));
     }
     Ok(Some(notes.join(", ")))
 }
 
-impl Faults {
-    /// Seen in effect when nothing can be written to the disks, since they can only be read. The
-    /// kernel does not take a file away from who writes to it, so the nodes are killed first.
-    pub(super) async fn lock_disks(&self, nodes: &BTreeSet<NodeName>) -> Seen {
-        let site = &*self.site;
-        all(nodes, |node| async move {
-            site.nodes.let_end(node, true);
-            let said = |error: std::io::Error| format!("{node}: {error}");
-            if site.nodes.is_running(node) {
-                site.nodes.kill(node).await.map_err(said)?;
-            }
-            // A real remount syncs too.
-            site.equipment.settle(node).map_err(said)?;
-            disk(site, node)?.lock().map_err(said)?;
-            // What becomes of it now is its own business.
-            site.nodes.start(node).await.map_err(said)?;
-            let _ = self.skew_again(node).await;
-            Ok(())
-        })
-        .await
+/// The kernel cannot remount a disk read-only while a file is open for writing, so the node is
+/// killed first.
+async fn lock(local: &LocalCluster, node: &NodeName) -> Result<(), String> {
+    if local.nodes.is_running(node) {
+        local.nodes.kill(node).await.map_err(at(node))?;
     }
-
-    /// Seen when something can be written to the disks again, and every node answers. Tells what
-    /// became of the nodes meanwhile.
-    pub(super) async fn mend_disks(
-        &self,
-        injection: u64,
-        action: &Action,
-        nodes: &BTreeSet<NodeName>,
-    ) -> Seen {
-        all(nodes, |node| self.mend_disk(injection, action, node)).await?;
-        let active = self.active();
-        let fates = active.get(&injection).map(|active| active.fates.iter());
-        let fates = fates.into_iter().flatten();
-        let notes: Vec<_> = fates.map(|(node, fate)| format!("{node} {fate}")).collect();
-        Ok(Some(notes.join(", ")))
-    }
-
-    /// Who has ended is restarted, and also who does not answer: a program may wait for ever. That
-    /// happens once, since a program that takes long to begin must not be killed when the heal is
-    /// tried again.
-    async fn mend_disk(
-        &self,
-        injection: u64,
-        action: &Action,
-        node: &NodeName,
-    ) -> Result<(), String> {
-        let site = &*self.site;
-        let said = |error: std::io::Error| format!("{node}: {error}");
-        match action {
-            Action::FillDisk { .. } => disk(site, node)?.make_room().map_err(said)?,
-            Action::LockDisk { .. } => disk(site, node)?.unlock().map_err(said)?,
-            _ => supervisor(site, node)?.decide(node, Saves::AsUsual),
-        }
-        if !self.has_fate(injection, node) {
-            let complained = self.has_complained(injection, action, node);
-            let fate = outlived(site, node).await.map_err(said)?;
-            let fate = match complained {
-                true => format!("logged the disk error, and {fate}"),
-                false => fate.to_owned(),
-            };
-            if let Some(active) = self.active().get_mut(&injection) {
-                active.fates.insert(node.clone(), fate);
-            }
-        }
-        self.start(node).await?;
-        answers(site, node).await?;
-        site.nodes.let_end(node, false);
-        Ok(())
-    }
-
-    fn has_fate(&self, injection: u64, node: &NodeName) -> bool {
-        let active = self.active();
-        let active = active.get(&injection);
-        active.is_some_and(|active| active.fates.contains_key(node))
-    }
-
-    /// Whether a node has said meanwhile that its disk is as it is. The lab sees that it cannot
-    /// write itself; whether a node has tried, only the node can tell.
-    fn has_complained(&self, injection: u64, action: &Action, node: &NodeName) -> bool {
-        let active = self.active();
-        let before = active.get(&injection).map(|active| &active.complaints);
-        let before = before.and_then(|before| before.get(node));
-        before.is_some_and(|before| complaints(&self.site, action).get(node) > Some(before))
-    }
+    // A real remount syncs too.
+    local.equipment.settle(node).map_err(at(node))?;
+    disk(local, node)?.lock().map_err(at(node))?;
+    local.nodes.start(node).await.map_err(at(node))?;
+    // The node may have exited already.
+    let _ = local.apply_skew(node).await;
+    Ok(())
 }
 
-/// What became of a node whose disk is mended. One that does not answer is killed.
-async fn outlived(site: &LocalCluster, node: &NodeName) -> std::io::Result<&'static str> {
-    if !site.nodes.is_running(node) {
+/// Says what became of a node whose disk is healed. One that does not answer is killed, because a
+/// program may wait for ever after such an error.
+async fn kill_if_silent(local: &LocalCluster, node: &NodeName) -> Result<&'static str, String> {
+    if !local.nodes.is_running(node) {
         return Ok("ended");
     }
-    if let Ok(Ok(())) = timeout(PATIENCE, answers(site, node)).await {
+    if let Ok(Ok(())) = timeout(PATIENCE, local.answers(node)).await {
         return Ok("went on");
     }
-    if site.nodes.is_running(node) {
-        site.nodes.kill(node).await?;
+    if local.nodes.is_running(node) {
+        local.nodes.kill(node).await.map_err(at(node))?;
     }
     Ok("stopped answering")
 }
 
-/// How often each node has written what the system says of such a disk. Nothing for other faults.
-pub(super) fn complaints(site: &LocalCluster, action: &Action) -> BTreeMap<NodeName, usize> {
-    let (words, nodes) = match action {
-        Action::FillDisk { nodes } => ("no space left on device", nodes),
-        Action::LockDisk { nodes } => ("read-only file system", nodes),
-        _ => return BTreeMap::new(),
-    };
-    let count = |node: &NodeName| (node.clone(), site.nodes.lines_with(node, words));
-    nodes.iter().map(count).collect()
-}
-
-/// Decides so on the nodes' saves, and waits until one of every node has met that.
-async fn decide(
-    site: &LocalCluster,
-    nodes: &BTreeSet<NodeName>,
-    saves: Saves,
-    met: fn(SaveCounts) -> u64,
-) -> Seen {
-    all(nodes, |node| async move {
-        let supervisor = supervisor(site, node)?;
+/// Sets what happens to the nodes' syncs, and waits until it has happened to one of every node.
+async fn decide(group: &NodeGroup, saves: Saves, met: fn(SaveCounts) -> u64) -> Seen {
+    all(&group.nodes, |node| async move {
+        let supervisor = supervisor(&group.local, node)?;
         let before = met(supervisor.counts(node));
         supervisor.decide(node, saves);
-        // The caller has a deadline.
         while met(supervisor.counts(node)) == before {
             sleep(LOOK_INTERVAL).await;
         }
@@ -210,18 +210,12 @@ async fn decide(
     .await
 }
 
-pub(super) fn supervisor(
-    site: &LocalCluster,
-    node: &NodeName,
-) -> Result<std::sync::Arc<Supervisor>, String> {
-    let found = site
-        .equipment
-        .supervisor(node)
-        .map(|(supervisor, _)| supervisor);
+pub(super) fn supervisor(local: &LocalCluster, node: &NodeName) -> Result<Arc<Supervisor>, String> {
+    let found = local.equipment.supervisor(node).map(|(it, _)| it);
     found.ok_or_else(|| format!("the lab does not intercept the saves of {node}"))
 }
 
-fn disk<'a>(site: &'a LocalCluster, node: &NodeName) -> Result<&'a SmallDisk, String> {
-    let found = site.equipment.disk(node);
+fn disk<'a>(local: &'a LocalCluster, node: &NodeName) -> Result<&'a SmallDisk, String> {
+    let found = local.equipment.disk(node);
     found.ok_or_else(|| format!("{node} has no disk of its own"))
 }

@@ -11,13 +11,12 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde::Serialize;
 use testimony_engine::power::Outage;
-use testimony_engine::{Chance, Nanos, NodeName, Plan};
+use testimony_engine::{BoxFuture, Chance, Nanos, NodeName, Plan};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
 use super::disks::supervisor;
-use super::processes::answers;
-use super::{Faults, IMPOSSIBLE};
+use crate::lab::injection::{Injection, UNSUPPORTED};
 use crate::lab::verification::{Seen, all};
 use crate::labs::local::cluster::LocalCluster;
 use crate::namespaces::disks::Loss;
@@ -32,8 +31,8 @@ const GONE_WITHIN: Duration = Duration::from_secs(3);
 const LOOK_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The power losses of a run.
-pub(crate) struct Power {
-    site: Arc<LocalCluster>,
+pub(in crate::labs::local) struct Power {
+    local: Arc<LocalCluster>,
     folder: Folder,
     clock: Clock,
     seed: u64,
@@ -57,32 +56,44 @@ enum Stage {
     Answered,
 }
 
-impl Faults {
-    pub(crate) fn with_power(self, power: Power) -> Self {
-        let power = Some(Arc::new(power));
-        Faults { power, ..self }
+/// One power loss.
+pub(super) struct PowerLoss {
+    pub(super) power: Arc<Power>,
+    pub(super) id: u64,
+    pub(super) nodes: BTreeSet<NodeName>,
+    pub(super) written_back: u32,
+}
+
+impl Injection for PowerLoss {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(self.power.cut(self.id, &self.nodes, self.written_back))
     }
 
-    /// Seen in effect when all processes of the nodes are gone and their folders are put back.
-    pub(super) async fn cut_power(
-        &self,
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(all(&self.nodes, |node| self.power.restore(node)))
+    }
+}
+
+impl Power {
+    /// Verified when all processes of the nodes are gone and their folders are put back.
+    async fn cut(
+        self: &Arc<Self>,
         injection: u64,
         nodes: &BTreeSet<NodeName>,
         written_back: u32,
     ) -> Seen {
-        let power = self.power.as_ref().ok_or(IMPOSSIBLE)?;
-        if let Some(node) = nodes.iter().find(|node| !self.site.nodes.is_running(node)) {
+        if let Some(node) = nodes.iter().find(|node| !self.local.nodes.is_running(node)) {
             return Err(format!("{node} is not running"));
         }
         // Setting a clock stops the node's threads, and one in a stalled sync would not stop.
-        let turns = join_all(nodes.iter().map(|node| self.turn(node))).await;
+        let turns = join_all(nodes.iter().map(|node| self.local.turn(node))).await;
         for node in nodes {
-            supervisor(&self.site, node)?.stall(true);
+            supervisor(&self.local, node)?.stall(true);
         }
         sleep(STALL).await;
         let cuts = nodes.iter().zip(turns).map(|(node, turn)| async move {
-            power.kill(node).await?;
-            let (power, node, at) = (Arc::clone(power), node.clone(), power.clock.now());
+            self.kill(node).await?;
+            let (power, node, at) = (Arc::clone(self), node.clone(), self.clock.now());
             // The work goes on if the injection times out, so the heal waits for the turn.
             let work = spawn_blocking(move || {
                 let _turn = turn;
@@ -92,51 +103,45 @@ impl Faults {
             work.await.map_err(|error| error.to_string())?
         });
         let outages: Result<Vec<Outage>, String> = join_all(cuts).await.into_iter().collect();
-        power.verify(&outages?)
+        self.verify(&outages?)
     }
 
-    /// Seen when every node answers again. A node that has exited stays down for the inquest.
-    pub(super) async fn restore_power(&self, nodes: &BTreeSet<NodeName>) -> Seen {
-        let power = self.power.as_ref().ok_or(IMPOSSIBLE)?;
-        all(nodes, |node| async move {
-            drop(self.turn(node).await);
-            supervisor(&self.site, node)?.stall(false);
-            let stage = power.latest().get(node).map(|latest| latest.stage);
-            match (stage, self.site.nodes.exit(node)) {
-                (Some(Stage::Damaged), _) => {
-                    return Err(format!("the lab has damaged the folder of {node}"));
-                }
-                (Some(_), Some(exit)) => return Err(format!("{node} ended with {exit}")),
-                _ => power.reach(node, Stage::Started),
+    /// Verified when the node answers again. One that has exited stays down for the restart check.
+    async fn restore(&self, node: &NodeName) -> Result<(), String> {
+        drop(self.local.turn(node).await);
+        supervisor(&self.local, node)?.stall(false);
+        let stage = self.latest().get(node).map(|latest| latest.stage);
+        match (stage, self.local.nodes.exit(node)) {
+            (Some(Stage::Damaged), _) => {
+                return Err(format!("the lab has damaged the folder of {node}"));
             }
-            self.start(node).await?;
-            answers(&self.site, node).await?;
-            power.reach(node, Stage::Answered);
-            Ok(())
-        })
-        .await
+            (Some(_), Some(exit)) => return Err(format!("{node} ended with {exit}")),
+            _ => self.reach(node, Stage::Started),
+        }
+        self.local.restart(node).await?;
+        self.reach(node, Stage::Answered);
+        Ok(())
     }
 
-    pub(crate) fn has_lost_power(&self, node: &NodeName) -> bool {
-        self.power
-            .as_ref()
-            .is_some_and(|power| power.latest().contains_key(node))
+    pub(crate) fn was_lost_by(&self, node: &NodeName) -> bool {
+        self.latest().contains_key(node)
     }
 
     /// Finds out whether a power loss is the reason why nodes are down at the end of the run.
     pub(crate) async fn investigate(&self) {
-        if let Some(power) = &self.power
-            && let Err(error) = power.check_restarts().await
-        {
+        if let Err(error) = self.check_restarts().await {
             tracing::warn!("cannot find out why a node did not restart: {error}");
         }
     }
-}
 
-impl Power {
-    pub(crate) fn new(site: Arc<LocalCluster>, plan: &Plan, folder: &Folder, clock: Clock) -> Self {
+    pub(crate) fn new(
+        local: Arc<LocalCluster>,
+        plan: &Plan,
+        folder: &Folder,
+        clock: Clock,
+    ) -> Self {
         Power {
-            site,
+            local,
             folder: folder.clone(),
             clock,
             seed: plan.seed,
@@ -147,11 +152,11 @@ impl Power {
 
     /// Returns when no process of the node is left that could write to its folder.
     async fn kill(&self, node: &NodeName) -> Result<(), String> {
-        let (site, name) = (Arc::clone(&self.site), node.clone());
-        let struck = spawn_blocking(move || site.nodes.strike(&name)).await;
+        let (local, name) = (Arc::clone(&self.local), node.clone());
+        let struck = spawn_blocking(move || local.nodes.strike(&name)).await;
         struck.map_err(|error| error.to_string())?;
         let deadline = Instant::now() + GONE_WITHIN;
-        while supervisor(&self.site, node)?.has_processes() {
+        while supervisor(&self.local, node)?.has_processes() {
             if Instant::now() > deadline {
                 return Err(format!(
                     "a process of {node} outlived the kill; run it in the foreground"
@@ -159,7 +164,7 @@ impl Power {
             }
             sleep(LOOK_INTERVAL).await;
         }
-        match self.site.refuses(node).await {
+        match self.local.refuses(node).await {
             true => Ok(()),
             false => Err(format!(
                 "a process that the lab did not start serves as {node}"
@@ -175,10 +180,10 @@ impl Power {
         at: Nanos,
         written_back: u32,
     ) -> io::Result<Outage> {
-        let supervisor = supervisor(&self.site, node).map_err(io::Error::other)?;
+        let supervisor = supervisor(&self.local, node).map_err(io::Error::other)?;
         let disk = supervisor
             .disk()
-            .ok_or_else(|| io::Error::other(IMPOSSIBLE))?;
+            .ok_or_else(|| io::Error::other(UNSUPPORTED))?;
         self.latest().remove(node);
         let mut chance = Chance::new(self.seed, &format!("power loss {injection} of {node}"));
         let loss = disk.lose(written_back, &mut chance)?;

@@ -1,88 +1,125 @@
-//! Faults of processes: killed and restarted, paused and resumed.
+//! Faults of processes: nodes are killed and restarted, or paused and resumed.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_engine::NodeName;
+use testimony_engine::{BoxFuture, NodeName};
 use tokio::time::sleep;
 
-use super::Faults;
-use crate::lab::verification::{Seen, all};
+use crate::lab::injection::Injection;
+use crate::lab::verification::{Seen, all, at};
 use crate::labs::local::cluster::LocalCluster;
 
 /// How often a node is asked whether it is back.
 const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Kills all at once. Seen in effect when every process is reaped and its port refuses clients.
-pub(super) async fn kill(site: &LocalCluster, nodes: &BTreeSet<NodeName>) -> Seen {
-    all(nodes, |node| async move {
-        site.nodes
-            .kill(node)
-            .await
-            .map_err(|error| format!("{node}: {error}"))?;
-        if site.refuses(node).await {
-            return Ok(());
-        }
-        Err(format!(
-            "{node} was killed, but another process accepts connections on its port"
-        ))
-    })
-    .await
+/// The nodes that one injection affects.
+pub(super) struct NodeGroup {
+    pub(super) local: Arc<LocalCluster>,
+    pub(super) nodes: BTreeSet<NodeName>,
 }
 
-impl Faults {
-    /// Restarts what does not run. Seen when every node answers again.
-    pub(super) async fn restart(&self, nodes: &BTreeSet<NodeName>) -> Seen {
-        all(nodes, |node| async move {
-            self.start(node).await?;
-            answers(&self.site, node).await
-        })
-        .await
+pub(super) struct Kill(pub(super) NodeGroup);
+
+impl Injection for Kill {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(self.0.kill())
     }
 
-    /// Stops all at once. Seen in effect when the kernel shows every thread as stopped.
-    pub(super) async fn pause(&self, nodes: &BTreeSet<NodeName>) -> Seen {
-        all(nodes, |node| async move {
-            let _turn = self.turn(node).await;
-            let paused = self.site.nodes.pause(node).await;
-            paused.map_err(|error| format!("{node}: {error}"))
-        })
-        .await
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(self.0.restart())
+    }
+}
+
+pub(super) struct Upgrade(pub(super) NodeGroup);
+
+impl Injection for Upgrade {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        let NodeGroup { local, nodes } = &self.0;
+        nodes.iter().for_each(|node| local.target.upgrade(node));
+        Box::pin(self.0.kill())
     }
 
-    /// Lets all go on. Seen when the kernel shows them as going and every node answers again.
-    pub(super) async fn resume(&self, nodes: &BTreeSet<NodeName>) -> Seen {
-        all(nodes, |node| async move {
-            let turn = self.turn(node).await;
-            let resumed = self.site.nodes.resume(node).await;
-            resumed.map_err(|error| format!("{node}: {error}"))?;
-            drop(turn);
-            answers(&self.site, node).await
-        })
-        .await
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(self.0.restart())
+    }
+}
+
+pub(super) struct Pause(pub(super) NodeGroup);
+
+impl Injection for Pause {
+    /// Verified when the kernel shows every thread as stopped.
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        let NodeGroup { local, nodes } = &self.0;
+        Box::pin(all(nodes, move |node| async move {
+            let _turn = local.turn(node).await;
+            local.nodes.pause(node).await.map_err(at(node))
+        }))
     }
 
-    /// Starts a node that does not run; its clock is as wrong as it was.
-    pub(super) async fn start(&self, node: &NodeName) -> Result<(), String> {
-        if !self.site.nodes.is_running(node) {
-            if let Some(programs) = self.site.target.restart(&self.site.cluster, node) {
-                let replaced = self.site.nodes.replace(node, programs);
-                replaced.map_err(|error| format!("{node}: {error}"))?;
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(self.0.resume())
+    }
+}
+
+impl NodeGroup {
+    pub(super) fn new(local: Arc<LocalCluster>, nodes: BTreeSet<NodeName>) -> Self {
+        NodeGroup { local, nodes }
+    }
+
+    /// Verified when every process is reaped and its port refuses clients.
+    pub(super) async fn kill(&self) -> Seen {
+        all(&self.nodes, |node| async move {
+            self.local.nodes.kill(node).await.map_err(at(node))?;
+            if self.local.refuses(node).await {
+                return Ok(());
             }
-            let started = self.site.nodes.start(node).await;
-            started.map_err(|error| format!("{node}: {error}"))?;
-        }
-        self.skew_again(node).await
+            Err(format!(
+                "{node} was killed, but another process accepts connections on its port"
+            ))
+        })
+        .await
+    }
+
+    /// Verified when every node answers again.
+    pub(super) async fn restart(&self) -> Seen {
+        all(&self.nodes, |node| self.local.restart(node)).await
+    }
+
+    /// Verified when the kernel shows every node as running, and it answers again.
+    pub(super) async fn resume(&self) -> Seen {
+        all(&self.nodes, |node| async move {
+            let turn = self.local.turn(node).await;
+            self.local.nodes.resume(node).await.map_err(at(node))?;
+            drop(turn);
+            self.local.answers(node).await
+        })
+        .await
     }
 }
 
-/// Waits until the node answers; the caller has a deadline. A node that ends meanwhile never will.
-pub(super) async fn answers(site: &LocalCluster, node: &NodeName) -> Result<(), String> {
-    while site.status(node).await.is_none_or(|status| !status.alive) {
-        if !site.nodes.is_running(node) {
-            return Err(format!("{node} ended by itself"));
+impl LocalCluster {
+    /// Starts the node unless it runs, and waits until it answers.
+    pub(super) async fn restart(&self, node: &NodeName) -> Result<(), String> {
+        if !self.nodes.is_running(node) {
+            if let Some(programs) = self.target.restart(&self.cluster, node) {
+                self.nodes.replace(node, programs).map_err(at(node))?;
+            }
+            self.nodes.start(node).await.map_err(at(node))?;
         }
-        sleep(LOOK_INTERVAL).await;
+        self.apply_skew(node).await?;
+        self.answers(node).await
     }
-    Ok(())
+
+    /// Waits until the node answers. Fails if it exits first.
+    pub(super) async fn answers(&self, node: &NodeName) -> Result<(), String> {
+        while self.status(node).await.is_none_or(|status| !status.alive) {
+            if !self.nodes.is_running(node) {
+                return Err(format!("{node} ended by itself"));
+            }
+            sleep(LOOK_INTERVAL).await;
+        }
+        Ok(())
+    }
 }

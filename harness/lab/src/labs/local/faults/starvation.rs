@@ -1,177 +1,140 @@
-//! Nodes that get little time of the processor: they stand still for the rest of it.
+//! Starvation: a node is stopped for most of every tenth of a second.
 //!
-//! A scheduler that favours others would do nothing on a machine that is idle, and groups of
-//! processes with a quota need rights that not every user has. To stand still for nine tenths of
-//! every tenth of a second is what such a quota comes to. On a busy machine signals and timers are
-//! late, so a node that ran for longer than it was to stands still for longer as well.
+//! A lower priority would do nothing on an idle machine, and a cgroup's quota needs rights that not
+//! every user has. Stopping the node has the effect of such a quota. On a busy machine signals and
+//! timers are late, so a node that ran for too long is stopped for longer as well.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_engine::NodeName;
-use tokio::sync::Mutex as Turn;
-use tokio::task::JoinHandle;
+use testimony_engine::{BoxFuture, NodeName};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
-use super::Faults;
-use crate::lab::verification::{Seen, all};
+use super::processes::NodeGroup;
+use crate::lab::injection::Injection;
+use crate::lab::verification::{Seen, at};
 use crate::labs::local::cluster::LocalCluster;
 
 const PERIOD: Duration = Duration::from_millis(100);
-/// It stands still for so long at a time at most, however long it ran before.
-const STAND_MAX: Duration = Duration::from_secs(1);
-/// So many periods are watched before it counts.
-const WATCHED: u32 = 5;
-/// What has not had its effect after so many has none.
-const WATCHED_MAX: u32 = 20;
-/// So much of the time for which it was to stand still, in percent, it has to have stood.
+/// The longest single stop, however long the node ran before.
+const STOP_MAX: Duration = Duration::from_secs(1);
+/// The fault is verified after at least so many periods, and has failed after at most so many.
+const PERIODS_MIN: u32 = 5;
+const PERIODS_MAX: u32 = 20;
+/// The node must have been stopped for this percentage of the intended time.
 const ENOUGH: u128 = 90;
-const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 
-/// What keeps a node from running. Dropping it lets the node stand or run, as it does then.
-#[derive(Debug)]
-pub(super) struct Starver {
-    work: JoinHandle<()>,
+pub(super) struct Starvation {
+    group: NodeGroup,
+    /// The share of the time for which a node runs.
+    percent: u32,
+    /// One task for each node. Dropping them leaves a node stopped or running, as it is then.
+    tasks: JoinSet<()>,
 }
 
-/// How long a node stood still, as the kernel showed it.
+/// How long a node was stopped so far.
 #[derive(Clone, Debug, Default)]
-struct Progress {
+struct Stops {
     periods: u32,
     passed: Duration,
-    stood: Duration,
+    stopped: Duration,
     failure: Option<String>,
 }
 
-impl Drop for Starver {
-    fn drop(&mut self) {
-        self.work.abort();
+impl Starvation {
+    pub(super) fn new(group: NodeGroup, percent: u32) -> Self {
+        Starvation {
+            group,
+            percent: percent.clamp(1, 100),
+            tasks: JoinSet::new(),
+        }
     }
 }
 
-impl Faults {
-    /// Seen in effect when every node was seen to stand still for a good part of the time.
-    pub(super) async fn starve(
-        &self,
-        injection: u64,
-        nodes: &BTreeSet<NodeName>,
-        percent: u32,
-    ) -> Seen {
-        let mut watched = Vec::new();
-        for node in nodes {
-            let progress = Arc::new(Mutex::new(Progress::default()));
-            let (site, seen) = (Arc::clone(&self.site), Arc::clone(&progress));
-            let turn = self.turns.get(node).cloned().unwrap_or_default();
-            let work = take_time(site, node.clone(), turn, percent.clamp(1, 100), seen);
-            let work = tokio::spawn(work);
-            if let Some(active) = self.active().get_mut(&injection) {
-                active.starvers.push(Starver { work });
+impl Injection for Starvation {
+    /// Verified when every node was stopped for nearly as long as intended.
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let mut watched = Vec::new();
+            for node in &self.group.nodes {
+                let (sender, stops) = watch::channel(Stops::default());
+                let local = Arc::clone(&self.group.local);
+                let task = starve(local, node.clone(), self.percent, sender);
+                self.tasks.spawn(task);
+                watched.push((node, stops));
             }
-            watched.push((node, progress));
-        }
-        let mut notes = Vec::new();
-        for (node, progress) in watched {
-            notes.push(seen_standing(node, percent, &progress).await?);
-        }
-        Ok(Some(notes.join(", ")))
+            let mut notes = Vec::new();
+            for (node, stops) in watched {
+                notes.push(verify(node, self.percent, stops).await?);
+            }
+            Ok(Some(notes.join(", ")))
+        })
     }
 
-    /// Seen when every node goes on and answers.
-    pub(super) async fn feed(&self, injection: u64, nodes: &BTreeSet<NodeName>) -> Seen {
-        let starvers = self
-            .active()
-            .get_mut(&injection)
-            .map(|active| std::mem::take(&mut active.starvers));
-        for mut starver in starvers.into_iter().flatten() {
-            starver.work.abort();
-            // Until it is over, it may still stop the node.
-            let _ = (&mut starver.work).await;
-        }
-        all(nodes, |node| async move {
-            if !self.site.nodes.is_running(node) {
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            // A task may stop its node again until it has ended.
+            self.tasks.shutdown().await;
+            let NodeGroup { local, nodes } = &self.group;
+            if let Some(node) = nodes.iter().find(|node| !local.nodes.is_running(node)) {
                 return Err(format!("{node} ended by itself"));
             }
-            Ok(())
+            self.group.resume().await
         })
-        .await?;
-        self.resume(nodes).await
     }
 }
 
-/// Stops the node and lets it go on, again and again, until it ends or this is aborted.
-async fn take_time(
-    site: Arc<LocalCluster>,
-    node: NodeName,
-    turn: Arc<Turn<()>>,
-    percent: u32,
-    progress: Arc<Mutex<Progress>>,
-) {
+/// Stops and continues the node again and again, until it ends or the task is aborted.
+async fn starve(local: Arc<LocalCluster>, node: NodeName, percent: u32, out: watch::Sender<Stops>) {
     let mut ran = PERIOD * percent / 100;
     loop {
         let begun = Instant::now();
-        let done = stand_and_run(&site, &node, &turn, percent, ran).await;
-        let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
-        match done {
-            Ok(stood) => {
-                ran = begun.elapsed().saturating_sub(stood);
-                progress.periods += 1;
-                progress.passed += begun.elapsed();
-                progress.stood += stood;
-            }
-            Err(error) => {
-                progress.failure = Some(error.to_string());
-                return;
-            }
-        }
+        let stopped = match stop(&local, &node, ran * (100 - percent) / percent).await {
+            Ok(stopped) => stopped,
+            Err(error) => return out.send_modify(|it| it.failure = Some(error.to_string())),
+        };
+        sleep(PERIOD * percent / 100).await;
+        ran = begun.elapsed().saturating_sub(stopped);
+        out.send_modify(|stops| {
+            stops.periods += 1;
+            stops.passed += begun.elapsed();
+            stops.stopped += stopped;
+        });
     }
 }
 
-/// Lets the node stand still for as long as makes up for the time that it `ran`, and then run. How
-/// long it stood.
-async fn stand_and_run(
-    site: &LocalCluster,
-    node: &NodeName,
-    turn: &Turn<()>,
-    percent: u32,
-    ran: Duration,
-) -> std::io::Result<Duration> {
-    let turn = turn.lock().await;
-    site.nodes.pause(node).await?;
-    let stands = Instant::now();
-    sleep((ran * (100 - percent) / percent).min(STAND_MAX)).await;
-    let stood = stands.elapsed();
-    site.nodes.resume(node).await?;
-    drop(turn);
-    sleep(PERIOD * percent / 100).await;
-    Ok(stood)
+/// Stops the node once. Returns how long it really was stopped.
+async fn stop(local: &LocalCluster, node: &NodeName, time: Duration) -> io::Result<Duration> {
+    let _turn = local.turn(node).await;
+    local.nodes.pause(node).await?;
+    let since = Instant::now();
+    sleep(time.min(STOP_MAX)).await;
+    let stopped = since.elapsed();
+    local.nodes.resume(node).await?;
+    Ok(stopped)
 }
 
-/// Waits for some periods; the caller has a deadline.
-async fn seen_standing(
+async fn verify(
     node: &NodeName,
     percent: u32,
-    progress: &Mutex<Progress>,
+    mut stops: watch::Receiver<Stops>,
 ) -> Result<String, String> {
     loop {
-        let progress = progress
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
-        if let Some(failure) = progress.failure {
-            return Err(format!("{node}: {failure}"));
+        stops.changed().await.map_err(at(node))?;
+        let stops = stops.borrow_and_update().clone();
+        if let Some(failure) = stops.failure {
+            return Err(at(node)(failure));
         }
-        if progress.periods >= WATCHED {
-            let (stood, passed) = (progress.stood.as_millis(), progress.passed.as_millis());
-            let said = format!("{node} stood still for {stood} of {passed} ms");
-            let wanted = passed * u128::from(100 - percent.min(100)) / 100;
-            if stood * 100 >= wanted * ENOUGH {
-                return Ok(said);
-            }
-            if progress.periods >= WATCHED_MAX {
-                return Err(said);
-            }
+        let (stopped, passed) = (stops.stopped.as_millis(), stops.passed.as_millis());
+        let note = format!("{node} stood still for {stopped} of {passed} ms");
+        let intended = passed * u128::from(100 - percent) / 100;
+        match stops.periods {
+            PERIODS_MIN.. if stopped * 100 >= intended * ENOUGH => return Ok(note),
+            PERIODS_MAX.. => return Err(note),
+            _ => {}
         }
-        sleep(LOOK_INTERVAL).await;
     }
 }

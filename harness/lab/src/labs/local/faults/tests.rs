@@ -1,21 +1,28 @@
 //! Every fault on real processes: seen in effect, seen healed, and not seen where there is none.
 
+use std::any::Any;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tempfile::TempDir;
-use testimony_engine::{Draft, NodeName, Plan};
+use testimony_engine::{Draft, Link, NodeName, Plan};
 use tokio::sync::mpsc;
 
 use super::*;
 use crate::lab::death::Death;
+use crate::lab::verification::Seen;
+use crate::labs::local::LocalLab;
+use crate::labs::local::network::proxies::Proxies;
+use crate::link::{Links, Shape};
+use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
+use crate::run::injections::Injections;
 use crate::testing::{DEADLINE, Fake, launcher};
 
 /// Three nodes that run.
 struct Scene {
-    faults: Faults,
+    faults: Injections,
     site: Arc<LocalCluster>,
     fake: Arc<Fake>,
     deaths: mpsc::UnboundedReceiver<Death>,
@@ -49,11 +56,12 @@ impl Scene {
             ..Draft::default()
         };
         let plan = Plan::resolve(draft, &target.info()).unwrap();
-        let site = LocalCluster::build(&plan, target, launcher(), &files, notes)
+        let site = LocalCluster::build(&plan, target, launcher(), &files, notes, Clock::start())
             .await
             .unwrap();
         let site = Arc::new(site);
-        let faults = Faults::new(Arc::clone(&site), DEADLINE);
+        let lab = LocalLab::new(Arc::clone(&site), &plan, &files, Clock::start());
+        let faults = Injections::new(Arc::new(lab), DEADLINE);
         Scene {
             faults,
             site,
@@ -73,10 +81,8 @@ impl Scene {
 }
 
 fn proxies(site: &LocalCluster) -> &Links {
-    match &site.wires {
-        Wires::Proxies(links) => links,
-        Wires::Bridge(_) => panic!("this is the process lab"),
-    }
+    let network: &dyn Any = &*site.network;
+    &network.downcast_ref::<Proxies>().unwrap().links
 }
 
 fn links(words: &str) -> BTreeSet<Link> {
@@ -372,13 +378,13 @@ async fn a_heal_that_cannot_be_seen_in_time_fails_and_may_be_tried_again() {
         .inject(&Action::Kill { nodes: nodes("n2") })
         .await
         .unwrap();
-    scene.faults.verify_timeout = VerifyTimeout::new(Duration::from_micros(1));
+    scene.faults.timeout = Duration::from_micros(1);
     let error = scene.faults.heal(1).await.unwrap_err();
     assert_eq!(
         error,
         "took longer than 0 ms to verify the heal (`verify_timeout`)"
     );
-    scene.faults.verify_timeout = VerifyTimeout::new(DEADLINE);
+    scene.faults.timeout = DEADLINE;
     scene.faults.heal(1).await.unwrap();
     assert!(scene.answers("n2").await);
 }

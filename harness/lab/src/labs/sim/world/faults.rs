@@ -1,23 +1,23 @@
-//! What the nemesis does to a simulated cluster, and how it is undone.
+//! Injects and heals faults in a simulated cluster.
 //!
-//! What is broken here is broken from that instant on, so that most faults are in effect as soon
-//! as they are asked for. A node that is to die may first do a little more, so that it dies also
-//! between two things that belong together. What only the cluster itself can do it is asked for, in
-//! `admin.rs`.
+//! Most faults are in effect as soon as they are asked for. A node that is killed may first produce
+//! a few more outputs, so that it can die between two that belong together. Requests to the cluster
+//! itself are in `admin.rs`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
-use testimony_engine::{Action, Flaws, Happening, Link, Moments, NodeName, Plan, Signal, Turn};
+use testimony_engine::{Action, Happening, Link, Moments, NodeName, Plan, Signal, Turn};
 
 use super::admin::{AdminTask, What};
 use super::{Event, World};
+use crate::lab::injection::UNSUPPORTED;
 use crate::lab::verification::Seen;
 use crate::labs::sim::interrupted::Interrupted;
-use crate::labs::sim::network::worse;
 use crate::labs::sim::node::Clock;
-use crate::link::{Shape, shape};
+use crate::link::{Effect, LinkFault, LinkFaults};
 
 /// A node that dies a little later has so many outputs more at most, unless it has more at once,
 /// and so much time.
@@ -34,6 +34,9 @@ pub(in crate::labs::sim) struct Faults {
     fuses: Moments,
     pub(in crate::labs::sim) verify_timeout: Duration,
     pub(in crate::labs::sim) active: BTreeMap<u64, Action>,
+    /// How each injection is undone.
+    heals: BTreeMap<u64, Heal>,
+    links: LinkFaults,
     /// Nodes that are still to die, by injection.
     pub(in crate::labs::sim) dying: BTreeMap<u64, BTreeSet<usize>>,
     /// What an injection waits for, and at which nodes.
@@ -49,109 +52,128 @@ impl Faults {
             fuses: Moments::new(plan.seed, "fuses"),
             verify_timeout: plan.verify_timeout,
             active: BTreeMap::new(),
+            heals: BTreeMap::new(),
+            links: LinkFaults::default(),
             dying: BTreeMap::new(),
             ambushes: BTreeMap::new(),
             admin_tasks: BTreeMap::new(),
         }
     }
-
-    /// What all injections together make of a link.
-    fn of(&self, link: &Link) -> (Shape, Flaws) {
-        let mut all = (Shape::default(), Flaws::default());
-        for action in self.active.values() {
-            all = (
-                all.0.with(shape(action, link)),
-                worse(all.1, flaws(action, link)),
-            );
-        }
-        all
-    }
 }
 
-/// What an action does to single messages of a link.
-pub(crate) fn flaws(action: &Action, link: &Link) -> Flaws {
-    match action {
-        Action::Lossy { links, flaws } if links.contains(link) => *flaws,
-        _ => Flaws::default(),
-    }
-}
-
-/// The links that an action is about.
-pub(crate) fn links(action: &Action) -> Option<&BTreeSet<Link>> {
-    match action {
-        Action::Cut { links }
-        | Action::Slow { links, .. }
-        | Action::Throttle { links, .. }
-        | Action::Lossy { links, .. } => Some(links),
-        _ => None,
-    }
+/// How an injection is undone. Every fault must name one when it is injected.
+#[derive(Clone)]
+enum Heal {
+    /// The fault was instant, or was refused.
+    Nothing,
+    Links(Arc<LinkFault>),
+    Restart(BTreeSet<NodeName>),
+    /// Restarts the node if it is down, and adds it to the members.
+    Readmit(NodeName),
+    /// Does this to the node at each of the places.
+    Each(Vec<usize>, fn(&mut World<'_>, usize)),
 }
 
 impl World<'_> {
-    /// Breaks something.
     pub(in crate::labs::sim) fn inject(&mut self, injection: u64, action: &Action) {
         if !action.is_instant() {
             self.faults.active.insert(injection, action.clone());
         }
-        if let Some(links) = links(action) {
-            self.reshape(links);
-            return self.injected(injection, action, Ok(None));
+        let heal = self.begin(injection, action);
+        if !action.is_instant() {
+            self.faults.heals.insert(injection, heal);
         }
+    }
+
+    /// Begins the faults that take time to come into effect, and hands on the others.
+    fn begin(&mut self, injection: u64, action: &Action) -> Heal {
         match action {
-            Action::Skew { nodes, .. } | Action::SlowDisk { nodes, .. } | Action::Lie { nodes } => {
-                self.impair(nodes, action);
-                self.injected(injection, action, Ok(None));
-            }
-            Action::FailDisk { nodes } => {
-                self.fail_disks(injection, nodes, Interrupted::ByLoss);
-            }
-            Action::FillDisk { nodes } => {
-                self.fail_disks(injection, nodes, Interrupted::ForRoom);
-            }
+            Action::Kill { nodes } => self.kill(injection, nodes),
             Action::Wipe { nodes } => self.wipe(injection, nodes),
+            Action::FailDisk { nodes } => self.fail_disks(injection, nodes, Interrupted::ByLoss),
+            Action::FillDisk { nodes } => self.fail_disks(injection, nodes, Interrupted::ForRoom),
             Action::Ambush { nodes, turn } => {
-                let places = self.places(nodes);
-                self.lie_in_ambush(injection, places, *turn);
+                self.lie_in_ambush(injection, self.places(nodes), *turn);
+                Heal::Restart(nodes.clone())
+            }
+            Action::Remove { node } | Action::Replace { node } => {
+                self.send_for(injection, action, What::Remove(self.id(node)), false);
+                Heal::Readmit(node.clone())
+            }
+            Action::Transfer { to } => {
+                self.send_for(injection, action, What::Transfer(self.id(to)), false);
+                Heal::Nothing
+            }
+            Action::Snapshot { node } => {
+                let at = self.place(node);
+                self.send_for(injection, action, What::Snapshot { at }, false);
+                Heal::Nothing
+            }
+            _ => {
+                let heal = self.apply(action);
+                let seen = heal.as_ref().map(|_| None).ok_or(UNSUPPORTED.to_owned());
+                self.injected(injection, action, seen);
+                heal.unwrap_or(Heal::Nothing)
+            }
+        }
+    }
+
+    /// Applies a fault that is in effect at once. `None` if the simulation cannot do it.
+    fn apply(&mut self, action: &Action) -> Option<Heal> {
+        let now = self.now;
+        Some(match action {
+            Action::Cut { .. }
+            | Action::Slow { .. }
+            | Action::Throttle { .. }
+            | Action::Lossy { .. } => {
+                let fault = LinkFault::of(action);
+                self.reshape(self.faults.links.add(&fault));
+                Heal::Links(fault)
             }
             Action::Reset { links } => {
                 for link in links {
                     let (from, to) = (self.place(&link.from), self.place(&link.to));
                     self.network.reset(from, to);
                 }
-                self.injected(injection, action, Ok(None));
+                Heal::Nothing
             }
-            Action::Kill { nodes } => self.kill(injection, nodes),
-            Action::Pause { nodes } => {
-                for node in nodes {
-                    self.pause(node);
-                }
-                self.injected(injection, action, Ok(None));
+            Action::Pause { nodes } => self.each(nodes, Self::pause, |world, at| world.resume(at)),
+            Action::Skew {
+                nodes,
+                jump_ms,
+                drift_ppm,
+            } => {
+                let jump = jump_ms.saturating_mul(1_000_000);
+                self.each(
+                    nodes,
+                    |world, at| world.nodes[at].clock.set(now, jump, *drift_ppm),
+                    |world, at| world.nodes[at].clock = Clock::default(),
+                )
             }
-            Action::Remove { node } | Action::Replace { node } => {
-                self.send_for(injection, action, What::Remove(self.id(node)), false);
-            }
-            Action::Transfer { to } => {
-                self.send_for(injection, action, What::Transfer(self.id(to)), false);
-            }
-            Action::Snapshot { node } => {
-                let at = self.place(node);
-                self.send_for(injection, action, What::Snapshot { at }, false);
-            }
-            Action::Corrupt { .. }
-            | Action::LockDisk { .. }
-            | Action::PowerLoss { .. }
-            | Action::Upgrade { .. }
-            | Action::Command { .. }
-            | Action::Starve { .. } => {
-                let seen = Err("a simulated node has nothing to do it to".to_owned());
-                self.injected(injection, action, seen);
-            }
-            // The links have their shape already.
-            Action::Cut { .. }
-            | Action::Slow { .. }
-            | Action::Throttle { .. }
-            | Action::Lossy { .. } => {}
-        }
+            Action::SlowDisk { nodes, delay } => self.each(
+                nodes,
+                |world, at| world.nodes[at].disk_delay = *delay,
+                |world, at| world.nodes[at].disk_delay = Duration::ZERO,
+            ),
+            Action::Lie { nodes } => self.each(
+                nodes,
+                |world, at| world.nodes[at].lies = true,
+                |world, at| world.nodes[at].lies = false,
+            ),
+            _ => return None,
+        })
+    }
+
+    /// Does `inject` to every node now, and `heal` when the injection is healed.
+    fn each(
+        &mut self,
+        nodes: &BTreeSet<NodeName>,
+        inject: impl Fn(&mut Self, usize),
+        heal: fn(&mut World<'_>, usize),
+    ) -> Heal {
+        let places = Vec::from_iter(nodes.iter().map(|node| self.place(node)));
+        places.iter().for_each(|place| inject(self, *place));
+        Heal::Each(places, heal)
     }
 
     /// Undoes exactly what an injection did.
@@ -159,51 +181,37 @@ impl World<'_> {
         self.faults.dying.remove(&injection);
         self.faults.ambushes.remove(&injection);
         self.faults.admin_tasks.remove(&injection);
-        let Some(action) = self.faults.active.get(&injection).cloned() else {
+        let action = self.faults.active.get(&injection).cloned();
+        let Some((action, heal)) = action.zip(self.faults.heals.get(&injection).cloned()) else {
             return self.healed(injection, None, Ok(None));
         };
-        let seen = match &action {
-            Action::Kill { nodes }
-            | Action::FailDisk { nodes }
-            | Action::FillDisk { nodes }
-            | Action::Ambush { nodes, .. }
-            | Action::Wipe { nodes } => self.restart(nodes),
-            Action::Skew { nodes, .. } | Action::SlowDisk { nodes, .. } | Action::Lie { nodes } => {
-                self.repair(nodes, &action);
-                Ok(None)
-            }
-            Action::Pause { nodes } => {
-                nodes.iter().for_each(|node| self.resume(node));
-                Ok(None)
-            }
-            Action::Remove { node } | Action::Replace { node } => {
-                // Who was only removed still runs.
-                let seen = self.restart(&[node.clone()].into());
+        let mut seen = Ok(None);
+        match heal {
+            Heal::Nothing => {}
+            Heal::Links(fault) => self.reshape(self.faults.links.remove(&fault)),
+            Heal::Each(places, heal) => places.into_iter().for_each(|place| heal(self, place)),
+            Heal::Restart(nodes) => seen = self.restart(&nodes),
+            Heal::Readmit(node) => {
+                seen = self.restart(&[node.clone()].into());
                 if seen.is_ok() {
-                    return self.send_for(injection, &action, What::Add(self.id(node)), true);
+                    return self.send_for(injection, &action, What::Add(self.id(&node)), true);
                 }
-                seen
             }
-            _ => Ok(None),
-        };
+        }
         if seen.is_ok() {
             self.faults.active.remove(&injection);
-        }
-        if let Some(links) = links(&action) {
-            self.reshape(links);
         }
         self.healed(injection, Some(&action), seen);
     }
 
-    fn reshape(&mut self, links: &BTreeSet<Link>) {
-        for link in links {
-            let (shape, flaws) = self.faults.of(link);
+    fn reshape(&mut self, effects: Vec<(Link, Effect)>) {
+        for (link, effect) in effects {
             let (from, to) = (self.place(&link.from), self.place(&link.to));
-            self.network.shape(from, to, shape, flaws);
+            self.network.shape(from, to, effect.shape, effect.flaws);
         }
     }
 
-    fn kill(&mut self, injection: u64, nodes: &BTreeSet<NodeName>) {
+    fn kill(&mut self, injection: u64, nodes: &BTreeSet<NodeName>) -> Heal {
         let places = self.places(nodes);
         self.faults.dying.insert(injection, places.clone());
         for place in places {
@@ -214,6 +222,7 @@ impl World<'_> {
             }
         }
         self.all_dead();
+        Heal::Restart(nodes.clone())
     }
 
     /// The node dies within some outputs more, or after that time.
@@ -239,39 +248,14 @@ impl World<'_> {
         }
     }
 
-    /// What is wrong with a node that lives.
-    fn impair(&mut self, nodes: &BTreeSet<NodeName>, action: &Action) {
-        for node in nodes {
-            let (now, place) = (self.now, self.place(node));
-            let node = &mut self.nodes[place];
-            match action {
-                Action::Skew {
-                    jump_ms, drift_ppm, ..
-                } => {
-                    let jump = jump_ms.saturating_mul(1_000_000);
-                    node.clock.set(now, jump, *drift_ppm);
-                }
-                Action::SlowDisk { delay, .. } => node.disk_delay = *delay,
-                _ => node.lies = true,
-            }
-        }
-    }
-
-    fn repair(&mut self, nodes: &BTreeSet<NodeName>, action: &Action) {
-        for node in nodes {
-            let place = self.place(node);
-            let node = &mut self.nodes[place];
-            match action {
-                Action::Skew { .. } => node.clock = Clock::default(),
-                Action::SlowDisk { .. } => node.disk_delay = Duration::ZERO,
-                _ => node.lies = false,
-            }
-        }
-    }
-
     /// Nothing can be saved any more, since the disks fail or have no room. The nodes die when they
     /// try, or after a while.
-    fn fail_disks(&mut self, injection: u64, nodes: &BTreeSet<NodeName>, trouble: Interrupted) {
+    fn fail_disks(
+        &mut self,
+        injection: u64,
+        nodes: &BTreeSet<NodeName>,
+        trouble: Interrupted,
+    ) -> Heal {
         let places = self.places(nodes);
         for place in &places {
             let node = &mut self.nodes[*place];
@@ -284,6 +268,7 @@ impl World<'_> {
         }
         self.faults.dying.insert(injection, places);
         self.all_dead();
+        Heal::Restart(nodes.clone())
     }
 
     /// A disk that fails was not written to; the node has noticed all the same.
@@ -294,7 +279,7 @@ impl World<'_> {
         }
     }
 
-    fn wipe(&mut self, injection: u64, nodes: &BTreeSet<NodeName>) {
+    fn wipe(&mut self, injection: u64, nodes: &BTreeSet<NodeName>) -> Heal {
         let places = self.places(nodes);
         self.faults.dying.insert(injection, places.clone());
         for place in places {
@@ -302,6 +287,7 @@ impl World<'_> {
             self.cores.wipe(place);
         }
         self.all_dead();
+        Heal::Restart(nodes.clone())
     }
 
     /// A member that has left dies for good, and there is a new node in its place. That has another
@@ -358,19 +344,17 @@ impl World<'_> {
         Ok(None)
     }
 
-    fn pause(&mut self, node: &NodeName) {
-        let place = self.place(node);
+    fn pause(&mut self, place: usize) {
         self.nodes[place].paused = true;
         self.recording.tell(self.now, || Happening::Paused {
-            node: node.to_string(),
+            node: self.names[place].to_string(),
         });
     }
 
-    fn resume(&mut self, node: &NodeName) {
-        let place = self.place(node);
+    fn resume(&mut self, place: usize) {
         self.nodes[place].paused = false;
         self.recording.tell(self.now, || Happening::Resumed {
-            node: node.to_string(),
+            node: self.names[place].to_string(),
         });
         self.work(place);
     }
@@ -399,6 +383,9 @@ impl World<'_> {
     ) {
         self.recording.now(self.now);
         let _ = self.recording.journal.healed(injection, &seen);
+        if seen.is_ok() {
+            self.faults.heals.remove(&injection);
+        }
         if let (Some(action), true) = (action, seen.is_ok()) {
             self.recording.tell(self.now, || Happening::Healed {
                 injection,

@@ -16,7 +16,6 @@ use tokio::time::{Instant, sleep};
 
 use super::{Latest, Power, Stage};
 use crate::lab::death::last_lines;
-use crate::labs::local::faults::processes::answers;
 use crate::namespaces::disks::{Image, Loss};
 use crate::os::process::{Exit, family};
 
@@ -92,8 +91,8 @@ impl Power {
         for (node, latest) in all {
             let is_down = match latest.stage {
                 Stage::Damaged | Stage::Off => false,
-                _ if self.site.nodes.exit(&node).is_some() => true,
-                Stage::Started => self.site.status(&node).await.is_none_or(|it| !it.alive),
+                _ if self.local.nodes.exit(&node).is_some() => true,
+                Stage::Started => self.local.status(&node).await.is_none_or(|it| !it.alive),
                 Stage::Answered => false,
             };
             suspects.extend(is_down.then_some((node, latest)));
@@ -108,13 +107,13 @@ impl Power {
         image: fn(&Loss) -> &Image,
     ) -> io::Result<Vec<(Start, Vec<String>)>> {
         for (node, latest) in suspects {
-            self.site.nodes.let_end(node, true);
+            self.local.nodes.let_end(node, true);
             self.kill(node).await.map_err(io::Error::other)?;
             image(&latest.loss).write_to(&self.folder.data(node))?;
         }
         let trials = suspects.iter().map(|(node, _)| async move {
             let outputs = self.outputs(node);
-            self.site.nodes.start(node).await?;
+            self.local.nodes.start(node).await?;
             let start = self.watch(node).await;
             let lines = outputs
                 .iter()
@@ -136,20 +135,20 @@ impl Power {
     async fn watch(&self, node: &NodeName) -> Start {
         let (begun, patience) = (Instant::now(), self.recovery.max(PATIENCE_MIN));
         let is_busy = || {
-            let nodes = &self.site.nodes;
+            let nodes = &self.local.nodes;
             nodes
                 .names()
                 .flat_map(|name| nodes.processes(name))
                 .any(family::is_busy)
         };
         let start = tokio::select! {
-            _ = answers(&self.site, node) => Start::Answered(begun.elapsed()),
+            _ = self.local.answers(node) => Start::Answered(begun.elapsed()),
             start = lose_patience(patience, &is_busy) => start,
         };
-        if self.site.nodes.is_running(node) {
+        if self.local.nodes.is_running(node) {
             sleep(PROBATION).await;
         }
-        self.site.nodes.exit(node).map_or(start, Start::Exited)
+        self.local.nodes.exit(node).map_or(start, Start::Exited)
     }
 }
 

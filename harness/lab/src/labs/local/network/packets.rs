@@ -1,0 +1,198 @@
+//! Faults of single packets on the bridge: they are late, lost, doubled, damaged or throttled.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use testimony_engine::{BoxFuture, Link};
+use tokio::time::{Instant, sleep};
+
+use super::bridge::{Bridge, PASS_DEADLINE};
+use crate::lab::injection::{ALL_CUT, Injection};
+use crate::lab::verification::{Seen, at, text};
+use crate::link::{Effect, LinkFault};
+use crate::namespaces::packets::{Counts as Treated, Treatment, wait_max};
+
+/// How often the lab looks whether a packet has arrived.
+const LOOK_INTERVAL: Duration = Duration::from_millis(1);
+/// How many packets are sent at once to see what becomes of them, and how soon more.
+const PROBES: usize = 20;
+/// How long the frame of a probe is: Ethernet, IP, UDP, and a number.
+const PROBE_BYTES: u64 = 14 + 20 + 8 + 8;
+const PROBE_INTERVAL: Duration = Duration::from_millis(10);
+/// How much later than it has to be a probe may be on a busy machine.
+const LATE_SLACK: Duration = Duration::from_millis(250);
+
+/// A fault that the lab's packet switch applies.
+pub(super) struct PacketShape {
+    bridge: Arc<Bridge>,
+    fault: Arc<LinkFault>,
+    /// The switch's counters when the fault began.
+    before: BTreeMap<Link, Treated>,
+}
+
+impl Injection for PacketShape {
+    /// Verified when the switch has done each thing to some packet of every link, and no packet was
+    /// too fast. A link that is cut meanwhile shows nothing.
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            self.before = self.counts()?;
+            self.set(self.bridge.faults.add(&self.fault))?;
+            let open = self.bridge.faults.open(&self.fault);
+            if open.is_empty() {
+                return Err(ALL_CUT.to_owned());
+            }
+            try_join_all(open.iter().map(|link| self.verify_fault(link))).await?;
+            let (open, all) = (open.len(), self.fault.links.len());
+            let done = words(&self.before, &self.counts()?);
+            Ok(Some(format!("{open} of {all} links: {done}")))
+        })
+    }
+
+    /// Verified when a packet has crossed each link, disturbed only by other faults.
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            self.set(self.bridge.faults.remove(&self.fault))?;
+            let (before, now) = (std::mem::take(&mut self.before), self.counts()?);
+            let open = self.bridge.faults.open(&self.fault);
+            try_join_all(open.iter().map(|link| self.verify_heal(link))).await?;
+            Ok((!before.is_empty()).then(|| words(&before, &now)))
+        })
+    }
+}
+
+impl PacketShape {
+    pub(super) fn new(bridge: Arc<Bridge>, fault: Arc<LinkFault>) -> Self {
+        PacketShape {
+            bridge,
+            fault,
+            before: BTreeMap::new(),
+        }
+    }
+
+    async fn verify_fault(&self, link: &Link) -> Result<(), String> {
+        let Bridge { net, faults } = &*self.bridge;
+        let (wanted, before) = (treatment(self.fault.effect), self.before[link]);
+        let least = least(wanted);
+        // What is to be late is waited for; of what is to be lost more is sent soon.
+        let slack = if least.is_zero() {
+            PROBE_INTERVAL
+        } else {
+            LATE_SLACK
+        };
+        loop {
+            let since = Instant::now();
+            let mut probe = 0;
+            for _ in 0..PROBES {
+                probe = net.probe(link).await.map_err(at(link))?;
+            }
+            // More probes while these wait would do nothing but fill the queue of a slow link.
+            let queue = wanted.bytes_per_second.map_or(Duration::ZERO, wait_max);
+            let patience = least + wanted.jitter + slack + queue;
+            while !net.has_heard(probe) && since.elapsed() < patience {
+                sleep(LOOK_INTERVAL).await;
+            }
+            let (took, heard) = (since.elapsed(), net.has_heard(probe));
+            if heard && took < least {
+                let (took, least) = (took.as_millis(), least.as_millis());
+                return Err(format!("{link} passed packets in {took} ms, not {least}"));
+            }
+            let now = net.treated(link).map_err(at(link))?;
+            let measured = heard || least.is_zero();
+            if measured && has_met(wanted, before, now) || faults.is_cut(link) {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn verify_heal(&self, link: &Link) -> Result<(), String> {
+        let Bridge { net, faults } = &*self.bridge;
+        let left = treatment(faults.on(link));
+        let before = net.treated(link).map_err(at(link))?;
+        let deadline = PASS_DEADLINE + left.delay + left.jitter + left.flaws.lateness;
+        let passes = net.passes(link, deadline).await.map_err(at(link))?;
+        if !passes && !faults.is_cut(link) {
+            return Err(format!("{link} passes no packets after the heal"));
+        }
+        let now = net.treated(link).map_err(at(link))?;
+        if left == Treatment::default() && untouched(now) != untouched(before) {
+            return Err(format!("{link} still disturbs packets after the heal"));
+        }
+        Ok(())
+    }
+
+    fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
+        let set = |(link, effect)| self.bridge.net.treat(&link, treatment(effect));
+        effects.into_iter().try_for_each(set).map_err(text)
+    }
+
+    fn counts(&self) -> Result<BTreeMap<Link, Treated>, String> {
+        let one = |link: &Link| Ok((link.clone(), self.bridge.net.treated(link).map_err(text)?));
+        self.fault.links.iter().map(one).collect()
+    }
+}
+
+fn treatment(effect: Effect) -> Treatment {
+    Treatment {
+        delay: effect.shape.delay,
+        jitter: effect.shape.jitter,
+        bytes_per_second: effect.shape.bytes_per_second,
+        flaws: effect.flaws,
+        damaged: effect.damaged,
+    }
+}
+
+/// How long the last of several probes takes at least.
+fn least(wanted: Treatment) -> Duration {
+    let passing = wanted.bytes_per_second.map_or(Duration::ZERO, |rate| {
+        Duration::from_millis(PROBES as u64 * PROBE_BYTES * 1_000 / rate.max(1))
+    });
+    wanted.delay + passing
+}
+
+/// Whether everything that is wanted has been done to some packet.
+fn has_met(wanted: Treatment, before: Treated, now: Treated) -> bool {
+    let slows = wanted.delay + wanted.jitter > Duration::ZERO || wanted.bytes_per_second.is_some();
+    let late = wanted.flaws.late > 0 && wanted.flaws.lateness > Duration::ZERO;
+    let met = [
+        (slows, now.delayed > before.delayed),
+        (wanted.flaws.lost > 0, now.lost > before.lost),
+        (wanted.flaws.doubled > 0, now.doubled > before.doubled),
+        (late, now.late > before.late),
+        (wanted.damaged > 0, now.damaged > before.damaged),
+    ];
+    met.iter().any(|(wanted, _)| *wanted) && met.iter().all(|(wanted, met)| !wanted || *met)
+}
+
+/// The counts without those that grow also where nothing is done.
+fn untouched(counts: Treated) -> Treated {
+    Treated { came: 0, ..counts }
+}
+
+/// What was done to packets meanwhile.
+fn words(before: &BTreeMap<Link, Treated>, now: &BTreeMap<Link, Treated>) -> String {
+    let sum = |of: fn(&Treated) -> u64| -> u64 {
+        let then = |link| before.get(link).map_or(0, of);
+        now.iter()
+            .map(|(link, counts)| of(counts).saturating_sub(then(link)))
+            .sum()
+    };
+    let done = [
+        (sum(|counts| counts.delayed), "delayed"),
+        (sum(|counts| counts.lost), "lost"),
+        (sum(|counts| counts.doubled), "doubled"),
+        (sum(|counts| counts.late), "overtaken"),
+        (sum(|counts| counts.damaged), "damaged"),
+        (sum(|counts| counts.overflowed), "lost in a full queue"),
+    ];
+    let done = done.iter().filter(|(count, _)| *count > 0);
+    let done: Vec<String> = done
+        .map(|(count, word)| format!("{count} {word}"))
+        .collect();
+    format!(
+        "of {} packets {}",
+        sum(|counts| counts.came),
+        done.join(", ")
+    )
+}

@@ -1,0 +1,264 @@
+//! A network of proxies, one for each link. Probes through the proxies verify each fault.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join_all, try_join_all};
+use testimony_engine::{BoxFuture, Link};
+use tokio::time::{Instant, sleep};
+
+use super::Network;
+use crate::lab::injection::{ALL_CUT, Injection, Prepared, UNSUPPORTED};
+use crate::lab::verification::{Seen, text};
+use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, RESEND, Shape, Traffic};
+use crate::os::process::ReservedPort;
+
+const UNUSED: &str = "no node has connected to another over the links of this lab, so the fault \
+     has no effect: let nodes reach each other at the addresses in `{peers}`, or use --lab netns, \
+     which also carries UDP";
+/// How long a cut is watched at its start. On a healthy link, a byte takes far less.
+const CUT_WATCH: Duration = Duration::from_millis(30);
+/// How long a byte may take on a healed link, beyond the delay of other faults.
+const PASS_DEADLINE: Duration = Duration::from_secs(2);
+/// A probe that is this much later than it must be has shown enough.
+const LATE_ENOUGH: Duration = Duration::from_secs(1);
+/// How long a reset waits for a connection. Some nodes open one for each request.
+const CONNECTION_WAIT: Duration = Duration::from_secs(1);
+const LOOK_INTERVAL: Duration = Duration::from_millis(2);
+/// The probe of a throttled link is so many times what the link passes at once.
+const THROTTLE_PIECES: u64 = 3;
+
+type Probes = BTreeMap<Link, Probe>;
+
+pub(crate) struct Proxies {
+    pub(crate) links: Links,
+    faults: LinkFaults,
+}
+
+impl Network for Proxies {
+    fn cut(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
+        Prepared::lasting(ProxyCut {
+            proxies: self,
+            fault,
+            evidence: None,
+        })
+    }
+
+    fn shape(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
+        Prepared::lasting(ProxyShape(self, fault))
+    }
+
+    fn reset(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
+        Prepared::instant(async move {
+            let deadline = Instant::now() + CONNECTION_WAIT;
+            while Instant::now() < deadline {
+                let resets = try_join_all(fault.links.iter().map(|link| self.links.reset(link)));
+                let dropped: usize = resets.await.map_err(text)?.iter().sum();
+                if dropped > 0 {
+                    return Ok(Some(format!("{dropped} connections dropped")));
+                }
+                sleep(LOOK_INTERVAL).await;
+            }
+            Err("there was no connection to drop".to_owned())
+        })
+    }
+
+    fn extra_port(&self, ports: &mut Vec<ReservedPort>) -> io::Result<u16> {
+        Ok(ports.push_mut(ReservedPort::new()?).address().port())
+    }
+
+    fn is_unused(&self) -> bool {
+        !self.links.are_used()
+    }
+}
+
+struct ProxyCut {
+    proxies: Arc<Proxies>,
+    fault: Arc<LinkFault>,
+    /// The nodes' traffic when the cut began, and probes that each have a byte waiting in a link.
+    evidence: Option<(BTreeMap<Link, Traffic>, Probes)>,
+}
+
+impl Injection for ProxyCut {
+    /// Verified when no probe gets a byte across, and the nodes' own traffic has stopped.
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let (proxies, links) = (&self.proxies, &self.fault.links);
+            let mut probes = proxies.apply_under_probes(&self.fault).await?;
+            let mut traffic = BTreeMap::new();
+            for link in links {
+                traffic.insert(link.clone(), proxies.links.traffic(link).map_err(text)?);
+            }
+            let watches = probes.iter_mut().map(|(link, probe)| crosses(link, probe));
+            let crossed = join_all(watches).await.into_iter().flatten().next();
+            proxies.check_silence(&traffic)?;
+            if let Some(link) = crossed {
+                return Err(format!("{link} passed a byte while it was cut"));
+            }
+            let note = format!("{} of {} links probed", probes.len(), links.len());
+            self.evidence = Some((traffic, probes));
+            Ok(Some(note))
+        })
+    }
+
+    /// Verified when the waiting bytes have crossed. It heals and then fails if the cut leaked.
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let (traffic, probes) = self.evidence.take().unwrap_or_default();
+            let waited = self.proxies.check_silence(&traffic);
+            self.proxies.heal(&self.fault, probes).await?;
+            Ok(Some(format!("{} bytes had waited", waited?)))
+        })
+    }
+}
+
+struct ProxyShape(Arc<Proxies>, Arc<LinkFault>);
+
+impl Injection for ProxyShape {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        let ProxyShape(proxies, fault) = &*self;
+        Box::pin(async move {
+            let Effect { shape, damaged, .. } = fault.effect;
+            let is_lossy = shape == Shape::default();
+            if damaged > 0 {
+                return Err(UNSUPPORTED.to_owned());
+            }
+            if is_lossy && fault.effect.resent() == 0 {
+                return Err("the fault only doubles packets, which TCP hides".to_owned());
+            }
+            let probes = proxies.apply_under_probes(fault).await?;
+            match is_lossy {
+                _ if probes.is_empty() => Err(ALL_CUT.to_owned()),
+                true => proxies.verify_losses(probes).await,
+                false => proxies.verify_delay(shape, probes).await,
+            }
+        })
+    }
+
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(self.0.heal(&self.1, Probes::new()))
+    }
+}
+
+impl Proxies {
+    pub(crate) fn new(links: Links) -> Self {
+        let faults = LinkFaults::default();
+        Proxies { links, faults }
+    }
+
+    /// Opens a probe on each link that is not cut, and then lets the fault begin.
+    async fn apply_under_probes(&self, fault: &Arc<LinkFault>) -> Result<Probes, String> {
+        if self.is_unused() {
+            return Err(UNUSED.to_owned());
+        }
+        let opened = try_join_all(fault.links.iter().map(|link| self.links.probe(link))).await;
+        let opened = opened.map_err(|error| format!("no probe: {error}"))?;
+        self.set(self.faults.add(fault))?;
+        let probes = fault.links.iter().cloned().zip(opened);
+        Ok(probes.filter_map(|(link, it)| Some((link, it?))).collect())
+    }
+
+    /// Verified when a byte has crossed each link that no other fault cuts.
+    async fn heal(&self, fault: &Arc<LinkFault>, mut waiting: Probes) -> Seen {
+        self.set(self.faults.remove(fault))?;
+        let open = self.faults.open(fault).into_iter();
+        let passes = Vec::from_iter(open.map(|link| self.passes(link, waiting.remove(link))));
+        try_join_all(passes).await.map(|_| None)
+    }
+
+    fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
+        effects.iter().try_for_each(|(link, effect)| {
+            self.links.set(link, effect.shape).map_err(text)?;
+            self.links.lose(link, effect.resent()).map_err(text)
+        })
+    }
+
+    /// Verified when the probes take as long as they must.
+    async fn verify_delay(&self, shape: Shape, probes: Probes) -> Seen {
+        let bytes = shape.piece().map_or(1, |piece| piece * THROTTLE_PIECES);
+        let bytes = usize::try_from(bytes).map_err(text)?;
+        let least = shape.time_min(bytes);
+        let measures = probes.into_iter().map(|(link, mut probe)| async move {
+            let since = Instant::now();
+            probe.send(bytes).await.map_err(text)?;
+            let what = match probe.hear(bytes, least + LATE_ENOUGH).await {
+                Some(_) => "let pass",
+                None => "could not be measured by",
+            };
+            let (took, least) = (since.elapsed().as_millis(), least.as_millis());
+            if took < least {
+                return Err(format!(
+                    "{link} {what} {bytes} bytes in {took} ms, not {least} ms or more"
+                ));
+            }
+            // A link that another injection has cut meanwhile shows nothing.
+            Ok((!self.faults.is_cut(&link)).then_some(took))
+        });
+        match try_join_all(measures).await?.into_iter().flatten().min() {
+            Some(took) => Ok(Some(format!("probes took {took} ms or more"))),
+            None => Err("no probe came through within the deadline".to_owned()),
+        }
+    }
+
+    /// Verified when a byte of every probe has had to wait for its retransmission.
+    async fn verify_losses(&self, probes: Probes) -> Seen {
+        let held = probes.into_iter().map(|(link, mut probe)| async move {
+            loop {
+                probe.send(1).await.map_err(text)?;
+                let patience = self.faults.on(&link).shape.delay + RESEND / 2;
+                if probe.hear(1, patience).await.is_none() {
+                    return Ok::<_, String>(());
+                }
+            }
+        });
+        let held = try_join_all(held).await?.len();
+        Ok(Some(format!("a loss held up a probe on {held} links")))
+    }
+
+    /// Waits until the waiting byte or a new one crosses the link, unless another fault cuts it.
+    async fn passes(&self, link: &Link, mut probe: Option<Probe>) -> Result<(), String> {
+        if probe.is_none() {
+            probe = self.links.probe(link).await.map_err(text)?;
+            if let Some(probe) = &mut probe {
+                probe.send(1).await.map_err(text)?;
+            }
+        }
+        let left = self.faults.on(link).shape;
+        let problem = match &mut probe {
+            None => "accepts no connections",
+            Some(probe) => match probe
+                .hear(1, PASS_DEADLINE + left.delay + left.jitter)
+                .await
+            {
+                Some(_) => return Ok(()),
+                None => "passes no bytes",
+            },
+        };
+        match self.faults.is_cut(link) {
+            true => Ok(()),
+            false => Err(format!("{link} {problem} after the heal")),
+        }
+    }
+
+    /// Fails if anything has passed since. Returns how many bytes have arrived and wait.
+    fn check_silence(&self, since: &BTreeMap<Link, Traffic>) -> Result<u64, String> {
+        let mut waiting = 0;
+        for (link, then) in since {
+            let now = self.links.traffic(link).map_err(text)?;
+            let passed = now.passed_bytes - then.passed_bytes;
+            if passed > 0 {
+                return Err(format!("{link} passed {passed} bytes while it was cut"));
+            }
+            waiting += now.arrived_bytes - then.arrived_bytes;
+        }
+        Ok(waiting)
+    }
+}
+
+/// The link, if a byte crossed it.
+async fn crosses(link: &Link, probe: &mut Probe) -> Option<Link> {
+    probe.send(1).await.ok()?;
+    probe.hear(1, CUT_WATCH).await.map(|_| link.clone())
+}

@@ -1,0 +1,84 @@
+//! The table of the injections that are not healed yet, and the time limit for injecting and healing.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use testimony_engine::{Action, BoxFuture};
+use tokio::sync::Mutex as AsyncMutex;
+
+use crate::lab::Lab;
+use crate::lab::injection::{Injection, Prepared};
+use crate::lab::verification::Seen;
+
+type Table = BTreeMap<u64, Arc<AsyncMutex<Box<dyn Injection>>>>;
+
+/// Injects and heals in one lab. Clones share the table.
+#[derive(Clone)]
+pub(crate) struct Injections {
+    lab: Arc<dyn Lab>,
+    /// How long an injection or a heal may take.
+    pub(crate) timeout: Duration,
+    active: Arc<Mutex<Table>>,
+}
+
+impl Injections {
+    pub(crate) fn new(lab: Arc<dyn Lab>, timeout: Duration) -> Self {
+        Injections {
+            lab,
+            timeout,
+            active: Arc::default(),
+        }
+    }
+
+    /// Carries out the action, and verifies that it took effect.
+    pub(crate) async fn inject(&self, id: u64, action: &Action) -> Seen {
+        let injection = match Arc::clone(&self.lab).prepare(id, action)? {
+            Prepared::Instant(work) if action.is_instant() => {
+                return self.limited("fault", work).await;
+            }
+            Prepared::Instant(_) => return Err(format!("this lab cannot heal `{action}`")),
+            Prepared::Lasting(injection) => Arc::new(AsyncMutex::new(injection)),
+        };
+        // An injection that fails halfway must be healed too, so it is registered first.
+        self.active().insert(id, Arc::clone(&injection));
+        let mut injection = injection.lock().await;
+        self.limited("fault", injection.inject()).await
+    }
+
+    /// Undoes the injection, and verifies that. It may be called again after a failure.
+    pub(crate) async fn heal(&self, id: u64) -> Seen {
+        let Some(injection) = self.active().get(&id).cloned() else {
+            return Ok(None);
+        };
+        let mut injection = injection.lock().await;
+        let note = self.limited("heal", injection.heal()).await?;
+        self.active().remove(&id);
+        Ok(note)
+    }
+
+    /// Heals the faults that would outlive the run. Returns what is left for the user to do.
+    pub(crate) async fn finish(self) -> Vec<String> {
+        let (left, mut remarks) = (self.active().clone(), Vec::new());
+        for (id, injection) in left {
+            let advice = injection.lock().await.manual_heal();
+            if let Some(advice) = advice
+                && let Err(why) = self.heal(id).await
+            {
+                remarks.push(format!("{advice}: {why}"));
+            }
+        }
+        remarks
+    }
+
+    async fn limited(&self, what: &str, work: BoxFuture<'_, Seen>) -> Seen {
+        let millis = self.timeout.as_millis();
+        let late = format!("took longer than {millis} ms to verify the {what} (`verify_timeout`)");
+        let seen = tokio::time::timeout(self.timeout, work).await;
+        seen.unwrap_or(Err(late))
+    }
+
+    fn active(&self) -> MutexGuard<'_, Table> {
+        self.active.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
