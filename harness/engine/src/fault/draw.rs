@@ -23,15 +23,15 @@ pub(super) const AMBUSH_ROOM: Duration = PROVOKED.saturating_mul(10);
 
 /// How the injections of a kind are drawn.
 #[derive(Clone, Copy)]
-pub(crate) enum Pattern {
+pub(crate) enum Recipe {
     /// One injection of the usual duration.
     One(fn(&mut Draw<'_>) -> Fault),
     /// Several injections in a row, which need at least this much time.
-    Series(Duration, fn(&mut Draw<'_>) -> Vec<Step>),
+    Series(Duration, fn(&mut Draw<'_>) -> Vec<Drawn>),
 }
 
 /// One drawn injection.
-pub(crate) struct Step {
+pub(crate) struct Drawn {
     /// When it begins, counted from the first injection of its series.
     pub(crate) after: Duration,
     pub(crate) duration: Duration,
@@ -49,9 +49,9 @@ pub(crate) struct Draw<'a> {
     pub(crate) chance: &'a mut Chance,
 }
 
-impl Step {
-    fn new(after: Duration, duration: Duration, fault: Fault) -> Step {
-        Step {
+impl Drawn {
+    fn new(after: Duration, duration: Duration, fault: Fault) -> Drawn {
+        Drawn {
             after,
             duration,
             fault,
@@ -60,20 +60,20 @@ impl Step {
 }
 
 impl Draw<'_> {
-    pub(crate) fn steps(&mut self, pattern: Pattern) -> Vec<Step> {
-        let fault = match pattern {
-            Pattern::Series(_, series) => return series(self),
-            Pattern::One(fault) => fault(self),
+    pub(crate) fn steps(&mut self, recipe: Recipe) -> Vec<Drawn> {
+        let fault = match recipe {
+            Recipe::Series(_, series) => return series(self),
+            Recipe::One(fault) => fault(self),
         };
         let drawn = self.chance.span(self.span).min(self.room);
         let duration = match fault.is_instant() {
             true => Duration::ZERO,
             false => drawn,
         };
-        vec![Step::new(Duration::ZERO, duration, fault)]
+        vec![Drawn::new(Duration::ZERO, duration, fault)]
     }
 
-    pub(super) fn flapping(&mut self) -> Vec<Step> {
+    pub(super) fn flapping(&mut self) -> Vec<Drawn> {
         let fault = match self.chance.percent(60) {
             true => self.isolate_leader(),
             false => isolate(self.any_name(), self.names()),
@@ -84,22 +84,22 @@ impl Draw<'_> {
             if after + duration > self.room {
                 break;
             }
-            steps.push(Step::new(after, duration, fault.clone()));
+            steps.push(Drawn::new(after, duration, fault.clone()));
             after += duration + self.chance.span(FLAP);
         }
         steps
     }
 
-    pub(super) fn rolling_restart(&mut self) -> Vec<Step> {
+    pub(super) fn rolling_restart(&mut self) -> Vec<Drawn> {
         self.kill_in_turn(ROLL_UP)
     }
 
     /// Each mixture of versions runs for the usual duration of a fault.
-    pub(super) fn rolling_upgrade(&mut self) -> Vec<Step> {
+    pub(super) fn rolling_upgrade(&mut self) -> Vec<Drawn> {
         self.kill_in_turn(self.span)
     }
 
-    fn kill_in_turn(&mut self, up: SpanRange) -> Vec<Step> {
+    fn kill_in_turn(&mut self, up: SpanRange) -> Vec<Drawn> {
         let (mut steps, mut after) = (Vec::new(), Duration::ZERO);
         for node in self.shuffled_names() {
             let left = self.room.saturating_sub(after);
@@ -107,17 +107,17 @@ impl Draw<'_> {
             if down < ROLL_DOWN.min {
                 break;
             }
-            steps.push(Step::new(after, down, Fault::Kill { nodes: vec![node] }));
+            steps.push(Drawn::new(after, down, Fault::Kill { nodes: vec![node] }));
             after += down + self.chance.span(up);
         }
         steps
     }
 
-    pub(super) fn kill_voter(&mut self) -> Vec<Step> {
+    pub(super) fn kill_voter(&mut self) -> Vec<Drawn> {
         self.ambush(Turn::Votes, Duration::ZERO).into()
     }
 
-    pub(super) fn kill_new_leaders(&mut self) -> Vec<Step> {
+    pub(super) fn kill_new_leaders(&mut self) -> Vec<Drawn> {
         let (mut steps, mut after) = (Vec::new(), Duration::ZERO);
         for _ in 0..self.chance.between(3, 6) {
             if after + PROVOKED * 4 > self.room {
@@ -131,13 +131,13 @@ impl Draw<'_> {
     }
 
     /// Kills the leader for a moment first. Otherwise there might be no election to wait for.
-    fn ambush(&mut self, turn: Turn, after: Duration) -> [Step; 2] {
+    fn ambush(&mut self, turn: Turn, after: Duration) -> [Drawn; 2] {
         let nodes = vec![Selector::Leader];
-        let provocation = Step::new(after, PROVOKED, Fault::Kill { nodes });
+        let provocation = Drawn::new(after, PROVOKED, Fault::Kill { nodes });
         let (after, nodes) = (after + PROVOKED * 2, self.names());
         let left = self.room.saturating_sub(after);
         let duration = self.chance.span(self.span).min(left);
-        let ambush = Step::new(after, duration, Fault::Ambush { nodes, turn });
+        let ambush = Drawn::new(after, duration, Fault::Ambush { nodes, turn });
         [provocation, ambush]
     }
 

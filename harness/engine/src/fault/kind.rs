@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use thiserror::Error;
 
-use super::table::{FaultKind, Group, Row, TABLE};
+use super::table::{FaultKind, FaultRow, Group, TABLE};
 use crate::labs::{Capability, LabKind};
 
 /// A word that names no kind of fault.
@@ -108,7 +108,7 @@ impl FaultKind {
         self == FaultKind::LoseLeader
     }
 
-    pub(crate) fn row(self) -> &'static Row {
+    pub(crate) fn row(self) -> &'static FaultRow {
         &TABLE[self as usize]
     }
 

@@ -5,13 +5,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::draw::Pattern::{self, One, Series};
+use super::draw::Recipe::{self, One, Series};
 use super::draw::{AMBUSH_ROOM, FLAP_ROOM, ROLL_ROOM};
 use super::{Fault, Selector::Leader};
 use crate::labs::Capability;
 
 /// Everything that the harness knows about a kind of fault.
-pub(crate) struct Row {
+pub(crate) struct FaultRow {
     pub(super) kind: FaultKind,
     pub(super) name: &'static str,
     pub(super) description: &'static str,
@@ -23,7 +23,7 @@ pub(crate) struct Row {
     /// most bugs in real systems, so they weigh the most.
     pub(crate) weight: u32,
     pub(super) group: Group,
-    pub(crate) draw: Pattern,
+    pub(crate) draw: Recipe,
 }
 
 /// Faults of one lane follow each other, because neither could be verified or healed while the
@@ -76,7 +76,7 @@ macro_rules! faults {
         }
 
         /// The rows, in the order of the variants of [`FaultKind`].
-        pub(super) const TABLE: &[Row] = &[$(Row {
+        pub(super) const TABLE: &[FaultRow] = &[$(FaultRow {
             kind: FaultKind::$kind,
             name: $name,
             description: concat!($($line),+),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{NemesisParams, power};
 use crate::chance::Chance;
-use crate::fault::draw::{Draw, Pattern};
+use crate::fault::draw::{Draw, Recipe};
 use crate::fault::{FaultKind, Lane, PlannedInjection};
 use crate::units::span::SpanRange;
 
@@ -125,9 +125,9 @@ impl<'a> Drawing<'a> {
     /// shortest duration.
     fn room_needed(&self, kind: FaultKind) -> Duration {
         match kind.row().draw {
-            Pattern::Series(room, _) => room,
-            Pattern::One(_) if kind.row().lane == Lane::Instant => Duration::ZERO,
-            Pattern::One(_) => self.span_of(kind).min / 3,
+            Recipe::Series(room, _) => room,
+            Recipe::One(_) if kind.row().lane == Lane::Instant => Duration::ZERO,
+            Recipe::One(_) => self.span_of(kind).min / 3,
         }
     }
 
