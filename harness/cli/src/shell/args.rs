@@ -24,7 +24,7 @@ use values::{parse_bytes, parse_column};
 /// Tests replicated systems: clients call a cluster while Testimony injects faults, and a checker
 /// decides whether one order of the operations explains every answer.
 #[derive(Debug, Parser)]
-#[command(name = "testimony", version, about, max_term_width = 100)]
+#[command(name = "testimony", version, max_term_width = 100)]
 #[command(after_help = examples::PROGRAM)]
 pub(crate) struct Arguments {
     /// This process already runs in its own namespaces (internal).
