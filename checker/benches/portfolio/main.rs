@@ -5,7 +5,7 @@
 //! | argument | meaning |
 //! |---|---|
 //! | `--full` | every combination, up to 10,000,000 operations, more time and memory for both |
-//! | `--markdown` | the table as it stands in `docs/results/benchmarks.md` |
+//! | `--markdown` | the tables of `checker/benches/results.md` |
 //! | any word | only the rows whose name contains it, such as `register/1000000` |
 
 mod case;

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
-use crate::measure::{bench_table, bugs, build_cost, campaigns, costs};
+use crate::measure::{bench_table, bugs, build_cost, campaigns, costs, readme};
 use crate::rules::{layers, tidy};
 
 mod measure;
@@ -79,6 +79,8 @@ enum Chore {
         #[arg(long, default_value = "60s")]
         time: String,
     },
+    /// Regenerate the README's example of a violation, and its picture.
+    Readme,
     /// Build from an empty folder; print CPU time, crates and size.
     BuildCost {
         /// The profile to build.
@@ -142,6 +144,7 @@ fn run(chore: &Chore) -> Result<()> {
             of: Some(binary), ..
         } => build_cost::describe(binary),
         Chore::BuildCost { profile, of: None } => build_cost::measure(profile),
+        Chore::Readme => readme::write(),
         Chore::BenchTable { full } => bench_table::write(*full),
     }
 }

@@ -5,4 +5,5 @@ pub(crate) mod bugs;
 pub(crate) mod build_cost;
 pub(crate) mod campaigns;
 pub(crate) mod costs;
+pub(crate) mod readme;
 mod region;

@@ -1,6 +1,5 @@
-//! Runs campaigns of the simulated lab, and puts what they came to into the documentation.
+//! Runs campaigns in the simulator, and writes their results into the documentation.
 
-use std::fmt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, ensure};
@@ -9,9 +8,9 @@ use serde_json::Value;
 use super::region;
 use crate::toolbox;
 
-const FILE: &str = "docs/results/campaigns.md";
-/// So often a planted bug is searched for, each time from the seed after the last finding on.
-const STARTS: usize = 20;
+const FILE: &str = "docs/results/bugs.md";
+/// The search for a planted bug ends after this many findings.
+const FINDINGS: usize = 20;
 /// So many findings of a bug are shrunk at most, until one is small.
 const SHRUNK_MAX: usize = 5;
 
@@ -34,8 +33,7 @@ pub(crate) struct Campaigns {
 struct Rate {
     /// How many seeds were tried.
     tried: u64,
-    /// Seeds from each start to the finding.
-    needed: Vec<u64>,
+    /// The kind of each finding.
     kinds: Vec<String>,
     /// The least that a finding was shrunk to.
     shrunk: Option<Size>,
@@ -59,17 +57,17 @@ impl Campaigns {
     /// Runs all, and replaces the tables.
     pub(crate) fn write(&self) -> Result<()> {
         let targets = targets(&self.program)?;
-        let text = format!("{}\n{}", self.protocols(&targets)?, self.bugs(&targets)?);
-        region::replace(FILE, "campaigns", &text)
+        region::replace(FILE, "campaigns", &self.protocols(&targets)?)?;
+        self.bugs(&targets)
     }
 
     fn protocols(&self, targets: &[Value]) -> Result<String> {
         let mut table = format!(
-            "## Every protocol and mode, {} seeds each, {} under faults\n\n\
+            "Each run has {} under faults.\n\n\
              | target | seeds | passed | findings | undecided | broken | operations | \
              times as fast |\n\
              |---|---|---|---|---|---|---|---|\n",
-            self.seeds, self.time
+            self.time
         );
         for target in targets {
             let name = text(target, "name");
@@ -86,34 +84,28 @@ impl Campaigns {
         Ok(table)
     }
 
-    fn bugs(&self, targets: &[Value]) -> Result<String> {
-        let mut table = format!(
-            "## Every planted bug: seeds until it was found, {} under faults\n\n\
-             | target | bug | seeds | found | median of {STARTS} starts | found as | \
-             shrunk to |\n\
-             |---|---|---|---|---|---|---|\n",
-            self.time
-        );
+    /// Fills in the simulator's columns in the table of all planted bugs.
+    fn bugs(&self, targets: &[Value]) -> Result<()> {
         for target in targets {
             let name = text(target, "name");
             let bugs = target["bugs"].as_array().cloned().unwrap_or_default();
             for bug in bugs.iter().filter_map(Value::as_str) {
-                let rate = self.rate(&name, bug)?;
-                let line = format!("| {name} | {bug} | {rate} |\n");
-                toolbox::say(line.trim_end());
-                table.push_str(&line);
+                for (column, value) in self.rate(&name, bug)?.cells() {
+                    toolbox::say(&format!("{bug}, {column}: {value}"));
+                    region::set_cell(FILE, &format!("`{bug}`"), column, &value)?;
+                }
             }
         }
-        Ok(table)
+        Ok(())
     }
 
     fn rate(&self, target: &str, bug: &str) -> Result<Rate> {
         let mut rate = Rate::default();
-        while rate.needed.len() < STARTS && rate.tried < self.bug_seeds {
+        while rate.kinds.len() < FINDINGS && rate.tried < self.bug_seeds {
             let range = format!("{}..{}", rate.tried, self.bug_seeds);
             let words = ["--target", target, "--bug", bug, "--seeds", &range];
             // A finding that stays large says little; another one may not.
-            let shrink = rate.needed.len() < SHRUNK_MAX && !rate.shrunk.is_some_and(Size::is_small);
+            let shrink = rate.kinds.len() < SHRUNK_MAX && !rate.shrunk.is_some_and(Size::is_small);
             let keep = if shrink { "1" } else { "0" };
             let campaign = self.simulate(&[&words[..], &["--keep", keep]].concat())?;
             let seeds = campaign["seeds"]
@@ -127,7 +119,6 @@ impl Campaigns {
                 let size = self.shrink(&text(finding, "folder"))?;
                 rate.shrunk = Some(rate.shrunk.map_or(size, |least| least.min(size)));
             }
-            rate.needed.push(seeds);
             rate.kinds.push(text(finding, "finding"));
         }
         Ok(rate)
@@ -160,25 +151,22 @@ impl Campaigns {
     }
 }
 
-impl fmt::Display for Rate {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (mut needed, mut kinds) = (self.needed.clone(), self.kinds.clone());
-        needed.sort_unstable();
-        kinds.sort_unstable();
-        kinds.dedup();
-        let median = match needed.get(needed.len() / 2) {
-            Some(median) => median.to_string(),
-            None => format!("more than {}", self.tried),
-        };
-        let (tried, found, kinds) = (self.tried, needed.len(), kinds.join(", "));
-        write!(out, "{tried} | {found} | {median} | {kinds} | ")?;
-        self.shrunk.map_or(Ok(()), |size| {
-            let Size {
-                injections,
-                operations,
-            } = size;
-            write!(out, "{operations} operations, {injections} injections")
-        })
+impl Rate {
+    /// The heads of this bug's columns, and their values.
+    fn cells(mut self) -> [(&'static str, String); 3] {
+        let found = format!("{} of {}", self.kinds.len(), self.tried);
+        self.kinds.sort_unstable();
+        self.kinds.dedup();
+        let counted = |count, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+        let shrunk = self.shrunk.map(|size| {
+            let operations = counted(size.operations, "operation");
+            format!("{operations}, {}", counted(size.injections, "injection"))
+        });
+        [
+            ("simulated", found),
+            ("found as", self.kinds.join(", ")),
+            ("shrunk to", shrunk.unwrap_or_default()),
+        ]
     }
 }
 
@@ -229,16 +217,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_median_is_of_the_seeds_from_each_start_to_its_finding() {
-        let rate = |needed: &[u64]| {
-            let rate = Rate {
-                tried: needed.iter().sum::<u64>().max(100),
-                needed: needed.to_vec(),
-                ..Rate::default()
-            };
-            rate.to_string()
+    fn a_rate_counts_its_findings_and_names_each_kind_once() {
+        let rate = Rate {
+            tried: 79,
+            kinds: ["b", "a", "b"].map(str::to_owned).into(),
+            shrunk: Some(Size {
+                injections: 1,
+                operations: 2,
+            }),
         };
-        assert_eq!(rate(&[90, 1, 40]), "131 | 3 | 40 |  | ");
-        assert_eq!(rate(&[]), "100 | 0 | more than 100 |  | ");
+        let values = rate.cells().map(|(_, value)| value);
+        assert_eq!(values, ["3 of 79", "a, b", "2 operations, 1 injection"]);
     }
 }

@@ -1,4 +1,4 @@
-//! The part of a document that a chore writes; what people write around it stays.
+//! Rewrites the generated parts of a document, and leaves the text around them alone.
 
 use std::fs;
 
@@ -11,10 +11,36 @@ const END: &str = "<!-- Until here. -->";
 
 /// Puts `text` into `file` in place of what `cargo xtask CHORE` wrote there before.
 pub(crate) fn replace(file: &str, chore: &str, text: &str) -> Result<()> {
+    rewrite(file, |document| replaced(document, chore, text))
+}
+
+/// Sets the cell of a table in `file`, given the first cell of its row and the head of its column.
+pub(crate) fn set_cell(file: &str, row: &str, column: &str, value: &str) -> Result<()> {
+    rewrite(file, |document| with_cell(document, row, column, value))
+}
+
+fn rewrite(file: &str, change: impl Fn(&str) -> Result<String>) -> Result<()> {
     let path = toolbox::root().join(file);
     let before = fs::read_to_string(&path).with_context(|| file.to_owned())?;
-    let after = replaced(&before, chore, text).with_context(|| file.to_owned())?;
+    let after = change(&before).with_context(|| file.to_owned())?;
     fs::write(&path, after).with_context(|| file.to_owned())
+}
+
+fn with_cell(document: &str, row: &str, column: &str, value: &str) -> Result<String> {
+    let has_column = |table: &&str| {
+        let head = table.lines().next();
+        head.is_some_and(|head| head.contains(&format!("| {column} |")))
+    };
+    let table = document.split("\n\n").find(has_column);
+    let table = table.with_context(|| format!("no table has the column `{column}`"))?;
+    let mut lines = table.lines();
+    let head = lines.next().unwrap_or_default();
+    let old = lines.find(|line| line.starts_with(&format!("| {row} |")));
+    let old = old.with_context(|| format!("add a row for {row} to the table with `{column}`"))?;
+    let value = format!(" {value} ");
+    let cells = old.split('|').zip(head.split('|'));
+    let cells = cells.map(|(cell, head)| if head.trim() == column { &value } else { cell });
+    Ok(document.replacen(old, &Vec::from_iter(cells).join("|"), 1))
 }
 
 fn replaced(document: &str, chore: &str, text: &str) -> Result<String> {
@@ -30,6 +56,14 @@ fn replaced(document: &str, chore: &str, text: &str) -> Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_cell_is_set_in_the_table_that_has_its_column() {
+        let document =
+            |cell| format!("| a | b |\n| x | 1 |\n\n| a | c | d |\n| x | {cell} | 3 |\n");
+        assert_eq!(with_cell(&document(2), "x", "c", "9").unwrap(), document(9));
+        assert!(with_cell(&document(2), "y", "c", "9").is_err());
+    }
 
     #[test]
     fn what_stands_around_the_part_stays() {

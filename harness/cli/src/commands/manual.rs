@@ -21,7 +21,9 @@ macro_rules! pages {
 /// The path and the text of each page, in reading order. A page's first folder is its part.
 const PAGES: &[(&str, &str)] = pages![
     "start/install",
+    "start/tutorial",
     "concepts/workloads",
+    "concepts/properties",
     "guides/your-system",
     "guides/http",
     "guides/clients",
@@ -41,6 +43,8 @@ const PAGES: &[(&str, &str)] = pages![
     "reference/transactions",
     "reference/isolation-levels",
     "reference/promises",
+    "reference/staleness",
+    "reference/exit-codes",
     "reference/timing",
     "reference/limits",
     "results/systems",
@@ -52,7 +56,6 @@ const PAGES: &[(&str, &str)] = pages![
     "results/systems/zookeeper",
     "results/protocols",
     "results/bugs",
-    "results/campaigns",
     "results/benchmarks",
     "results/costs",
     "internals/algorithms",
@@ -62,7 +65,7 @@ const PAGES: &[(&str, &str)] = pages![
 ];
 
 /// The names that pages had in earlier releases, and their names now.
-const ALIASES: &[(&str, &str)] = &[("consistency", "promises")];
+const ALIASES: &[(&str, &str)] = &[("campaigns", "bugs"), ("consistency", "promises")];
 
 /// Prints the page with the given name or link, or else the list of pages.
 pub(crate) fn page(arguments: &ManualArguments) -> Result<RunOutcome, Failure> {

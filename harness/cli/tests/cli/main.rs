@@ -31,3 +31,4 @@ mod shrinking;
 mod simulating;
 mod systems;
 mod telling;
+mod tutorial;

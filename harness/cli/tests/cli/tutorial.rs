@@ -1,0 +1,65 @@
+//! Follows the tutorial as a newcomer does, and checks the README's example of a violation.
+
+use prerequisites::skip_without;
+
+use crate::example::has_python;
+use crate::program::{Answer, file, typed};
+
+const TUTORIAL: &str = include_str!("../../../../docs/start/tutorial.md");
+const README: &str = include_str!("../../../../README.md");
+
+/// The language and the text of each block of code.
+fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
+    let blocks = page.split("```").skip(1).step_by(2);
+    blocks.filter_map(|block| block.split_once('\n'))
+}
+
+/// Fails unless the command printed every line of the excerpt, and exited as its first word says.
+fn shows(answer: Answer, excerpt: &str) {
+    let answer = answer.exits_with(i32::from(excerpt.starts_with("VIOLATION")));
+    for line in excerpt.lines() {
+        assert!(answer.stdout.contains(line), "{line}\n{}", answer.stdout);
+    }
+}
+
+#[test]
+fn every_command_of_the_tutorial_does_what_the_page_says() {
+    if !has_python() {
+        return skip_without("python3", "the tutorial's server is in Python");
+    }
+    let folder = tempfile::tempdir().unwrap();
+    let (mut last, mut excerpts) = (None::<Answer>, 0);
+    for (language, text) in blocks(TUTORIAL) {
+        match language {
+            // A file's first line is a comment with its name.
+            "python" | "toml" => {
+                let name = text.lines().next().unwrap().strip_prefix("# ").unwrap();
+                file(folder.path(), name, text);
+            }
+            "sh" => {
+                for line in text.lines() {
+                    // A command whose output the page does not show must succeed.
+                    last.take().map(|answer| answer.exits_with(0));
+                    let words = line.strip_prefix("testimony ").unwrap();
+                    last = Some(typed(folder.path(), words));
+                }
+            }
+            "text" => {
+                shows(last.take().unwrap(), text);
+                excerpts += 1;
+            }
+            _ => {}
+        }
+    }
+    assert!(last.is_none() && excerpts >= 6);
+    assert!(folder.path().join("junit.xml").is_file());
+}
+
+/// If this fails after a change to the report, run `cargo xtask readme`.
+#[test]
+fn the_violation_in_the_readme_is_real() {
+    let example = blocks(README).find_map(|(_, text)| text.strip_prefix("$ testimony "));
+    let (words, excerpt) = example.unwrap().split_once('\n').unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    shows(typed(folder.path(), words), excerpt);
+}
