@@ -450,18 +450,18 @@ mod tests {
 
     #[test]
     fn the_common_options_of_every_command_fit_on_one_screen() {
-        let mut program = Arguments::command().term_width(100);
-        program.build();
-        for command in program.get_subcommands_mut().filter(|it| !it.is_hide_set()) {
-            let help = command.render_long_help().to_string();
+        let program = Arguments::command().term_width(100);
+        for command in program.get_subcommands().filter(|it| !it.is_hide_set()) {
+            let words = ["testimony", command.get_name(), "--help"];
+            let help = program.clone().try_get_matches_from(words);
+            let help = help.unwrap_err().to_string();
             let is_later_heading = |line: &str| {
                 let is_heading = line.ends_with(':') && !line.starts_with(' ');
                 is_heading && !["Commands:", "Arguments:", "Options:"].contains(&line)
             };
             let first_screen = help.lines().take_while(|line| !is_later_heading(line));
-            let is_generated = command.get_name() == "help";
             assert!(
-                is_generated || first_screen.count() <= 25,
+                first_screen.count() <= 25,
                 "give the rarer options a `help_heading`:\n{help}"
             );
         }
