@@ -76,6 +76,7 @@ pub use models::function::Function;
 pub use models::level::{Level, Precedence, Rule};
 pub use models::micro::{Micro, Predicate, Transfer, Verb};
 pub use models::promise::Promise;
+pub use models::property::Property;
 pub use models::row::Contents;
 pub use models::table::Model;
 pub use operations::builder::{Builder, OpId};

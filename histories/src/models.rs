@@ -7,6 +7,7 @@ pub(crate) mod level;
 pub(crate) mod lookup;
 pub(crate) mod micro;
 pub(crate) mod promise;
+pub(crate) mod property;
 pub(crate) mod row;
 pub(crate) mod table;
 pub(crate) mod word;

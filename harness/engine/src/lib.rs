@@ -44,7 +44,7 @@ pub use fault::{Fault, FaultKind, Flaws, PlannedInjection, Selector, Turn};
 pub use labs::{Capability, LabKind, LabRow, NodeSource};
 pub use nemesis::NemesisParams;
 pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};
-pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, Script, TargetInfo};
+pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, RunSpec, Script, TargetInfo};
 pub use recording::output::OutputSizes;
 pub use recording::record::InjectionRecord;
 pub use recording::story::{Happening, Moment};

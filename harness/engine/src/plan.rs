@@ -2,8 +2,6 @@
 //! recording, and read back to do the same again.
 
 pub mod draft;
-pub mod isolation;
-pub mod promise;
 pub mod shrink;
 pub mod virtual_lab;
 
@@ -17,26 +15,26 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
 use crate::labs::LabKind;
-use crate::scenario::{External, OwnSystem, compat};
+use crate::scenario::{External, OwnSystem};
 use crate::units::span;
 use crate::workload::WorkloadParams;
-use carried::Carried;
-use virtual_lab::Virtual;
 
-mod carried;
+mod compat;
 mod error;
 mod resolve;
 mod script;
+mod spec;
 mod system;
 mod target_info;
 mod validate;
 
 pub use crate::fault::PlannedInjection;
-pub use carried::{ServerProgram, is_carried};
+pub use compat::released::{boxed, is_carried, isolation, promise};
 pub use error::PlanError;
 pub use script::{PlannedCall, Script};
+pub use spec::RunSpec;
+pub use spec::keys::{ScenarioKeys, Server, ServerProgram};
 pub use target_info::{BugInfo, RunProfile, TargetInfo};
-pub use virtual_lab as boxed;
 
 /// The version of the file's format.
 pub(crate) const VERSION: u32 = 1;
@@ -152,45 +150,22 @@ impl Plan {
         self.warm_up + self.time + healing + calls + self.final_reads
     }
 
-    /// The text of `plan.toml`. Reading it gives the same plan, but
-    /// [without its secrets](Self::without_secrets).
-    // TOML is half of this crate's machine code, and used once in a run. Inline, it is compiled
-    // with the caller, and not for speed as the conductor is.
-    #[inline]
-    pub fn to_toml(&self) -> String {
-        let (mut plan, system) = self.without_secrets().apart_from_system();
-        let (keys, tables) = Carried::take_text(&mut plan.settings);
-        let virtual_lab = plan.settings.remove(virtual_lab::VIRTUAL);
-        let virtual_lab = virtual_lab
-            .map(|table| format!("\n{table}"))
-            .unwrap_or_default();
-        let body = toml::to_string(&plan).expect("a plan is tables, words and 64-bit numbers");
-        let head = "# A Testimony plan: `testimony run FILE` does the same again.";
-        format!("{head}\n{keys}{body}{tables}{system}{virtual_lab}")
-    }
-
-    /// Reads `plan.toml`. A scenario with gaps is read by
-    /// [`Draft::from_toml`](crate::Draft::from_toml).
-    ///
-    /// # Errors
-    /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
-    #[inline]
-    pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let (system, table, carried, rest) = compat::read(text)?;
-        let mut plan = Plan::deserialize(rest).map_err(|error| compat::quoting(error, text))?;
-        plan.system = system.map(|system| compat::pack(system, &mut plan.settings));
-        Virtual::file(table, text, &mut plan.settings)?;
-        Carried::file(carried, text, &mut plan.settings)?;
-        check_version(Some(plan.version))?;
-        plan.validate()?;
-        Ok(plan)
-    }
-}
-
-pub(crate) fn check_version(version: Option<u32>) -> Result<(), PlanError> {
-    match version {
-        None | Some(VERSION) => Ok(()),
-        Some(version) => Err(PlanError::Version { version }),
+    /// The plan that heals `end` after its clients began, and is the same until then.
+    #[must_use]
+    pub fn until(&self, end: Duration) -> Plan {
+        let mut plan = self.clone();
+        let time = end
+            .saturating_sub(self.warm_up)
+            .max(Duration::from_millis(1));
+        plan.time = time.min(self.time);
+        plan.injections.retain(|injection| injection.at < time);
+        for injection in &mut plan.injections {
+            injection.duration = injection.duration.min(time - injection.at);
+        }
+        if let Some(script) = &mut plan.script {
+            script.calls.retain(|call| call.at < end);
+        }
+        plan
     }
 }
 

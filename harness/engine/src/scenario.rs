@@ -8,7 +8,6 @@
 mod access;
 mod answers;
 mod api;
-pub(crate) mod compat;
 mod description;
 mod external;
 mod lifecycle;
@@ -22,7 +21,6 @@ use serde::{Deserialize, Serialize};
 pub use access::{ClientProgram, Connection};
 pub use answers::{Answers, Condition, Heard, Meaning, Place, is_misread};
 pub use api::{Api, Operation};
-pub use compat::SETTING;
 pub use description::Description;
 pub use external::{Aim, Endpoint, External, UserFault};
 pub use lifecycle::{Members, Setup, Variation};
@@ -30,6 +28,9 @@ pub use requests::{OPERATIONS, Requests};
 pub use start::{LeaderLookup, PeerFormat, Ready, Start};
 pub(crate) use template::variables_in;
 pub use template::{InCall, InCommand, InPeer, InSetup, InStart, Template, VARIABLE, Vocabulary};
+
+/// The setting of a plan that holds what [`OwnSystem`] has no field for.
+pub const SETTING: &str = "system";
 
 /// A system of the user's own.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ mod progress;
 mod run_loop;
 
 use futures_util::future::LocalBoxFuture;
-use testimony_engine::Plan;
+use testimony_engine::{Plan, RunSpec};
 
 use crate::lab::error::LabError;
 
@@ -27,7 +27,10 @@ pub(crate) fn perform(
     build: BuildLab,
     options: LabOptions,
 ) -> LocalBoxFuture<'_, Result<Ended, LabError>> {
-    Box::pin(async { RunLoop::set(plan, build, options).await?.perform().await })
+    Box::pin(async move {
+        let spec = RunSpec::try_from(plan).map_err(|error| LabError::Form(error.to_string()))?;
+        RunLoop::set(&spec, build, options).await?.perform().await
+    })
 }
 
 #[cfg(test)]

@@ -6,7 +6,22 @@ use std::sync::Arc;
 use crate::events::recording::Header;
 use crate::models::level::Level;
 use crate::models::promise::Promise;
+use crate::models::property::Property;
+use crate::models::table::Model;
 use crate::value::Value;
+
+impl Property {
+    /// The property of a history with this model and header. A level or a promise that the header
+    /// misspells counts as absent; [`Header::level`] and [`Header::promise`] report it.
+    pub fn of(model: Model, header: &Header) -> Self {
+        match (model, header.promise()) {
+            (Model::Txn, _) => Property::Isolation(header.level().ok().flatten()),
+            (Model::Own, _) => Property::ModelProgram,
+            (_, Ok(Some(promise))) => Property::Promise(promise),
+            _ => Property::Linearizable,
+        }
+    }
+}
 
 impl Header {
     /// The isolation level that the system promises.

@@ -15,7 +15,7 @@ mod wire;
 
 use testimony_engine::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, FaultKind,
-    NodeName, NodeSpec, NodeStatus, ProcessId, Program, Target, TargetInfo,
+    LabKind, NodeName, NodeSource, NodeSpec, NodeStatus, ProcessId, Program, Target, TargetInfo,
 };
 use testimony_history::Model;
 
@@ -65,9 +65,9 @@ fn of(name: &str, summary: &str) -> TargetInfo {
     TargetInfo {
         name: name.to_owned(),
         summary: summary.to_owned(),
-        labs: ["process", "netns", "sim", "virtual"]
-            .map(str::to_owned)
-            .into(),
+        labs: LabKind::names(|lab| {
+            matches!(lab.nodes, NodeSource::Started | NodeSource::Simulated)
+        }),
         models: vec![
             Model::Kv,
             Model::CasRegister,

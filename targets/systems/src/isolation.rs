@@ -1,10 +1,11 @@
 //! The level that each system documents for each isolation that a client can request.
 
-use testimony_engine::plan::isolation::{ISOLATION, LEVEL};
-use testimony_engine::{Plan, PlanError};
+use testimony_engine::plan::isolation::ISOLATION;
+use testimony_engine::{Plan, PlanError, RunSpec};
 use testimony_history::Level::{
     self, ConsistentView, ReadCommitted, Serializable, StrictSerializable, StrongSnapshotIsolation,
 };
+use testimony_history::Property;
 
 use crate::bundled::raft;
 use crate::third_party::{etcd, postgres, redis};
@@ -51,35 +52,34 @@ fn promises(target: &str, mode: Option<&str>) -> Option<Promises> {
 /// # Errors
 /// If the target has no such isolation, or promises no level for it and the plan names none.
 pub fn settle_isolation(plan: &mut Plan) -> Result<(), PlanError> {
-    let Some(named) = plan.level() else {
+    let mut spec = RunSpec::try_from(&*plan)?;
+    let Property::Isolation(named) = spec.property() else {
         return Ok(());
     };
-    let promised = match promises(&plan.target, plan.mode.as_deref()) {
-        Some(promises) => {
-            let (isolation, level) = requested(plan, promises)?;
-            plan.settings
-                .insert(ISOLATION.to_owned(), isolation.to_owned());
-            level
-        }
-        None => plan.isolation().is_none().then_some(named),
+    let (isolation, promised) = match promises(&spec.target, spec.mode.as_deref()) {
+        Some(promises) => requested(&spec, promises).map(|(name, level)| (Some(name), level))?,
+        None => (
+            spec.isolation(),
+            named.filter(|_| spec.isolation().is_none()),
+        ),
     };
-    let level = plan
-        .settings
-        .contains_key(LEVEL)
-        .then_some(named)
-        .or(promised);
+    let level = named.filter(|_| spec.names_its_level()).or(promised);
     let level = level.ok_or_else(|| {
         PlanError::Isolation(format!(
             "no level follows from isolation `{}` for this target: name one with --level",
-            plan.isolation().unwrap_or_default()
+            isolation.unwrap_or_default()
         ))
     })?;
-    plan.settings.insert(LEVEL.to_owned(), level.to_string());
+    spec.set_isolation(isolation.map(str::to_owned), level);
+    *plan = spec.into_plan();
     Ok(())
 }
 
 /// SQL's spelling, `REPEATABLE READ`, is accepted too.
-fn requested(plan: &Plan, promises: Promises) -> Result<(&'static str, Option<Level>), PlanError> {
+fn requested(
+    plan: &RunSpec,
+    promises: Promises,
+) -> Result<(&'static str, Option<Level>), PlanError> {
     let word = plan.isolation().unwrap_or(promises[0].0);
     let name = word.to_ascii_lowercase().replace([' ', '_'], "-");
     let row = promises.iter().find(|row| row.0 == name);

@@ -3,10 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use testimony_engine::plan::isolation::{ISOLATION, LEVEL};
-use testimony_engine::plan::promise::PROMISE;
-use testimony_engine::plan::{ServerProgram, is_carried};
-use testimony_engine::{Plan, Target, TargetInfo};
+use testimony_engine::plan::ServerProgram;
+use testimony_engine::plan::isolation::ISOLATION;
+use testimony_engine::{Plan, RunSpec, Target, TargetInfo};
 
 use crate::bundled::{self, BundledTarget, openraft};
 use crate::error::TargetError;
@@ -86,13 +85,11 @@ pub fn targets() -> Vec<TargetInfo> {
 /// # Errors
 /// See [`target`].
 pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, TargetError> {
-    let mut settings = plan.settings.clone();
-    settings.remove(LEVEL);
-    settings.remove(PROMISE);
-    settings.retain(|name, _| !is_carried(name));
+    let spec = RunSpec::of(plan);
+    let mut settings = spec.target_settings();
     // The other systems have one isolation, which needs no request.
-    if plan.target != postgres::NAME {
-        settings.remove(ISOLATION);
+    if let Some(isolation) = spec.isolation().filter(|_| plan.target == postgres::NAME) {
+        settings.insert(ISOLATION.to_owned(), isolation.to_owned());
     }
     let options = TargetOptions {
         program,
@@ -100,8 +97,8 @@ pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, Targe
         bug: plan.bug.clone(),
         settings,
     };
-    let chosen = plan.chosen_program().map(PathBuf::from);
-    build(&plan.target, options, &Demands::of(plan), chosen.as_deref())
+    let chosen = spec.keys().server.program.as_deref().map(Path::new);
+    build(&plan.target, options, &Demands::of(plan), chosen)
 }
 
 /// The program that the named target runs, with its version: the `chosen` one, or else the one on

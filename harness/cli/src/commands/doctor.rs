@@ -5,13 +5,11 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, TcpListener};
 
 use anyhow::Context;
-use testimony_engine::plan::virtual_lab::VIRTUAL;
-use testimony_engine::{FaultKind, TargetInfo};
+use testimony_engine::{FaultKind, LabKind, TargetInfo};
 use testimony_lab::netns::{self, Support};
 use testimony_report::RunOutcome;
 use testimony_systems::{TargetOptions, scenario, target, targets};
 
-use crate::files::run_folder::SIMULATED_LAB;
 use crate::running::virtual_lab;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -25,7 +23,7 @@ struct Finding {
 
 /// A lab, and whether it works.
 struct Examined {
-    name: &'static str,
+    kind: LabKind,
     findings: Vec<Finding>,
     faults: BTreeSet<FaultKind>,
     works: bool,
@@ -36,7 +34,7 @@ pub(crate) fn run() -> Result<RunOutcome, Failure> {
     let labs = [process_lab(), virtual_lab(), netns_lab(), simulated_lab()];
     let mut text = String::new();
     for lab in &labs {
-        describe(&mut text, &format!("{} lab", lab.name), &lab.findings);
+        describe(&mut text, &format!("{} lab", lab.kind), &lab.findings);
         let faults: Vec<&str> = lab.faults.iter().map(|kind| kind.name()).collect();
         if lab.works {
             line(&mut text, &format!("  faults   {}", faults.join(", ")));
@@ -45,7 +43,7 @@ pub(crate) fn run() -> Result<RunOutcome, Failure> {
     describe(&mut text, "systems", &systems());
     for lab in &labs {
         let verb = if lab.works { "works" } else { "does not work" };
-        line(&mut text, &format!("The {} lab {verb} here.", lab.name));
+        line(&mut text, &format!("The {} lab {verb} here.", lab.kind));
     }
     terminal::answer(&text)?;
     Ok(if labs[0].works {
@@ -86,8 +84,8 @@ fn process_lab() -> Examined {
     let findings = vec![loopback(), processes(), own_program(), run_folder()];
     let works = findings.iter().all(|finding| finding.missing.is_none());
     Examined {
-        name: "process",
-        faults: possible("process").filter(|_| works).collect(),
+        kind: LabKind::Process,
+        faults: possible(LabKind::Process).filter(|_| works).collect(),
         findings,
         works,
     }
@@ -96,13 +94,13 @@ fn process_lab() -> Examined {
 fn virtual_lab() -> Examined {
     let missing = virtual_lab::obstacle();
     Examined {
-        name: VIRTUAL,
+        kind: LabKind::Virtual,
         works: missing.is_none(),
         findings: vec![Finding {
             what: "the box".to_owned(),
             missing,
         }],
-        faults: possible(VIRTUAL).collect(),
+        faults: possible(LabKind::Virtual).collect(),
     }
 }
 
@@ -129,9 +127,9 @@ fn netns_lab() -> Examined {
         missing: support.missing,
     });
     Examined {
-        name: netns::LAB,
+        kind: LabKind::Netns,
         findings: findings.collect(),
-        faults: possible(netns::LAB)
+        faults: possible(LabKind::Netns)
             .filter(|kind| works && !lost.contains(kind))
             .collect(),
         works,
@@ -140,23 +138,24 @@ fn netns_lab() -> Examined {
 
 fn simulated_lab() -> Examined {
     Examined {
-        name: SIMULATED_LAB,
+        kind: LabKind::Sim,
         findings: Vec::new(),
-        faults: possible(SIMULATED_LAB).collect(),
+        faults: possible(LabKind::Sim).collect(),
         works: true,
     }
 }
 
-fn possible(lab: &'static str) -> impl Iterator<Item = FaultKind> {
-    FaultKind::known().filter(move |kind| kind.is_possible_in(lab))
+fn possible(lab: LabKind) -> impl Iterator<Item = FaultKind> {
+    FaultKind::known().filter(move |kind| kind.is_possible_in(lab.name()))
 }
 
 /// Those that others wrote, and their distributions pack.
 fn systems() -> Vec<Finding> {
     let foreign = |info: &TargetInfo| {
-        let labs = &info.labs;
-        let runs_in = |name: &str| labs.iter().any(|lab| lab == name);
-        info.name != scenario::NAME && runs_in(netns::LAB) && !runs_in(SIMULATED_LAB)
+        let labs = || info.labs.iter().map(|lab| LabKind::of(lab));
+        info.name != scenario::NAME
+            && labs().any(|lab| lab.row().has_addresses)
+            && !labs().any(LabKind::is_simulated)
     };
     let infos = targets().into_iter().filter(foreign);
     infos.map(|info| system(info.name)).collect()

@@ -4,7 +4,7 @@
 
 use std::ffi::OsString;
 
-use testimony_engine::Draft;
+use testimony_engine::{Draft, LabKind};
 use testimony_lab::netns;
 
 use crate::files::run_folder::RunFolder;
@@ -29,7 +29,7 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
         Command::Try => return true,
         _ => None,
     };
-    lab.is_some_and(|lab| lab == netns::LAB)
+    lab.is_some_and(|lab| LabKind::of(&lab).row().has_addresses)
 }
 
 /// Calls this program again, with the same words, in namespaces of its own. Its exit code.

@@ -5,9 +5,8 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use testimony_engine::plan::ServerProgram;
-use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{
-    Draft, NemesisDraft, Plan, PlanError, TargetInfo, WorkloadDraft, WorkloadKind,
+    Draft, LabKind, NemesisDraft, Plan, PlanError, RunSpec, TargetInfo, WorkloadDraft, WorkloadKind,
 };
 use testimony_lab::maelstrom;
 use testimony_systems::{scenario, settle_isolation, targets};
@@ -47,7 +46,8 @@ pub(crate) fn resolved(
 }
 
 /// The plan with `--set` and `--program`.
-pub(crate) fn overridden(mut plan: Plan, overrides: &Overrides) -> Result<Plan, Failure> {
+pub(crate) fn overridden(plan: Plan, overrides: &Overrides) -> Result<Plan, Failure> {
+    let mut plan = RunSpec::try_from(plan).map_err(Failure::usage)?;
     let mut typed = Vec::new();
     for pair in &overrides.variables {
         // The word is not quoted, since it may be a secret.
@@ -68,25 +68,26 @@ pub(crate) fn overridden(mut plan: Plan, overrides: &Overrides) -> Result<Plan, 
     }
     if let Some(path) = &overrides.server {
         let path = std::path::absolute(path).context("--program");
-        plan.choose_program(path.map_err(Failure::usage)?.display().to_string());
+        let path = path.map_err(Failure::usage)?.display().to_string();
+        plan.change_keys(|keys| keys.server.program = Some(path));
     }
-    Ok(plan)
+    Ok(plan.into_plan())
 }
 
 /// Records the program that a third-party target will run, and says if an earlier run had another.
-pub(crate) fn find_server(plan: &mut Plan) -> Result<(), Failure> {
-    let chosen = plan.chosen_program();
-    let found = testimony_systems::server_program(&plan.target, chosen.as_deref().map(Path::new));
+pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
+    let chosen = plan.keys().server.program.as_deref().map(Path::new);
+    let found = testimony_systems::server_program(&plan.target, chosen);
     let Some(found) = found.map_err(Failure::usage)? else {
         return Ok(());
     };
-    if let Some(earlier) = plan.server_program().filter(|it| *it != found) {
-        let (earlier, found) = (server_line(&earlier), server_line(&found));
+    if let Some(earlier) = plan.keys().server.ran.as_ref().filter(|it| **it != found) {
+        let (earlier, found) = (server_line(earlier), server_line(&found));
         terminal::tell(&format!(
             "warning: this plan ran {earlier}, and now runs {found}"
         ));
     }
-    plan.record_server_program(found);
+    plan.change_keys(|keys| keys.server.ran = Some(found));
     Ok(())
 }
 
@@ -109,9 +110,6 @@ pub(crate) fn lab(arguments: &RunArguments) -> Option<String> {
 /// What can be tested of the target that a draft is about.
 pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
     let name = target_name(draft);
-    if name == maelstrom::LAB {
-        return Ok(maelstrom::info());
-    }
     match &draft.description() {
         Some(system) if name == scenario::NAME => Ok(scenario::info_in(
             system,
@@ -119,7 +117,8 @@ pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
             scenario::about().lab_for(draft),
         )),
         _ => {
-            let info = targets().into_iter().find(|info| info.name == name);
+            let mut all = targets().into_iter().chain([maelstrom::info()]);
+            let info = all.find(|info| info.name == name);
             info.ok_or_else(|| Failure::usage(testimony_systems::unknown(&name)))
         }
     }
@@ -128,7 +127,7 @@ pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
 pub(crate) fn target_name(draft: &Draft) -> String {
     let usual = match &draft.system {
         Some(_) => scenario::NAME,
-        None if draft.lab.as_deref() == Some(maelstrom::LAB) => maelstrom::LAB,
+        None if scenario_file::runs_a_program(draft) => &maelstrom::info().name,
         None => testimony_systems::bundled::raft::NAME,
     };
     let target = draft.target.as_deref().unwrap_or(usual);
@@ -140,13 +139,13 @@ pub(crate) fn target_name(draft: &Draft) -> String {
 
 pub(crate) fn typed(arguments: &RunArguments) -> Result<Draft, Failure> {
     let lab = match (arguments.lab.as_deref(), &arguments.interleavings) {
-        (None | Some(VIRTUAL), Some(_)) => Some(VIRTUAL),
-        (Some(lab), Some(_)) => {
+        (None, Some(_)) => Some(LabKind::Virtual.name()),
+        (Some(lab), Some(_)) if !LabKind::of(lab).row().has_interleavings => {
             return Err(Failure::usage(anyhow!(
                 "only the virtual lab has interleavings; leave out --lab {lab}, or use --seeds"
             )));
         }
-        (lab, None) => lab,
+        (lab, _) => lab,
     };
     let nodes = arguments.nodes.map(u32::try_from).transpose();
     let clients = arguments.clients.map(u32::try_from).transpose();

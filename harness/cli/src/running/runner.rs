@@ -1,24 +1,20 @@
 //! Runs plans, each in a folder of its own, and judges them.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context;
-use testimony_engine::plan::virtual_lab::VIRTUAL;
-use testimony_engine::{FaultKind, Plan, Target};
-use testimony_lab::maelstrom;
+use testimony_engine::{FaultKind, Plan, RunSpec};
+use testimony_history::Property;
 use testimony_report::{RunOutcome, counted};
-use testimony_systems::scenario::OwnTarget;
 
-use crate::files::run_folder::{RunEnd, RunFolder, SIMULATED_LAB};
+use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::files::runs::{Hold, Runs};
 use crate::judge::judged_run::JudgedRun;
-use crate::running::session::{self, Setting};
+use crate::running::labs::{self, Launch};
 use crate::running::virtual_lab::VirtualRun;
-use crate::running::{planning, secrets, simulation};
+use crate::running::{planning, secrets};
 use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
-use crate::shell::{chance, terminal};
+use crate::shell::terminal;
 
 /// The longest span that a plan may have: one week.
 const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -66,31 +62,31 @@ impl<'a> Runner<'a> {
         plan: &Plan,
         earlier: Option<&RunFolder>,
     ) -> Result<JudgedRun, Failure> {
-        // What this program cannot start is refused before there is anything of it.
-        let plan = &mut plan.clone();
-        let secrets = secrets::settle(plan)?;
-        planning::find_server(plan)?;
+        let mut plan = plan.clone();
         // A run that gave up sooner would accuse a cluster that was still within the requirement.
-        if let Some(required) = self.require_recovery.filter(|_| plan.lab != SIMULATED_LAB) {
+        if let Some(required) = self.require_recovery
+            && !plan.lab_kind().is_simulated()
+        {
             plan.recovery = plan.recovery.max(required.min(RECOVERY_MAX));
         }
-        let plan = &*plan;
-        let setting = setting(plan)?;
-        let virtual_lab = (plan.lab == VIRTUAL).then(|| VirtualRun::prepare(plan, earlier));
+        // A plan that this program cannot start is refused before it has a folder.
+        let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
+        let secrets = secrets::settle(&mut spec)?;
+        planning::find_server(&mut spec)?;
+        let launch = labs::launch(&spec, labs::target_of)?;
+        let is_in_box = matches!(launch, Launch::InBox(_));
+        let virtual_lab = is_in_box.then(|| VirtualRun::prepare(&spec, earlier));
         let virtual_lab = virtual_lab.transpose()?;
-        let plan = virtual_lab
-            .as_ref()
-            .map_or(plan, |virtual_lab| &virtual_lab.plan);
-        let (folder, _hold) = self.runs.begin(plan)?;
+        let spec = virtual_lab.as_ref().map_or(&spec, |it| &it.plan);
+        let (folder, _hold) = self.runs.begin(spec)?;
         if self.announces {
-            announce(plan, &folder);
+            announce(spec, &folder);
         }
         let judge = |run_end| self.judge(&folder, run_end);
-        let mut judged = match (&virtual_lab, setting) {
-            (Some(virtual_lab), _) => virtual_lab.perform(&folder, judge),
-            (None, None) => simulation::perform(plan, &folder).and_then(judge),
-            (None, Some(setting)) => {
-                let ended = session::run(plan, setting, folder.path(), self.to_the_end);
+        let mut judged = match &virtual_lab {
+            Some(virtual_lab) => virtual_lab.perform(&folder, judge),
+            None => {
+                let ended = launch.run_here(spec, &folder, self.to_the_end);
                 secrets::remove_from(folder.path(), &secrets);
                 secrets::redact(ended, &secrets).and_then(judge)
             }
@@ -120,22 +116,13 @@ impl<'a> Runner<'a> {
 pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
     let plan = folder.plan().map_err(Failure::Broken)?;
-    let setting = Setting::of(&plan, target_of(&plan)?);
-    let ended = session::run(&plan, setting, folder.path(), true);
-    folder.close(&secrets::redact(ended, &secrets::of(&plan)?)?)
-}
-
-/// What is started for a plan; nothing if it is simulated.
-pub(crate) fn setting(plan: &Plan) -> Result<Option<Setting>, Failure> {
-    Ok(match plan.lab.as_str() {
-        SIMULATED_LAB => None,
-        maelstrom::LAB => Some(Setting::Maelstrom),
-        _ => Some(Setting::of(plan, target_of(plan)?)),
-    })
+    let spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
+    let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
+    folder.close(&secrets::redact(ended, &secrets::of(&spec)?)?)
 }
 
 /// The plan in one line.
-pub(crate) fn headline(plan: &Plan) -> String {
+pub(crate) fn headline(plan: &RunSpec) -> String {
     let bug = plan
         .bug
         .as_ref()
@@ -156,11 +143,11 @@ pub(crate) fn headline(plan: &Plan) -> String {
 }
 
 /// Labels and texts for the plan's variables, secrets and third-party program, if it has any.
-pub(crate) fn inputs(plan: &Plan) -> Vec<(String, String)> {
+pub(crate) fn inputs(plan: &RunSpec) -> Vec<(String, String)> {
     let variables = plan.variables().into_iter();
     let variables =
         variables.map(|(name, value)| format!("{name}={}", testimony_lab::quoted(&value)));
-    let server = plan.server_program().map(|it| planning::server_line(&it));
+    let server = plan.keys().server.ran.as_ref().map(planning::server_line);
     let lines = [
         ("variables", Vec::from_iter(variables).join(" ")),
         ("secrets", Vec::from_iter(plan.secret_names()).join(" ")),
@@ -173,14 +160,14 @@ pub(crate) fn inputs(plan: &Plan) -> Vec<(String, String)> {
 }
 
 /// The seed and the plan, before anything happens.
-fn announce(plan: &Plan, folder: &RunFolder) {
+fn announce(plan: &RunSpec, folder: &RunFolder) {
     terminal::progress(&headline(plan));
     for (label, text) in inputs(plan) {
         terminal::progress(&format!("{label}: {text}"));
     }
-    if plan.lab == VIRTUAL {
+    if plan.lab_kind().row().has_interleavings {
         let virtual_lab = plan.virtual_lab();
-        let names = Vec::from_iter(virtual_lab.environment.into_keys()).join(", ");
+        let names = Vec::from_iter(virtual_lab.environment.keys().cloned()).join(", ");
         let variables = match names.is_empty() {
             true => names,
             false => format!("; of your environment, programs get only {names}"),
@@ -190,13 +177,16 @@ fn announce(plan: &Plan, folder: &RunFolder) {
             virtual_lab.interleaving
         ));
     }
-    if let Some(promise) = plan.promise() {
-        terminal::progress(&format!("judged at its end by the promise \"{promise}\""));
-    }
-    if let Some(level) = plan.level() {
-        let asked = plan.isolation().map(|name| format!(" at isolation {name}"));
-        let (workload, asked) = (plan.workload.name, asked.unwrap_or_default());
-        terminal::progress(&format!("workload {workload}{asked}, judged as {level}"));
+    match plan.property() {
+        Property::Promise(promise) => {
+            terminal::progress(&format!("judged at its end by the promise \"{promise}\""));
+        }
+        Property::Isolation(Some(level)) => {
+            let asked = plan.isolation().map(|name| format!(" at isolation {name}"));
+            let (workload, asked) = (plan.workload.name, asked.unwrap_or_default());
+            terminal::progress(&format!("workload {workload}{asked}, judged as {level}"));
+        }
+        _ => {}
     }
     let upgrades = plan
         .injections
@@ -220,19 +210,4 @@ fn announce(plan: &Plan, folder: &RunFolder) {
         terminal::detail(&format!("  {:>8}  {}{lasts}", span(at), injection.name()));
     }
     terminal::progress(&format!("plan: {}", folder.file("plan.toml").display()));
-}
-
-fn target_of(plan: &Plan) -> Result<Arc<dyn Target>, Failure> {
-    let program = std::env::current_exe().context("the testimony executable cannot be found");
-    if plan.system.is_some() {
-        return Ok(Arc::new(own_target(plan)?));
-    }
-    let program = program.map_err(Failure::Broken)?;
-    testimony_systems::target_of(plan, program).map_err(Failure::usage)
-}
-
-pub(crate) fn own_target(plan: &Plan) -> Result<OwnTarget, Failure> {
-    // What an earlier run left in the system is not to be read in this one.
-    let prefix = format!("t{:08x}-", chance::seed() & 0xffff_ffff);
-    OwnTarget::of(plan, &prefix).map_err(|why| Failure::usage(anyhow::anyhow!(why)))
 }

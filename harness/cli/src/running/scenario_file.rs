@@ -8,11 +8,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
-use testimony_engine::plan::virtual_lab::VIRTUAL;
-use testimony_engine::{Draft, Plan};
-use testimony_lab::{maelstrom, netns};
+use testimony_engine::{Draft, LabKind, NodeSource, Plan};
 
-use crate::files::run_folder::SIMULATED_LAB;
 use crate::shell::args::RunArguments;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -53,26 +50,30 @@ fn is_here() -> bool {
 
 /// Whether somebody said what to test. Who asks for a planted bug knows whose it is.
 pub(crate) fn names_a_system(draft: &Draft) -> bool {
-    draft.target.is_some()
-        || draft.bug.is_some()
-        || draft.system.is_some()
-        || draft.lab.as_deref() == Some(maelstrom::LAB)
+    draft.target.is_some() || draft.bug.is_some() || draft.system.is_some() || runs_a_program(draft)
+}
+
+/// Whether the draft's lab runs the program after `--`, and so needs no target.
+pub(crate) fn runs_a_program(draft: &Draft) -> bool {
+    let lab = draft.lab.as_deref().map(LabKind::of);
+    lab.is_some_and(|lab| lab.row().nodes == NodeSource::Stdio)
 }
 
 /// What was typed, over what a scenario says, if there is one.
 pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> {
-    let (draft, written_for) = as_written(path, typed)?;
-    match (written_for.as_deref(), draft.lab.clone()) {
-        (Some(SIMULATED_LAB), Some(lab)) if lab != SIMULATED_LAB => Ok(outside(draft, &lab)),
-        (Some(netns::LAB), Some(lab)) if lab == VIRTUAL => {
-            let draft = Draft {
-                clients_at: None,
-                ..draft
-            };
-            Ok(only_possible(draft, &lab, "only the netns lab can do that"))
-        }
-        _ => Ok(draft),
+    let (mut draft, written_for) = as_written(path, typed)?;
+    let (Some(old), Some(lab)) = (written_for, draft.lab.clone()) else {
+        return Ok(draft);
+    };
+    let (old, new) = (LabKind::of(&old), LabKind::of(&lab));
+    if old.is_simulated() && !new.is_simulated() {
+        return Ok(outside(draft, &lab));
     }
+    if old.row().has_addresses && new.row().has_interleavings {
+        draft.clients_at = None;
+        draft = only_possible(draft, &lab, &format!("only the {old} lab can do that"));
+    }
+    Ok(draft)
 }
 
 /// The same as it was written, and the lab that the scenario names.
@@ -94,24 +95,13 @@ pub(crate) fn as_written(
              writes one to start from"
         )));
     }
+    // The environment overrides the defaults of a scenario. A plan has none: it repeats a run.
     if !is_plan {
-        take_environment(&mut scenario)?;
+        let taken = scenario.take_variables(&|name| std::env::var(name).ok());
+        taken.map_err(Failure::usage)?;
     }
     let lab = scenario.lab.clone();
     Ok((scenario.overlay(typed), lab))
-}
-
-/// The environment overrides the defaults of a scenario. A plan has no defaults: it repeats a run.
-fn take_environment(scenario: &mut Draft) -> Result<(), Failure> {
-    let names = scenario.variables().into_keys();
-    for name in names.chain(scenario.secret_names()) {
-        if let Some(value) = std::env::var(&name).ok().filter(|it| !it.is_empty()) {
-            scenario
-                .set_variable(&name, &value)
-                .map_err(Failure::usage)?;
-        }
-    }
-    Ok(())
 }
 
 /// What to type for something that is no scenario, if another command takes it.

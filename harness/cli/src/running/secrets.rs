@@ -4,7 +4,7 @@ use std::env;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
-use testimony_engine::Plan;
+use testimony_engine::RunSpec;
 use testimony_engine::scenario::secrets::{LENGTH_MIN, Secrets};
 
 use crate::files::run_folder::RunEnd;
@@ -12,7 +12,7 @@ use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
 /// The plan's secrets. One without a value is asked for.
-pub(crate) fn of(plan: &Plan) -> Result<Secrets, Failure> {
+pub(crate) fn of(plan: &RunSpec) -> Result<Secrets, Failure> {
     let hint = "export each, or give it with --set NAME=VALUE";
     let secrets = plan.secrets(&|name| env::var(name).ok());
     secrets.map_err(|error| Failure::usage_with_hint(error, Some(hint)))
@@ -20,13 +20,13 @@ pub(crate) fn of(plan: &Plan) -> Result<Secrets, Failure> {
 
 /// Makes secrets of the passwords in the plan's addresses, and of the variables that would record
 /// a secret as a part of their value. Warns of each secret that cannot be kept.
-pub(crate) fn settle(plan: &mut Plan) -> Result<Secrets, Failure> {
+pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
     plan.name_passwords();
     let named = of(plan)?;
     if named.values().is_empty() {
         return Ok(named);
     }
-    let inherited = plan.virtual_lab().inherit.into_iter();
+    let inherited = plan.virtual_lab().inherit.clone().into_iter();
     let inherited = inherited.filter_map(|name| Some((name.clone(), env::var(name).ok()?)));
     for (name, value) in inherited.chain(plan.variables()) {
         if !named.values().contains_key(&name) && named.occur_in(&value) {

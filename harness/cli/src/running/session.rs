@@ -1,14 +1,12 @@
 //! One run in real time: a runtime, signals, a progress display.
 
 use std::path::Path;
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use testimony_engine::plan::virtual_lab::VIRTUAL;
-use testimony_engine::{Plan, RunSummary, Target};
-use testimony_lab::{Death, LabError, LabOptions, Launcher, external, maelstrom};
-use tokio::runtime::Builder;
+use testimony_engine::{Plan, RunSpec, RunSummary};
+use testimony_lab::{Death, Ended, LabError, LabOptions, Launcher};
+use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -21,31 +19,37 @@ use crate::shell::terminal;
 /// How long the servers may take until one of them leads.
 const START_DEADLINE: Duration = Duration::from_secs(30);
 
-/// Where a run is made, and of what.
-pub(crate) enum Setting {
-    /// Processes of a target.
-    Processes(Arc<dyn Target>),
-    /// A cluster that already runs.
-    External(Arc<dyn Target>),
-    /// The plan's program, over its standard streams.
-    Maelstrom,
+/// How many threads a lab's runtime has.
+#[derive(Clone, Copy)]
+pub(crate) enum Threads {
+    /// Waking another thread for each call and each reply costs more than the call.
+    One,
+    /// For a lab with work that blocks, such as entering a namespace.
+    Many,
 }
 
-impl Setting {
-    /// The target in the plan's lab.
-    pub(crate) fn of(plan: &Plan, target: Arc<dyn Target>) -> Self {
-        match plan.lab.as_str() {
-            external::LAB => Setting::External(target),
-            _ => Setting::Processes(target),
-        }
+/// A lab that is ready to run a plan in real time.
+pub(crate) struct Session {
+    threads: Threads,
+    start: Start,
+}
+
+type Start = Box<dyn FnOnce(&Runtime, &Plan, LabOptions) -> Result<Ended, LabError>>;
+
+impl Session {
+    pub(crate) fn new(
+        threads: Threads,
+        run: impl AsyncFnOnce(&Plan, LabOptions) -> Result<Ended, LabError> + 'static,
+    ) -> Self {
+        let start: Start = Box::new(|runtime, plan, options| runtime.block_on(run(plan, options)));
+        Session { threads, start }
     }
 }
 
-/// Carries the plan out in `folder`; unless it is to go on `to_the_end`, the first violation ends
-/// it early. Whatever goes wrong, what was recorded until then is there.
+/// Runs the plan in `folder`. Whatever goes wrong, what was recorded until then is there.
 pub(crate) fn run(
-    plan: &Plan,
-    setting: Setting,
+    plan: &RunSpec,
+    session: Session,
     folder: &Path,
     to_the_end: bool,
 ) -> Result<RunEnd, Failure> {
@@ -56,7 +60,7 @@ pub(crate) fn run(
     };
     let (interrupt, interrupts) = unbounded_channel();
     let mut display = Display::new(plan);
-    let setup = plan.description().and_then(|system| system.setup);
+    let setup = plan.description().and_then(|system| system.setup.as_ref());
     let options = LabOptions {
         folder: folder.to_path_buf(),
         launcher,
@@ -66,11 +70,9 @@ pub(crate) fn run(
         // Whether they stay depends on the verdict.
         keep_data: true,
     };
-    // Waking another thread for each call and each reply costs more than the call. The other labs
-    // have work that blocks, such as entering a namespace.
-    let mut runtime = match plan.lab.as_str() {
-        "process" | VIRTUAL => Builder::new_current_thread(),
-        _ => Builder::new_multi_thread(),
+    let mut runtime = match session.threads {
+        Threads::One => Builder::new_current_thread(),
+        Threads::Many => Builder::new_multi_thread(),
     };
     let runtime = runtime
         .enable_all()
@@ -80,14 +82,8 @@ pub(crate) fn run(
     let interrupter = Interrupter::new(interrupt);
     let watcher = (!to_the_end && StopOnViolation::can_watch(plan))
         .then(|| StopOnViolation::start(plan, folder, interrupter.clone()));
-    let ended = runtime.block_on(async {
-        tokio::spawn(forward_interrupts(interrupter));
-        match setting {
-            Setting::Processes(target) => testimony_lab::run(plan, target, options).await,
-            Setting::External(target) => external::run(plan, target, options).await,
-            Setting::Maelstrom => maelstrom::run(plan, options).await,
-        }
-    });
+    runtime.spawn(forward_interrupts(interrupter));
+    let ended = (session.start)(&runtime, plan, options);
     let stopped_early = watcher.and_then(StopOnViolation::end);
     if let Err(error @ LabError::Client(_)) = &ended {
         let noted = std::fs::write(folder.join(run_folder::DISTRUST), format!("{error}\n"));
@@ -104,7 +100,8 @@ pub(crate) fn run(
             (ended.summary, Death::in_sentences(&ended.deaths))
         }
     };
-    let has_commands = (plan.system.is_some() || plan.program.is_some()) && plan.lab != VIRTUAL;
+    let has_commands =
+        (plan.system.is_some() || plan.program.is_some()) && !plan.lab_kind().row().repeatable;
     Ok(RunEnd {
         summary,
         deaths,

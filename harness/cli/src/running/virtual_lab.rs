@@ -11,9 +11,9 @@ use std::process::Command;
 
 use anyhow::{Context, anyhow};
 use testimony_box::{Account, Ending, Order, paths};
-use testimony_engine::Plan;
 use testimony_engine::plan::virtual_lab::Fingerprint;
 use testimony_engine::scenario::secrets::Secrets;
+use testimony_engine::{Plan, RunSpec};
 use testimony_report::RunOutcome;
 
 use crate::files::disk;
@@ -36,7 +36,7 @@ const TRACE: &str = "TESTIMONY_TRACE";
 /// A plan that is ready for the box.
 pub(crate) struct VirtualRun {
     /// With its folder and environment, and without a stamp.
-    pub(crate) plan: Plan,
+    pub(crate) plan: RunSpec,
     surroundings: Surroundings,
     secrets: Secrets,
     /// What an earlier run of the very same plan was.
@@ -46,14 +46,16 @@ pub(crate) struct VirtualRun {
 
 impl VirtualRun {
     /// Finds the plan's files here, or else in the folder of its `earlier` run.
-    pub(crate) fn prepare(plan: &Plan, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
-        let stored = earlier.and_then(|folder| folder.plan().ok());
-        let fingerprint = stored.as_ref().and_then(|plan| plan.virtual_lab().ran);
+    pub(crate) fn prepare(plan: &RunSpec, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
+        let stored = earlier.and_then(|folder| RunSpec::try_from(folder.plan().ok()?).ok());
+        let fingerprint = stored
+            .as_ref()
+            .and_then(|plan| plan.virtual_lab().ran.clone());
         let (surroundings, settled) = Surroundings::of(plan, earlier, fingerprint.as_ref())?;
         Ok(VirtualRun {
             // Typed options may have changed the plan.
             recorded: fingerprint.filter(|_| {
-                stored.is_some_and(|it| it.without_secrets() == plan.without_secrets())
+                stored.is_some_and(|it| it.without_secrets() == plan.clone().without_secrets())
             }),
             plan: settled.with_virtual_lab(|virtual_lab| virtual_lab.ran = None),
             surroundings,
@@ -134,10 +136,11 @@ impl VirtualRun {
     fn write_plan(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Plan {
         let plan = self
             .plan
+            .clone()
             .without_secrets()
             .with_virtual_lab(|virtual_lab| virtual_lab.ran = Some(fingerprint.clone()));
         terminal::survive(folder.replace("plan.toml", plan.to_toml().as_bytes()));
-        plan
+        plan.into_plan()
     }
 
     fn enter(&self, folder: &RunFolder) -> Result<Account, Failure> {
@@ -145,7 +148,7 @@ impl VirtualRun {
         let mut order = order(&["--quiet", HARNESS], folder.path())?;
         (order.seed, order.interleaving) = (self.plan.seed, virtual_lab.interleaving);
         order.environment = surroundings::fixed_environment();
-        order.environment.extend(virtual_lab.environment);
+        order.environment.extend(virtual_lab.environment.clone());
         // The order reaches the box through a pipe.
         order.environment.extend(self.secrets.values().clone());
         let data = |node| format!("nodes/{node}/data").into();

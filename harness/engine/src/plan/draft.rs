@@ -8,13 +8,11 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::carried::Carried;
-use super::virtual_lab::Virtual;
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
 use crate::fault::{FaultKind, PlannedInjection, UnknownFaultKind};
-use crate::plan::{PlanError, Script};
-use crate::scenario::{External, OwnSystem, compat};
+use crate::plan::Script;
+use crate::scenario::{External, OwnSystem};
 use crate::units::span::{self, SpanRange};
 use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
@@ -165,33 +163,12 @@ pub struct NemesisDraft {
 }
 
 impl Draft {
-    /// Reads a scenario or a plan.
-    ///
-    /// # Errors
-    /// If the text is no TOML, has an unknown key, or a value of the wrong kind; the error shows
-    /// the place.
-    // Inline for the reason that `Plan::to_toml` gives.
-    #[inline]
-    pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let (system, table, carried, rest) = compat::read(text)?;
-        let mut draft = Draft::deserialize(rest).map_err(|error| compat::quoting(error, text))?;
-        draft.system = system.map(|system| compat::pack(system, &mut draft.settings));
-        Virtual::file(table, text, &mut draft.settings)?;
-        Carried::file(carried, text, &mut draft.settings)?;
-        crate::plan::check_version(draft.version)?;
-        Ok(draft)
-    }
-
     /// This draft, with whatever `over` says in place of what this one says. A nemesis in `over`
     /// also takes the place of injections that were listed one by one.
     #[must_use]
     pub fn overlay(mut self, over: Draft) -> Draft {
-        self.forget_outdated_level(&over);
-        self.forget_outdated_program(&over);
+        self.forget_outdated(&over);
         let mut settings = self.settings;
-        if over.system.is_some() {
-            settings.remove(compat::SETTING);
-        }
         settings.extend(over.settings);
         let listed = if over.nemesis.is_some() {
             None

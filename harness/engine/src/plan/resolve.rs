@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::draft::{Draft, NemesisDraft, WorkloadDraft};
-use super::virtual_lab::{VIRTUAL, Virtual};
-use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION, isolation};
+use super::spec::RunSpec;
+use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION, compat};
 use crate::cluster::place::ClientPlace;
 use crate::fault::FaultKind;
+use crate::labs::{LabKind, NodeSource};
 use crate::nemesis::{self, NemesisParams};
 use crate::units::span;
 use crate::workload::{WorkloadKind, WorkloadParams};
@@ -23,7 +24,7 @@ impl Plan {
         let (name, mode) = target_and_mode(&draft, target)?;
         let profile = profile(&draft, mode.as_deref(), target)?;
         let seed = draft.seed.ok_or(PlanError::NoSeed)?;
-        let mut plan = Plan {
+        let plan = Plan {
             version: VERSION,
             seed,
             target: name,
@@ -57,16 +58,16 @@ impl Plan {
             injections: Vec::new(),
             script: draft.script,
         };
-        Virtual::fit(&mut plan.settings, &plan.lab);
-        plan.validate()?;
-        plan.check_own()?;
-        plan.injections = match draft.injections {
+        let mut spec = RunSpec::try_from(plan)?.fit_virtual_lab();
+        spec.validate()?;
+        spec.check_own()?;
+        spec.plan.injections = match draft.injections {
             Some(listed) => numbered(listed),
-            None => plan.draw(draft.nemesis.as_ref(), &profile.nemesis, target)?,
+            None => spec.draw(draft.nemesis.as_ref(), &profile.nemesis, target)?,
         };
-        plan.validate()?;
-        plan.check_kinds(target)?;
-        Ok(plan)
+        spec.validate()?;
+        spec.check_kinds(target)?;
+        Ok(spec.plan)
     }
 
     /// Draws from the profile, with what the user chose in its place. A kind that a user names must
@@ -98,7 +99,8 @@ impl Plan {
         let most = nemesis::INJECTIONS_MAX;
         let drawn = nemesis::schedule_up_to(most, self.seed, &params, self.nodes, self.time);
         let mut drawn = drawn.ok_or_else(|| too_many_faults(self.time))?;
-        if self.lab == "maelstrom" && !named.contains(&FaultKind::LossyLinks) {
+        let speaks_maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
+        if speaks_maelstrom && !named.contains(&FaultKind::LossyLinks) {
             nemesis::never_twice(&mut drawn);
         }
         let nothing_offered = draft.kinds.is_none() && target.faults.is_empty();
@@ -219,7 +221,7 @@ fn target_and_mode(
 }
 
 fn lab(draft: &Draft, target: &TargetInfo) -> Result<String, PlanError> {
-    let lab = target.lab_for(draft).unwrap_or("process");
+    let lab = target.lab_for(draft).unwrap_or(LabKind::Process.name());
     known(target, "lab", lab, target.labs.iter().cloned())?;
     Ok(lab.to_owned())
 }
@@ -269,8 +271,8 @@ fn clients_at(
 ) -> Result<Option<ClientPlace>, PlanError> {
     let lab = lab(draft, target)?;
     let usual = profile.clients_at.unwrap_or_default();
-    match (lab.as_str(), draft.clients_at) {
-        ("netns", asked) => Ok(Some(asked.unwrap_or(usual))),
+    match (LabKind::of(&lab).row().has_addresses, draft.clients_at) {
+        (true, asked) => Ok(Some(asked.unwrap_or(usual))),
         (_, Some(ClientPlace::Beside)) => Err(PlanError::NoPlace { lab }),
         _ => Ok(None),
     }
@@ -283,10 +285,7 @@ fn settings(
 ) -> Result<BTreeMap<String, String>, PlanError> {
     let mut settings = target.settings.clone();
     for (name, value) in profile.settings.iter().chain(&draft.settings) {
-        let is_system = draft.system.is_some() && name == crate::scenario::SETTING;
-        let carried = [super::promise::PROMISE, super::carried::SETTING, VIRTUAL];
-        let is_carried = is_system || carried.contains(&name.as_str());
-        if !isolation::is_setting(name) && !is_carried {
+        if !compat::is_hidden(name, draft.system.is_some()) {
             known(target, "setting", name, target.settings.keys().cloned())?;
         }
         settings.insert(name.clone(), value.clone());
@@ -300,10 +299,7 @@ fn workload(
     target: &TargetInfo,
 ) -> Result<WorkloadParams, PlanError> {
     let asked: WorkloadDraft = draft.workload.clone().unwrap_or_default();
-    let isolates = draft
-        .settings
-        .keys()
-        .any(|name| isolation::is_setting(name));
+    let isolates = draft.asks_for_isolation();
     let mut draft = profile.workload.overlay(&asked);
     draft.name = draft
         .name

@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::chance::Chance;
-use crate::plan::{Plan, PlannedCall, Script};
+use crate::plan::{Plan, PlannedCall, RunSpec, Script};
 
 pub use ddmin::ddmin;
 
@@ -102,7 +102,8 @@ impl<'a> Shrinker<'a> {
     fn attempt(&mut self, what: &'static str, plan: &Plan) -> bool {
         let fits = |plan: &Plan| {
             let mut kinds = plan.injections.iter().map(|injection| injection.kind);
-            plan.validate().is_ok() && kinds.all(|kind| kind.nodes_min() <= plan.nodes)
+            RunSpec::try_from(plan).is_ok_and(|it| it.validate().is_ok())
+                && kinds.all(|kind| kind.nodes_min() <= plan.nodes)
         };
         if *plan == self.best || !fits(plan) {
             return false;

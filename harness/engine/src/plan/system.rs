@@ -2,31 +2,14 @@
 
 use testimony_history::Model;
 
-use super::draft::Draft;
+use super::spec::RunSpec;
 use super::{Plan, PlanError};
 use crate::fault::Fault;
-use crate::scenario::{Aim, Description, Requests, SETTING, compat};
+use crate::labs::NodeSource;
+use crate::scenario::{Aim, Requests};
 use crate::units::number::counted;
 
-impl Draft {
-    /// The whole `[system]`, of which `system` is a part.
-    pub fn description(&self) -> Option<Description> {
-        compat::unpack(self.system.as_ref(), &self.settings)
-    }
-
-    /// Replaces the whole `[system]`.
-    pub fn describe(&mut self, description: Description) {
-        self.settings.remove(SETTING);
-        self.system = Some(compat::pack(description, &mut self.settings));
-    }
-}
-
 impl Plan {
-    /// The whole `[system]`, of which `system` is a part.
-    pub fn description(&self) -> Option<Description> {
-        compat::unpack(self.system.as_ref(), &self.settings)
-    }
-
     /// The names of the operations that the workload needs of a system.
     pub fn operations(&self) -> Vec<String> {
         if self.workload.name.is_transactional() {
@@ -37,24 +20,14 @@ impl Plan {
             .map(|(f, _)| f.name().to_owned())
             .collect()
     }
+}
 
-    /// The plan and the text that follows it in its file: a `[system]` that needs the setting.
-    pub(super) fn apart_from_system(&self) -> (Plan, String) {
-        let mut plan = self.clone();
-        match self.description() {
-            Some(description) if plan.settings.remove(SETTING).is_some() => {
-                plan.system = None;
-                (plan, format!("\n{}", compat::write(description)))
-            }
-            _ => (plan, String::new()),
-        }
-    }
-
+impl RunSpec {
     /// Checks that what a lab or a target needs of the user is there, and that nothing is there
     /// that would be passed over in silence.
     pub(super) fn check_own(&self) -> Result<(), PlanError> {
-        let external = self.lab == "external";
-        let maelstrom = self.lab == "maelstrom";
+        let external = self.lab_kind().row().nodes == NodeSource::Running;
+        let maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
         let own = self.target == "own";
         let starts = self.system.as_ref().is_some_and(|s| s.start.is_some());
         let problems = [
@@ -103,11 +76,9 @@ impl Plan {
 
     /// That the tables of `[system]` fit each other, the nodes and the workload.
     fn check_description(&self) -> Result<(), PlanError> {
-        if self.system.is_none() {
+        let Some(system) = self.description() else {
             return Ok(());
-        }
-        let reserved = || PlanError::Own(format!("remove `{SETTING}` from [settings]"));
-        let system = self.description().ok_or_else(reserved)?;
+        };
         if let Some(problem) = system.problem(&self.node_names()) {
             return Err(PlanError::Own(problem));
         }
@@ -159,7 +130,9 @@ impl Plan {
             _ => Ok(()),
         }
     }
+}
 
+impl Plan {
     /// That the user has a command for every injection that is one.
     pub(super) fn check_commands(&self) -> Result<(), PlanError> {
         let known = self.commands();

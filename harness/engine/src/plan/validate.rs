@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::{Plan, PlanError, PlannedInjection};
+use super::spec::RunSpec;
+use super::{PlanError, PlannedInjection};
 use testimony_history::Function;
 
 use crate::cluster::node::NodeName;
 use crate::fault::{Fault, Selector};
 use crate::units::span;
-use crate::workload::WorkloadParams;
+use crate::workload::{WorkloadKind, WorkloadParams};
 
 /// The most nodes: beyond it one machine is not the place.
 const NODES_MAX: u32 = 99;
@@ -23,15 +24,13 @@ const KEYS_MAX: u32 = 10_000;
 /// The longest of any span in a plan.
 const SPAN_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
-impl Plan {
+impl RunSpec {
     /// Checks all that can be checked without the target.
     pub(crate) fn validate(&self) -> Result<(), PlanError> {
         self.check_sizes()?;
         self.check_spans()?;
         self.check_sites()?;
         check_workload(&self.workload)?;
-        self.check_transactions()?;
-        self.check_promise()?;
         self.check_numbers()?;
         self.check_script()?;
         self.check_commands()?;
@@ -74,7 +73,7 @@ impl Plan {
 
     fn check_sites(&self) -> Result<(), PlanError> {
         match self.site_delays {
-            Some(_) if self.lab != "sim" => Err(PlanError::NoDistance {
+            Some(_) if !self.lab_kind().is_simulated() => Err(PlanError::NoDistance {
                 lab: self.lab.clone(),
             }),
             _ => Ok(()),
@@ -138,6 +137,10 @@ fn check_workload(w: &WorkloadParams) -> Result<(), PlanError> {
     let back = "a key can be read back at most 100 times";
     let last = "each key must be read from 1 to 99 nodes";
     size("workload.keys", w.keys, 1..=KEYS_MAX, keys)?;
+    if matches!(w.name, WorkloadKind::Bank | WorkloadKind::LongFork) {
+        let keys = "this workload needs at least 2 keys";
+        size("workload.keys", w.keys, 2..=KEYS_MAX, keys)?;
+    }
     size(
         "workload.operations_per_key",
         w.operations_per_key,

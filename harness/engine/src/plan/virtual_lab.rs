@@ -1,16 +1,11 @@
-//! A plan's `[virtual]`: what a run in the virtual lab depends on besides its seed. A plan carries
-//! it among its settings, since programs fill in plans and drafts.
+//! A plan's `[virtual]`: what a run in the virtual lab depends on besides its seed.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Plan, seed};
-use crate::scenario::compat;
-
-/// The lab's name, and that of the table and of the setting that holds it.
-pub const VIRTUAL: &str = compat::VIRTUAL;
+pub use super::boxed::VIRTUAL;
+use super::seed;
 
 /// The table `[virtual]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,115 +62,5 @@ impl Fingerprint {
     /// Only a run that was repeated is.
     pub fn is_repeatable(&self) -> bool {
         self.repeated == Some(true) && self.preempted.is_empty()
-    }
-}
-
-#[derive(Default, Serialize, Deserialize)]
-struct File {
-    #[serde(rename = "virtual")]
-    table: Virtual,
-}
-
-impl Virtual {
-    /// Puts the `[virtual]` of the file with this `text`, if it has one, among the settings.
-    pub(super) fn file(
-        table: Option<toml::de::Deserializer<'_>>,
-        text: &str,
-        settings: &mut BTreeMap<String, String>,
-    ) -> Result<(), toml::de::Error> {
-        let file = table.map(File::deserialize).transpose();
-        if let Some(file) = file.map_err(|error| compat::quoting(error, text))? {
-            file.table.put(settings);
-        }
-        Ok(())
-    }
-
-    fn of(settings: &BTreeMap<String, String>) -> Self {
-        let file = settings
-            .get(VIRTUAL)
-            .and_then(|text| File::deserialize(toml::de::Deserializer::parse(text).ok()?).ok());
-        file.unwrap_or_default().table
-    }
-
-    fn put(self, settings: &mut BTreeMap<String, String>) {
-        let text = toml::to_string(&File { table: self });
-        settings.insert(
-            VIRTUAL.to_owned(),
-            text.expect("it is tables, words and numbers"),
-        );
-    }
-
-    /// Leaves in `settings` what has a meaning in `lab`. A plan for real processes keeps the
-    /// variables that its programs need, for a later search in the virtual lab.
-    pub(super) fn fit(settings: &mut BTreeMap<String, String>, lab: &str) {
-        let virtual_lab = Virtual::of(settings);
-        settings.remove(VIRTUAL);
-        match lab {
-            VIRTUAL => virtual_lab.put(settings),
-            _ if lab == "sim" || virtual_lab.inherit.is_empty() => {}
-            _ => Virtual {
-                inherit: virtual_lab.inherit,
-                ..Virtual::default()
-            }
-            .put(settings),
-        }
-    }
-}
-
-impl Plan {
-    /// Its `[virtual]`.
-    pub fn virtual_lab(&self) -> Virtual {
-        Virtual::of(&self.settings)
-    }
-
-    /// The plan with its `[virtual]` changed.
-    #[must_use]
-    pub fn with_virtual_lab(&self, change: impl FnOnce(&mut Virtual)) -> Plan {
-        let (mut plan, mut virtual_lab) = (self.clone(), self.virtual_lab());
-        change(&mut virtual_lab);
-        virtual_lab.put(&mut plan.settings);
-        plan
-    }
-
-    /// The plan with another interleaving, which has not run yet.
-    #[must_use]
-    pub fn interleaved(&self, interleaving: u64) -> Plan {
-        self.with_virtual_lab(|virtual_lab| {
-            if virtual_lab.interleaving != interleaving {
-                (virtual_lab.interleaving, virtual_lab.ran) = (interleaving, None);
-            }
-        })
-    }
-
-    /// The plan that heals `end` after its clients began, and is the same until then.
-    #[must_use]
-    pub fn until(&self, end: Duration) -> Plan {
-        let mut plan = self.clone();
-        let time = end
-            .saturating_sub(self.warm_up)
-            .max(Duration::from_millis(1));
-        plan.time = time.min(self.time);
-        plan.injections.retain(|injection| injection.at < time);
-        for injection in &mut plan.injections {
-            injection.duration = injection.duration.min(time - injection.at);
-        }
-        if let Some(script) = &mut plan.script {
-            script.calls.retain(|call| call.at < end);
-        }
-        plan
-    }
-}
-
-pub use {Fingerprint as Stamp, Virtual as Boxed};
-
-impl Plan {
-    /// The released name of [`Plan::virtual_lab`].
-    pub fn boxed(&self) -> Virtual {
-        self.virtual_lab()
-    }
-
-    /// The released name of [`Plan::with_virtual_lab`].
-    pub fn with_boxed(&self, change: impl FnOnce(&mut Virtual)) -> Plan {
-        self.with_virtual_lab(change)
     }
 }

@@ -9,6 +9,7 @@ use super::lifecycle::{Members, Setup, Variation};
 use super::requests::Requests;
 use super::{LeaderLookup, OwnSystem, Ready, Start};
 use crate::cluster::node::NodeName;
+use crate::labs::LabKind;
 
 /// All that a scenario says about a system. [`OwnSystem`] is the part that programs can fill in.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,7 +79,7 @@ impl Description {
     /// node is started with; namespaces also carry those that it learns.
     pub fn is_connected_in(&self, lab: &str) -> bool {
         let learns = self.setup.is_some() || self.starts_with(&["first-ip"]);
-        self.starts_with(&["peers", "members"]) || (lab == "netns" && learns)
+        self.starts_with(&["peers", "members"]) || (LabKind::of(lab).row().has_addresses && learns)
     }
 
     fn starts_with(&self, words: &[&str]) -> bool {
@@ -88,8 +89,13 @@ impl Description {
         texts.any(|text| words.iter().any(|word| text.has(word)))
     }
 
+    /// Its keys and tables, as text.
+    pub(crate) fn to_toml(&self) -> String {
+        toml::to_string(self).expect("a description is tables, words and numbers")
+    }
+
     /// Takes out the part that [`OwnSystem`] can hold.
-    pub(super) fn take_system(&mut self) -> OwnSystem {
+    pub(crate) fn take_system(&mut self) -> OwnSystem {
         OwnSystem {
             start: self.start.take(),
             ready: self.ready.take(),
@@ -99,7 +105,7 @@ impl Description {
     }
 
     /// Puts that part back.
-    pub(super) fn with_system(mut self, system: OwnSystem) -> Self {
+    pub(crate) fn with_system(mut self, system: OwnSystem) -> Self {
         (self.start, self.ready, self.leader) = (system.start, system.ready, system.leader);
         self.http.insert_api(system.http);
         self

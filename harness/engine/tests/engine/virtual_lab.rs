@@ -31,21 +31,21 @@ fn a_stamped_plan_is_read_as_it_is_written_both_as_plan_and_as_draft() {
         .files
         .insert("/a \"b\".so".to_owned(), "00".to_owned());
     let plan =
-        resolved(SCENARIO, "virtual").with_virtual_lab(|virtual_lab| virtual_lab.ran = Some(stamp));
-    assert_eq!(plan.virtual_lab().interleaving, u64::MAX);
+        resolved(SCENARIO, "virtual").with_boxed(|virtual_lab| virtual_lab.ran = Some(stamp));
+    assert_eq!(plan.boxed().interleaving, u64::MAX);
     let text = plan.to_toml();
     assert!(text.contains("\n[virtual.ran.files]\n"), "{text}");
     assert_eq!(Plan::from_toml(&text).unwrap(), plan);
     assert_eq!(resolved(&text, "virtual"), plan);
     assert_eq!(plan.interleaved(u64::MAX), plan);
-    assert_eq!(plan.interleaved(1).virtual_lab().ran, None);
+    assert_eq!(plan.interleaved(1).boxed().ran, None);
 }
 
 #[test]
 fn other_labs_keep_only_the_variables_that_a_search_would_need() {
     let mut kept = Virtual::default();
     kept.inherit.insert("MISTAKE".to_owned());
-    assert_eq!(resolved(SCENARIO, "process").virtual_lab(), kept);
+    assert_eq!(resolved(SCENARIO, "process").boxed(), kept);
     assert!(!resolved(SCENARIO, "sim").to_toml().contains("[virtual"));
     assert!(
         !resolved("seed = 3", "process")
@@ -108,4 +108,30 @@ fn a_recording_tells_its_calls_faults_and_leaders_in_the_order_of_time() {
         Vec::from_iter(told),
         ["write 1", "kill n1", "n1", "n2", "info: timeout"]
     );
+}
+
+#[test]
+fn a_hidden_table_that_cannot_be_read_is_refused() {
+    for setting in ["virtual = 'interleaving = oops'", "virtual = 'other = {}'"] {
+        let draft = Draft::from_toml(&format!("seed = 1\n[settings]\n{setting}")).unwrap();
+        let error = Plan::resolve(draft, &crate::fixture::target()).unwrap_err();
+        assert!(
+            error
+                .to_string()
+                .starts_with("remove `virtual` from [settings]")
+        );
+    }
+}
+
+#[test]
+fn a_plan_keeps_every_scenario_key_as_plain_toml() {
+    let keys = "name = \"store\"\nsecrets = [\"TOKEN\"]\n";
+    let tables = "\n[variables]\nw = \"1\"\n\n[server]\nprogram = \"/bin/x\"\n";
+    let plain = resolved("seed = 1", "process").to_toml();
+    let (head, body) = plain.split_once('\n').unwrap();
+    for (keys, tables) in [(keys, tables), (keys, ""), ("", tables)] {
+        let plan = resolved(&format!("seed = 1\n{keys}{tables}"), "process");
+        assert_eq!(plan.to_toml(), format!("{head}\n{keys}{body}{tables}"));
+        assert_eq!(Plan::from_toml(&plan.to_toml()).unwrap(), plan);
+    }
 }

@@ -11,8 +11,8 @@ use std::time::Duration;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::scenario::{External, InCommand, Template};
 use testimony_engine::{
-    Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeName, NodeStatus, Plan,
-    ProcessId, Target,
+    Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, LabKind, NodeName, NodeStatus,
+    Plan, ProcessId, RunSpec, Target,
 };
 use tokio::time::sleep;
 
@@ -25,7 +25,7 @@ use crate::run::host::LabHost;
 use crate::run::{BuildLab, Ended, LabOptions, perform};
 
 /// Its name in plans.
-pub const LAB: &str = "external";
+pub const LAB: &str = LabKind::External.name();
 
 /// How long to wait before `verify` is asked again.
 const LOOK_INTERVAL: Duration = Duration::from_millis(200);
@@ -70,7 +70,7 @@ struct ExternalCluster {
 }
 
 impl ExternalCluster {
-    fn new(plan: &Plan, target: Arc<dyn Target>, host: Arc<LabHost>) -> Result<Self, LabError> {
+    fn new(plan: &RunSpec, target: Arc<dyn Target>, host: Arc<LabHost>) -> Result<Self, LabError> {
         // The target knows by name where each node is.
         let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
         let node = |name: NodeName| ClusterNode {

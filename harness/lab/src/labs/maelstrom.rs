@@ -22,7 +22,9 @@ mod services;
 
 use std::sync::Arc;
 
-use testimony_engine::{FaultKind, Mix, Plan, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind};
+use testimony_engine::{
+    FaultKind, LabKind, Mix, Plan, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind,
+};
 use testimony_history::Model;
 
 use crate::lab::error::LabError;
@@ -31,7 +33,7 @@ use crate::run::{BuildLab, Ended, LabOptions, perform};
 use cluster::Cluster;
 
 /// Its name in plans, as a lab and as the target that is in it.
-pub const LAB: &str = "maelstrom";
+pub const LAB: &str = LabKind::Maelstrom.name();
 
 /// What can be done to a program that speaks the protocol. By default that is what Maelstrom's own
 /// network knows as well (`src/maelstrom/net.clj`): links that are cut in one direction or both,

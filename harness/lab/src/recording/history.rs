@@ -8,7 +8,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use testimony_engine::Plan;
+use testimony_engine::RunSpec;
 use testimony_history::{Header, Recorder};
 
 use super::folder::Folder;
@@ -28,7 +28,7 @@ pub(crate) struct Recording {
 }
 
 impl Recording {
-    pub(crate) fn create(folder: &Folder, plan: &Plan, clock: Clock) -> Result<Self, LabError> {
+    pub(crate) fn create(folder: &Folder, plan: &RunSpec, clock: Clock) -> Result<Self, LabError> {
         let path = folder.file("history.jsonl");
         let create = || {
             let file = File::create(&path)?;
@@ -89,7 +89,7 @@ impl Drop for Recording {
 }
 
 /// What a recording says of its run before the first event.
-pub(crate) fn header(plan: &Plan, started: &str, run: &str) -> Header {
+pub(crate) fn header(plan: &RunSpec, started: &str, run: &str) -> Header {
     let mut header = Header {
         model: Some(plan.model()),
         initial: None,
@@ -103,10 +103,7 @@ pub(crate) fn header(plan: &Plan, started: &str, run: &str) -> Header {
             .collect(),
         extra: Vec::new(),
     };
-    plan.describe_transactions(&mut header);
-    if let Some(promise) = plan.promise() {
-        header.set_promise(promise);
-    }
+    plan.describe(&mut header);
     header
 }
 

@@ -8,11 +8,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use testimony_engine::target::host::{Conversation, Host};
-use testimony_engine::{BoxFuture, NodeName, Plan, Target};
+use testimony_engine::{BoxFuture, NodeName, RunSpec, Target};
 use tokio::sync::mpsc;
 
 use crate::lab::error::LabError;
-use crate::namespaces::netns;
 use crate::os::process::{Launcher, ReservedPort, Spawner};
 use crate::recording::folder::Folder;
 use command::Shell;
@@ -41,7 +40,7 @@ struct Held {
 impl LabHost {
     /// Makes a host, and hands it to the target.
     pub(crate) fn attach(
-        plan: &Plan,
+        plan: &RunSpec,
         target: &dyn Target,
         launcher: Launcher,
         folder: &Folder,
@@ -51,7 +50,7 @@ impl LabHost {
         let host = Arc::new(LabHost {
             shell: Shell::new(spawner, folder.file("commands"))?,
             folder: folder.clone(),
-            is_bridged: plan.lab == netns::LAB,
+            is_bridged: plan.lab_kind().row().has_addresses,
             spaces: OnceLock::new(),
             breaks,
             held: Mutex::default(),

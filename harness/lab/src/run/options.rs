@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use testimony_engine::{Plan, RunSummary};
+use testimony_engine::{RunSpec, RunSummary};
 use tokio::sync::mpsc;
 
 use super::progress::Progress;
@@ -34,7 +34,7 @@ pub struct LabOptions {
 
 /// Builds a lab's lab in the folder of the run. It starts no node.
 pub(crate) type BuildLab =
-    Box<dyn for<'a> FnOnce(&'a Plan, Launcher, &'a Folder, Notes) -> Building<'a>>;
+    Box<dyn for<'a> FnOnce(&'a RunSpec, Launcher, &'a Folder, Notes) -> Building<'a>>;
 
 type Building<'a> = LocalBoxFuture<'a, Result<Arc<dyn Lab>, LabError>>;
 

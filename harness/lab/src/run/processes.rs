@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{ClientOptions, NodeName, Plan, ProcessId, Signal};
+use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec, Signal};
 use testimony_history::{Call, Ending, Recorder, Reply};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -29,7 +29,7 @@ pub(crate) struct Processes {
     signals: mpsc::UnboundedSender<Signal>,
     open: BTreeMap<ProcessId, mpsc::UnboundedSender<(NodeName, Call)>>,
     tasks: JoinSet<()>,
-    plan: Plan,
+    plan: RunSpec,
     secrets: Arc<Secrets>,
     /// Where the clients of each node are, if not all in one place. Dropped when all tasks have
     /// ended.
@@ -39,7 +39,7 @@ pub(crate) struct Processes {
 impl Processes {
     pub(crate) fn new(
         lab: Arc<dyn Lab>,
-        plan: &Plan,
+        plan: &RunSpec,
         recorder: Arc<Recorder<File>>,
         signals: mpsc::UnboundedSender<Signal>,
     ) -> Result<Self, LabError> {

@@ -9,7 +9,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use testimony_engine::{
     Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeStatus,
-    Plan, Role, Signal, Stretch,
+    Role, RunSpec, Signal, Stretch,
 };
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
@@ -82,7 +82,7 @@ enum Event {
 impl RunLoop {
     /// Makes the folder, the lab and the files, and starts the nodes.
     pub(super) async fn set(
-        plan: &Plan,
+        plan: &RunSpec,
         build: BuildLab,
         mut options: LabOptions,
     ) -> Result<Self, LabError> {

@@ -1,7 +1,10 @@
 //! The workloads and faults that a described system can be tested with. Pure.
 
+use testimony_engine::NodeSource::{Running, Started};
 use testimony_engine::scenario::{Description, External, OwnSystem};
-use testimony_engine::{FaultKind, Mix, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind};
+use testimony_engine::{
+    FaultKind, LabKind, Mix, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind,
+};
 use testimony_history::{Function, Model};
 
 /// The target's name in plans.
@@ -12,9 +15,7 @@ pub fn about() -> TargetInfo {
     TargetInfo {
         name: NAME.to_owned(),
         summary: "a system of your own, described in a scenario: `testimony init`".to_owned(),
-        labs: ["process", "netns", "external", "virtual"]
-            .map(str::to_owned)
-            .into(),
+        labs: LabKind::names(|lab| matches!(lab.nodes, Started | Running)),
         models: vec![
             Model::Kv,
             Model::CasRegister,

@@ -8,7 +8,7 @@ use testimony_engine::scenario::{ClientProgram, Description, External, OwnSystem
 use testimony_engine::target::host::Host;
 use testimony_engine::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, ClientPlace, Cluster, ClusterNode,
-    NodeName, NodeSpec, NodeStatus, Plan, ProcessId, Program, Role, Target, TargetInfo,
+    NodeName, NodeSpec, NodeStatus, Plan, ProcessId, Program, Role, RunSpec, Target, TargetInfo,
     WorkloadKind,
 };
 use tokio::time::timeout;
@@ -27,7 +27,7 @@ use crate::client::http;
 pub struct OwnTarget {
     system: Arc<Description>,
     external: Option<External>,
-    plan: Option<Plan>,
+    plan: Option<RunSpec>,
     variables: Arc<Variables>,
     prefix: Arc<str>,
     http: reqwest::Client,
@@ -53,7 +53,11 @@ impl OwnTarget {
     /// If the plan has no `[system]`, a secret has no value, or headers or certificates cannot be
     /// used.
     pub fn of(plan: &Plan, prefix: &str) -> Result<Self, String> {
-        let system = plan.description().ok_or("the plan has no [system]")?;
+        let plan = RunSpec::try_from(plan).map_err(|error| error.to_string())?;
+        let system = plan
+            .description()
+            .ok_or("the plan has no [system]")?
+            .clone();
         let mut target = OwnTarget::described(system, plan.external.clone(), prefix);
         let secrets = plan.secrets(&|name| std::env::var(name).ok());
         let secrets = secrets.map_err(|error| error.to_string())?;
@@ -63,7 +67,7 @@ impl OwnTarget {
         let all = plan.variables_with(&secrets);
         target.variables = Arc::new(Variables { all, secrets });
         target.http = target.connect()?;
-        target.plan = Some(plan.clone());
+        target.plan = Some(plan);
         Ok(target)
     }
 
@@ -84,7 +88,7 @@ impl OwnTarget {
     /// ports, so the target is not fit for a run afterwards.
     pub fn preview(&self, cluster: &Cluster) -> Vec<(String, String)> {
         self.ports.get_or_init(|| preview::ports(cluster));
-        let of = |plan| preview::of(&self.layout(cluster), plan, &self.prefix);
+        let of = |plan: &RunSpec| preview::of(&self.layout(cluster), plan, &self.prefix);
         self.plan.as_ref().map(of).unwrap_or_default()
     }
 

@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use anyhow::anyhow;
 use testimony_engine::scenario::ClientProgram;
-use testimony_engine::{Draft, NemesisDraft};
+use testimony_engine::{Draft, NemesisDraft, RunSpec};
 use testimony_lab::LabError;
 use testimony_report::RunOutcome;
 use testimony_systems::scenario::{self, Finding};
 
 use crate::files::run_folder::RunFolder;
+use crate::running::labs::{self, own_target};
 use crate::running::planning::{info, resolved};
-use crate::running::runner::own_target;
-use crate::running::session::{self, Setting};
 use crate::running::{scenario_file, secrets};
 use crate::shell::args::ClientArguments;
 use crate::shell::failure::Failure;
@@ -53,12 +52,13 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
         ..Draft::default()
     });
     let info = info(&draft)?;
-    let mut plan = resolved(draft, &info, path.as_deref())?;
+    let plan = resolved(draft, &info, path.as_deref())?;
+    let mut plan = RunSpec::try_from(plan).map_err(Failure::usage)?;
     let secrets = secrets::settle(&mut plan)?;
     let target = Arc::new(own_target(&plan)?.examining_its_client());
     let folder = RunFolder::make(&arguments.out, &plan)?;
-    let setting = Setting::of(&plan, Arc::clone(&target) as _);
-    let ended = session::run(&plan, setting, folder.path(), true);
+    let launch = labs::launch(&plan, |_| Ok(Arc::clone(&target) as _))?;
+    let ended = launch.run_here(&plan, &folder, true);
     for node in plan.node_names() {
         // A database's files are large, and say nothing about its client.
         let _ = std::fs::remove_dir_all(folder.file(&format!("nodes/{node}/data")));

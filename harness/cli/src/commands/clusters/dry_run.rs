@@ -2,13 +2,13 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use testimony_engine::{Cluster, ClusterNode, NodeName, Plan, Target, span};
-use testimony_lab::{command_line, netns, quoted};
+use testimony_engine::{Cluster, ClusterNode, NodeName, NodeSource, RunSpec, Target, span};
+use testimony_lab::{command_line, quoted};
 use testimony_report::RunOutcome;
 
+use crate::running::labs::{own_target, target_of};
 use crate::running::planning::{find_server, info, overridden, resolved, typed};
-use crate::running::runner::{headline, inputs, own_target, setting};
-use crate::running::session::Setting;
+use crate::running::runner::{headline, inputs};
 use crate::running::{scenario_file, secrets};
 use crate::shell::args::RunArguments;
 use crate::shell::failure::Failure;
@@ -23,7 +23,8 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     draft.seed.get_or_insert_with(chance::seed);
     let info = info(&draft)?;
     let plan = resolved(draft, &info, path.as_deref())?;
-    let mut plan = overridden(plan, &arguments.overrides)?;
+    let plan = overridden(plan, &arguments.overrides)?;
+    let mut plan = RunSpec::try_from(plan).map_err(Failure::usage)?;
     find_server(&mut plan)?;
     for name in secrets::settle(&mut plan)?.values().keys() {
         plan.add_secret(name, &format!("${{{name}}}"));
@@ -31,7 +32,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     show(&plan)
 }
 
-fn show(plan: &Plan) -> Result<RunOutcome, Failure> {
+fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     let cluster = sample_cluster(plan);
     let words = |words: &[String]| Vec::from_iter(words.iter().map(|it| quoted(it))).join(" ");
     let secrets = secrets::of(plan)?;
@@ -41,15 +42,15 @@ fn show(plan: &Plan) -> Result<RunOutcome, Failure> {
         let target = own_target(plan)?;
         let asked = target.preview(&cluster);
         lines.extend(nodes(&target, &cluster));
-        lines.extend(system.client.map(|it| {
+        lines.extend(system.client.as_ref().map(|it| {
             (
                 "client".into(),
                 words(&it.command_with(&plan.variables_with(&secrets))),
             )
         }));
         lines.extend(asked);
-    } else if let Some(Setting::Processes(target)) = setting(plan)? {
-        lines.extend(nodes(&*target, &cluster));
+    } else if plan.lab_kind().row().nodes == NodeSource::Started {
+        lines.extend(nodes(&*target_of(plan)?, &cluster));
     }
     for (name, fault) in plan.external.iter().flat_map(|it| &it.faults) {
         let (inject, verify, heal) = (&fault.inject, &fault.verify, &fault.heal);
@@ -105,12 +106,12 @@ fn nodes(target: &dyn Target, cluster: &Cluster) -> Lines {
     lines
 }
 
-fn sample_cluster(plan: &Plan) -> Cluster {
+fn sample_cluster(plan: &RunSpec) -> Cluster {
     let numbered: Vec<(NodeName, u8)> = plan.node_names().into_iter().zip(1..).collect();
     // In the netns lab every node has an address of its own, and the same ports.
-    let at = |port: u16, number: u8| match plan.lab.as_str() {
-        netns::LAB => SocketAddr::from(([10, 99, 0, number], port)),
-        _ => SocketAddr::from((Ipv4Addr::LOCALHOST, port + u16::from(number))),
+    let at = |port: u16, number: u8| match plan.lab_kind().row().has_addresses {
+        true => SocketAddr::from(([10, 99, 0, number], port)),
+        false => SocketAddr::from((Ipv4Addr::LOCALHOST, port + u16::from(number))),
     };
     let node = |(name, number): &(NodeName, u8)| {
         let others = numbered.iter().filter(|(other, _)| other != name);

@@ -1,8 +1,7 @@
 //! `testimony replay`: the same plan again. On real processes that fixes the plan, not the
 //! interleaving, so a violation may take several tries. In the virtual lab it fixes both.
 
-use testimony_engine::plan::virtual_lab::VIRTUAL;
-use testimony_engine::{Draft, Plan};
+use testimony_engine::{Draft, LabKind, Plan};
 use testimony_report::{RunOutcome, counted};
 
 use crate::files::run_folder::RunFolder;
@@ -17,7 +16,7 @@ use crate::shell::terminal;
 pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
     let earlier = RunFolder::open(&arguments.run)?;
     let mut plan = earlier.artifacts()?.plan;
-    if arguments.interleavings.is_some() && plan.lab != VIRTUAL {
+    if arguments.interleavings.is_some() && !plan.lab_kind().row().has_interleavings {
         plan = for_the_virtual_lab(&earlier)?;
     }
     let plan = planning::overridden(plan, &arguments.overrides)?;
@@ -54,7 +53,10 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
 }
 
 fn for_the_virtual_lab(earlier: &RunFolder) -> Result<Plan, Failure> {
-    let (path, lab) = (earlier.file("plan.toml"), Some(VIRTUAL.to_owned()));
+    let (path, lab) = (
+        earlier.file("plan.toml"),
+        Some(LabKind::Virtual.to_string()),
+    );
     let draft = scenario_file::over(
         Some(&path),
         Draft {

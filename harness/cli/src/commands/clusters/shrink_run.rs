@@ -9,16 +9,15 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_checker::Verdict;
-use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::workload::steps;
-use testimony_engine::{Plan, Script};
+use testimony_engine::{LabKind, Plan, Script};
 use testimony_history::{Event, Kind, Process};
 use testimony_lab::sim::{SimOptions, simulate};
 use testimony_report::{RunOutcome, counted, story};
 
 use crate::commands::clusters::simulate::verdict;
-use crate::files::run_folder::{RunFolder, SIMULATED_LAB};
+use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::runner::Runner;
@@ -43,17 +42,18 @@ pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
     arguments.output.is_none()
         && arguments.key.is_none()
         && arguments.input.is_dir()
-        && matches!(lab(arguments).as_deref(), Some(SIMULATED_LAB | VIRTUAL))
+        && lab(arguments).is_some_and(|lab| lab.row().repeatable)
 }
 
-fn lab(arguments: &ShrinkArguments) -> Option<String> {
-    Some(RunFolder::open(&arguments.input).ok()?.plan().ok()?.lab)
+fn lab(arguments: &ShrinkArguments) -> Option<LabKind> {
+    let folder = RunFolder::open(&arguments.input).ok()?;
+    Some(folder.plan().ok()?.lab_kind())
 }
 
 /// Makes the plan smaller, carries the result out, and says what is left and what happens in it.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let earlier = RunFolder::open(&arguments.input)?;
-    if lab(arguments).as_deref() == Some(VIRTUAL) {
+    if lab(arguments).is_some_and(|lab| lab.row().has_interleavings) {
         return super::shrink_virtual::run(arguments, &earlier);
     }
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_checker::Verdict;
-use testimony_engine::Plan;
 use testimony_engine::shrink::Shrinker;
+use testimony_engine::{Plan, RunSpec};
 use testimony_history::Event;
 use testimony_report::{RunOutcome, RunReport};
 
@@ -39,11 +39,11 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Ru
     let end = end_of_finding(&report).ok_or_else(nothing)?;
     let mut trials = Trials {
         arguments,
-        virtual_lab: VirtualRun::prepare(report.plan, Some(earlier))?,
+        virtual_lab: VirtualRun::prepare(&RunSpec::of(report.plan), Some(earlier))?,
         allowance: Allowance::new(arguments, WITHIN),
         interleavings: 1,
     };
-    let whole = trials.virtual_lab.plan.clone();
+    let whole = trials.virtual_lab.plan.clone().into_plan();
     let mut plans = [whole.until(end), whole].into_iter();
     let shown = plans.find_map(|plan| Some((trials.once(&plan)?, plan)));
     let (first, mut best) = shown.ok_or_else(|| {
@@ -83,7 +83,7 @@ struct Trials<'a> {
 impl Trials<'_> {
     /// How many other interleavings of the plan show the finding, of how many.
     fn rate(&mut self, plan: &Plan) -> (u64, u64) {
-        let (own, mut hits, mut samples) = (plan.virtual_lab().interleaving, 0, 0);
+        let (own, mut hits, mut samples) = (plan.boxed().interleaving, 0, 0);
         while hits < HITS && samples < SAMPLES && !self.allowance.is_spent() {
             samples += 1;
             hits += u64::from(
@@ -105,7 +105,7 @@ impl Trials<'_> {
 
     /// The plan with an interleaving that shows the finding, its own first.
     fn shows(&mut self, plan: &Plan, what: &str) -> Option<Plan> {
-        let own = plan.virtual_lab().interleaving;
+        let own = plan.boxed().interleaving;
         let mut plans =
             (0..self.interleavings).map(|more| plan.interleaved(own.wrapping_add(more)));
         let shown = plans.find(|plan| self.once(plan).is_some())?;
@@ -118,7 +118,7 @@ impl Trials<'_> {
         if !self.allowance.take() {
             return None;
         }
-        self.virtual_lab.plan = plan.clone();
+        self.virtual_lab.plan = RunSpec::try_from(plan).ok()?;
         let place = tempfile::tempdir().ok()?;
         let tried = self.virtual_lab.try_in(place.path());
         if self.virtual_lab.was_interrupted() {

@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use indicatif::ProgressBar;
 use testimony_checker::{Budget, Judgement, Verdict, decide_compact, promises, transactions};
-use testimony_engine::{Draft, Plan, Recovery, TargetInfo};
+use testimony_engine::{Draft, LabKind, Plan, Recovery, TargetInfo};
 use testimony_history::{
     CompactOptions, Model, ReadOptions, Recording, Transactions, read, read_compact,
 };
@@ -22,7 +22,6 @@ use testimony_report::RunOutcome;
 use testimony_report::check_report::MANY;
 use testimony_systems::targets;
 
-use crate::files::run_folder::SIMULATED_LAB;
 use crate::files::runs::Runs;
 use crate::judge::transactions::UNTOLD;
 use crate::running::campaign::{Campaign, Found, Part};
@@ -83,7 +82,7 @@ fn plan(
 fn simulated(name: &str) -> Result<TargetInfo, Failure> {
     let mut all = targets();
     all.push(testimony_lab::maelstrom::info());
-    let can = |info: &TargetInfo| info.labs.iter().any(|lab| lab == SIMULATED_LAB);
+    let can = |info: &TargetInfo| info.labs.iter().any(|lab| LabKind::of(lab).is_simulated());
     match all.iter().find(|info| info.name == name) {
         Some(info) if can(info) => Ok(info.clone()),
         Some(_) => {
@@ -453,7 +452,7 @@ fn typed(arguments: &SimulateArguments) -> Result<Draft, Failure> {
     Ok(Draft {
         target: arguments.target.clone(),
         bug: arguments.bug.clone(),
-        lab: Some(SIMULATED_LAB.to_owned()),
+        lab: Some(LabKind::Sim.to_string()),
         nodes: arguments.nodes,
         clients: arguments.clients,
         rate: arguments.rate,

@@ -9,8 +9,8 @@ use std::{env, fs};
 
 use anyhow::{Context, anyhow};
 use testimony_box::{Project, paths};
-use testimony_engine::Plan;
-use testimony_engine::plan::virtual_lab::{Fingerprint, VIRTUAL, Virtual};
+use testimony_engine::RunSpec;
+use testimony_engine::plan::virtual_lab::{Fingerprint, Virtual};
 
 use crate::files::run_folder::RunFolder;
 use crate::shell::failure::Failure;
@@ -60,16 +60,15 @@ pub(super) fn fixed_environment() -> BTreeMap<String, String> {
 impl Surroundings {
     /// Those of a plan, and the plan with them settled. `fingerprint` is that of its `earlier` run.
     pub(super) fn of(
-        plan: &Plan,
+        plan: &RunSpec,
         earlier: Option<&RunFolder>,
         fingerprint: Option<&Fingerprint>,
-    ) -> Result<(Self, Plan), Failure> {
+    ) -> Result<(Self, RunSpec), Failure> {
         if plan.system.is_none() {
             return Ok((Surroundings::default(), plan.clone()));
         }
-        let (here, mut virtual_lab) = (env::current_dir()?, plan.virtual_lab());
-        let mut bare = plan.without_secrets();
-        bare.settings.remove(VIRTUAL);
+        let (here, mut virtual_lab) = (env::current_dir()?, plan.virtual_lab().clone());
+        let bare = plan.with_virtual_lab(|it| *it = Virtual::default());
         let text = bare.to_toml();
         let is_first = virtual_lab.folder.is_none();
         let start = virtual_lab
@@ -79,7 +78,7 @@ impl Surroundings {
         if is_first {
             let written = std::mem::replace(
                 &mut virtual_lab.environment,
-                inherited(&plan.virtual_lab(), &project),
+                inherited(plan.virtual_lab(), &project),
             );
             virtual_lab.environment.extend(written);
         } else if fingerprint.is_some_and(lacks_programs) {

@@ -134,5 +134,5 @@ fn a_node_less_renames_those_behind_it() {
         .map(ToString::to_string)
         .collect();
     assert_eq!(named, ["n4"]);
-    assert!(fewer.validate().is_ok());
+    assert!(RunSpec::of(&fewer).validate().is_ok());
 }

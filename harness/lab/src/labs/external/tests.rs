@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use testimony_engine::RunSpec;
 use testimony_engine::scenario::UserFault;
 
 use super::*;
@@ -23,7 +24,7 @@ fn elsewhere(folder: &tempfile::TempDir, fault: UserFault, patience: Duration) -
     let folder = Folder::create(folder.path(), &[]).unwrap();
     let draft = testimony_engine::Draft::from_toml("seed = 1").unwrap();
     let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
-    let host = LabHost::attach(&plan, &target, launcher(), &folder, breaks).unwrap();
+    let host = LabHost::attach(&RunSpec::of(&plan), &target, launcher(), &folder, breaks).unwrap();
     let lab = ExternalCluster {
         cluster: Cluster::default(),
         target: Arc::new(target),

@@ -5,7 +5,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use testimony_engine::{ClientPlace, Cluster, ClusterNode, NodeName, NodeStatus, Plan, Target};
+use testimony_engine::{
+    ClientPlace, Cluster, ClusterNode, NodeName, NodeStatus, Plan, RunSpec, Target,
+};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, mpsc};
 
@@ -48,7 +50,7 @@ pub(crate) struct LocalCluster {
 impl LocalCluster {
     /// Makes the network of the plan's lab. No node runs yet.
     pub(crate) async fn build(
-        plan: &Plan,
+        plan: &RunSpec,
         target: Arc<dyn Target>,
         launcher: Launcher,
         folder: &Folder,

@@ -10,7 +10,6 @@ use std::sync::Arc;
 use testimony_engine::{FaultKind, NodeName, Plan};
 
 use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
-use crate::namespaces::netns;
 use crate::recording::folder::Folder;
 
 /// How much a disk of a node's own holds. The systems that were tried need less than a third.
@@ -48,7 +47,7 @@ impl Equipment {
     /// Makes ready what the plan's faults need, in the lab that can do them.
     pub(crate) fn of(plan: &Plan, folder: &Folder) -> io::Result<Self> {
         let mut equipment = Equipment::default();
-        if plan.lab != netns::LAB {
+        if !plan.lab_kind().row().has_addresses {
             return Ok(equipment);
         }
         if plans(plan, |kind| {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use testimony_engine::{
-    Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, Plan, ProcessId,
+    Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, ProcessId, RunSpec,
 };
 use tokio::task::JoinHandle;
 
@@ -37,7 +37,7 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Opens the network. No node runs yet. Must be called within a runtime.
     pub(crate) fn new(
-        plan: &Plan,
+        plan: &RunSpec,
         launcher: Launcher,
         folder: &Folder,
         notes: Notes,

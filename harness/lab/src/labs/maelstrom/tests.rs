@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
-use testimony_engine::{Action, Draft, Fault, Flaws, Link, NodeName, Plan};
+use testimony_engine::{Action, Draft, Fault, Flaws, Link, NodeName, Plan, RunSpec};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -56,7 +56,7 @@ async fn scene(script: &str) -> Scene {
         deaths,
         breaks: sender,
     };
-    let cluster = Arc::new(Cluster::new(&plan, launcher(), &folder, notes).unwrap());
+    let cluster = Arc::new(Cluster::new(&RunSpec::of(&plan), launcher(), &folder, notes).unwrap());
     cluster.start().await.unwrap();
     Scene {
         faults: Injections::new(Arc::clone(&cluster) as _, DEADLINE),

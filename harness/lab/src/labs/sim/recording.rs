@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::Serialize;
-use testimony_engine::{Happening, Moment, Nanos, Plan, StatusSample};
+use testimony_engine::{Happening, Moment, Nanos, Plan, RunSpec, StatusSample};
 use testimony_history::Recorder;
 
 use crate::recording::history::header;
@@ -39,7 +39,7 @@ impl Recording {
         let now = move || shown.load(Ordering::Relaxed);
         let recorder = Arc::new(Recorder::create(
             Vec::new(),
-            &header(plan, STARTED, &run),
+            &header(&RunSpec::of(plan), STARTED, &run),
             now,
         )?);
         Ok(Recording {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::{
-    Action, Draft, Fault, FaultKind, Link, NodeName, Plan, PlannedInjection, Target,
+    Action, Draft, Fault, FaultKind, Link, NodeName, Plan, PlannedInjection, RunSpec, Target,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -70,9 +70,16 @@ impl Scene {
         plan.injections = kinds.iter().map(planned).collect();
         let files = Folder::create(folder.path(), &plan.node_names()).unwrap();
         let (notes, _) = mpsc::unbounded_channel();
-        let site = LocalCluster::build(&plan, target, launcher(), &files, notes, Clock::start())
-            .await
-            .unwrap();
+        let site = LocalCluster::build(
+            &RunSpec::of(&plan),
+            target,
+            launcher(),
+            &files,
+            notes,
+            Clock::start(),
+        )
+        .await
+        .unwrap();
         let site = Arc::new(site);
         let lab = LocalLab::new(Arc::clone(&site), &plan, &files, Clock::start());
         for node in site.nodes.names() {

@@ -1,7 +1,7 @@
 //! The names and arguments with which this program starts itself in new namespaces.
 
 /// The lab's name in plans and on the command line.
-pub const LAB: &str = "netns";
+pub const LAB: &str = testimony_engine::LabKind::Netns.name();
 /// The hidden subcommand that must call [`cross`](super::cross) with what follows it.
 pub const ENTER_SUBCOMMAND: &str = "__enter";
 /// The hidden subcommand that must call [`be_first`](super::be_first) with what follows it.

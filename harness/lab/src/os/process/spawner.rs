@@ -16,7 +16,7 @@ use std::sync::{Arc, mpsc};
 use std::thread;
 
 use rustix::process::Signal;
-use testimony_engine::Plan;
+use testimony_engine::RunSpec;
 use testimony_engine::scenario::secrets::Secrets;
 use tokio::sync::oneshot;
 
@@ -91,7 +91,7 @@ impl Spawner {
     }
 
     /// Its children get the plan's variables and secrets, and their logs are redacted.
-    pub(crate) fn for_plan(launcher: Launcher, plan: &Plan) -> io::Result<Self> {
+    pub(crate) fn for_plan(launcher: Launcher, plan: &RunSpec) -> io::Result<Self> {
         let secrets = secrets_of(plan)?;
         Spawner::with(launcher, plan.variables_with(&secrets), secrets)
     }
@@ -137,7 +137,7 @@ impl Spawner {
 }
 
 /// The plan's secrets, with the values that it holds or else those of the environment.
-pub(crate) fn secrets_of(plan: &Plan) -> io::Result<Secrets> {
+pub(crate) fn secrets_of(plan: &RunSpec) -> io::Result<Secrets> {
     let secrets = plan.secrets(&|name| std::env::var(name).ok());
     secrets.map_err(io::Error::other)
 }

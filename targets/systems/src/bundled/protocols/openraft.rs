@@ -2,7 +2,9 @@
 //! bundled ones.
 
 use testimony_engine::FaultKind::{KillAll, KillLeader, RollingRestart, TransferLeader};
-use testimony_engine::{FaultKind, NemesisDraft, RunProfile, SpanRange, TargetInfo};
+use testimony_engine::{
+    FaultKind, LabKind, NemesisDraft, NodeSource, RunProfile, SpanRange, TargetInfo,
+};
 
 use crate::bundled::{BundledTarget, of, settings};
 use crate::error::TargetError;
@@ -18,7 +20,7 @@ const UNSAVED: &str = "unsaved-commits";
 pub fn info() -> TargetInfo {
     TargetInfo {
         modes: vec![UNSAVED.to_owned()],
-        labs: ["process", "netns", "virtual"].map(str::to_owned).into(),
+        labs: LabKind::names(|lab| lab.nodes == NodeSource::Started),
         // openraft 0.9 cannot hand leadership over.
         faults: FaultKind::of_crashes()
             .filter(|kind| *kind != TransferLeader)

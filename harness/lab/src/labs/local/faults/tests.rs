@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tempfile::TempDir;
-use testimony_engine::{Draft, Link, NodeName, Plan};
+use testimony_engine::{Draft, Link, NodeName, Plan, RunSpec};
 use tokio::sync::mpsc;
 
 use super::*;
@@ -56,9 +56,16 @@ impl Scene {
             ..Draft::default()
         };
         let plan = Plan::resolve(draft, &target.info()).unwrap();
-        let site = LocalCluster::build(&plan, target, launcher(), &files, notes, Clock::start())
-            .await
-            .unwrap();
+        let site = LocalCluster::build(
+            &RunSpec::of(&plan),
+            target,
+            launcher(),
+            &files,
+            notes,
+            Clock::start(),
+        )
+        .await
+        .unwrap();
         let site = Arc::new(site);
         let lab = LocalLab::new(Arc::clone(&site), &plan, &files, Clock::start());
         let faults = Injections::new(Arc::new(lab), DEADLINE);

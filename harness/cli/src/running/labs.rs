@@ -1,0 +1,89 @@
+//! Starts the lab that a plan names. A new lab needs one arm in [`launch`].
+
+use std::sync::Arc;
+
+use anyhow::{Context, anyhow};
+use testimony_engine::{LabKind, RunSpec, Target};
+use testimony_lab::{external, maelstrom};
+use testimony_systems::scenario::OwnTarget;
+
+use crate::files::run_folder::{RunEnd, RunFolder};
+use crate::running::session::{self, Session, Threads};
+use crate::running::simulation;
+use crate::shell::chance;
+use crate::shell::failure::Failure;
+
+/// How a plan is run.
+pub(crate) enum Launch {
+    /// In real time, by this process.
+    Direct(Session),
+    /// By a copy of this program in the box of the virtual lab.
+    InBox(Session),
+    /// In the simulator.
+    Simulated,
+}
+
+/// Chooses the lab, and builds the `target` if the lab needs one. Nothing is started yet.
+pub(crate) fn launch(
+    spec: &RunSpec,
+    target: impl Fn(&RunSpec) -> Result<Arc<dyn Target>, Failure>,
+) -> Result<Launch, Failure> {
+    let local = |threads| {
+        let target = target(spec)?;
+        Ok::<_, Failure>(Session::new(threads, async |plan, options| {
+            testimony_lab::run(plan, target, options).await
+        }))
+    };
+    Ok(match LabKind::from_name(&spec.lab) {
+        Some(LabKind::Process) => Launch::Direct(local(Threads::One)?),
+        Some(LabKind::Netns) => Launch::Direct(local(Threads::Many)?),
+        Some(LabKind::Virtual) => Launch::InBox(local(Threads::One)?),
+        Some(LabKind::Sim) => Launch::Simulated,
+        Some(LabKind::External) => {
+            let target = target(spec)?;
+            Launch::Direct(Session::new(Threads::Many, async |plan, options| {
+                external::run(plan, target, options).await
+            }))
+        }
+        Some(LabKind::Maelstrom) => Launch::Direct(Session::new(Threads::Many, maelstrom::run)),
+        _ => {
+            let (lab, known) = (&spec.lab, LabKind::names(|_| true).join(", "));
+            let why = anyhow!("this program cannot start the lab `{lab}`; it has {known}");
+            return Err(Failure::usage(why));
+        }
+    })
+}
+
+impl Launch {
+    /// Runs the plan in this process and records it in `folder`. The first violation ends a run in
+    /// real time early, unless it is to go on `to_the_end`.
+    pub(crate) fn run_here(
+        self,
+        spec: &RunSpec,
+        folder: &RunFolder,
+        to_the_end: bool,
+    ) -> Result<RunEnd, Failure> {
+        match self {
+            Launch::Direct(it) | Launch::InBox(it) => {
+                session::run(spec, it, folder.path(), to_the_end)
+            }
+            Launch::Simulated => simulation::perform(spec, folder),
+        }
+    }
+}
+
+/// The system that the plan tests.
+pub(crate) fn target_of(plan: &RunSpec) -> Result<Arc<dyn Target>, Failure> {
+    let program = std::env::current_exe().context("the testimony executable cannot be found");
+    if plan.system.is_some() {
+        return Ok(Arc::new(own_target(plan)?));
+    }
+    let program = program.map_err(Failure::Broken)?;
+    testimony_systems::target_of(plan, program).map_err(Failure::usage)
+}
+
+pub(crate) fn own_target(plan: &RunSpec) -> Result<OwnTarget, Failure> {
+    // What an earlier run left in the system is not to be read in this one.
+    let prefix = format!("t{:08x}-", chance::seed() & 0xffff_ffff);
+    OwnTarget::of(plan, &prefix).map_err(|why| Failure::usage(anyhow!(why)))
+}

@@ -1,0 +1,262 @@
+//! Converts between the released [`Plan`] and [`Draft`] and the typed [`RunSpec`].
+//!
+//! Programs construct those two structs, so they cannot gain fields. What came later is hidden
+//! among their `settings`, and only this folder reads it there.
+
+mod file;
+pub(super) mod released;
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use testimony_history::{Level, Promise, Property};
+
+use super::draft::Draft;
+use super::spec::RunSpec;
+use super::spec::keys::{ScenarioKeys, Server};
+use super::virtual_lab::Virtual;
+use super::{Plan, PlanError};
+use crate::scenario::{Description, OwnSystem, SETTING as SYSTEM};
+use released::boxed::VIRTUAL;
+use released::isolation::{ISOLATION, LEVEL, is_setting};
+use released::promise::PROMISE;
+
+/// The setting that holds the [`ScenarioKeys`]. No setting of a target has a space in its name.
+const KEYS: &str = "scenario keys";
+/// The settings that hold TOML. A file shows that text in their place.
+const TABLES: [&str; 3] = [SYSTEM, VIRTUAL, KEYS];
+
+type Settings = BTreeMap<String, String>;
+
+impl TryFrom<Plan> for RunSpec {
+    type Error = PlanError;
+
+    fn try_from(plan: Plan) -> Result<Self, PlanError> {
+        Ok(RunSpec {
+            property: property(&plan)?,
+            isolation: plan.isolation().map(str::to_owned),
+            system: description(plan.system.as_ref(), &plan.settings)?,
+            virtual_lab: table(&plan.settings, VIRTUAL)?,
+            keys: read(&plan.settings, KEYS)?,
+            plan,
+        })
+    }
+}
+
+impl TryFrom<&Plan> for RunSpec {
+    type Error = PlanError;
+
+    fn try_from(plan: &Plan) -> Result<Self, PlanError> {
+        plan.clone().try_into()
+    }
+}
+
+impl RunSpec {
+    /// The same as `try_from`, for a released function that cannot fail: a setting that cannot be
+    /// read counts as absent. A plan that was resolved or read from a file has no such setting.
+    pub fn of(plan: &Plan) -> Self {
+        RunSpec {
+            property: property(plan).unwrap_or_else(|_| strongest(plan)),
+            isolation: plan.isolation().map(str::to_owned),
+            system: plan.description(),
+            virtual_lab: plan.boxed(),
+            keys: read(&plan.settings, KEYS).unwrap_or_default(),
+            plan: plan.clone(),
+        }
+    }
+
+    /// Changes the [`keys`](Self::keys).
+    pub fn change_keys(&mut self, change: impl FnOnce(&mut ScenarioKeys)) {
+        change(&mut self.keys);
+        put_keys(&self.keys, &mut self.plan.settings);
+    }
+
+    /// The same run with its `[virtual]` changed.
+    #[must_use]
+    pub fn with_virtual_lab(&self, change: impl FnOnce(&mut Virtual)) -> RunSpec {
+        let mut spec = self.clone();
+        change(&mut spec.virtual_lab);
+        put_table(VIRTUAL, &spec.virtual_lab, &mut spec.plan.settings);
+        spec
+    }
+
+    /// Keeps of `[virtual]` what has a meaning in the plan's lab. A plan for real processes keeps
+    /// the variables that its programs need, for a later search in the virtual lab.
+    pub(super) fn fit_virtual_lab(mut self) -> RunSpec {
+        let (lab, inherit) = (self.lab_kind(), self.virtual_lab.inherit.clone());
+        if lab.row().has_interleavings {
+            return self.with_virtual_lab(|_| ());
+        }
+        self.virtual_lab = Virtual::default();
+        self.plan.settings.remove(VIRTUAL);
+        match lab.is_simulated() || inherit.is_empty() {
+            true => self,
+            false => self.with_virtual_lab(|it| it.inherit = inherit),
+        }
+    }
+
+    /// Whether the plan names its level, and does not leave it to the default.
+    pub fn names_its_level(&self) -> bool {
+        self.settings.contains_key(LEVEL)
+    }
+
+    /// Records what the database is asked for, and the level that its history must keep.
+    pub fn set_isolation(&mut self, isolation: Option<String>, level: Level) {
+        let settings = &mut self.plan.settings;
+        settings.remove(ISOLATION);
+        settings.extend(isolation.clone().map(|it| (ISOLATION.to_owned(), it)));
+        settings.insert(LEVEL.to_owned(), level.to_string());
+        (self.isolation, self.property) = (isolation, Property::Isolation(Some(level)));
+    }
+
+    /// The `[settings]` of the plan's file: those of the target, and those of the property.
+    pub fn listed_settings(&self) -> Settings {
+        let mut settings = self.settings.clone();
+        settings.retain(|name, _| !TABLES.contains(&name.as_str()));
+        settings
+    }
+
+    /// The settings that are the target's own.
+    pub fn target_settings(&self) -> Settings {
+        let mut settings = self.settings.clone();
+        settings.retain(|name, _| !is_hidden(name, true));
+        settings
+    }
+}
+
+impl Draft {
+    /// Changes the draft's [`ScenarioKeys`].
+    ///
+    /// # Errors
+    /// If the draft's settings hold a table that cannot be read.
+    pub fn change_keys<T>(
+        &mut self,
+        change: impl FnOnce(&mut ScenarioKeys) -> T,
+    ) -> Result<T, PlanError> {
+        let mut keys = read(&self.settings, KEYS)?;
+        let result = change(&mut keys);
+        put_keys(&keys, &mut self.settings);
+        Ok(result)
+    }
+
+    /// Whether it names an isolation or a level, which only transactions have.
+    pub(super) fn asks_for_isolation(&self) -> bool {
+        self.settings.keys().any(|name| is_setting(name))
+    }
+
+    /// Drops the hidden settings that belong to something that `over` replaces. Otherwise
+    /// `run plan.toml --isolation read-committed` would still be judged as serializable.
+    pub(super) fn forget_outdated(&mut self, over: &Draft) {
+        let differ = |of: &dyn Fn(&Draft) -> Option<String>| {
+            of(self).zip(of(over)).is_some_and(|(old, new)| old != new)
+        };
+        let has_other_isolation = differ(&|draft| draft.settings.get(ISOLATION).cloned());
+        let has_other_target = differ(&|it| Some(it.target.as_ref()?.split(':').next()?.into()));
+        let has_other_mode = differ(&|draft| match (&draft.target, &draft.mode) {
+            (Some(name), Some(mode)) => Some(format!("{name}:{mode}")),
+            (name, _) => name.clone(),
+        });
+        if has_other_isolation || (has_other_mode && self.settings.contains_key(ISOLATION)) {
+            self.settings.remove(LEVEL);
+        }
+        if has_other_target {
+            // Keys that cannot be read stay as they are, and `Plan::resolve` reports them.
+            let _ = self.change_keys(|keys| keys.server = Server::default());
+        }
+        if over.system.is_some() {
+            self.settings.remove(SYSTEM);
+        }
+    }
+}
+
+/// Whether a setting belongs to the plan, so that no target lists it among its own.
+pub(super) fn is_hidden(name: &str, has_system: bool) -> bool {
+    let is_system = has_system && name == SYSTEM;
+    is_system || is_setting(name) || [PROMISE, VIRTUAL, KEYS].contains(&name)
+}
+
+fn property(plan: &Plan) -> Result<Property, PlanError> {
+    let kind = plan.workload.name;
+    let named = plan.settings.keys().find(|name| is_setting(name));
+    if let Some(name) = named.filter(|_| !kind.is_transactional()) {
+        return Err(PlanError::Isolation(format!(
+            "workload `{kind}` has no transactions: remove `{name}`, or use --workload txn"
+        )));
+    }
+    let level = plan.settings.get(LEVEL).map(|name| name.parse::<Level>());
+    let level = level.transpose().map_err(PlanError::Isolation)?;
+    let promise = plan.settings.get(PROMISE).map(|name| name.parse());
+    let promise = promise.map(|it| it.and_then(|it: Promise| it.fitting(plan.model())));
+    let promise = promise.transpose().map_err(PlanError::Isolation)?;
+    Ok(match (level, promise.and_then(Promise::if_weaker)) {
+        (Some(level), _) => Property::Isolation(Some(level)),
+        (None, Some(promise)) => Property::Promise(promise),
+        (None, None) => strongest(plan),
+    })
+}
+
+/// The property of a plan that names none.
+fn strongest(plan: &Plan) -> Property {
+    match plan.workload.name.is_transactional() {
+        true => Property::Isolation(Some(Level::StrictSerializable)),
+        false => Property::Linearizable,
+    }
+}
+
+fn description(
+    system: Option<&OwnSystem>,
+    settings: &Settings,
+) -> Result<Option<Description>, PlanError> {
+    let whole =
+        |it: &OwnSystem| Ok(table::<Description>(settings, SYSTEM)?.with_system(it.clone()));
+    system.map(whole).transpose()
+}
+
+/// Returns the part of `description` that [`OwnSystem`] can hold, and hides the rest.
+fn put_description(mut description: Description, settings: &mut Settings) -> OwnSystem {
+    let system = description.take_system();
+    if description != Description::default() {
+        put_table(SYSTEM, &description, settings);
+    }
+    system
+}
+
+fn put_keys(keys: &ScenarioKeys, settings: &mut Settings) {
+    match *keys == ScenarioKeys::default() {
+        true => settings.remove(KEYS),
+        false => settings.insert(KEYS.to_owned(), to_toml(keys)),
+    };
+}
+
+/// The table `[name]`, which is the text of the setting of that name.
+fn table<T: DeserializeOwned + Default>(settings: &Settings, name: &str) -> Result<T, PlanError> {
+    let mut tables: BTreeMap<String, T> = read(settings, name)?;
+    match tables.remove(name) {
+        _ if !tables.is_empty() => Err(reserved(name)),
+        table => Ok(table.unwrap_or_default()),
+    }
+}
+
+fn put_table(name: &str, table: &impl Serialize, settings: &mut Settings) {
+    settings.insert(name.to_owned(), to_toml(&BTreeMap::from([(name, table)])));
+}
+
+fn read<T: DeserializeOwned + Default>(settings: &Settings, name: &str) -> Result<T, PlanError> {
+    match settings.get(name) {
+        // The parser's error would quote the text, which may hold a secret.
+        Some(text) => toml::from_str(text).map_err(|_| reserved(name)),
+        None => Ok(T::default()),
+    }
+}
+
+fn reserved(name: &str) -> PlanError {
+    PlanError::Own(format!(
+        "remove `{name}` from [settings]: that name is reserved, and its value is not a valid \
+         [{name}] table"
+    ))
+}
+
+fn to_toml(value: &impl Serialize) -> String {
+    toml::to_string(value).expect("a plan is tables, words and 64-bit numbers")
+}

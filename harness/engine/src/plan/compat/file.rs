@@ -1,0 +1,161 @@
+//! Reads and writes the files of plans and scenarios, in which no table is hidden in a string.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use serde::de::DeserializeOwned;
+use toml::Spanned;
+use toml::de::{DeTable, DeValue, Deserializer, Error};
+
+use super::{KEYS, PROMISE, SYSTEM, Settings, VIRTUAL};
+use super::{put_description, put_keys, put_table, to_toml};
+use crate::plan::draft::Draft;
+use crate::plan::spec::RunSpec;
+use crate::plan::spec::keys::ScenarioKeys;
+use crate::plan::virtual_lab::Virtual;
+use crate::plan::{Plan, PlanError, VERSION};
+use crate::scenario::OwnSystem;
+
+// TOML is half of this crate's machine code, and used once in a run. Inline, these functions are
+// compiled with the caller, and not for speed as the conductor is.
+impl Plan {
+    /// The text of `plan.toml`. Reading it gives the same plan, but
+    /// [without its secrets](RunSpec::without_secrets).
+    #[inline]
+    pub fn to_toml(&self) -> String {
+        let spec = RunSpec::of(self).without_secrets();
+        let (mut plan, mut tables) = (spec.plan, Settings::new());
+        if let Some(system) = spec.system
+            && plan.settings.remove(SYSTEM).is_some()
+        {
+            plan.system = None;
+            put_table(SYSTEM, &system, &mut tables);
+        }
+        tables.extend(plan.settings.remove_entry(VIRTUAL));
+        let tables = String::from_iter(tables.into_values().map(|table| format!("\n{table}")));
+        // Plain keys must stand before the first table of the file.
+        let keys = format!("\n{}", plan.settings.remove(KEYS).unwrap_or_default());
+        let (keys, more) = keys.split_at(keys.find("\n[").unwrap_or(keys.len()));
+        let gap = if keys.is_empty() { "\n" } else { "" };
+        let head = "# A Testimony plan: `testimony run FILE` does the same again.";
+        format!("{head}{keys}{gap}{}{more}{tables}", to_toml(&plan))
+    }
+
+    /// Reads `plan.toml`. A scenario with gaps is read by [`Draft::from_toml`].
+    ///
+    /// # Errors
+    /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
+    #[inline]
+    pub fn from_toml(text: &str) -> Result<Self, PlanError> {
+        let plan = read(text, |it: &mut Plan| (&mut it.system, &mut it.settings));
+        let plan = plan.map_err(|error| quoting(error, text))?;
+        check_version(plan.version)?;
+        let spec = RunSpec::try_from(plan)?;
+        spec.validate()?;
+        Ok(spec.plan)
+    }
+}
+
+impl Draft {
+    /// Reads a scenario or a plan.
+    ///
+    /// # Errors
+    /// If the text is no TOML, has an unknown key, or a value of the wrong kind; the error shows
+    /// the place.
+    #[inline]
+    pub fn from_toml(text: &str) -> Result<Self, PlanError> {
+        let draft = read(text, |it: &mut Draft| (&mut it.system, &mut it.settings));
+        let draft = draft.map_err(|error| quoting(error, text))?;
+        check_version(draft.version.unwrap_or(VERSION))?;
+        Ok(draft)
+    }
+}
+
+fn check_version(version: u32) -> Result<(), PlanError> {
+    match version {
+        VERSION => Ok(()),
+        version => Err(PlanError::Version { version }),
+    }
+}
+
+/// Reads a plan or a draft, and hides in its `fields` what it has no other field for.
+fn read<T: DeserializeOwned>(
+    text: &str,
+    fields: fn(&mut T) -> (&mut Option<OwnSystem>, &mut Settings),
+) -> Result<T, Error> {
+    let mut file = DeTable::parse(text)?;
+    move_promise(file.get_mut());
+    let mut description: BTreeMap<String, _> = take(&mut file, &[SYSTEM])?;
+    let virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
+    let keys: ScenarioKeys = take(&mut file, ScenarioKeys::NAMES)?;
+    let mut value = T::deserialize(Deserializer::from(file))?;
+    let (system, settings) = fields(&mut value);
+    *system = description
+        .remove(SYSTEM)
+        .map(|it| put_description(it, settings));
+    if let Some(table) = virtual_lab.get(VIRTUAL) {
+        put_table(VIRTUAL, table, settings);
+    }
+    put_keys(&keys, settings);
+    Ok(value)
+}
+
+/// Removes these top-level keys from the file, and reads them.
+fn take<T: DeserializeOwned>(file: &mut Spanned<DeTable<'_>>, names: &[&str]) -> Result<T, Error> {
+    let span = file.span();
+    let entries = names
+        .iter()
+        .filter_map(|it| file.get_mut().remove_entry(*it));
+    T::deserialize(Deserializer::from(Spanned::new(span, entries.collect())))
+}
+
+/// A scenario's top-level `promise` is read as if it stood under `[settings]`.
+fn move_promise(file: &mut DeTable<'_>) {
+    let Some((name, promise)) = file.remove_entry(PROMISE) else {
+        return;
+    };
+    let none = Spanned::new(name.span(), DeValue::Table(DeTable::new()));
+    let settings = file
+        .entry(Spanned::new(name.span(), "settings".into()))
+        .or_insert(none);
+    if let DeValue::Table(settings) = settings.get_mut() {
+        settings.insert(name, promise);
+    }
+}
+
+/// Lets the error show its line of `text`, but for what may be a secret there.
+fn quoting(mut error: Error, text: &str) -> Error {
+    let at = error.span().map_or(0, |span| span.start);
+    let before = text.get(..at).unwrap_or_default();
+    let start = before.rfind('\n').map_or(0, |end| end + 1);
+    let line = text[start..].lines().next().unwrap_or_default();
+    let mut shown = text.to_owned();
+    for range in secret_parts(line, text) {
+        // The same length keeps the error's position.
+        let stars = "*".repeat(range.len());
+        shown.replace_range(start + range.start..start + range.end, &stars);
+    }
+    error.set_input(Some(&shown));
+    error
+}
+
+/// Where a line of `text` has the credentials of an address, or the value of a secret. The text
+/// may be no TOML, so a name counts as a secret's if `${NAME}` occurs or `secrets` lists it.
+fn secret_parts(line: &str, text: &str) -> Vec<Range<usize>> {
+    if let Some((key, _)) = line.split_once('=') {
+        let name = key.trim().trim_start_matches("variables.");
+        let is_listed = |text: &str| {
+            let list = text.split(']').next().unwrap_or_default();
+            list.split(['"', '\'']).any(|word| word == name)
+        };
+        if text.contains(&format!("${{{name}}}")) || text.split("secrets").skip(1).any(is_listed) {
+            return std::iter::once(key.len() + 1..line.len()).collect();
+        }
+    }
+    let credentials = line.match_indices("://").filter_map(|(at, scheme)| {
+        let start = at + scheme.len();
+        let address = line[start..].split("://").next()?;
+        Some(start..start + address.rfind('@')?)
+    });
+    credentials.collect()
+}

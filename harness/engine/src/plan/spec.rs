@@ -1,0 +1,97 @@
+//! The typed form of a plan, which the harness works with.
+
+pub(super) mod keys;
+mod variables;
+
+use std::ops::Deref;
+
+use testimony_history::{Header, Property};
+
+use super::Plan;
+use super::virtual_lab::Virtual;
+use crate::scenario::Description;
+use keys::ScenarioKeys;
+
+/// A [`Plan`] together with all that its file says and that `Plan` has no field for.
+///
+/// It is made with `RunSpec::try_from(&plan)`, and dereferences to that plan. The methods that
+/// change it keep the two in step, so [`into_plan`](Self::into_plan) loses nothing.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct RunSpec {
+    pub(super) plan: Plan,
+    pub(super) property: Property,
+    pub(super) isolation: Option<String>,
+    pub(super) system: Option<Description>,
+    pub(super) virtual_lab: Virtual,
+    pub(super) keys: ScenarioKeys,
+}
+
+impl Deref for RunSpec {
+    type Target = Plan;
+
+    fn deref(&self) -> &Plan {
+        &self.plan
+    }
+}
+
+impl RunSpec {
+    /// The plan, for a function that takes one.
+    pub fn into_plan(self) -> Plan {
+        self.plan
+    }
+
+    /// What the history must satisfy. The level of a transactional workload is always present.
+    pub fn property(&self) -> Property {
+        self.property
+    }
+
+    /// The isolation that the database is asked for, in its own words.
+    pub fn isolation(&self) -> Option<&str> {
+        self.isolation.as_deref()
+    }
+
+    /// The whole `[system]`, of which [`Plan::system`] is a part.
+    pub fn description(&self) -> Option<&Description> {
+        self.system.as_ref()
+    }
+
+    /// The table `[virtual]`.
+    pub fn virtual_lab(&self) -> &Virtual {
+        &self.virtual_lab
+    }
+
+    /// The other keys and tables.
+    pub fn keys(&self) -> &ScenarioKeys {
+        &self.keys
+    }
+
+    /// What to call the system under test: the scenario's `name`, or else the target.
+    pub fn system_name(&self) -> &str {
+        self.keys.name.as_ref().unwrap_or(&self.target)
+    }
+
+    /// The same run with another interleaving, which has not run yet.
+    #[must_use]
+    pub fn interleaved(&self, interleaving: u64) -> RunSpec {
+        self.with_virtual_lab(|it| {
+            if it.interleaving != interleaving {
+                (it.interleaving, it.ran) = (interleaving, None);
+            }
+        })
+    }
+
+    /// Adds what the checker must know to the header of this run's history.
+    pub fn describe(&self, header: &mut Header) {
+        match self.property {
+            Property::Promise(promise) => header.set_promise(promise),
+            Property::Isolation(Some(level)) => header.set_level(level),
+            _ => {}
+        }
+        if self.workload.name == crate::workload::WorkloadKind::Bank {
+            // Accounts start absent, so no set-up can fail half-way.
+            header.set("total", testimony_history::Value::Int(0));
+            header.set("negative-balances", true.into());
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! The keys of `scenario.toml` and `plan.toml` that [`Plan`](crate::Plan) has no field for.
+//!
+//! Programs construct `Plan` and `Draft`, so these cannot gain fields. A new key is a field of
+//! [`ScenarioKeys`] and a word in its `NAMES`; files then read and write it as ordinary TOML. Skip
+//! its default when it is written, so that the plans that do not use it keep their bytes.
+
+use std::collections::BTreeMap;
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
+
+/// A name is a part of headlines.
+const NAME_MAX: usize = 80;
+
+/// The top-level keys and tables that were added after the first release.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ScenarioKeys {
+    /// What reports call the system under test.
+    #[serde(deserialize_with = "name")]
+    pub name: Option<String>,
+    /// The variables that are stored by name alone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) secrets: Vec<VariableName>,
+    /// It may hold the values of secrets, so it is read through [`RunSpec`](crate::RunSpec).
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(super) variables: BTreeMap<VariableName, VariableValue>,
+    /// The program of a third-party target.
+    #[serde(skip_serializing_if = "is_default")]
+    pub server: Server,
+}
+
+impl ScenarioKeys {
+    /// The names of the fields, as files have them.
+    pub const NAMES: &[&str] = &["name", "secrets", "variables", "server"];
+}
+
+/// The table `[server]`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Server {
+    /// The path that the scenario or `--program` gave.
+    pub program: Option<String>,
+    /// The program that the run started.
+    pub ran: Option<ServerProgram>,
+}
+
+/// The table `[server.ran]`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ServerProgram {
+    /// Where the program was.
+    pub path: String,
+    /// The version that it reported, if it reported one.
+    #[serde(default)]
+    pub version: Option<String>,
+}
+
+impl ServerProgram {
+    /// The program at `path`.
+    pub fn new(path: String, version: Option<String>) -> Self {
+        ServerProgram { path, version }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(transparent)]
+pub(super) struct VariableName(pub(super) String);
+
+/// A value as programs get it: `w = 1` and `w = "1"` are the same.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(transparent)]
+pub(super) struct VariableValue(pub(super) String);
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+fn name<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
+    let name = String::deserialize(from)?;
+    let is_line = !name.trim().is_empty() && !name.contains(char::is_control);
+    match is_line && name.chars().count() <= NAME_MAX {
+        true => Ok(Some(name)),
+        false => Err(D::Error::custom(format!(
+            "a name is one line of 1 to {NAME_MAX} characters"
+        ))),
+    }
+}
+
+impl<'de> Deserialize<'de> for VariableName {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let name = String::deserialize(from)?;
+        match name.is_empty() || name.contains(|it: char| it == '=' || it.is_control()) {
+            true => Err(D::Error::custom(
+                "the name of a variable is not empty, and has no `=` and no control character",
+            )),
+            false => Ok(VariableName(name)),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for VariableValue {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        use serde_json::Value::{Bool, Number, String};
+        let problem = match serde_json::Value::deserialize(from)? {
+            String(text) if text.contains('\0') => "a variable cannot hold a NUL character",
+            String(text) => return Ok(Self(text)),
+            Bool(flag) => return Ok(Self(flag.to_string())),
+            Number(number) if !number.is_f64() => return Ok(Self(number.to_string())),
+            // A version such as 3.10 would reach programs as 3.1.
+            _ => "a variable is a text, a whole number, true or false: put this value in quotes",
+        };
+        Err(D::Error::custom(problem))
+    }
+}

@@ -1,0 +1,192 @@
+//! `[variables]` and `secrets`.
+//!
+//! A plan in memory may hold the value of a secret, from its scenario or from `--set`. Its file
+//! never does: [`Plan::to_toml`](crate::Plan::to_toml) writes it
+//! [without its secrets](RunSpec::without_secrets).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::RunSpec;
+use super::keys::{ScenarioKeys, VariableName, VariableValue};
+use crate::plan::PlanError;
+use crate::plan::draft::Draft;
+use crate::scenario::secrets::{self, Secrets};
+use crate::scenario::{Description, External, variables_in};
+
+/// Gives the value of an environment variable.
+type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
+
+impl Draft {
+    /// Lets the `environment` override the scenario's variables and secrets.
+    ///
+    /// # Errors
+    /// If the draft's settings hold a table that cannot be read.
+    pub fn take_variables(&mut self, environment: Environment<'_>) -> Result<(), PlanError> {
+        let (system, external) = (self.description(), self.external.clone());
+        self.change_keys(|keys| {
+            for name in keys.declared(system.as_ref(), external.as_ref()) {
+                if let Some(value) = environment(&name).filter(|it| !it.is_empty()) {
+                    keys.set(&name, &value);
+                }
+            }
+        })
+    }
+}
+
+impl RunSpec {
+    /// The `[variables]` that are no secrets, with the values of this run.
+    pub fn variables(&self) -> BTreeMap<String, String> {
+        let (mut variables, secrets) = (self.keys.values(), self.secret_names());
+        variables.retain(|name, _| !secrets.contains(name));
+        variables
+    }
+
+    /// The variables that are stored by name alone: those in `secrets`, and those that a header or
+    /// a node's address uses.
+    pub fn secret_names(&self) -> BTreeSet<String> {
+        self.keys
+            .secret_names(self.description(), self.external.as_ref())
+    }
+
+    /// Gives a variable or a secret a value, as `--set` does.
+    ///
+    /// # Errors
+    /// If the plan does not declare the name.
+    pub fn set_variable(&mut self, name: &str, value: &str) -> Result<(), PlanError> {
+        self.check_declared(name)?;
+        self.change_keys(|keys| keys.set(name, value));
+        Ok(())
+    }
+
+    /// The plan's secrets, with the values that it holds or else those of the `environment`.
+    ///
+    /// # Errors
+    /// If one has no value; the error names all that have none.
+    pub fn secrets(&self, environment: Environment<'_>) -> Result<Secrets, PlanError> {
+        let held = self.keys.values();
+        let (mut values, mut missing) = (BTreeMap::new(), Vec::new());
+        for name in self.secret_names() {
+            let sources = [
+                held.get(&name).cloned(),
+                environment(&name),
+                // Earlier versions recorded a secret that the virtual lab inherited.
+                self.virtual_lab.environment.get(&name).cloned(),
+            ];
+            match sources.into_iter().flatten().find(|it| !it.is_empty()) {
+                Some(value) => drop(values.insert(name, value)),
+                None => missing.push(name),
+            }
+        }
+        match missing.is_empty() {
+            true => Ok(Secrets::new(values)),
+            false => Err(PlanError::MissingSecrets { names: missing }),
+        }
+    }
+
+    /// What programs get in their environment and as `{var.NAME}`: the variables and the secrets.
+    pub fn variables_with(&self, secrets: &Secrets) -> BTreeMap<String, String> {
+        let mut variables = self.variables();
+        variables.extend(secrets.values().clone());
+        variables
+    }
+
+    /// Makes a secret of a variable, and holds its value in memory.
+    pub fn add_secret(&mut self, name: &str, value: &str) {
+        self.change_keys(|keys| {
+            if !keys.secrets.iter().any(|it| it.0 == name) {
+                keys.secrets.push(VariableName(name.to_owned()));
+            }
+            keys.set(name, value);
+        });
+    }
+
+    /// Turns each password in `[external.nodes]` into a secret, which is named after the first
+    /// node that has it: `N1_PASSWORD`.
+    pub fn name_passwords(&mut self) {
+        let mut names = BTreeMap::new();
+        for (node, endpoint) in self.plan.external.iter_mut().flat_map(|it| &mut it.nodes) {
+            if let Some(password) = endpoint.literal_password() {
+                let name = format!("{}_PASSWORD", node.as_str().to_uppercase());
+                endpoint.name_password(names.entry(password).or_insert(name));
+            }
+        }
+        for (password, name) in names {
+            self.add_secret(&name, &password);
+        }
+    }
+
+    /// The run as its file has it, with the names of its secrets and none of their values.
+    #[must_use]
+    pub fn without_secrets(mut self) -> RunSpec {
+        self.name_passwords();
+        let names = self.secret_names();
+        if !names.is_empty() {
+            self.change_keys(|keys| keys.variables.retain(|it, _| !names.contains(&it.0)));
+        }
+        let mut inherited = self.virtual_lab.environment.keys();
+        match inherited.any(|name| names.contains(name)) {
+            true => self.with_virtual_lab(|it| it.environment.retain(|it, _| !names.contains(it))),
+            false => self,
+        }
+    }
+
+    /// Checks that every `{var.NAME}` is declared.
+    pub(in crate::plan) fn check_variables(&self) -> Result<(), PlanError> {
+        let mut texts = Vec::from_iter(self.description().map(Description::to_toml));
+        for fault in self.external.iter().flat_map(|it| it.faults.values()) {
+            let commands = [&fault.inject, &fault.heal, &fault.verify];
+            let commands = commands.into_iter().chain(&fault.verify_heal);
+            texts.extend(commands.map(ToString::to_string));
+        }
+        let mut used = texts.iter().flat_map(|text| variables_in(text));
+        used.try_for_each(|name| self.check_declared(&name))
+    }
+
+    fn check_declared(&self, name: &str) -> Result<(), PlanError> {
+        let declared = self
+            .keys
+            .declared(self.description(), self.external.as_ref());
+        match declared.contains(name) {
+            true => Ok(()),
+            false => Err(PlanError::UndeclaredVariable {
+                name: name.to_owned(),
+                known_words: declared.into_iter().collect(),
+            }),
+        }
+    }
+}
+
+impl ScenarioKeys {
+    fn values(&self) -> BTreeMap<String, String> {
+        let variables = self.variables.clone().into_iter();
+        variables.map(|(name, value)| (name.0, value.0)).collect()
+    }
+
+    fn set(&mut self, name: &str, value: &str) {
+        let name = VariableName(name.to_owned());
+        self.variables.insert(name, VariableValue(value.to_owned()));
+    }
+
+    fn secret_names(
+        &self,
+        system: Option<&Description>,
+        external: Option<&External>,
+    ) -> BTreeSet<String> {
+        let headers = system.into_iter().flat_map(Description::header_values);
+        let addresses = external.iter().flat_map(|it| it.nodes.values());
+        let texts = headers.chain(addresses.map(|it| it.url()));
+        let listed = self.secrets.iter().map(|it| it.0.as_str());
+        let names = texts.flat_map(secrets::names_in).chain(listed);
+        names.map(str::to_owned).collect()
+    }
+
+    fn declared(
+        &self,
+        system: Option<&Description>,
+        external: Option<&External>,
+    ) -> BTreeSet<String> {
+        let mut names = self.secret_names(system, external);
+        names.extend(self.values().into_keys());
+        names
+    }
+}

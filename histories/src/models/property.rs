@@ -1,0 +1,17 @@
+//! The property that a history is judged by.
+
+use super::level::Level;
+use super::promise::Promise;
+
+/// What a system claims of its answers, and what a verdict on its history is about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Property {
+    /// One order of the operations explains every answer and respects real time.
+    Linearizable,
+    /// A promise about objects that is weaker than linearizability.
+    Promise(Promise),
+    /// Transactions keep an isolation level, if one is named.
+    Isolation(Option<Level>),
+    /// The history is linearizable by the model that a user's program defines.
+    ModelProgram,
+}
