@@ -15,6 +15,10 @@ pub(crate) mod tracee;
 
 use rustix::io::{Errno, Result};
 
+pub(crate) const PAGE_BYTES: u64 = 4096;
+/// The size of a pointer, and of the kernel's set of signals.
+pub(crate) const WORD_BYTES: u64 = 8;
+
 /// The result of a call that reports failure by -1.
 fn checked(result: impl Into<i64>) -> Result<i64> {
     match result.into() {
@@ -27,6 +31,11 @@ fn checked(result: impl Into<i64>) -> Result<i64> {
 #[expect(clippy::cast_possible_truncation, reason = "as the kernel does")]
 pub(crate) fn int(register: u64) -> i32 {
     register as i32
+}
+
+/// The second of two `int`s that share a word.
+pub(crate) fn upper_int(word: u64) -> i32 {
+    int(word >> u32::BITS)
 }
 
 /// An argument of type `size_t`.

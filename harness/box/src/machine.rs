@@ -25,6 +25,9 @@ use descriptor::Descriptor;
 use journal::Journal;
 use thread::{Process, Thread};
 
+/// A system call returns an error as a number from this to -1: the kernel's `-MAX_ERRNO`.
+const LOWEST_ERROR: i64 = -4095;
+
 pub(crate) struct Machine {
     pub(crate) threads: BTreeMap<Tracee, Thread>,
     pub(crate) processes: BTreeMap<Tracee, Process>,
@@ -148,7 +151,7 @@ impl Machine {
             return Err(Errno::SRCH);
         }
         match call.thread.registers()?.rax.cast_signed() {
-            error @ -4095..0 => Err(Errno::from_raw_os_error(-crate::kernel::int(
+            error @ LOWEST_ERROR..0 => Err(Errno::from_raw_os_error(-crate::kernel::int(
                 error.cast_unsigned(),
             ))),
             result => Ok(result),

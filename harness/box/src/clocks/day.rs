@@ -38,7 +38,7 @@ impl Day {
     }
 
     fn offset_of(&self, clock: i32, now: u64) -> u64 {
-        match (0..32).contains(&clock) && DAY_CLOCKS >> clock & 1 == 1 {
+        match clock.cast_unsigned() < u32::BITS && DAY_CLOCKS >> clock & 1 == 1 {
             true => self.offset(now),
             false => 0,
         }

@@ -1,12 +1,16 @@
-//! The library from which programs learn the time: the smallest ELF file that loaders accept.
+//! Builds the library from which programs read the time: the smallest ELF file that loaders accept.
 //!
 //! It takes the place of the kernel's vDSO, whose functions differ from one kernel to the next.
 //! Go crashes on one without a table of versions.
 
-use crate::kernel::page::{CODE, FUNCTIONS};
+use object::elf::{self, Dyn64, FileHeader64, ProgramHeader64, Sym64, Verdaux, Verdef};
+use object::{LittleEndian as Le, Pod, U32, bytes_of_slice};
 
-/// Where the parts lie.
-const HEADERS: u64 = 0x40;
+use crate::kernel::page::{CODE, FUNCTION_BYTES, FUNCTIONS};
+use crate::kernel::{PAGE_BYTES, size};
+
+// The offset of each part in the image.
+const SEGMENTS: u64 = 0x40;
 const DYNAMIC: u64 = 0xc0;
 const HASH: u64 = 0x180;
 const SYMBOLS: u64 = 0x200;
@@ -16,73 +20,167 @@ const NAMES: u64 = 0x300;
 const TEXT: u64 = 0x400;
 const END: u64 = 0x800;
 
-/// Fields of so many bytes each.
-struct Image(Vec<u8>);
+/// The name of the library, which is also its base version.
+const LIBRARY: &str = "linux-vdso.so.1";
+/// The version that every function has, and its index. Index 1 is the base version.
+const VERSION: &str = "LINUX_2.6";
+const VERSION_INDEX: u16 = 2;
 
-impl Image {
-    fn at(&mut self, offset: u64) -> &mut Self {
-        self.0.resize(crate::kernel::size(offset), 0);
-        self
-    }
+pub(super) fn image() -> Vec<u8> {
+    let mut names = vec![0];
+    let mut add_name = |name: &str| {
+        let at = narrow::<u32>(names.len());
+        names.extend(name.bytes().chain([0]));
+        at
+    };
+    let (library, version) = (add_name(LIBRARY), add_name(VERSION));
+    let symbols = FUNCTIONS.map(|(name, offset)| symbol(add_name(name), TEXT + offset));
+    // The hash table has one bucket, whose chain leads from the last symbol to the first.
+    let count = narrow::<u32>(symbols.len());
+    let hash = [1, count + 1, count, 0].into_iter().chain(0..count);
+    // Symbol 0 and its version are empty.
+    let first_symbol = SYMBOLS + size_of::<Sym64<Le>>() as u64;
+    let first_version = VERSIONS + size_of_val(&VERSION_INDEX) as u64;
+    let definitions = [
+        definition(1, LIBRARY, library),
+        definition(VERSION_INDEX, VERSION, version),
+    ];
 
-    fn fields(&mut self, width: usize, values: &[u64]) -> &mut Self {
-        for value in values {
-            self.0.extend(&value.to_le_bytes()[..width]);
-        }
-        self
+    let mut image = Vec::new();
+    put(&mut image, 0, &[header()]);
+    put(&mut image, SEGMENTS, &segments());
+    put(&mut image, DYNAMIC, &dynamic(library));
+    put(&mut image, HASH, &Vec::from_iter(hash.map(U32::<Le>::from)));
+    put(&mut image, first_symbol, &symbols);
+    let versions = FUNCTIONS.map(|_| VERSION_INDEX.to_le_bytes());
+    put(&mut image, first_version, versions.as_flattened());
+    put(&mut image, DEFINITIONS, &definitions.concat());
+    put(&mut image, NAMES, &names);
+    put(&mut image, TEXT, &CODE);
+    image
+}
+
+/// Pads the image with zeros up to `offset`, and appends the values.
+fn put<T: Pod>(image: &mut Vec<u8>, offset: u64, values: &[T]) {
+    image.resize(size(offset), 0);
+    image.extend(bytes_of_slice(values));
+}
+
+fn narrow<T: TryFrom<usize>>(number: usize) -> T {
+    T::try_from(number).unwrap_or_else(|_| unreachable!("the image is smaller than a page"))
+}
+
+/// A shared object for x86-64 with two segments and no sections.
+fn header() -> FileHeader64<Le> {
+    FileHeader64 {
+        e_ident: elf::Ident {
+            magic: elf::ELFMAG,
+            class: elf::ELFCLASS64,
+            data: elf::ELFDATA2LSB,
+            version: elf::EV_CURRENT,
+            os_abi: elf::ELFOSABI_SYSV,
+            abi_version: 0,
+            padding: Default::default(),
+        },
+        e_type: elf::ET_DYN.into(),
+        e_machine: elf::EM_X86_64.into(),
+        e_version: u32::from(elf::EV_CURRENT.0).into(),
+        e_entry: Default::default(),
+        e_phoff: SEGMENTS.into(),
+        e_shoff: Default::default(),
+        e_flags: Default::default(),
+        e_ehsize: narrow::<u16>(size_of::<FileHeader64<Le>>()).into(),
+        e_phentsize: narrow::<u16>(size_of::<ProgramHeader64<Le>>()).into(),
+        e_phnum: narrow::<u16>(segments().len()).into(),
+        e_shentsize: narrow::<u16>(size_of::<elf::SectionHeader64<Le>>()).into(),
+        e_shnum: Default::default(),
+        e_shstrndx: Default::default(),
     }
 }
 
-pub(super) fn image() -> Vec<u8> {
-    let mut image = Image(b"\x7fELF\x02\x01\x01".to_vec());
-    // A shared object for x86-64 with two program headers and no sections.
-    image.at(16).fields(2, &[3, 62]).fields(4, &[1]);
-    image.fields(8, &[0, HEADERS, 0]).fields(4, &[0]);
-    image.fields(2, &[64, 56, 2, 64, 0, 0]);
-    // PT_LOAD, readable and executable; PT_DYNAMIC, readable.
-    image.fields(4, &[1, 5]);
-    image.fields(8, &[0, 0, 0, END, END, 0x1000]);
-    image.fields(4, &[2, 4]);
-    image.fields(8, &[DYNAMIC, DYNAMIC, DYNAMIC, 0xa0, 0xa0, 8]);
-    // DT_HASH, DT_STRTAB, DT_SYMTAB, DT_STRSZ, DT_SYMENT, DT_SONAME.
-    let dynamic = [4, HASH, 5, NAMES, 6, SYMBOLS, 10, 0x100, 11, 24, 14, 1];
-    image.at(DYNAMIC).fields(8, &dynamic);
-    // DT_VERSYM, DT_VERDEF, DT_VERDEFNUM.
-    image.fields(
-        8,
-        &[
-            0x6fff_fff0,
-            VERSIONS,
-            0x6fff_fffc,
-            DEFINITIONS,
-            0x6fff_fffd,
-            2,
-        ],
-    );
-    // One bucket, whose chain leads from the last symbol to the first.
-    let count = FUNCTIONS.len() as u64;
-    image.at(HASH).fields(4, &[1, count + 1, count, 0]);
-    image.fields(4, &Vec::from_iter(0..count));
-    let mut names = b"\0linux-vdso.so.1\0LINUX_2.6\0".to_vec();
-    image.at(SYMBOLS + 24);
-    for (name, offset) in FUNCTIONS {
-        // A global function in some section.
-        image.fields(4, &[names.len() as u64]).fields(1, &[0x12, 0]);
-        image.fields(2, &[1]).fields(8, &[TEXT + offset, 32]);
-        names.extend(name.bytes().chain([0]));
+fn segments() -> [ProgramHeader64<Le>; 2] {
+    let dynamic_bytes = size_of_val(&dynamic(0)) as u64;
+    let word = size_of::<u64>() as u64;
+    [
+        (elf::PT_LOAD, elf::PF_R | elf::PF_X, 0, END, PAGE_BYTES),
+        (elf::PT_DYNAMIC, elf::PF_R, DYNAMIC, dynamic_bytes, word),
+    ]
+    .map(|(kind, flags, at, bytes, alignment)| ProgramHeader64 {
+        p_type: kind.into(),
+        p_flags: flags.into(),
+        p_offset: at.into(),
+        p_vaddr: at.into(),
+        p_paddr: at.into(),
+        p_filesz: bytes.into(),
+        p_memsz: bytes.into(),
+        p_align: alignment.into(),
+    })
+}
+
+fn dynamic(library: u32) -> [Dyn64<Le>; 10] {
+    [
+        (elf::DT_HASH, HASH),
+        (elf::DT_STRTAB, NAMES),
+        (elf::DT_SYMTAB, SYMBOLS),
+        (elf::DT_STRSZ, TEXT - NAMES),
+        (elf::DT_SYMENT, size_of::<Sym64<Le>>() as u64),
+        (elf::DT_SONAME, library.into()),
+        (elf::DT_VERSYM, VERSIONS),
+        (elf::DT_VERDEF, DEFINITIONS),
+        (elf::DT_VERDEFNUM, VERSION_INDEX.into()),
+        (elf::DT_NULL, 0),
+    ]
+    .map(|(tag, value)| Dyn64 {
+        d_tag: tag.into(),
+        d_val: value.into(),
+    })
+}
+
+fn symbol(name: u32, address: u64) -> Sym64<Le> {
+    Sym64 {
+        st_name: name.into(),
+        st_info: elf::SymbolInfo::new(elf::STB_GLOBAL, elf::STT_FUNC),
+        st_other: Default::default(),
+        // Any section will do, but 0 would mean that the symbol is undefined.
+        st_shndx: elf::SymbolSection(1).into(),
+        st_value: address.into(),
+        st_size: FUNCTION_BYTES.into(),
     }
-    // Every function has version 2. The definitions are the library's own and then that one, each
-    // with the ELF hash of its name, and where that name is.
-    image
-        .at(VERSIONS)
-        .fields(2, &[0])
-        .fields(2, &FUNCTIONS.map(|_| 2));
-    image.at(DEFINITIONS).fields(2, &[1, 1, 1, 1]);
-    image
-        .fields(4, &[0x0dee_bfa1, 20, 28, 1, 0])
-        .fields(2, &[1, 0, 2, 1]);
-    image.fields(4, &[0x03ae_75f6, 20, 0, 17, 0]);
-    image.at(NAMES).0.extend(names);
-    image.at(TEXT).0.extend(CODE);
-    image.0
+}
+
+/// Defines a version. The base version comes first and links to the other.
+fn definition(index: u16, name: &str, name_at: u32) -> Vec<u8> {
+    let head = narrow::<u32>(size_of::<Verdef<Le>>());
+    let whole = head + narrow::<u32>(size_of::<Verdaux<Le>>());
+    let (flags, next) = match index {
+        VERSION_INDEX => (Default::default(), 0),
+        _ => (elf::VER_FLG_BASE, whole),
+    };
+    let definition = Verdef::<Le> {
+        vd_version: elf::VER_DEF_CURRENT.into(),
+        vd_flags: flags.into(),
+        vd_ndx: elf::VersionIndex(index).into(),
+        vd_cnt: 1.into(),
+        vd_hash: elf::hash(name.as_bytes()).into(),
+        vd_aux: head.into(),
+        vd_next: next.into(),
+    };
+    let name = Verdaux::<Le> {
+        vda_name: name_at.into(),
+        vda_next: Default::default(),
+    };
+    [object::bytes_of(&definition), object::bytes_of(&name)].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use xxhash_rust::xxh64::xxh64;
+
+    use super::*;
+
+    /// Programs can read these bytes, so a stored run may depend on each of them.
+    #[test]
+    fn the_image_is_that_of_earlier_releases() {
+        assert_eq!(xxh64(&image(), 0), 9_503_764_379_612_983_305);
+    }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::mem::MaybeUninit;
 
-use rustix::fs::{RawDir, tell};
+use rustix::fs::{FileType, RawDir, tell};
 use rustix::io::Errno;
 
 use super::{Files, Origin, PYTHON_CACHE, path_of_descriptor};
@@ -17,6 +17,9 @@ pub(super) type Listings = BTreeMap<(Tracee, i32), BTreeMap<Vec<u8>, (u64, u8)>>
 
 /// The bytes of a `struct linux_dirent64` before its name.
 const HEAD: usize = 19;
+/// The type of an entry is the file's mode above this many bits, as in the macro `IFTODT`.
+const TYPE_SHIFT: u32 = 12;
+const BUFFER_BYTES: usize = 32 * 1024;
 
 impl Files {
     pub(crate) fn getdents64(&mut self, machine: &mut Machine, call: &Call) -> Answer {
@@ -26,15 +29,15 @@ impl Files {
         );
         // Reading it whole moves its offset, so it is at 0 only when it is new or rewound.
         if tell(&folder.file)? == 0 {
-            let mut buffer = vec![MaybeUninit::uninit(); 1 << 15];
+            let mut buffer = vec![MaybeUninit::uninit(); BUFFER_BYTES];
             let (mut reader, mut entries) =
                 (RawDir::new(&folder.file, &mut buffer), BTreeMap::new());
             while let Some(entry) = reader.next().transpose()? {
-                let kind = (entry.file_type().as_raw_mode() >> 12).to_le_bytes()[0];
-                entries.insert(
-                    entry.file_name().to_bytes().to_vec(),
-                    (entry.ino(), kind % 15),
-                );
+                let kind = match entry.file_type() {
+                    FileType::Unknown => libc::DT_UNKNOWN,
+                    known => (known.as_raw_mode() >> TYPE_SHIFT).to_le_bytes()[0],
+                };
+                entries.insert(entry.file_name().to_bytes().to_vec(), (entry.ino(), kind));
             }
             if self.origin(&path_of_descriptor(call, call.int(0))?) == Origin::Project {
                 entries.remove(PYTHON_CACHE.as_bytes());

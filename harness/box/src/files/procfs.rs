@@ -60,7 +60,7 @@ fn of_machine(machine: &mut Machine, call: &Call, name: &str) -> Option<String> 
         "sys/kernel/osrelease" => RELEASE.to_owned(),
         "sys/kernel/random/boot_id" => uuid(0),
         "sys/kernel/random/uuid" => {
-            let bytes = machine.random(call.thread, 16).ok()?;
+            let bytes = machine.random(call.thread, size_of::<u128>()).ok()?;
             uuid(u128::from_le_bytes(bytes.try_into().ok()?))
         }
         "sys/net/core/somaxconn" => "4096".to_owned(),
@@ -93,14 +93,21 @@ fn state(machine: &Machine, thread: Tracee) -> char {
 }
 
 fn stat(machine: &Machine, thread: Tracee) -> Option<String> {
+    // Fields, by their numbers in proc_pid_stat(5).
+    const STATE: usize = 3;
+    const PARENT: usize = 4;
+    const GROUP: usize = 5;
+    const SESSION: usize = 6;
+    const THREADS: usize = 20;
+    const STACK_START: usize = 28;
+    const LAST_FIELD: usize = 52;
     let real = thread.proc("stat");
     let (name, fields) = real.rsplit_once(") ")?;
-    // Parent, group, session, the number of threads and the start of the stack; proc_pid_stat(5).
     let kept = |(field, number)| match number {
-        4..=6 | 20 | 28 => field,
+        PARENT | GROUP | SESSION | THREADS | STACK_START => field,
         _ => "0",
     };
-    let fields = Vec::from_iter(fields.split(' ').zip(3..=52).skip(1).map(kept));
+    let fields = Vec::from_iter(fields.split(' ').zip(STATE..=LAST_FIELD).skip(1).map(kept));
     Some(format!(
         "{name}) {} {}\n",
         state(machine, thread),

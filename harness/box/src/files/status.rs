@@ -8,12 +8,21 @@ use rustix::io::Errno;
 use super::{Files, Origin, is_hidden, path_of, path_of_descriptor};
 use crate::clocks::day::Day;
 use crate::clocks::{START, span_words};
+use crate::kernel::register;
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::FileId;
 use crate::sandbox::facts::{DISK_BYTES, USER};
 
 const BLOCK: u64 = 4096;
+/// The unit of `st_blocks`.
+const SECTOR: u64 = 512;
+/// The words of a `struct stat` before its padding.
+const STAT_WORDS: usize = 15;
+const INODES: u64 = 1 << 20;
+const NAME_BYTES_MAX: u64 = 255;
+/// The flag of `statfs` which says that the kernel has filled in the flags.
+const ST_VALID: u64 = 0x20;
 
 #[derive(Default)]
 pub(crate) struct Inodes {
@@ -56,7 +65,7 @@ impl Files {
             return Err(Errno::NOENT);
         }
         machine.execute(call)?;
-        let real: [u64; 15] = call.thread.words(address)?;
+        let real: [u64; STAT_WORDS] = call.thread.words(address)?;
         let [
             device,
             inode,
@@ -73,7 +82,7 @@ impl Files {
             nanos,
             ..,
         ] = real;
-        let mode = mode & 0xffff_ffff;
+        let mode = mode & u64::from(u32::MAX);
         let is_folder = mode & u64::from(libc::S_IFMT) == u64::from(libc::S_IFDIR);
         let (links, size) = if is_folder { (1, BLOCK) } else { (links, size) };
         let modified = match self.inodes.modified.get(&(device, inode)) {
@@ -87,12 +96,12 @@ impl Files {
             _ => span_words(Day::default().reading(libc::CLOCK_REALTIME, modified), 1),
         };
         let (number, user) = (self.inodes.number((device, inode)), u64::from(USER));
-        let blocks = size.div_ceil(BLOCK) * (BLOCK / 512);
+        let blocks = size.div_ceil(BLOCK) * (BLOCK / SECTOR);
         let fields = [
             1,
             number,
             links,
-            mode | user << 32,
+            mode | user << u32::BITS,
             user,
             special,
             size,
@@ -108,9 +117,19 @@ impl Files {
 /// `statfs` and `fstatfs`: an empty ext4.
 pub(crate) fn statfs(machine: &mut Machine, call: &mut Call) -> Answer {
     machine.execute(call)?;
-    let (blocks, files) = (DISK_BYTES / BLOCK, 1 << 20);
+    let (kind, blocks) = (register(libc::EXT4_SUPER_MAGIC), DISK_BYTES / BLOCK);
     let fields = [
-        0xef53, BLOCK, blocks, blocks, blocks, files, files, 0, 255, BLOCK, 0x20,
+        kind,
+        BLOCK,
+        blocks,
+        blocks,
+        blocks,
+        INODES,
+        INODES,
+        0,
+        NAME_BYTES_MAX,
+        BLOCK,
+        ST_VALID,
     ];
     call.thread.put(call.args[1], &fields).and(Reply::DONE)
 }

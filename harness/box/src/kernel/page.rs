@@ -121,11 +121,14 @@ unsafe extern "C" {
     pub(crate) safe static CODE: [u8; CODE_BYTES];
 }
 
+/// The distance between two functions in [`CODE`].
+pub(crate) const FUNCTION_BYTES: u64 = 32;
+
 /// The names of the functions in [`CODE`], and where they begin.
 pub(crate) const FUNCTIONS: [(&str, u64); 3] = [
     ("__vdso_clock_gettime", 0),
-    ("__vdso_gettimeofday", 32),
-    ("__vdso_time", 64),
+    ("__vdso_gettimeofday", FUNCTION_BYTES),
+    ("__vdso_time", 2 * FUNCTION_BYTES),
 ];
 
 /// A System V segment: a process attaches one with a single call, and needs no descriptor for it.

@@ -9,8 +9,11 @@ use std::path::Path;
 use rustix::io::{Errno, Result};
 
 use super::tracee::Tracee;
-use super::{checked, int, register, size};
+use super::{WORD_BYTES, checked, int, register, size};
 use crate::terms::SKEW_CALL;
+
+/// `_NSIG` of the kernel.
+const LAST_SIGNAL: i32 = 64;
 
 /// Returns the child in the parent, and `None` in the child. Refuses a process with threads.
 pub(crate) fn fork() -> io::Result<Option<Tracee>> {
@@ -43,12 +46,13 @@ pub(crate) fn make_read_only(path: &Path) -> Result<()> {
 
 /// Brings up `lo` in the network namespace of the socket.
 pub(crate) fn raise_loopback(socket: &OwnedFd) -> Result<()> {
-    // `struct ifreq`: a name of 16 bytes, then the flags.
+    // `struct ifreq`: the name, then the flags.
     let mut request = [0_u8; size_of::<libc::ifreq>()];
     request[..2].copy_from_slice(b"lo");
-    request[16..20].copy_from_slice(&libc::IFF_UP.to_le_bytes());
+    request[libc::IFNAMSIZ..][..size_of::<i32>()].copy_from_slice(&libc::IFF_UP.to_le_bytes());
+    let (socket, command) = (socket.as_raw_fd(), libc::SIOCSIFFLAGS);
     // SAFETY: the request has the size that the kernel reads.
-    let done = unsafe { libc::ioctl(socket.as_raw_fd(), 0x8914, request.as_ptr()) };
+    let done = unsafe { libc::syscall(libc::SYS_ioctl, socket, command, request.as_ptr()) };
     checked(done).map(drop)
 }
 
@@ -59,13 +63,25 @@ pub(crate) fn forget_the_caller() -> Result<()> {
     let zeros = [0_u64; 4];
     // SAFETY: the kernel reads at most these four words. Descriptors stay open until the exec.
     unsafe {
-        for signal in 1..=64 {
-            libc::syscall(libc::SYS_rt_sigaction, signal, zeros.as_ptr(), 0_u64, 8_u64);
+        for signal in 1..=LAST_SIGNAL {
+            libc::syscall(
+                libc::SYS_rt_sigaction,
+                signal,
+                zeros.as_ptr(),
+                0_u64,
+                WORD_BYTES,
+            );
         }
         let (set, all) = (libc::SIG_SETMASK, u32::MAX);
-        libc::syscall(libc::SYS_rt_sigprocmask, set, zeros.as_ptr(), 0_u64, 8_u64);
-        let at_exec = libc::CLOSE_RANGE_CLOEXEC;
-        checked(libc::syscall(libc::SYS_close_range, 3, all, at_exec))?;
+        libc::syscall(
+            libc::SYS_rt_sigprocmask,
+            set,
+            zeros.as_ptr(),
+            0_u64,
+            WORD_BYTES,
+        );
+        let (first, at_exec) = (libc::STDERR_FILENO + 1, libc::CLOSE_RANGE_CLOEXEC);
+        checked(libc::syscall(libc::SYS_close_range, first, all, at_exec))?;
         checked(libc::personality(register(libc::ADDR_NO_RANDOMIZE)))?;
         checked(libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV)).map(drop)
     }

@@ -6,11 +6,18 @@ use std::path::PathBuf;
 
 use rustix::io::{Errno, Result};
 
-use super::{checked, int, register, size};
+use super::{PAGE_BYTES, checked, int, register, size};
 
 pub(crate) type Registers = libc::user_regs_struct;
 
-const PAGE_BYTES: u64 = 4096;
+/// A process that a signal ends has this exit code plus the signal's number, as in a shell.
+pub(crate) const SIGNALLED: i32 = 128;
+/// What a stop at a system call reports under `PTRACE_O_TRACESYSGOOD`; see ptrace(2).
+const SYSTEM_CALL_TRAP: i32 = libc::SIGTRAP | 0x80;
+/// A wait status holds the ptrace event above this many bits.
+const EVENT_SHIFT: u32 = 16;
+/// A path is read in parts of this size, because most paths are short.
+const PATH_PART_BYTES: u64 = 256;
 
 /// A thread by its number. The first thread of a process has the number of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,15 +48,15 @@ pub(crate) fn next_stop() -> Result<(Tracee, Stop)> {
     // SAFETY: the pointer is to an int.
     let wait = || checked(unsafe { libc::waitpid(-1, &raw mut status, libc::__WALL) });
     let thread = rustix::io::retry_on_intr(wait)?;
-    let stop = match (libc::WSTOPSIG(status), status >> 16) {
+    let stop = match (libc::WSTOPSIG(status), status >> EVENT_SHIFT) {
         _ if libc::WIFEXITED(status) => Stop::Gone(libc::WEXITSTATUS(status)),
-        _ if libc::WIFSIGNALED(status) => Stop::Gone(128 + libc::WTERMSIG(status)),
+        _ if libc::WIFSIGNALED(status) => Stop::Gone(SIGNALLED + libc::WTERMSIG(status)),
         (_, libc::PTRACE_EVENT_SECCOMP) => Stop::Call,
         (_, libc::PTRACE_EVENT_CLONE | libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK) => {
             Stop::Birth
         }
         (_, libc::PTRACE_EVENT_EXEC) => Stop::Exec,
-        (signal, 0) if signal == libc::SIGTRAP | 0x80 => Stop::Step,
+        (SYSTEM_CALL_TRAP, 0) => Stop::Step,
         (signal, 0) => Stop::Signal(signal),
         _ => Stop::Notice,
     };
@@ -142,12 +149,12 @@ impl Tracee {
         value: u64,
     ) -> Result<()> {
         // `siginfo_t`: the signal, the code, the timer, its value.
-        let mut info = [0_u64; 16];
+        let mut info = [0_u64; size_of::<libc::siginfo_t>() / size_of::<u64>()];
         let fields = [signal, libc::SI_TIMER, timer].map(|it| u64::from(it.cast_unsigned()));
         info[..3].copy_from_slice(&fields);
         info[3] = value;
         let (process, info) = (self.0, info.as_ptr());
-        // SAFETY: the kernel reads one such structure, of 128 bytes.
+        // SAFETY: the kernel reads one such structure.
         let sent = unsafe {
             match thread {
                 Some(it) => libc::syscall(libc::SYS_rt_tgsigqueueinfo, process, it.0, signal, info),
@@ -203,7 +210,7 @@ impl Tracee {
     pub(crate) fn path(self, mut address: u64) -> Result<PathBuf> {
         let mut path = Vec::new();
         while path.len() < size(register(libc::PATH_MAX)) {
-            let length = (PAGE_BYTES - address % PAGE_BYTES).min(256);
+            let length = (PAGE_BYTES - address % PAGE_BYTES).min(PATH_PART_BYTES);
             let part = self.read(address, size(length))?;
             path.extend(part.iter().take_while(|byte| **byte != 0));
             if part.contains(&0) {

@@ -12,6 +12,10 @@ use rustix::io::{Result, retry_on_intr};
 /// Room for the list of an epoll with some two hundred descriptors.
 const INFO_BYTES: usize = 1 << 14;
 
+/// The device numbers of `/dev/random` and `/dev/urandom`; see random(4).
+const RANDOM: u64 = libc::makedev(1, 8);
+const URANDOM: u64 = libc::makedev(1, 9);
+
 /// A device and an inode, as the kernel numbers them.
 pub(crate) type FileId = (u64, u64);
 
@@ -71,7 +75,7 @@ impl Descriptor {
 
     /// Whether it is `/dev/random` or `/dev/urandom`.
     pub(crate) fn is_random(&self) -> bool {
-        self.kind() == FileType::CharacterDevice && matches!(self.stat.st_rdev, 0x108 | 0x109)
+        self.kind() == FileType::CharacterDevice && matches!(self.stat.st_rdev, RANDOM | URANDOM)
     }
 
     /// Makes an eventfd readable, or counts it up.

@@ -13,6 +13,9 @@ use crate::clocks::START;
 use crate::kernel::names;
 use crate::terms::{Account, Ending, paths};
 
+/// How much of what a call writes is shown in a trace.
+const TRACED_BYTES: usize = 80;
+
 /// A known way in which the box is not Linux. The account names those that the run has met.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Difference {
@@ -97,7 +100,7 @@ impl Journal {
     pub(crate) fn written(&mut self, bytes: &[u8]) {
         self.digest.update(bytes);
         self.trace(|| {
-            let start = bytes[..bytes.len().min(80)].escape_ascii();
+            let start = bytes[..bytes.len().min(TRACED_BYTES)].escape_ascii();
             format!(
                 "    {} bytes, {:016x}: {start}",
                 bytes.len(),

@@ -10,7 +10,7 @@ use super::call::{Call, Cause, Wait};
 use super::thread::Thread;
 use crate::clocks::NEVER;
 use crate::kernel::int;
-use crate::kernel::tracee::{Stop, Tracee, next_stop};
+use crate::kernel::tracee::{SIGNALLED, Stop, Tracee, next_stop};
 
 impl Machine {
     /// Waits until a thread that runs has stopped. Its death stays noted for [`Machine::bury`].
@@ -29,7 +29,9 @@ impl Machine {
                 }
                 Ok((stopped, stop)) => self.early.insert(stopped, stop),
                 // No thread is left at all.
-                Err(_) => self.early.insert(thread, Stop::Gone(128 + libc::SIGKILL)),
+                Err(_) => self
+                    .early
+                    .insert(thread, Stop::Gone(SIGNALLED + libc::SIGKILL)),
             };
         }
     }

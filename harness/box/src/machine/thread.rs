@@ -14,6 +14,9 @@ use crate::clocks::day::Day;
 use crate::kernel::tracee::Tracee;
 use crate::scheduler::Place;
 
+/// How much of a command line a message shows.
+const COMMAND_CHARS: usize = 100;
+
 /// A thread. Unless it is the one that runs, it stands in a ptrace stop.
 pub(crate) struct Thread {
     pub(crate) process: Tracee,
@@ -195,6 +198,6 @@ pub(crate) struct Notice {
 pub(crate) fn describe(thread: Tracee) -> String {
     let name = thread.proc(&format!("task/{}/comm", thread.0));
     let command = thread.proc("cmdline").replace('\0', " ");
-    let command: String = command.trim_end().chars().take(100).collect();
+    let command: String = command.trim_end().chars().take(COMMAND_CHARS).collect();
     format!("thread {} ({}) of {command:?}", thread.0, name.trim_end())
 }

@@ -9,7 +9,11 @@ use crate::machine::call::Call;
 /// The address in the second and third argument.
 pub(super) fn read(call: &Call) -> Result<SocketAddr> {
     let length = usize::try_from(call.int(2)).map_err(|_| Errno::INVAL)?;
-    decode(&call.thread.read(call.args[1], length.min(28))?)
+    decode(
+        &call
+            .thread
+            .read(call.args[1], length.min(size_of::<libc::sockaddr_in6>()))?,
+    )
 }
 
 /// Writes it where the second and third argument say, unless that is null.
@@ -43,9 +47,10 @@ fn decode(bytes: &[u8]) -> Result<SocketAddr> {
 
 fn encode(address: SocketAddr, is_v6: bool) -> Vec<u8> {
     let port = address.port().to_be_bytes();
-    let v6 = |ip: Ipv6Addr| [&[10, 0][..], &port, &[0; 4], &ip.octets(), &[0; 4]].concat();
+    let [inet, inet6] = [libc::AF_INET, libc::AF_INET6].map(|it| [it.to_le_bytes()[0], 0]);
+    let v6 = |ip: Ipv6Addr| [&inet6[..], &port, &[0; 4], &ip.octets(), &[0; 4]].concat();
     match address.ip() {
-        IpAddr::V4(ip) if !is_v6 => [&[2, 0][..], &port, &ip.octets(), &[0; 8]].concat(),
+        IpAddr::V4(ip) if !is_v6 => [&inet[..], &port, &ip.octets(), &[0; 8]].concat(),
         IpAddr::V4(ip) => v6(ip.to_ipv6_mapped()),
         IpAddr::V6(ip) => v6(ip),
     }

@@ -128,20 +128,19 @@ enum State {
 
 /// The `struct tcp_info` of Linux 5.15 for an idle connection on loopback, with counters of zero.
 fn tcp_info(state: State) -> Vec<u8> {
-    // The offsets of rto, snd_mss, rcv_mss, pmtu, rtt, rttvar, snd_cwnd and advmss.
-    let fields: [(usize, u32); 8] = [
-        (8, 200_000),
-        (16, 32_768),
-        (20, 536),
-        (60, 65_535),
-        (68, 100),
-        (72, 50),
-        (80, 10),
-        (84, 65_483),
-    ];
-    let mut info = vec![0; 232];
+    const BYTES: usize = 232;
+    // Each field has its offset and its value. Times are in microseconds.
+    const RTO: (usize, u32) = (8, 200_000);
+    const SND_MSS: (usize, u32) = (16, 32_768);
+    const RCV_MSS: (usize, u32) = (20, 536);
+    const PMTU: (usize, u32) = (60, 65_535);
+    const RTT: (usize, u32) = (68, 100);
+    const RTTVAR: (usize, u32) = (72, 50);
+    const SND_CWND: (usize, u32) = (80, 10);
+    const ADVMSS: (usize, u32) = (84, 65_483);
+    let mut info = vec![0; BYTES];
     info[0] = state as u8;
-    for (offset, value) in fields {
+    for (offset, value) in [RTO, SND_MSS, RCV_MSS, PMTU, RTT, RTTVAR, SND_CWND, ADVMSS] {
         info[offset..offset + 4].copy_from_slice(&value.to_ne_bytes());
     }
     info

@@ -14,6 +14,8 @@ use crate::sandbox::facts::USER;
 
 /// The words of a `struct rusage`.
 pub(crate) const USAGE: [u64; 18] = [0; 18];
+/// The wait status for which `WIFCONTINUED` holds.
+const CONTINUED: i32 = 0xffff;
 
 /// Which children a call is about.
 enum Wanted {
@@ -73,8 +75,12 @@ fn option_for(change: Change) -> i32 {
 /// Answers with a stop or a continuation, of which the kernel has not heard.
 fn report(call: &Call, child: Tracee, change: Change) -> Answer {
     let (status, code, signal) = match change {
-        Change::Stopped => (libc::SIGSTOP << 8 | 0x7f, libc::CLD_STOPPED, libc::SIGSTOP),
-        Change::Continued => (0xffff, libc::CLD_CONTINUED, libc::SIGCONT),
+        Change::Stopped => (
+            libc::W_STOPCODE(libc::SIGSTOP),
+            libc::CLD_STOPPED,
+            libc::SIGSTOP,
+        ),
+        Change::Continued => (CONTINUED, libc::CLD_CONTINUED, libc::SIGCONT),
     };
     // `siginfo_t`: the signal, an error, the code, padding, the child, its user and its signal.
     let info = [

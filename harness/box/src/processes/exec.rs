@@ -3,8 +3,8 @@
 use rustix::io::{Errno, Result};
 
 use crate::kernel::page::ADDRESS;
-use crate::kernel::register;
 use crate::kernel::tracee::{Stop, Tracee};
+use crate::kernel::{WORD_BYTES, register};
 use crate::machine::Machine;
 use crate::machine::call::pass;
 
@@ -12,6 +12,8 @@ use crate::machine::call::pass;
 const SYSCALL: u64 = 0x050f;
 /// From `linux/shm.h`.
 const SHM_EXEC: u64 = 0o100_000;
+/// How many bytes `AT_RANDOM` points to; see getauxval(3).
+const RANDOM_BYTES: usize = 16;
 
 /// Gives the process the box's clock and its first random bytes.
 pub(crate) fn prepare(machine: &mut Machine, process: Tracee) -> Result<()> {
@@ -58,18 +60,20 @@ fn step(machine: &mut Machine, process: Tracee, postponed: &mut Vec<i32>) -> Res
 /// The stack holds the number of arguments, two lists that end with null, and then the vector.
 fn rewrite_auxiliary_vector(machine: &mut Machine, process: Tracee, stack: u64) -> Result<()> {
     let [arguments] = process.words(stack)?;
-    let mut at = stack + 8 * (arguments + 2);
+    let mut at = stack + WORD_BYTES * (arguments + 2);
     while process.words(at)? != [0] {
-        at += 8;
+        at += WORD_BYTES;
     }
-    at += 8;
+    at += WORD_BYTES;
     loop {
         match process.words(at)? {
             [libc::AT_NULL, _] => return Ok(()),
-            [libc::AT_SYSINFO_EHDR, _] => process.put(at + 8, &[ADDRESS])?,
-            [libc::AT_RANDOM, bytes] => process.write(bytes, &machine.random(process, 16)?)?,
+            [libc::AT_SYSINFO_EHDR, _] => process.put(at + WORD_BYTES, &[ADDRESS])?,
+            [libc::AT_RANDOM, bytes] => {
+                process.write(bytes, &machine.random(process, RANDOM_BYTES)?)?
+            }
             _ => {}
         }
-        at += 16;
+        at += 2 * WORD_BYTES;
     }
 }

@@ -1,4 +1,4 @@
-//! What programs ask about the time, chance and the machine. Every box gives the same answers.
+//! Answers questions about the time, random bytes and the machine, the same way in every box.
 
 use rustix::io::{Errno, Result};
 
@@ -15,6 +15,11 @@ use crate::sandbox::facts::{HOST, MEMORY_BYTES, PROCESSORS, RELEASE};
 const TICK: u64 = 10 * MILLISECOND;
 /// `getrandom` may return less than was asked for.
 const RANDOM_BYTES_MAX: usize = 1 << 20;
+/// The machine code of the instructions that read the cycle counter.
+const RDTSC: &[u8] = &[0x0f, 0x31];
+const RDTSCP: &[u8] = &[0x0f, 0x01, 0xf9];
+/// The size of each field of a `struct utsname`.
+const UNAME_FIELD_BYTES: usize = 65;
 
 /// The calls that tell the time, for programs that pass the vDSO by.
 pub(crate) fn time(machine: &mut Machine, call: &Call) -> Answer {
@@ -67,13 +72,18 @@ fn processor_time(machine: &Machine, call: &Call, clock: i32) -> Option<u64> {
 /// Answers `rdtsc` or `rdtscp`, if that is what the thread has faulted on.
 pub(crate) fn count_cycles(machine: &Machine, thread: Tracee) -> Result<bool> {
     let mut registers = thread.registers()?;
-    match thread.read(registers.rip, 3).as_deref() {
-        Ok([0x0f, 0x31, _]) => registers.rip += 2,
-        Ok([0x0f, 0x01, 0xf9]) => (registers.rip, registers.rcx) = (registers.rip + 3, 0),
-        _ => return Ok(false),
+    let code = thread.read(registers.rip, RDTSCP.len()).unwrap_or_default();
+    if code.starts_with(RDTSC) {
+        registers.rip += RDTSC.len() as u64;
+    } else if code == RDTSCP {
+        registers.rip += RDTSCP.len() as u64;
+        // The number of the processor.
+        registers.rcx = 0;
+    } else {
+        return Ok(false);
     }
     let cycles = machine.clock.read();
-    (registers.rax, registers.rdx) = (cycles & 0xffff_ffff, cycles >> 32);
+    (registers.rax, registers.rdx) = (cycles & u64::from(u32::MAX), cycles >> u32::BITS);
     thread.set_registers(&registers).map(|()| true)
 }
 
@@ -102,7 +112,9 @@ pub(crate) fn getrandom(machine: &mut Machine, call: &Call) -> Answer {
 
 pub(crate) fn uname(call: &Call) -> Answer {
     let fields = ["Linux", HOST, RELEASE, "#1", "x86_64", "(none)"];
-    let padded = fields.map(|field| format!("{field:\0<65}")).concat();
+    let padded = fields
+        .map(|field| format!("{field:\0<UNAME_FIELD_BYTES$}"))
+        .concat();
     call.thread
         .write(call.args[0], padded.as_bytes())
         .and(Reply::DONE)

@@ -2,11 +2,12 @@
 
 use std::fs::File;
 use std::io::{self, Read, Write};
+use std::mem::offset_of;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 
-use libc::sock_filter;
+use libc::{BPF_ABS, BPF_JEQ, BPF_JMP, BPF_K, BPF_LD, BPF_RET, BPF_W, seccomp_data, sock_filter};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
@@ -17,6 +18,8 @@ use crate::terms::{INSIDE, Order, paths};
 
 /// `AUDIT_ARCH_X86_64`.
 const ARCHITECTURE: u32 = 0xc000_003e;
+/// The exit code of a shell that cannot start a command.
+const CANNOT_START: i32 = 127;
 
 /// The limits that programs size their stacks and tables by. Every distribution allows these.
 const LIMITS: [(Resource, u64); 3] = [
@@ -34,7 +37,7 @@ pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
             let error = become_command(order, free);
             let _ = writeln!(io::stderr(), "cannot start {:?}: {error}", order.command);
         }
-        std::process::exit(127);
+        std::process::exit(CANNOT_START);
     };
     // A container may allow ptrace itself, and forbid the call that copies descriptors.
     let process = Pid::from_raw(first.0).ok_or(io::ErrorKind::InvalidData)?;
@@ -108,23 +111,33 @@ fn become_command(order: &Order, free: &[i64]) -> io::Error {
 /// Lets the free calls pass and stops all others. Numbers of another architecture mean other calls,
 /// so 32-bit code ends its process with `SIGSYS`.
 fn filter(free: &[i64]) -> Vec<sock_filter> {
-    let instruction = |code, k, jt, jf| sock_filter { code, jt, jf, k };
-    let load = |offset| instruction(0x20, offset, 0, 0);
-    let end = |verdict| instruction(0x06, verdict, 0, 0);
-    let mut filter = vec![load(4), instruction(0x15, ARCHITECTURE, 1, 0)];
-    filter.extend([end(libc::SECCOMP_RET_KILL_PROCESS), load(0)]);
+    #[expect(clippy::cast_possible_truncation, reason = "opcodes have eight bits")]
+    let instruction = |code: u32, k, jt, jf| sock_filter {
+        code: code as u16,
+        jt,
+        jf,
+        k,
+    };
+    #[expect(clippy::cast_possible_truncation, reason = "the structure is small")]
+    let load = |offset: usize| instruction(BPF_LD | BPF_W | BPF_ABS, offset as u32, 0, 0);
+    // Skips `equal` instructions if the loaded value equals this one, and `other` if not.
+    let compare = |value, equal, other| instruction(BPF_JMP | BPF_JEQ | BPF_K, value, equal, other);
+    let end = |verdict| instruction(BPF_RET | BPF_K, verdict, 0, 0);
+    let mut filter = vec![
+        load(offset_of!(seccomp_data, arch)),
+        compare(ARCHITECTURE, 1, 0),
+        end(libc::SECCOMP_RET_KILL_PROCESS),
+        load(offset_of!(seccomp_data, nr)),
+    ];
     for number in free.iter().filter_map(|number| u32::try_from(*number).ok()) {
-        filter.extend([
-            instruction(0x15, number, 0, 1),
-            end(libc::SECCOMP_RET_ALLOW),
-        ]);
+        filter.extend([compare(number, 0, 1), end(libc::SECCOMP_RET_ALLOW)]);
     }
     // Of all the calls that set a signal's action, only those for `SIGCHLD` stop.
     let sigaction = u32::try_from(libc::SYS_rt_sigaction).unwrap_or(u32::MAX);
     filter.extend([
-        instruction(0x15, sigaction, 0, 3),
-        load(16),
-        instruction(0x15, libc::SIGCHLD.cast_unsigned(), 1, 0),
+        compare(sigaction, 0, 3),
+        load(offset_of!(seccomp_data, args)),
+        compare(libc::SIGCHLD.cast_unsigned(), 1, 0),
         end(libc::SECCOMP_RET_ALLOW),
         end(libc::SECCOMP_RET_TRACE),
     ]);

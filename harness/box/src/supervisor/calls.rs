@@ -15,6 +15,9 @@ use crate::processes::{children, duplicates, inquiries, kills};
 use crate::terms::SKEW_CALL;
 use crate::waiting::{futex, locks, polls, signalfd, sleeps, streams, timers};
 
+/// What the kernel's `getpriority` returns for a nice value of 0.
+const NICE_ZERO: i64 = 20;
+
 /// These never block and give the same answer in every run, so they do not even stop.
 #[rustfmt::skip]
 pub(super) const FREE: &[i64] = &[
@@ -213,8 +216,7 @@ impl Supervisor {
             SYS_sched_getparam => call.thread.write(call.args[1], &[0; 4]).and(Reply::DONE),
             SYS_getcpu => inquiries::getcpu(call),
             SKEW_CALL => inquiries::skew(machine, call),
-            // The kernel's way to say "nice 0".
-            SYS_getpriority => Ok(Reply::Value(20)),
+            SYS_getpriority => Ok(Reply::Value(NICE_ZERO)),
             // As for a file that does not support it; Go and Rust then read and write.
             SYS_splice => Err(Errno::INVAL),
             SYS_clone if escapes(call.int(0)) => Ok(Reply::Unknown(

@@ -124,8 +124,11 @@ impl Watchdog {
 }
 
 fn processor_nanos(thread: Tracee) -> u64 {
+    // Fields, by their numbers in proc_pid_stat(5).
+    const USER_TIME: usize = 14;
+    const SYSTEM_TIME: usize = 15;
     let ticks = |field| thread.stat_field(field)?.parse::<u64>().ok();
-    (ticks(14).unwrap_or(0) + ticks(15).unwrap_or(0)) * TICK_NANOS
+    (ticks(USER_TIME).unwrap_or(0) + ticks(SYSTEM_TIME).unwrap_or(0)) * TICK_NANOS
 }
 
 fn stalled(thread: Tracee, patience: Duration) -> String {

@@ -117,11 +117,13 @@ fn requeue(machine: &mut Machine, from: &FutexKey, to: &FutexKey, count: usize) 
 /// Changes the second word of `FUTEX_WAKE_OP`. Whether its old value passes the comparison.
 fn operate(call: &Call) -> Result<bool> {
     let (code, old) = (call.int(5), call.thread.int(call.args[4])?);
+    // The fields of the code, from the highest bit down; see futex(2). The operands have a sign.
+    let (operation, comparison) = (code >> 28 & 0xf, code >> 24 & 0xf);
     let (mut operand, compared) = (code << 8 >> 20, code << 20 >> 20);
-    if code < 0 {
-        operand = 1 << (operand & 31);
+    if operation & libc::FUTEX_OP_OPARG_SHIFT != 0 {
+        operand = 1_i32.wrapping_shl(operand.cast_unsigned());
     }
-    let new = match code >> 28 & 7 {
+    let new = match operation & !libc::FUTEX_OP_OPARG_SHIFT {
         libc::FUTEX_OP_SET => operand,
         libc::FUTEX_OP_ADD => old.wrapping_add(operand),
         libc::FUTEX_OP_OR => old | operand,
@@ -130,7 +132,7 @@ fn operate(call: &Call) -> Result<bool> {
         _ => return Err(Errno::NOSYS),
     };
     call.thread.write(call.args[4], &new.to_ne_bytes())?;
-    match code >> 24 & 15 {
+    match comparison {
         libc::FUTEX_OP_CMP_EQ => Ok(old == compared),
         libc::FUTEX_OP_CMP_NE => Ok(old != compared),
         libc::FUTEX_OP_CMP_LT => Ok(old < compared),

@@ -5,6 +5,9 @@ use rustix::fs::makedev;
 
 use crate::machine::descriptor::FileId;
 
+/// The bits of the minor in the kernel's own form of a device number.
+const MINOR_BITS: u32 = 20;
+
 /// The descriptors and files that are registered with the word `data`, in no fixed order.
 pub(super) fn with_data(info: &str, data: u64) -> Vec<(i32, FileId)> {
     let wanted = format!("data: {data:16x} ");
@@ -17,9 +20,8 @@ pub(super) fn with_data(info: &str, data: u64) -> Vec<(i32, FileId)> {
 
 fn interest(line: &str) -> Option<(i32, FileId)> {
     let field = |name| line.split_once(name)?.1.split_whitespace().next();
-    // The kernel's own form of a device number has 20 bits for the minor.
     let device = u32::from_str_radix(field("sdev:")?, 16).ok()?;
-    let device = makedev(device >> 20, device & 0xf_ffff);
+    let device = makedev(device >> MINOR_BITS, device % (1 << MINOR_BITS));
     let inode = u64::from_str_radix(field("ino:")?, 16).ok()?;
     Some((field("tfd:")?.parse().ok()?, (device, inode)))
 }

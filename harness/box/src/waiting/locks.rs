@@ -105,12 +105,12 @@ fn holder(machine: &mut Machine, call: &Call) -> Result<Option<Tracee>> {
 }
 
 fn kind(lock: &Lock) -> i32 {
-    int(lock[0]) & 0xffff
+    int(lock[0]) & i32::from(u16::MAX)
 }
 
 /// The first and the last byte of a lock.
 fn range(file: &Descriptor, lock: &Lock) -> Result<(i64, i64)> {
-    let origin = match int(lock[0]) >> 16 {
+    let origin = match int(lock[0]) >> u16::BITS {
         libc::SEEK_CUR => tell(file)?.cast_signed(),
         libc::SEEK_END => fstat(file)?.st_size,
         _ => 0,

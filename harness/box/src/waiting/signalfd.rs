@@ -1,14 +1,25 @@
 //! Signal descriptors. The kernel's are ready only for the thread that asks, which would be the
 //! supervisor. So each is an eventfd, which is raised while one of its signals is pending.
 
+use std::mem::offset_of;
+use std::ops::Range;
+
+use libc::signalfd_siginfo;
 use rustix::io::Errno;
 
+use crate::kernel::WORD_BYTES;
 use crate::kernel::page::SCRATCH;
 use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Cause, Reply, Wait};
 use crate::machine::descriptor::Descriptor;
 use crate::machine::signals::Signals;
+
+// The parts of a `siginfo_t`. A child's status stands where a sender's value does.
+const SIGNAL_ERROR_AND_CODE: Range<usize> = 0..12;
+const SENDER_AND_USER: Range<usize> = 16..24;
+const SHORT_VALUE: Range<usize> = 24..28;
+const VALUE: Range<usize> = 24..32;
 
 /// The size of a `struct signalfd_siginfo`.
 const INFO_BYTES: usize = 128;
@@ -58,18 +69,23 @@ pub(crate) fn read(machine: &mut Machine, call: &mut Call, from: &Descriptor, se
         };
     }
     let set = machine.clock.page.fill(SCRATCH, &set.to_ne_bytes());
-    machine.execute_as(call, libc::SYS_rt_sigtimedwait, &[set, set + 8, 0, 8])?;
+    machine.execute_as(
+        call,
+        libc::SYS_rt_sigtimedwait,
+        &[set, set + WORD_BYTES, 0, WORD_BYTES],
+    )?;
     machine.signalled(call.process);
-    // Both structures begin with signal, error and code. Then come the sender, its user, and a
-    // child's status or a sender's value.
-    let taken = call.thread.read(set + 8, 32)?;
+    let taken = call.thread.read(set + WORD_BYTES, VALUE.end)?;
     let mut info = [0; INFO_BYTES];
     for (to, from) in [
-        (0, 0..12),
-        (12, 16..24),
-        (40, 24..28),
-        (44, 24..28),
-        (48, 24..32),
+        (
+            offset_of!(signalfd_siginfo, ssi_signo),
+            SIGNAL_ERROR_AND_CODE,
+        ),
+        (offset_of!(signalfd_siginfo, ssi_pid), SENDER_AND_USER),
+        (offset_of!(signalfd_siginfo, ssi_status), SHORT_VALUE),
+        (offset_of!(signalfd_siginfo, ssi_int), SHORT_VALUE),
+        (offset_of!(signalfd_siginfo, ssi_ptr), VALUE),
     ] {
         info[to..to + from.len()].copy_from_slice(&taken[from]);
     }

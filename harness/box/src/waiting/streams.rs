@@ -19,6 +19,8 @@ use crate::machine::descriptor::Descriptor;
 
 /// How much of a call's bytes is looked at in one try.
 const BYTES_MAX: usize = 1 << 20;
+/// With this much unread, the sender may be blocked until some of it is read.
+const BACKLOG_BYTES: usize = 1 << 16;
 /// `UIO_MAXIOV`.
 const BUFFERS_MAX: usize = 1024;
 /// What a socket or pipe that polls as writable takes without blocking.
@@ -58,7 +60,7 @@ fn read_all(machine: &mut Machine, call: &mut Call, from: &Descriptor) -> Answer
             call.progress = there;
             look_again(machine)
         }
-        _ if there < 1 << 16 => look_again(machine),
+        _ if there < BACKLOG_BYTES => look_again(machine),
         _ => without_blocking(from, || machine.execute(call)).map(Reply::Value),
     }
 }
@@ -195,7 +197,9 @@ fn buffers(call: &Call) -> Result<Vec<(u64, usize)>> {
         _ => (call.args[1], call.args[2]),
     };
     let count = Some(size(count)).filter(|count| *count <= BUFFERS_MAX);
-    let bytes = call.thread.read(list, 16 * count.ok_or(Errno::INVAL)?)?;
+    let bytes = call
+        .thread
+        .read(list, size_of::<libc::iovec>() * count.ok_or(Errno::INVAL)?)?;
     let words = bytes.as_chunks::<8>().0.as_chunks::<2>().0;
     let buffer = |pair: &[[u8; 8]; 2]| {
         (

@@ -10,7 +10,7 @@ use rustix::process::{PidfdGetfdFlags, pidfd_getfd};
 
 use crate::clocks::{MICROSECOND, NEVER, SECOND, read_span, span_words};
 use crate::kernel::tracee::Tracee;
-use crate::kernel::{int, register};
+use crate::kernel::{int, register, upper_int};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
@@ -85,13 +85,13 @@ pub(crate) fn timer_create(machine: &mut Machine, call: &Call) -> Answer {
         0 => [register(number), register(libc::SIGALRM), 0],
         event => call.thread.words(event)?,
     };
-    let thread = (int(how >> 32) == libc::SIGEV_THREAD_ID).then_some(Tracee(int(thread)));
+    let thread = (upper_int(how) == libc::SIGEV_THREAD_ID).then_some(Tracee(int(thread)));
     let notice = Notice {
         signal: int(how),
         value,
         thread,
     };
-    let notice = (int(how >> 32) != libc::SIGEV_NONE).then_some(notice);
+    let notice = (upper_int(how) != libc::SIGEV_NONE).then_some(notice);
     call.thread.write(call.args[2], &number.to_ne_bytes())?;
     timers.insert(
         Bell::Posix(number),
@@ -200,7 +200,11 @@ fn set(
     let mut timer = cell.get();
     let told = [timer.every, left(timer, now)].map(|span| span_words(span, unit));
     if new != 0 {
-        let first = read_span(call.thread, new.wrapping_add(16), unit)?;
+        let first = read_span(
+            call.thread,
+            new.wrapping_add(size_of::<libc::timespec>() as u64),
+            unit,
+        )?;
         timer.every = read_span(call.thread, new, unit)?;
         timer.due = match is_absolute && first > 0 {
             true => process.day.instant(timer.clock, first, now).max(now),

@@ -1,18 +1,16 @@
-//! The image of the vDSO: where its functions are, and where nothing is.
+//! Reads the kernel's vDSO: where its clock functions are, and where it has unused room.
 
 use std::io;
+
+use object::NativeEndian;
+use object::elf::{FileHeader64, SHT_DYNSYM};
+use object::read::elf::{FileHeader, Sym};
 
 use super::memory::Memory;
 use super::stub;
 
-/// The program header of the dynamic section, and the tags in it that are needed.
-const PT_DYNAMIC: u64 = 2;
-const DT_STRTAB: u64 = 5;
-const DT_SYMTAB: u64 = 6;
-/// The length of a program header, of a symbol, of an entry of the dynamic section.
-const HEADER_BYTES: u64 = 56;
-const SYMBOL_BYTES: u64 = 24;
-const ENTRY_BYTES: u64 = 16;
+/// Code that is written into the image starts at a multiple of this.
+const ALIGNMENT: u64 = 16;
 
 /// The image as the kernel has made it.
 #[derive(Clone, Debug)]
@@ -61,16 +59,14 @@ impl Vdso {
             .unwrap_or_default()
     }
 
-    /// Where `bytes` bytes of nothing are, behind everything else.
+    /// Where `bytes` unused bytes are, behind everything else.
     pub(super) fn room(&self, bytes: usize) -> Option<u64> {
-        let headers = word(&self.image, 0x28)?;
-        let size_and_count = word(&self.image, 0x38)?;
-        let (size, count) = (
-            (size_and_count >> 16) & 0xffff,
-            (size_and_count >> 32) & 0xffff,
-        );
+        // The section headers come last, and may end with zeros.
+        let header = header(&self.image)?;
+        let sections = header.section_headers(NativeEndian, &*self.image).ok()?;
+        let sections_end = header.e_shoff(NativeEndian) + size_of_val(sections) as u64;
         let last = self.image.iter().rposition(|byte| *byte != 0)? as u64 + 1;
-        let end = last.max(headers + size * count).next_multiple_of(16);
+        let end = last.max(sections_end).next_multiple_of(ALIGNMENT);
         (end + bytes as u64 <= self.length()).then_some(end)
     }
 
@@ -83,46 +79,22 @@ impl Vdso {
     }
 }
 
-/// Every function that tells the time of day; `None` if this is no such image.
+fn header(image: &[u8]) -> Option<&FileHeader64<NativeEndian>> {
+    let header = FileHeader64::parse(image).ok()?;
+    header.endian().is_ok().then_some(header)
+}
+
+/// Every function that tells the time of day; `None` if this is no ELF file for this machine.
 fn functions(image: &[u8]) -> Option<Vec<Function>> {
-    // A file of 64 bits whose bytes are in the order of this machine.
-    (image.get(..6)? == b"\x7fELF\x02\x01").then_some(())?;
-    let table = word(image, 0x20)?;
-    let count = word(image, 0x38)? & 0xffff;
-    let dynamic = (0..count)
-        .map(|number| table + number * HEADER_BYTES)
-        .find(|at| word(image, *at).is_some_and(|word| word & 0xffff_ffff == PT_DYNAMIC))?;
-    let (start, length) = (word(image, dynamic + 8)?, word(image, dynamic + 32)?);
-    let entries = (0..length / ENTRY_BYTES).map(|number| start + number * ENTRY_BYTES);
-    let value = |wanted| {
-        let entry = entries
-            .clone()
-            .find(|at| word(image, *at) == Some(wanted))?;
-        word(image, entry + 8)
-    };
-    let (symbols, names) = (value(DT_SYMTAB)?, value(DT_STRTAB)?);
-    // The names follow the symbols, as in every image that a linker makes.
-    let count = names.checked_sub(symbols)? / SYMBOL_BYTES;
-    let symbols = (0..count).map(|number| symbols + number * SYMBOL_BYTES);
-    let found = symbols.filter_map(|symbol| {
-        let name = stub::Name::of(text(image, names + (word(image, symbol)? & 0xffff_ffff))?)?;
+    let sections = header(image)?.sections(NativeEndian, image).ok()?;
+    let symbols = sections.symbols(NativeEndian, image, SHT_DYNSYM).ok()?;
+    let found = symbols.iter().filter_map(|symbol| {
         Some(Function {
-            name,
-            at: word(image, symbol + 8)?,
+            name: stub::Name::of(symbols.symbol_name(NativeEndian, symbol).ok()?)?,
+            at: symbol.st_value(NativeEndian),
         })
     });
     Some(found.collect())
-}
-
-fn word(image: &[u8], at: u64) -> Option<u64> {
-    let at = usize::try_from(at).ok()?;
-    let bytes = image.get(at..at.checked_add(8)?)?;
-    Some(u64::from_ne_bytes(bytes.try_into().ok()?))
-}
-
-fn text(image: &[u8], at: u64) -> Option<&[u8]> {
-    let rest = image.get(usize::try_from(at).ok()?..)?;
-    rest.split(|byte| *byte == 0).next()
 }
 
 fn unknown(why: &str) -> io::Error {
