@@ -1,9 +1,11 @@
 # Gate a pull request on a Testimony run:
 #
-#   - uses: testimony-rs/testimony/ci/github@main
+#   - uses: OWNER/REPO/ci/github@main
 #     with:
 #       scenario: ci/scenario.toml
 #       seeds: 5
+#
+# OWNER/REPO is the repository that holds Testimony. The action downloads releases only from there.
 #
 # The job fails with Testimony's own exit code: 1 violation, 2 nothing says what to test,
 # 3 undecided, 4 nothing was tested.
@@ -100,7 +102,10 @@ runs:
       env:
         PROGRAM: ${{ steps.prepare.outputs.program }}
         SOURCES: ${{ steps.prepare.outputs.sources }}
+        # Empty for an action that is used by its path, which is then built.
+        REPOSITORY: ${{ github.action_repository }}
       run: |
+        export TESTIMONY_REPOSITORY=${REPOSITORY:+$GITHUB_SERVER_URL/$REPOSITORY}
         cd "$GITHUB_ACTION_PATH/../release"
         code=0
         sh install.sh --version "$(sh version)" --built-from "$SOURCES" --to "$PROGRAM/bin" || code=$?

@@ -1,10 +1,11 @@
 # Gate a merge request on a Testimony run. In your .gitlab-ci.yml:
 #
 #   include:
-#     - remote: https://raw.githubusercontent.com/testimony-rs/testimony/main/ci/gitlab/testimony.yml
+#     - remote: https://raw.githubusercontent.com/OWNER/REPO/main/ci/gitlab/testimony.yml
 #   linearizability:
 #     extends: .testimony
 #     variables:
+#       TESTIMONY_REPOSITORY: https://github.com/OWNER/REPO
 #       TESTIMONY_SCENARIO: ci/scenario.toml
 #
 # The job fails with Testimony's own exit code: 1 violation, 2 nothing says what to test,
@@ -12,6 +13,8 @@
 .testimony:
   image: rust:1.95
   variables:
+    # The address of the repository that holds Testimony.
+    TESTIMONY_REPOSITORY: ""
     # The tag of a release, which is downloaded; or a branch or a commit, which is built.
     TESTIMONY_VERSION: main
     # A scenario file of your repository. Without one, the arguments have to name a system.
@@ -51,10 +54,13 @@
         fail "there is no file $TESTIMONY_SCENARIO in this repository (TESTIMONY_SCENARIO)"
       [ "$TESTIMONY_SEEDS" -ge 1 ] 2>/dev/null ||
         fail "TESTIMONY_SEEDS is \"$TESTIMONY_SEEDS\": give a number from 1 on"
-    # A branch moves on, and what was built from it is then built anew. While GitHub does not say
-    # where it is, the last build will do.
+      [ -n "$TESTIMONY_REPOSITORY${TESTIMONY_RELEASES:-}" ] ||
+        fail "nothing says where Testimony comes from: set TESTIMONY_REPOSITORY to the address" \
+          "of the repository that holds it"
+    # A branch that has moved is built again. If the repository does not answer, the last build
+    # is used.
     - |
-      source=https://github.com/testimony-rs/testimony
+      source=$TESTIMONY_REPOSITORY
       release=${TESTIMONY_RELEASES:-$source/releases}/download/$TESTIMONY_VERSION
       # Fails if there is no release for this machine; a damaged one ends the job.
       download() {

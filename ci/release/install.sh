@@ -3,7 +3,9 @@
 #
 #   install.sh [--version v1.2.3] [--to FOLDER] [--built-from FINGERPRINT]
 #
-# The latest one, into ~/.local/bin, unless told otherwise. TESTIMONY_RELEASES names a mirror.
+# By default it installs the latest one into ~/.local/bin. The copy of this script in a release
+# knows the repository that published it. TESTIMONY_REPOSITORY gives the address of another
+# repository, and TESTIMONY_RELEASES that of a mirror of its releases.
 # Exit codes: 2 usage; 3 there is no such release for this machine; 4 the download is damaged.
 set -eu
 
@@ -31,9 +33,11 @@ fetch() {
 
 # All is in a function, so that half of this file, piped into a shell, does nothing.
 main() {
-    repository=https://github.com/testimony-rs/testimony
-    otherwise="it can be built: cargo install --locked --git $repository testimony"
-    releases=${TESTIMONY_RELEASES:-$repository/releases}
+    # `seal` fills this in.
+    published_by=
+    repository=${TESTIMONY_REPOSITORY:-$published_by}
+    otherwise="it can be built in a checkout: cargo install --locked --path harness/cli"
+    releases=${TESTIMONY_RELEASES:-${repository:+$repository/releases}}
     from=$releases/latest/download to=${HOME:-.}/.local/bin sources=
     while [ $# -gt 0 ]; do
         case ${2:+$1} in
@@ -44,6 +48,7 @@ main() {
         esac
         shift 2
     done
+    [ -n "$releases" ] || fail 3 "no repository is known (set TESTIMONY_REPOSITORY); $otherwise"
     name=testimony-$(target)
     mkdir -p -- "$to"
     # Beside its place: /tmp may forbid to execute, and a rename never leaves half a program.

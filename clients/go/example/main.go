@@ -9,7 +9,7 @@ import (
 	"net"
 	"strings"
 
-	testimony "github.com/testimony-rs/testimony/clients/go"
+	"testimony"
 )
 
 func main() {

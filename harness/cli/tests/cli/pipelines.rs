@@ -126,7 +126,7 @@ fn the_evidence_of_every_leg_and_every_use_has_a_name_of_its_own() {
         }
     }
     assert_eq!(github.artifacts.len(), 6);
-    // Who fetches it by the name that it always had finds it.
+    // The first artifact keeps the name that it had in earlier releases.
     assert!(
         github
             .artifacts
@@ -173,6 +173,36 @@ fn a_release_is_downloaded_for_its_own_sources_only() {
         .says("other sources");
     gitlab.job(SCENARIO, 0).exits_with(0);
     assert_eq!((github.place.builds(), gitlab.place.builds()), (1, 1));
+}
+
+#[test]
+fn nothing_is_fetched_from_a_repository_that_was_not_named() {
+    let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
+    github.place.release("");
+    github.source = "";
+    let ended = github.job(0, 0).uses(SCENARIO);
+    ended.exits_with(0).says("no repository is known");
+    assert_eq!(github.place.builds(), 1);
+
+    gitlab.set("TESTIMONY_REPOSITORY", "");
+    let ended = gitlab.job(SCENARIO, 0);
+    ended.exits_with(2).says("set TESTIMONY_REPOSITORY");
+    // A mirror of the releases is enough.
+    gitlab.place.release("");
+    gitlab.pin("v1.2.3");
+    let mirror = format!("{}/owner/repo/releases", gitlab.place.server());
+    gitlab.set("TESTIMONY_RELEASES", &mirror);
+    gitlab.job(SCENARIO, 0).exits_with(0);
+    assert_eq!(gitlab.place.builds(), 0);
+}
+
+#[test]
+fn the_installer_of_a_release_knows_the_repository_that_published_it() {
+    let github = Github::new();
+    github.place.release("");
+    let install = r#"sh "$PLACE"/owner/repo/releases/*/*/install.sh --version 1.2.3 --to bin"#;
+    let ended = github.place.shell(&["sh", "-e"], install, &[]);
+    ended.exits_with(0).says("is installed as bin/testimony");
 }
 
 #[test]

@@ -12,6 +12,8 @@ use super::workplace::{Ended, Workplace, yaml};
 pub(crate) struct Github {
     pub(crate) place: Workplace,
     pub(crate) artifacts: BTreeSet<String>,
+    /// The repository that the action is taken from; empty if it is used by its path.
+    pub(crate) source: &'static str,
     action: Value,
 }
 
@@ -27,6 +29,7 @@ impl Github {
         Github {
             place: Workplace::new(),
             artifacts: BTreeSet::new(),
+            source: "owner/repo",
             action: yaml("github/action.yml"),
         }
     }
@@ -52,6 +55,10 @@ impl Job<'_> {
             ("inputs.arguments".to_owned(), arguments.to_owned()),
             ("inputs.seeds".to_owned(), seeds.to_owned()),
             ("inputs.first-seed".to_owned(), String::new()),
+            (
+                "github.action_repository".to_owned(),
+                self.github.source.to_owned(),
+            ),
             ("strategy.job-index".to_owned(), self.leg.to_string()),
         ]);
         let steps = self.github.action["runs"]["steps"].clone();
@@ -102,7 +109,7 @@ impl Job<'_> {
         let ended = place.shell(&bash, step["run"].as_str().expect("a script"), &env);
         let said = fs::read_to_string(output).expect("it is there");
         for (name, value) in said.lines().filter_map(|line| line.split_once('=')) {
-            let id = step["id"].as_str().expect("who has outputs has a name");
+            let id = step["id"].as_str().expect("a step with outputs has an id");
             known.insert(format!("steps.{id}.outputs.{name}"), value.to_owned());
         }
         ended

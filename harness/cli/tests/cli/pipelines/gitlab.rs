@@ -14,7 +14,8 @@ impl Gitlab {
     pub(crate) fn new() -> Self {
         let place = Workplace::new();
         place.write("tip", "1111\trefs/heads/main\n");
-        let job = yaml("gitlab/testimony.yml")[".testimony"].clone();
+        let mut job = yaml("gitlab/testimony.yml")[".testimony"].clone();
+        job["variables"]["TESTIMONY_REPOSITORY"] = format!("{}/owner/repo", place.server()).into();
         // What is cached stays in the repository here, which is what these say.
         assert_eq!(job["cache"]["when"], "always");
         assert_eq!(job["cache"]["paths"][0], ".testimony-bin");
@@ -22,7 +23,11 @@ impl Gitlab {
     }
 
     pub(crate) fn pin(&mut self, version: &str) {
-        self.job["variables"]["TESTIMONY_VERSION"] = version.into();
+        self.set("TESTIMONY_VERSION", version);
+    }
+
+    pub(crate) fn set(&mut self, variable: &str, value: &str) {
+        self.job["variables"][variable] = value.into();
     }
 
     /// One job, in which `testimony` ends with this verdict.

@@ -35,14 +35,14 @@ fi
 
 const RELEASE: &str = r#"
 cd "$PLACE"
-mkdir -p action/dist releases/download
+mkdir -p action/dist owner/repo/releases/download
 for name in testimony-{x86_64,aarch64}-{unknown-linux-gnu,apple-darwin}; do
   cp -R programs "$name"
   tar -czf "action/dist/$name.tar.gz" "$name"
 done
-action/ci/release/seal
-mv action/dist releases/download/v1.2.3
-cd releases/download/v1.2.3
+GITHUB_REPOSITORY=owner/repo action/ci/release/seal
+mv action/dist owner/repo/releases/download/v1.2.3
+cd owner/repo/releases/download/v1.2.3
 "#;
 
 pub(crate) struct Workplace {
@@ -99,6 +99,11 @@ impl Workplace {
         assert_eq!(ended.code, 0, "{}", ended.said);
     }
 
+    /// The address of the server on which `owner/repo` publishes its releases.
+    pub(crate) fn server(&self) -> String {
+        format!("file://{}", self.folder.path().display())
+    }
+
     /// How often the program was built.
     pub(crate) fn builds(&self) -> usize {
         self.calls().iter().filter(|call| *call == "built").count()
@@ -137,10 +142,10 @@ impl Workplace {
             .current_dir(self.path("repository"))
             .env("PATH", format!("{}:{path}", programs.display()))
             .env("PLACE", self.folder.path())
-            .env(
-                "TESTIMONY_RELEASES",
-                format!("file://{}", self.path("releases").display()),
-            )
+            .env("GITHUB_SERVER_URL", self.server())
+            .env("GITHUB_REPOSITORY", "user/project")
+            .env_remove("TESTIMONY_RELEASES")
+            .env_remove("TESTIMONY_REPOSITORY")
             .envs(env.iter().map(|(name, value)| (name, value)))
             .output()
             .expect("there is a shell");
