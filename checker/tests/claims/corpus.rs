@@ -133,17 +133,16 @@ fn each_contradiction_of_the_corpus_is_told_as_it_is() {
     insta::assert_snapshot!(told);
 }
 
-/// Histories recorded by others are kept beside the workspace, where it has them.
 #[test]
-fn histories_recorded_by_others_are_judged_as_listed() {
-    let folder = workspace().join("../shared/histories");
-    let Ok(list) = fs::read_to_string(folder.join("VERDICTS.tsv")) else {
-        #[expect(clippy::print_stderr, reason = "a test that did nothing must say so")]
-        {
-            eprintln!("skipped: there is no {}", folder.display());
-        }
-        return;
-    };
+fn histories_in_the_formats_of_other_tools_are_judged_as_listed() {
+    for folder in prerequisites::history_folders() {
+        judge_as_listed(&folder);
+    }
+}
+
+fn judge_as_listed(folder: &Path) {
+    let list = fs::read_to_string(folder.join("VERDICTS.tsv")).expect("it has a list");
+    assert!(list.lines().count() > 1, "{} is empty", folder.display());
     for line in list.lines().skip(1).filter(|line| !line.is_empty()) {
         let [name, model, initial, verdict] = line.split('\t').collect::<Vec<_>>()[..] else {
             panic!("{line:?} has not four columns");

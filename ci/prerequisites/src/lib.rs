@@ -1,17 +1,24 @@
-//! What tests need of a machine besides Rust. On a person's machine a test without it is skipped
-//! and says so. Where changes are judged it must be there, or nothing would be tested and all be
-//! green: `TESTIMONY_MUST_HAVE=etcd,namespaces cargo test --workspace` fails without the two.
+//! What tests need besides Rust, and whether they may do without it.
+//!
+//! A test that lacks something is skipped and says so. In CI a skip could hide that nothing was
+//! tested, so two variables turn skips into failures. Each holds names, separated by commas:
+//! `TESTIMONY_MAY_SKIP` lists all that may be missing, and `TESTIMONY_MUST_HAVE` what may not.
 
 use std::io::Write;
+use std::path::{Path, PathBuf};
 
-/// The variable that names what must be there, separated by commas.
+const MAY_SKIP: &str = "TESTIMONY_MAY_SKIP";
 const MUST_HAVE: &str = "TESTIMONY_MUST_HAVE";
+/// Names a folder of histories that other tools recorded.
+const HISTORIES: &str = "TESTIMONY_HISTORIES";
 
-/// All that tests may be skipped for want of.
-const KNOWN: [&str; 9] = [
+/// Everything whose absence can skip a test.
+const KNOWN: &[&str] = &[
     "clocks",
     "etcd",
     "ext4",
+    "histories",
+    "linux",
     "namespaces",
     "nats",
     "postgres",
@@ -20,32 +27,58 @@ const KNOWN: [&str; 9] = [
     "zookeeper",
 ];
 
-/// Says that a test is skipped since the machine does not have `what`; the test returns then.
+/// Says that a test is skipped because the machine lacks `what`. The test then returns.
 ///
 /// # Panics
-/// If it must be there, or if the variable or the test names what nobody knows.
+/// If the variables do not allow the skip, or if they or the test use an unknown name.
 #[track_caller]
 pub fn skip_without(what: &str, why: &str) {
+    let allowed = std::env::var(MAY_SKIP).ok();
     let demanded = std::env::var(MUST_HAVE).unwrap_or_default();
-    if let Err(objection) = may_skip(&demanded, what) {
+    if let Err(objection) = may_skip(allowed.as_deref(), &demanded, what) {
         panic!("{objection}: {why}");
     }
-    // Not by `eprintln!`, which nobody sees of a test that passes.
+    // The test runner hides what a passing test prints with `eprintln!`.
     let _ = writeln!(std::io::stderr(), "skipped without {what}: {why}");
 }
 
-/// Whether a test may do without `what`, where all of `demanded` must be there. A misspelt word
-/// would demand nothing, so it is an error.
-fn may_skip(demanded: &str, what: &str) -> Result<(), String> {
-    let words = || demanded.split(',').map(str::trim).filter(|w| !w.is_empty());
-    if let Some(unknown) = words().chain([what]).find(|word| !KNOWN.contains(word)) {
+/// The folders of histories whose verdicts a `VERDICTS.tsv` lists.
+///
+/// The first is `histories/samples`, which every clone has. The second holds histories that other
+/// tools recorded, and is skipped if it is missing.
+#[track_caller]
+pub fn history_folders() -> Vec<PathBuf> {
+    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let beside = Some(workspace.join("../shared/histories")).filter(|folder| folder.is_dir());
+    let recorded = std::env::var_os(HISTORIES).map(PathBuf::from).or(beside);
+    if recorded.is_none() {
+        let why = format!("only the samples are tested; {HISTORIES} can name a folder of more");
+        skip_without("histories", &why);
+    }
+    let samples = workspace.join("histories/samples");
+    [samples].into_iter().chain(recorded).collect()
+}
+
+/// Whether a test may do without `what`. A misspelt demand would demand nothing, so it is an error.
+fn may_skip(allowed: Option<&str>, demanded: &str, what: &str) -> Result<(), String> {
+    let all = names(allowed.unwrap_or_default()).chain(names(demanded));
+    if let Some(unknown) = all.chain([what]).find(|name| !KNOWN.contains(name)) {
         let known = KNOWN.join(", ");
         return Err(format!("{unknown} is none of what tests need: {known}"));
     }
-    if words().any(|word| word == what) {
-        return Err(format!("{what} must be here ({MUST_HAVE})"));
+    if names(demanded).any(|name| name == what) {
+        return Err(format!("{what} is missing, and {MUST_HAVE} lists it"));
+    }
+    if allowed.is_some_and(|allowed| names(allowed).all(|name| name != what)) {
+        return Err(format!(
+            "{what} is missing, and {MAY_SKIP} does not list it"
+        ));
     }
     Ok(())
+}
+
+fn names(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|it| !it.is_empty())
 }
 
 #[cfg(test)]
@@ -53,16 +86,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_nobody_demands_may_be_missing() {
-        assert_eq!(may_skip("", "etcd"), Ok(()));
-        assert_eq!(may_skip("namespaces, redis", "etcd"), Ok(()));
-        assert!(may_skip("namespaces, etcd", "etcd").is_err());
+    fn what_is_demanded_may_not_be_missing() {
+        assert_eq!(may_skip(None, "", "etcd"), Ok(()));
+        assert_eq!(may_skip(None, "namespaces, redis", "etcd"), Ok(()));
+        assert!(may_skip(None, "namespaces, etcd", "etcd").is_err());
+        assert!(may_skip(Some("etcd"), "etcd", "etcd").is_err());
     }
 
     #[test]
-    fn a_misspelt_demand_is_not_taken_for_none() {
-        let objection = may_skip("ectd", "etcd").unwrap_err();
+    fn a_list_of_allowed_skips_forbids_all_others() {
+        assert_eq!(may_skip(Some("nats, redis"), "", "redis"), Ok(()));
+        assert!(may_skip(Some("nats, redis"), "", "etcd").is_err());
+        assert!(may_skip(Some(""), "", "etcd").is_err());
+    }
+
+    #[test]
+    fn a_misspelt_name_is_an_error() {
+        let objection = may_skip(None, "ectd", "etcd").unwrap_err();
         assert!(objection.starts_with("ectd is none"), "{objection}");
-        assert!(may_skip("", "ectd").is_err());
+        assert!(may_skip(Some("etcd, rediss"), "", "etcd").is_err());
+        assert!(may_skip(None, "", "ectd").is_err());
     }
 }

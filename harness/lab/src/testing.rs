@@ -339,7 +339,6 @@ const INSIDE: &str = "TESTIMONY_TEST_INSIDE";
 /// must pass; where this machine does not allow that, it is skipped, and that is said.
 ///
 /// The way of the program itself is not for a process with threads, which a test is.
-#[expect(clippy::print_stderr, reason = "a test that is skipped says so")]
 pub(crate) fn is_inside(test: &str) -> bool {
     if std::env::var_os(INSIDE).is_some() {
         return true;
@@ -361,11 +360,11 @@ pub(crate) fn is_inside(test: &str) -> bool {
         command.arg(program).args(args).env(INSIDE, "1").output()
     };
     if !unshare("true".as_ref(), &[]).is_ok_and(|tried| tried.status.success()) {
-        eprintln!("skipped: this machine allows no namespaces of users");
+        prerequisites::skip_without("namespaces", "this machine allows no user namespaces");
         return false;
     }
     if !unshare("nft".as_ref(), &["list", "tables"]).is_ok_and(|tried| tried.status.success()) {
-        eprintln!("skipped: the package nftables is not installed");
+        prerequisites::skip_without("namespaces", "the package nftables is not installed");
         return false;
     }
     let this = std::env::current_exe().unwrap();

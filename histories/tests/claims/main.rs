@@ -18,7 +18,7 @@ mod pairing;
 mod recorder;
 mod records;
 mod round_trip;
-mod shared;
+mod samples;
 mod table;
 
 use testimony_history::{

@@ -1,6 +1,6 @@
 //! `testimony check` and the other commands on histories of transactions.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 
 use prerequisites::skip_without;
@@ -340,21 +340,21 @@ fn following_ends_at_the_first_violation() {
 }
 
 #[test]
-#[expect(clippy::print_stderr, reason = "says that it tested nothing")]
 fn published_and_recorded_histories_get_their_known_levels() {
-    let beside = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/histories");
-    let folder = std::env::var_os("TESTIMONY_HISTORIES")
-        .map_or(beside, PathBuf::from)
-        .join("transactions");
-    let Ok(table) = std::fs::read_to_string(folder.join("VERDICTS.tsv")) else {
-        return eprintln!("skipped: no folder of recorded histories; set TESTIMONY_HISTORIES");
-    };
+    for folder in prerequisites::history_folders() {
+        check_known_levels(&folder.join("transactions"));
+    }
+}
+
+fn check_known_levels(folder: &Path) {
+    let table = std::fs::read_to_string(folder.join("VERDICTS.tsv")).expect("it has a list");
+    assert!(table.lines().count() > 1, "{} is empty", folder.display());
     for row in table.lines().skip(1) {
         let [name, format, model, holds, broken, ..] = Vec::from_iter(row.split('\t'))[..] else {
             panic!("{row}");
         };
-        let answer = typed(&folder, &format!("check --json {name}"));
-        let (found, broken) = (json(&answer), broken.split(':').next().unwrap());
+        let answer = typed(folder, &format!("check --json {name}"));
+        let (found, broken) = (json(&answer), broken.split(':').next().unwrap_or(broken));
         if model == "bank" || broken == "garbage read" {
             answer.exits_with(i32::from(!broken.is_empty()));
             continue;

@@ -28,12 +28,15 @@ const TELLER: &str = "clocks::a_process_tells_the_time_when_asked";
     reason = "this is how the other process tells it"
 )]
 fn a_process_tells_the_time_when_asked() {
-    if std::env::var_os("TESTIMONY_TEST_TELLER").is_none() {
-        return;
-    }
-    for _ in std::io::stdin().lines() {
-        let mono = now().duration_since(started());
-        println!("told {} {}", here(), mono.as_nanos());
+    if std::env::var_os("TESTIMONY_TEST_TELLER").is_some() {
+        for _ in std::io::stdin().lines() {
+            let mono = now().duration_since(started());
+            println!("told {} {}", here(), mono.as_nanos());
+        }
+    } else {
+        // The other process reads its clock before this one does.
+        let ahead = Teller::start().ahead();
+        assert!((-60.0..=0.0).contains(&ahead), "{ahead}");
     }
 }
 

@@ -42,8 +42,7 @@ fn name_of(pid: u32) -> Option<String> {
 async fn a_node_dies_with_the_thread_that_started_it() {
     play_role().await;
     if !cfg!(target_os = "linux") {
-        // Nobody but Linux is asked to kill it.
-        return;
+        return prerequisites::skip_without("linux", "only Linux has a death signal");
     }
     let folder = tempfile::tempdir().unwrap();
     let spawner = Spawner::new(launcher()).unwrap();

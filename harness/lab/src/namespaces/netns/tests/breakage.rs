@@ -110,7 +110,10 @@ async fn links_that_lose_double_and_damage_are_seen_to_do_it() {
 #[tokio::test]
 async fn a_clock_stays_wrong_when_its_node_is_restarted_until_it_is_set_right() {
     let name = "a_clock_stays_wrong_when_its_node_is_restarted_until_it_is_set_right";
-    if !is_inside(&format!("{HERE}{name}")) || !cfg!(target_arch = "x86_64") {
+    if !cfg!(target_arch = "x86_64") {
+        return prerequisites::skip_without("clocks", "only x86-64 can skew a clock");
+    }
+    if !is_inside(&format!("{HERE}{name}")) {
         return;
     }
     let scene = Scene::with(&[FaultKind::ClockSkew]).await;

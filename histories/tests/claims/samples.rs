@@ -1,33 +1,27 @@
-//! Histories that others recorded, where the folder with them is at hand.
+//! Histories in the formats of other tools: our samples, and what those tools recorded.
 
-use std::path::PathBuf;
+use std::path::Path;
 
 use testimony_history::{Format, Kind, Model, Outcome, ReadOptions, read};
 
-/// The folder, from the environment or beside the workspace.
-fn folder() -> Option<PathBuf> {
-    let beside = concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/histories");
-    let folder = std::env::var_os("TESTIMONY_HISTORIES").unwrap_or_else(|| beside.into());
-    Some(PathBuf::from(folder)).filter(|folder| folder.join("VERDICTS.tsv").is_file())
+#[test]
+fn recorded_histories_are_read_and_paired() {
+    for folder in prerequisites::history_folders() {
+        read_and_pair(&folder);
+    }
 }
 
-#[test]
-#[expect(clippy::print_stderr, reason = "says that it tested nothing")]
-fn recorded_histories_are_read_and_paired() {
-    let Some(folder) = folder() else {
-        eprintln!("skipped: no folder of recorded histories; set TESTIMONY_HISTORIES");
-        return;
-    };
-    let table = std::fs::read_to_string(folder.join("VERDICTS.tsv")).unwrap();
+fn read_and_pair(folder: &Path) {
+    let table = std::fs::read_to_string(folder.join("VERDICTS.tsv")).expect("it has a list");
     let mut files = 0;
     for line in table.lines().skip(1) {
         let [file, model, initial, _verdict] = line.split('\t').collect::<Vec<_>>()[..] else {
             panic!("{line}");
         };
-        let bytes = std::fs::read(folder.join(file)).unwrap();
+        let bytes = std::fs::read(folder.join(file)).expect(file);
         let recording =
             read(&bytes, &ReadOptions::default()).unwrap_or_else(|error| panic!("{file}: {error}"));
-        let model = Model::from_name(model).unwrap();
+        let model = Model::from_name(model).expect(model);
         let (history, warnings) = recording
             .history(model)
             .unwrap_or_else(|error| panic!("{file}: {error}"));
@@ -62,5 +56,5 @@ fn recorded_histories_are_read_and_paired() {
         assert_eq!(format, expected, "{file}");
         files += 1;
     }
-    assert!(files > 50, "only {files} files");
+    assert!(files > 0, "{} lists no file", folder.display());
 }
