@@ -1,8 +1,6 @@
-//! Chores of the repository: `cargo xtask verify` reads and judges, `cargo xtask fix` writes,
-//! `cargo xtask layers` and `tidy` are parts of verify, `cargo xtask soak` looks for rare failures,
-//! `cargo xtask bench-table` and `build-cost` measure, `campaigns` and `costs` simulate.
+//! Chores of the repository: checking it, measuring the product, and running the tables of systems.
+//! `cargo xtask --help` lists them.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -10,10 +8,13 @@ use clap::{Parser, Subcommand};
 
 use crate::measure::{bench_table, bugs, build_cost, campaigns, costs, readme};
 use crate::rules::{layers, tidy};
+use crate::systems::claim::ClaimArgs;
+use crate::systems::matrix::Matrix;
 
 mod measure;
 mod rules;
 mod soak;
+mod systems;
 mod toolbox;
 
 #[derive(Parser)]
@@ -27,7 +28,7 @@ struct Arguments {
 enum Chore {
     /// Everything that a change must pass: format, lints, layers, tidiness, tests. Writes nothing.
     Verify,
-    /// Format, and let clippy mend what it can.
+    /// Format, and apply clippy's fixes.
     Fix,
     /// Fail if a crate or a module imports one that is not below it.
     Layers,
@@ -81,15 +82,19 @@ enum Chore {
     },
     /// Regenerate the README's example of a violation, and its picture.
     Readme,
-    /// Build from an empty folder; print CPU time, crates and size.
+    /// Compare the CPU time of a first release build with that of an earlier commit.
     BuildCost {
-        /// The profile to build.
-        #[arg(long, default_value = "release", value_parser = ["release", "dist"])]
-        profile: String,
-        /// Build nothing: take the size of this binary.
-        #[arg(long, value_name = "BINARY", conflicts_with = "profile")]
-        of: Option<PathBuf>,
+        /// The commit to compare with.
+        #[arg(long, default_value = build_cost::BASELINE, value_name = "COMMIT")]
+        against: String,
     },
+    /// Run the tables of ci/systems, and fail unless every run reaches the verdict of its row.
+    ///
+    /// TESTIMONY names the program; without it, a release is built. Exits with 1 if a run went
+    /// wrong, and with 2 if nothing was run. A row whose server is too old for it is skipped.
+    Matrix(Matrix),
+    /// Measure one claim of the virtual lab, and fail unless it holds.
+    Claim(ClaimArgs),
     /// Measure the checker, and put the table into the documentation.
     BenchTable {
         /// Every combination, up to ten million operations: takes hours.
@@ -99,14 +104,11 @@ enum Chore {
 }
 
 fn main() -> ExitCode {
-    match run(&Arguments::parse().chore) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => toolbox::complain(&error),
-    }
+    run(&Arguments::parse().chore).unwrap_or_else(|error| toolbox::complain(&error))
 }
 
-fn run(chore: &Chore) -> Result<()> {
-    match chore {
+fn run(chore: &Chore) -> Result<ExitCode> {
+    let done = match chore {
         Chore::Verify => verify(),
         Chore::Fix => fix(),
         Chore::Layers => layers::check(),
@@ -140,12 +142,23 @@ fn run(chore: &Chore) -> Result<()> {
             time: time.clone(),
         }
         .write(),
-        Chore::BuildCost {
-            of: Some(binary), ..
-        } => build_cost::describe(binary),
-        Chore::BuildCost { profile, of: None } => build_cost::measure(profile),
         Chore::Readme => readme::write(),
+        Chore::BuildCost { against } => build_cost::compare(against),
+        Chore::Matrix(matrix) => return Ok(exit_code(matrix.run())),
+        Chore::Claim(claim) => return Ok(exit_code(claim.run())),
         Chore::BenchTable { full } => bench_table::write(*full),
+    };
+    done.map(|()| ExitCode::SUCCESS)
+}
+
+/// Tells an expectation that failed (1) from one that could not be tested (2).
+fn exit_code(holds: Result<bool>) -> ExitCode {
+    match holds {
+        Ok(holds) => ExitCode::from(u8::from(!holds)),
+        Err(error) => {
+            toolbox::complain(&error);
+            ExitCode::from(2)
+        }
     }
 }
 

@@ -1,5 +1,6 @@
-//! The world as chores see it: the workspace's folder, cargo, the terminal.
+//! What all chores use: the workspace's folder, cargo and other programs, and the terminal.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
@@ -11,12 +12,15 @@ pub(crate) fn root() -> PathBuf {
     here.ancestors().nth(2).unwrap_or(here).to_path_buf()
 }
 
+#[expect(clippy::disallowed_methods, reason = "chores run other programs")]
+pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
+    Command::new(program)
+}
+
 /// Run cargo in the workspace's folder, with extra environment variables, and fail if it fails.
 pub(crate) fn cargo(arguments: &[&str], environment: &[(&str, String)]) -> Result<()> {
     say(&format!("cargo {}", arguments.join(" ")));
-    #[expect(clippy::disallowed_methods, reason = "a chore is allowed to run cargo")]
-    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    let status = command
+    let status = command(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
         .current_dir(root())
         .args(arguments)
         .envs(environment.iter().map(|(name, value)| (name, value)))
@@ -32,10 +36,16 @@ pub(crate) fn cargo(arguments: &[&str], environment: &[(&str, String)]) -> Resul
 
 /// The program that `TESTIMONY` names, or else ours, built as it is released.
 pub(crate) fn program() -> Result<PathBuf> {
-    if let Some(program) = std::env::var_os("TESTIMONY") {
+    program_with(&[])
+}
+
+/// The same, with further arguments for `cargo build`.
+pub(crate) fn program_with(arguments: &[&str]) -> Result<PathBuf> {
+    if let Some(program) = std::env::var_os("TESTIMONY").filter(|it| !it.is_empty()) {
         return Ok(program.into());
     }
-    cargo(&["build", "--release", "--package", "testimony"], &[])?;
+    let build = ["build", "--release", "--package", "testimony"];
+    cargo(&[&build, arguments].concat(), &[])?;
     let target = std::env::var_os("CARGO_TARGET_DIR");
     let target = target.map_or_else(|| root().join("target"), PathBuf::from);
     Ok(target.join("release").join("testimony"))
@@ -50,11 +60,7 @@ pub(crate) struct Answer {
 
 /// Run a program of ours in the workspace's folder, in silence.
 pub(crate) fn output(program: &Path, arguments: &[&str]) -> Result<Answer> {
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "a chore is allowed to run our program"
-    )]
-    let output = Command::new(program)
+    let output = command(program)
         .current_dir(root())
         .args(arguments)
         .output()
@@ -68,17 +74,25 @@ pub(crate) fn output(program: &Path, arguments: &[&str]) -> Result<Answer> {
 
 /// Run a tool in the workspace's folder, with its progress shown, and fail if it fails.
 pub(crate) fn stdout_of(tool: &str, arguments: &[&str]) -> Result<String> {
-    #[expect(clippy::disallowed_methods, reason = "a chore is allowed to run tools")]
-    let mut command = Command::new(tool);
-    command
+    let output = command(tool)
         .current_dir(root())
         .args(arguments)
-        .stderr(Stdio::inherit());
-    let output = command
+        .stderr(Stdio::inherit())
         .output()
         .with_context(|| format!("{tool} could not be started"))?;
     ensure!(output.status.success(), "{tool} failed: {}", output.status);
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+/// Adds up the last line of a shell's `times`, which is about its children: `5m1.20s 0m18.30s`.
+pub(crate) fn cpu_seconds(times: &str) -> Result<f64> {
+    let seconds = |time: &str| {
+        let (minutes, seconds) = time.strip_suffix('s')?.split_once('m')?;
+        Some(minutes.parse::<f64>().ok()? * 60.0 + seconds.replace(',', ".").parse::<f64>().ok()?)
+    };
+    let children = times.lines().last();
+    let sum = children.and_then(|line| line.split(' ').map(seconds).sum());
+    sum.with_context(|| format!("`times` said {times:?}"))
 }
 
 /// One line of a chore's answer.
@@ -100,4 +114,16 @@ pub(crate) fn say(line: &str) {
 pub(crate) fn complain(error: &anyhow::Error) -> ExitCode {
     say(&format!("{error:#}"));
     ExitCode::FAILURE
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn user_and_system_time_of_the_children_are_added() {
+        let times = "0m0.00s 0m0.01s\n5m1.250s 0m18,25s\n";
+        assert_eq!(cpu_seconds(times).ok(), Some(319.5));
+        assert!(cpu_seconds("soon").is_err());
+    }
 }

@@ -1,82 +1,46 @@
-//! What a first build costs: processor time, crates, and the size of the binary.
+//! Compares the processor time of the README's first build with that of an earlier commit.
 
-use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
+use std::thread;
 
-use anyhow::{Context, Result};
-use cargo_metadata::MetadataCommand;
+use anyhow::{Context, Result, anyhow, ensure};
 
 use crate::toolbox::{self, print};
 
-/// Builds from an empty folder, and says what that took.
-pub(crate) fn measure(profile: &str) -> Result<()> {
-    let folder = toolbox::root().join("target/build-cost");
-    if folder.exists() {
-        fs::remove_dir_all(&folder).with_context(|| folder.display().to_string())?;
-    }
-    // A shell knows the time of its children on every system.
-    let script = r#"cargo build --locked --profile "$0" --target-dir target/build-cost && times"#;
-    let times = toolbox::stdout_of("sh", &["-c", script, profile])?;
-    let seconds = cpu_seconds(&times).with_context(|| format!("`times` said {times:?}"))?;
-    print(&format!("CPU time  {seconds:.0} s (user + sys)"));
-    describe(&folder.join(profile).join("testimony"))
-}
+/// Release 0.1.1.
+pub(crate) const BASELINE: &str = "8927522";
+/// How many times the baseline's processor time the build may take.
+const RATIO_MAX: f64 = 1.25;
 
-/// Prints the number of crates that a default build compiles, and the size of this binary.
-pub(crate) fn describe(binary: &Path) -> Result<()> {
-    let bytes = fs::metadata(binary)
-        .with_context(|| binary.display().to_string())?
-        .len();
-    let (packages, scripts) = crates()?;
-    let crates = packages + scripts;
-    print(&format!(
-        "crates    {crates}: {packages} and {scripts} build scripts"
-    ));
-    print(&format!("size      {:.1} MB", bytes as f64 / 1e6));
+/// Builds the working tree and `commit` from empty folders, and fails if the first costs too much.
+pub(crate) fn compare(commit: &str) -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let [old, archive] = ["old", "old.tar"].map(|name| folder.path().join(name));
+    let [to, archive] = [&old, &archive].map(|path| path.display().to_string());
+    toolbox::stdout_of("git", &["archive", "--output", &archive, commit])
+        .with_context(|| format!("cannot read {commit}; is this a full clone?"))?;
+    std::fs::create_dir(&old)?;
+    toolbox::stdout_of("tar", &["-xf", &archive, "-C", &to])?;
+    // At the same time, so that whatever else the machine does slows both alike.
+    let (then, now) = thread::scope(|scope| {
+        let then = scope.spawn(|| build(&old, &old.join("target")));
+        let now = build(&toolbox::root(), &folder.path().join("target"));
+        (then.join(), now)
+    });
+    let (then, now) = (then.map_err(|_| anyhow!("the build panicked"))??, now?);
+    let ratio = now / then;
+    print(&format!("{commit}: {then:.0} s of CPU time (user + sys)"));
+    print(&format!("this tree: {now:.0} s, {ratio:.2} times as much"));
+    ensure!(ratio <= RATIO_MAX, "that is more than {RATIO_MAX} times");
     Ok(())
 }
 
-/// How many packages are compiled for this machine, and how many of them have a build script.
-fn crates() -> Result<(usize, usize)> {
-    let tree = toolbox::stdout_of(
-        "cargo",
-        &["tree", "--locked", "--edges=normal,build", "--prefix=none"],
-    )?;
-    let built: BTreeSet<&str> = tree
-        .lines()
-        .filter_map(|line| line.split(" (").next())
-        .collect();
-    let metadata = MetadataCommand::new().current_dir(toolbox::root()).exec()?;
-    let scripted = metadata.packages.iter().filter(|package| {
-        built.contains(format!("{} v{}", package.name, package.version).as_str())
-            && package
-                .targets
-                .iter()
-                .any(|target| target.is_custom_build())
-    });
-    Ok((built.len(), scripted.count()))
-}
-
-/// The last line of `times` is about the children: `5m1.20s 0m18.30s`.
-fn cpu_seconds(times: &str) -> Option<f64> {
-    let seconds = |time: &str| {
-        let (minutes, seconds) = time.strip_suffix('s')?.split_once('m')?;
-        Some(minutes.parse::<f64>().ok()? * 60.0 + seconds.replace(',', ".").parse::<f64>().ok()?)
-    };
-    times.lines().last()?.split(' ').map(seconds).sum()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn user_and_system_time_of_the_children_are_added() {
-        assert_eq!(
-            cpu_seconds("0m0.00s 0m0.01s\n5m1.250s 0m18,25s\n"),
-            Some(319.5)
-        );
-        assert_eq!(cpu_seconds("soon"), None);
-    }
+/// Returns the processor time in seconds. A shell knows that of its children on every system.
+fn build(sources: &Path, target: &Path) -> Result<f64> {
+    let script = r#"cd "$0" && cargo build --locked --release --target-dir "$1" && times"#;
+    let [sources, target] = [sources, target].map(|path| path.display().to_string());
+    toolbox::cpu_seconds(&toolbox::stdout_of(
+        "sh",
+        &["-c", script, &sources, &target],
+    )?)
 }

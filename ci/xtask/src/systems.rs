@@ -1,0 +1,8 @@
+//! Runs the tables of `ci/systems`, and compares each run with what its row expects.
+
+pub(crate) mod claim;
+pub(crate) mod matrix;
+mod recording;
+mod runner;
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,223 @@
+//! Runs each row of the tables with several seeds, and prints what was expected and what came.
+
+use std::fs;
+use std::num::NonZeroU64;
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::{Args, ValueEnum};
+
+use super::claim::Claim;
+use super::recording::Recording;
+use super::runner::{Ended, Runner};
+use crate::toolbox;
+
+const TABLES: [&str; 5] = ["rows", "protocols", "power", "recipes", "virtual"];
+/// What `testimony run` says when a server is too old for a row.
+const TOO_OLD: &str = "lacks the setting";
+
+/// The arguments of `cargo xtask matrix`.
+#[derive(Args)]
+#[command(args_override_self = true)]
+pub(crate) struct Matrix {
+    /// Seeds of each row.
+    #[arg(long, default_value = "3")]
+    seeds: NonZeroU64,
+    /// A row that passes under power losses takes more seeds until it has survived this many.
+    #[arg(long, default_value = "20")]
+    losses: NonZeroU64,
+    /// Replays of each row that claims to be repeatable.
+    #[arg(long, default_value = "10")]
+    replays: NonZeroU64,
+    /// Only this table of ci/systems: rows, protocols, power, recipes or virtual.
+    #[arg(long, value_name = "NAME")]
+    table: Option<String>,
+    /// The folder for the runs, relative to the workspace.
+    #[arg(long, default_value = "runs/matrix", value_name = "DIR")]
+    out: PathBuf,
+    /// Only the rows that have this in their arguments.
+    #[arg(allow_hyphen_values = true)]
+    word: Option<String>,
+}
+
+/// A line of a table: `expected | arguments | reason`.
+struct Row {
+    expected: String,
+    arguments: String,
+}
+
+/// What the runs of one row came to.
+#[derive(Default)]
+struct Tally {
+    /// One entry for each run.
+    came: Vec<String>,
+    seconds: Vec<String>,
+    losses: u64,
+    wrong: usize,
+}
+
+impl Matrix {
+    /// Returns whether every run came to what its row expects.
+    pub(crate) fn run(&self) -> Result<bool> {
+        let (table, wrong) = self.run_with(&toolbox::program_with(&["--features", "systems"])?)?;
+        toolbox::print(&table);
+        if wrong > 0 {
+            toolbox::say(&format!(
+                "{wrong} runs did not reach the verdict that is true of their system"
+            ));
+        }
+        Ok(wrong == 0)
+    }
+
+    /// Returns the table of results, and the number of runs that went wrong.
+    pub(super) fn run_with(&self, program: &Path) -> Result<(String, usize)> {
+        let (runner, out) = (Runner::new(program)?, toolbox::root().join(&self.out));
+        fs::create_dir_all(&out).with_context(|| out.display().to_string())?;
+        let mut lines = vec![line([
+            "expected",
+            "came",
+            "seconds",
+            "losses",
+            "testimony run",
+        ])];
+        let (mut ran, mut wrong) = (0, 0);
+        for row in self.rows()? {
+            let tally = match Claim::from_str(&row.expected, false) {
+                Ok(claim) => self.measure(claim, &row, &runner, &out)?,
+                Err(_) => self.run_seeds(&row, &runner, &out)?,
+            };
+            ran += tally.seconds.len();
+            wrong += tally.wrong;
+            let (came, seconds) = (tally.came.join(","), tally.seconds.join(" "));
+            let losses = tally.losses.to_string();
+            lines.push(line([
+                &row.expected,
+                &came,
+                &seconds,
+                &losses,
+                &row.arguments,
+            ]));
+        }
+        let word = self.word.as_deref().unwrap_or_default();
+        ensure!(
+            ran > 0,
+            "no row that can run here has {word:?} in its arguments: nothing was run"
+        );
+        Ok((lines.join("\n"), wrong))
+    }
+
+    fn rows(&self) -> Result<Vec<Row>> {
+        let mut rows = Vec::new();
+        for table in self.table.as_deref().map_or(TABLES.to_vec(), |it| vec![it]) {
+            let path = toolbox::root().join("ci/systems").join(table);
+            let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+            for (number, line) in (1..).zip(text.lines()) {
+                if line.starts_with('#') || line.trim().is_empty() {
+                    continue;
+                }
+                let [expected, arguments, ..] = Vec::from_iter(line.split('|'))[..] else {
+                    bail!("{table}:{number}: a row is `expected | arguments | reason`");
+                };
+                let [expected, arguments] = [expected, arguments].map(|it| it.trim().to_owned());
+                rows.push(Row {
+                    expected,
+                    arguments,
+                });
+            }
+        }
+        rows.retain(|row| {
+            row.arguments
+                .contains(self.word.as_deref().unwrap_or_default())
+        });
+        Ok(rows)
+    }
+
+    fn measure(&self, claim: Claim, row: &Row, runner: &Runner, out: &Path) -> Result<Tally> {
+        toolbox::say(&format!(
+            "{}: testimony run {}",
+            row.expected, row.arguments
+        ));
+        let (measured, seconds) =
+            timed(|| claim.measure(runner, &row.words(), self.replays.get(), out));
+        let measured = measured?;
+        Ok(Tally {
+            came: vec![measured.words],
+            seconds: vec![seconds],
+            losses: 0,
+            wrong: usize::from(!measured.holds),
+        })
+    }
+
+    fn run_seeds(&self, row: &Row, runner: &Runner, out: &Path) -> Result<Tally> {
+        let (mut tally, recording) = (Tally::default(), Recording::latest_in(out));
+        for seed in 1.. {
+            toolbox::say(&format!("testimony run {} --seed {seed}", row.arguments));
+            let (ended, seconds) =
+                timed(|| runner.run(&row.words(), &["--seed", &seed.to_string()], out));
+            let ended = ended?;
+            if ended.code == Some(2) && ended.log.contains(TOO_OLD) {
+                toolbox::say(ended.log.trim_end());
+                tally.came = vec!["skipped: the server is too old".to_owned()];
+                break;
+            }
+            let (mut came, mut needs_more) = (outcome(&ended), false);
+            // A recipe that only runs `cargo test` leaves no run folder.
+            let is_recorded = recording.0.exists() || row.words().first() != Some(&"recipe");
+            if is_recorded && matches!(ended.code, Some(0 | 1)) {
+                let losses = recording.power_losses()?;
+                tally.losses += losses;
+                if came == "violation" && recording.is_unavailable()? {
+                    came = "unavailable".to_owned();
+                } else if came == "pass" && row.expected == came && recording.plans_power_loss()? {
+                    needs_more = losses > 0 && tally.losses < self.losses.get();
+                    if losses == 0 {
+                        came = "nothing to lose".to_owned();
+                    }
+                }
+            }
+            if came != row.expected {
+                tally.wrong += 1;
+                toolbox::say(&format!(
+                    "expected {}, but came {came}:\n{}",
+                    row.expected, ended.log
+                ));
+            }
+            tally.came.push(came);
+            tally.seconds.push(seconds);
+            if seed >= self.seeds.get() && !needs_more {
+                break;
+            }
+        }
+        Ok(tally)
+    }
+}
+
+impl Row {
+    fn words(&self) -> Vec<&str> {
+        self.arguments.split_whitespace().collect()
+    }
+}
+
+fn outcome(ended: &Ended) -> String {
+    match ended.code {
+        Some(0) => "pass".to_owned(),
+        Some(1) => "violation".to_owned(),
+        Some(2) => "not run".to_owned(),
+        Some(3) => "undecided".to_owned(),
+        Some(4) => "broken".to_owned(),
+        Some(code) => format!("exit {code}"),
+        None => "killed".to_owned(),
+    }
+}
+
+fn line([expected, came, seconds, losses, arguments]: [&str; 5]) -> String {
+    format!("{expected:11} | {came:40} | {seconds:12} | {losses:>6} | {arguments}")
+}
+
+/// Does the work, and also returns the whole seconds that it took.
+fn timed<T>(work: impl FnOnce() -> T) -> (T, String) {
+    #[expect(clippy::disallowed_methods, reason = "the table shows real time")]
+    let start = Instant::now();
+    (work(), start.elapsed().as_secs().to_string())
+}
