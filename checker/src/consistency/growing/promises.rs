@@ -14,9 +14,9 @@
 //! An answer that shows all entries is a proof by itself of what it lacks. One that shows a single
 //! entry of a set breaks nothing else: there is always a set with that entry, what must be there
 //! with it, and nothing else. One that shows a single entry of a log, or how long it is, leaves
-//! open what else was there. Where the whole log has one order ([`EntryOffsets`]) it was a beginning of
-//! that, so the question is whether the beginning is long enough; otherwise such answers could
-//! not be checked, and no promise is said to hold.
+//! open what else was there. Where the whole log has one order ([`EntryOffsets`]) it was a
+//! beginning of that, so the question is whether the beginning is long enough; otherwise such
+//! answers could not be checked, and no promise is said to hold.
 
 use rustc_hash::FxHashMap;
 use testimony_history::Value;

@@ -48,7 +48,8 @@
 //! A value that is written while an equal one is not closed; compare-and-sets and whatever else is
 //! neither read nor write; positions that do not tell which of two operations of a process was
 //! first. Then the [search](crate::online::watch) takes over. By the above it needs no history: of
-//! each value that is held a write and a read are made up with the same zone ([`ZonedRegister::past`]).
+//! each value that is held a write and a read are made up with the same zone
+//! ([`ZonedRegister::past`]).
 
 mod line;
 

@@ -169,8 +169,8 @@ impl Zones {
         !self.out_of_play.contains(&false)
     }
 
-    /// Takes the next row that no [`ZoneStretch`] took; one that neither saw nor made anything is not
-    /// to be told. A value that is written twice puts its register out of play.
+    /// Takes the next row that no [`ZoneStretch`] took; one that neither saw nor made anything is
+    /// not to be told. A value that is written twice puts its register out of play.
     pub(super) fn tell(&mut self, number: u32, row: ZoneRow) {
         let mut cluster = |value| (value != NONE).then(|| self.cluster(row.register, value));
         let (made, saw) = (cluster(row.made), cluster(row.saw));

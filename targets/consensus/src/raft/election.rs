@@ -39,8 +39,7 @@ impl<M: StateMachine> Raft<M> {
     pub(super) fn tick_others(&mut self) {
         if self.now >= self.deadline && self.may_campaign() {
             self.campaign(self.config.pre_vote, false);
-        } else if matches!(&self.post, RoleState::Candidate(campaign) if campaign.ask_at <= self.now)
-        {
+        } else if matches!(&self.post, RoleState::Candidate(it) if it.ask_at <= self.now) {
             self.ask_for_votes();
         }
     }

@@ -39,8 +39,7 @@ impl<M: StateMachine> MultiPaxos<M> {
     pub(super) fn tick_others(&mut self) {
         if self.now >= self.deadline && self.is_member() {
             self.campaign(false);
-        } else if matches!(&self.post, MultiRole::Candidate(campaign) if campaign.ask_at <= self.now)
-        {
+        } else if matches!(&self.post, MultiRole::Candidate(it) if it.ask_at <= self.now) {
             self.ask_for_promises();
         }
     }
