@@ -112,7 +112,7 @@ pub use spec::{budget, model, verdict, witness};
 pub use stream::{Stream, StreamLimits, StreamSize, StreamVerdict, Ticket, Violation};
 pub use verdict::{
     Algorithm, ConfirmedBy, Counterexample, Difficulty, Exhausted, Judgement, Note,
-    PartitionWitness, Reason, Verdict, Witness,
+    PartitionWitness, Reason, Standing, Verdict, Witness,
 };
 pub use witness::{WitnessError, verify_witness};
 

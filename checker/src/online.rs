@@ -25,7 +25,7 @@ mod watch;
 
 use testimony_history::{Answer, Call, Origin, Outcome, Value};
 
-use crate::spec::verdict::{Exhausted, Reason};
+use crate::spec::verdict::{Exhausted, Reason, Standing};
 use frontier::Bounds;
 pub(crate) use replay::first_illegal;
 pub use tickets::Tickets;
@@ -95,6 +95,17 @@ pub enum StreamVerdict {
     Illegal(Violation),
     /// Some key was given up, and no violation was found.
     Undecided(Exhausted),
+}
+
+impl StreamVerdict {
+    /// The verdict without its details.
+    pub fn standing(&self) -> Standing {
+        match self {
+            StreamVerdict::Linearizable => Standing::Holds,
+            StreamVerdict::Illegal(_) => Standing::Broken,
+            StreamVerdict::Undecided(_) => Standing::Undecided,
+        }
+    }
 }
 
 /// How much a stream holds.

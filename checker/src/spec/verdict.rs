@@ -27,15 +27,62 @@ pub struct Judgement<I = Call, O = Answer> {
     pub algorithms: Vec<Algorithm>,
 }
 
-/// Linearizable, illegal, or undecided.
+/// Whether a history has a property: linearizability, a weaker promise or an isolation level.
 #[derive(Clone, Debug)]
 pub enum Verdict<I = Call, O = Answer> {
-    /// One order explains everything; here it is, verified.
+    /// The property [holds](Verdict::holds). The order that shows it has been verified.
     Linearizable(Witness),
     /// No order explains it; here is a small part of it for which that is plain.
     Illegal(Box<Counterexample<I, O>>),
     /// The check gave up.
     Undecided(Exhausted),
+}
+
+impl<I, O> Verdict<I, O> {
+    /// Whether the property that was judged holds. It is false for an undecided verdict too, so
+    /// its negation does not mean a violation.
+    pub fn holds(&self) -> bool {
+        self.standing() == Standing::Holds
+    }
+
+    /// The verdict without its evidence.
+    pub fn standing(&self) -> Standing {
+        match self {
+            Verdict::Linearizable(_) => Standing::Holds,
+            Verdict::Illegal(_) => Standing::Broken,
+            Verdict::Undecided(_) => Standing::Undecided,
+        }
+    }
+
+    /// The counterexample of an illegal history.
+    pub fn counterexample(&self) -> Option<&Counterexample<I, O>> {
+        match self {
+            Verdict::Illegal(found) => Some(found),
+            Verdict::Linearizable(_) | Verdict::Undecided(_) => None,
+        }
+    }
+}
+
+/// What is known of a property, without the evidence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// The history has it.
+    Holds,
+    /// The history breaks it.
+    Broken,
+    /// Neither is known.
+    Undecided,
+}
+
+impl Standing {
+    /// The word in reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            Standing::Holds => "holds",
+            Standing::Broken => "broken",
+            Standing::Undecided => "undecided",
+        }
+    }
 }
 
 /// How a partition was decided. Later releases may add variants.

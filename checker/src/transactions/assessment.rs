@@ -3,7 +3,7 @@
 use testimony_history::{Header, Level, Precedence, Value};
 
 use crate::spec::explanation::Why;
-use crate::spec::verdict::Counterexample;
+use crate::spec::verdict::{Counterexample, Standing};
 
 /// What a history is judged by.
 #[derive(Clone, Debug)]
@@ -54,28 +54,6 @@ impl Question {
     /// Whether the history has what it takes to judge a level.
     pub(super) fn admits(&self, level: Level) -> bool {
         self.has_real_time || Precedence::Session.implies(level.precedence())
-    }
-}
-
-/// What is known of a level.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
-    /// An order shows that it holds.
-    Holds,
-    /// The history breaks it.
-    Broken,
-    /// Neither is known.
-    Undecided,
-}
-
-impl Standing {
-    /// The word in reports.
-    pub fn name(self) -> &'static str {
-        match self {
-            Standing::Holds => "holds",
-            Standing::Broken => "broken",
-            Standing::Undecided => "undecided",
-        }
     }
 }
 

@@ -5,9 +5,9 @@
 
 use testimony_history::{Answer, Call, History, Level, Operation, Outcome, Value};
 
-use super::assessment::{Assessment, Contradiction, Question, Standing};
+use super::assessment::{Assessment, Contradiction, Question};
 use crate::spec::explanation::Explanation;
-use crate::spec::verdict::{ConfirmedBy, Counterexample, Verdict, Witness};
+use crate::spec::verdict::{ConfirmedBy, Counterexample, Standing, Verdict, Witness};
 
 const WEAKEST: [Level; 2] = [Level::ConsistentView, Level::RepeatableRead];
 

@@ -2,12 +2,12 @@
 
 use testimony_history::{Level, Rule, Transaction};
 
-use super::assessment::{Assessment, Contradiction, Standing};
+use super::assessment::{Assessment, Contradiction};
 use super::decide::meter::Setback;
 use super::ladder::Ladder;
 use super::{explain, oracle};
 use crate::spec::budget::Budget;
-use crate::spec::verdict::{Exhausted, PartitionWitness, Reason, Verdict, Witness};
+use crate::spec::verdict::{Exhausted, PartitionWitness, Reason, Standing, Verdict, Witness};
 
 /// A contradiction of more transactions stands for no second level, which may have a smaller one.
 const FEW: usize = 4;

@@ -2,12 +2,12 @@
 
 use testimony_history::{Level, Precedence, Rule, Transactions};
 
-use super::assessment::{Question, Standing};
+use super::assessment::Question;
 use super::decide::LevelDecider;
 use super::decide::meter::{Meter, Setback};
 use super::verify::verify;
 use crate::spec::budget::Budget;
-use crate::spec::verdict::{Algorithm, Reason};
+use crate::spec::verdict::{Algorithm, Reason, Standing};
 
 /// A level that was not asked for gets so many steps, and so many more for each step of the
 /// history: it must not hold the verdict up.

@@ -35,7 +35,8 @@ use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Judgement};
 use ladder::Ladder;
 
-pub use assessment::{Assessment, Contradiction, Dependency, Question, Standing};
+pub use crate::spec::verdict::Standing;
+pub use assessment::{Assessment, Contradiction, Dependency, Question};
 pub use follow::Follower;
 
 /// Judges a recording at the level of its header.
