@@ -8,12 +8,8 @@
 mod blame;
 pub mod evidence;
 mod findings;
-pub mod github;
-pub mod html;
-pub mod json;
-pub mod junit;
+mod formats;
 mod overview;
-pub mod text;
 mod words;
 
 mod plot;
@@ -22,6 +18,7 @@ mod scene;
 pub use blame::{behind, denied, power};
 pub use findings::promise;
 pub use findings::{check_report, order, outcome, run_report, stopped_early, story, understanding};
+pub use formats::{github, html, json, junit, text};
 
 pub use findings::check_report::{CheckReport, Timings};
 pub use findings::outcome::RunOutcome;

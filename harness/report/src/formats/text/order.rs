@@ -3,8 +3,8 @@
 use testimony_history::Event;
 
 use crate::findings::order::Order;
-use crate::text::Layout;
-use crate::text::blocks::{Page, lines};
+use crate::formats::text::Layout;
+use crate::formats::text::blocks::{Page, lines};
 use crate::words::phrase;
 
 /// The order, to stand behind a verdict; nothing if nothing happened. `events` are at least those

@@ -9,14 +9,14 @@ use crate::findings::check_report::CheckReport;
 use crate::findings::isolation::meaning;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::promise;
-use crate::html::consistency::{consistency, other_promises};
-use crate::html::contradiction::contradiction;
-use crate::html::isolation::isolation;
-use crate::html::page::{Banner, command, page, section, tiles};
+use crate::formats::html::consistency::{consistency, other_promises};
+use crate::formats::html::contradiction::contradiction;
+use crate::formats::html::isolation::isolation;
+use crate::formats::html::page::{Banner, command, page, section, tiles};
+use crate::formats::text::{judged, shrunk, took};
 use crate::overview::details::Details;
 use crate::overview::harm::Harm;
 use crate::scene::nemesis;
-use crate::text::{judged, shrunk, took};
 use crate::words::{advice, phrase};
 
 /// The page, one self-contained file.

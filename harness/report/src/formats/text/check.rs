@@ -6,12 +6,12 @@ use testimony_checker::{Counterexample, Judgement, Verdict};
 use crate::findings::check_report::{CheckReport, Timings};
 use crate::findings::outcome::RunOutcome;
 use crate::findings::understanding::{self, Tally};
+use crate::formats::text::blocks::{Page, contradiction};
+use crate::formats::text::consistency::{consistency, other_promises};
+use crate::formats::text::isolation::levels;
+use crate::formats::text::{Layout, overview};
 use crate::overview::details::Details;
 use crate::overview::harm::Harm;
-use crate::text::blocks::{Page, contradiction};
-use crate::text::consistency::{consistency, other_promises};
-use crate::text::isolation::levels;
-use crate::text::{Layout, overview};
 use crate::words::{advice, phrase};
 
 /// The end of a check, as a terminal shows it.

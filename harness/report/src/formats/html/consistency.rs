@@ -6,7 +6,7 @@ use testimony_history::Header;
 
 use crate::findings::consistency::{Kept, Promise, delta, not_examined, promises, staleness};
 use crate::findings::promise;
-use crate::html::page::section;
+use crate::formats::html::page::section;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::staleness::staleness as drawn;
 use crate::words::phrase;

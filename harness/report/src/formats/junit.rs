@@ -37,7 +37,7 @@ impl Case {
             } else {
                 report.reason()
             },
-            text: crate::text::run(report, false),
+            text: crate::formats::text::run(report, false),
             properties: vec![
                 ("seed".to_owned(), report.plan.seed.to_string()),
                 ("target".to_owned(), report.target()),
@@ -55,7 +55,7 @@ impl Case {
             seconds: timings.parse + timings.check + timings.explain,
             outcome: report.outcome(),
             message: report.reason(),
-            text: crate::text::check(report, false),
+            text: crate::formats::text::check(report, false),
             properties: vec![("command".to_owned(), report.command.to_owned())],
         }
     }

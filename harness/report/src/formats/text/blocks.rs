@@ -1,8 +1,8 @@
 //! The blocks of text that runs and checks have in common.
 
+use crate::formats::text::Layout;
+use crate::formats::text::paint::Paint;
 use crate::scene::{Scene, Shown};
-use crate::text::Layout;
-use crate::text::paint::Paint;
 use crate::words::{phrase, table};
 
 /// Width of sentences.

@@ -7,13 +7,13 @@ use testimony_history::{Level, Precedence, Recording};
 
 use crate::evidence::contradiction_lines;
 use crate::findings::isolation::{names, summary};
-use crate::html::contradiction::{faults, lines, table};
-use crate::html::page::section;
+use crate::formats::html::contradiction::{faults, lines, table};
+use crate::formats::html::page::section;
+use crate::formats::text::shrunk;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::dependencies::dependencies;
 use crate::scene::Scene;
 use crate::scene::band::Band;
-use crate::text::shrunk;
 use crate::words::phrase;
 
 const FORMS: [(Precedence, &str); 4] = [

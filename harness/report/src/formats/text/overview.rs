@@ -1,9 +1,9 @@
 //! The first lines of a report on a terminal: the harm and its story, or what was exercised.
 
+use crate::formats::text::blocks::{MARGIN, Page};
 use crate::overview::coverage::Coverage;
 use crate::overview::harm::Harm;
 use crate::overview::recap::Step;
-use crate::text::blocks::{MARGIN, Page};
 use crate::words::phrase;
 
 /// Characters of a quoted log line where the terminal's width is not known.

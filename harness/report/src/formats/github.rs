@@ -14,12 +14,12 @@ use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::promise;
 use crate::findings::run_report::RunReport;
-use crate::github::markdown::{block, code, plain};
+use crate::formats::github::markdown::{block, code, plain};
+use crate::formats::text::shrunk;
 use crate::overview::coverage::Coverage;
 use crate::overview::details::Details;
 use crate::overview::harm::Harm;
 use crate::scene::{Scene, Shown};
-use crate::text::shrunk;
 use crate::words::{advice, phrase};
 
 pub use annotations::{Annotations, annotations, warning};

@@ -7,7 +7,7 @@ use crate::findings::consistency::{
     Kept, UNTESTED, delta, delta_tells_more, not_examined, promises, staleness,
 };
 use crate::findings::promise;
-use crate::text::blocks::Page;
+use crate::formats::text::blocks::Page;
 use crate::words::phrase;
 
 /// Width of what stands beside a word.

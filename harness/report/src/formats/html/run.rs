@@ -10,11 +10,12 @@ use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::run_report::RunReport;
 use crate::findings::story;
-use crate::html::consistency::{consistency, other_promises};
-use crate::html::contradiction::contradiction;
-use crate::html::isolation::isolation;
-use crate::html::overview;
-use crate::html::page::{Banner, command, legend, page, section, tiles};
+use crate::formats::html::consistency::{consistency, other_promises};
+use crate::formats::html::contradiction::contradiction;
+use crate::formats::html::isolation::isolation;
+use crate::formats::html::overview;
+use crate::formats::html::page::{Banner, command, legend, page, section, tiles};
+use crate::formats::text::{judged, shrunk, took};
 use crate::overview::coverage::Coverage;
 use crate::overview::details::Details;
 use crate::overview::harm::Harm;
@@ -26,7 +27,6 @@ use crate::plot::roles::roles;
 use crate::plot::samples::samples;
 use crate::plot::space_time::space_time;
 use crate::plot::throughput::throughput;
-use crate::text::{judged, shrunk, took};
 use crate::words::{advice, links, phrase};
 
 /// Injections listed at most.

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::html::page::legend;
+use crate::formats::html::page::legend;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::timeline::timeline;
 use crate::scene::{Scene, Shown};

@@ -7,9 +7,9 @@ use testimony_checker::{Judgement, Verdict, Witness};
 use testimony_history::{Level, Recording, Rule, Transactions};
 
 use crate::findings::isolation::{names, summary};
+use crate::formats::text::Layout;
+use crate::formats::text::blocks::{Page, contradiction};
 use crate::scene::Scene;
-use crate::text::Layout;
-use crate::text::blocks::{Page, contradiction};
 use crate::words::{phrase, table};
 
 /// Rows of an order at most.

@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::html::page::section;
+use crate::formats::html::page::section;
 use crate::overview::coverage::Coverage;
 use crate::overview::details::Details;
 use crate::words::phrase;

@@ -7,14 +7,14 @@ use testimony_engine::RunSummary;
 use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::run_report::RunReport;
+use crate::formats::text::blocks::{Page, contradiction};
+use crate::formats::text::consistency::{consistency, other_promises};
+use crate::formats::text::isolation::levels;
+use crate::formats::text::{Layout, judged, overview, shrunk, took};
 use crate::overview::coverage::Coverage;
 use crate::overview::details::Details;
 use crate::overview::harm::Harm;
 use crate::scene::Scene;
-use crate::text::blocks::{Page, contradiction};
-use crate::text::consistency::{consistency, other_promises};
-use crate::text::isolation::levels;
-use crate::text::{Layout, judged, overview, shrunk, took};
 use crate::words::{advice, phrase, table};
 
 /// Columns of the table of errors at most.
