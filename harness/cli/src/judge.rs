@@ -1,12 +1,12 @@
-//! Takes a history file or a finished run to its verdict.
+//! Takes a history to its report. Every command goes the same way: a `HistoryFile` is judged by
+//! its row in [`properties`], [`checked`] holds the result, and the report gives the outcome.
 
 pub(crate) mod ambiguity;
 pub(crate) mod checked;
-mod custom_model;
+mod judged;
 pub(crate) mod judged_run;
-pub(crate) mod judging;
 pub(crate) mod live;
-mod promises;
-mod shrinking;
-pub(crate) mod simplest_key;
-pub(crate) mod transactions;
+mod properties;
+mod run_facts;
+mod simplest_key;
+pub(crate) mod simulated;

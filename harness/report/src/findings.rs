@@ -1,14 +1,14 @@
 //! The results of a check or a run, before a format lays them out.
 
-pub mod check_report;
 pub(crate) mod consistency;
 pub(crate) mod errors;
-pub(crate) mod isolation;
+pub(crate) mod file;
 pub mod order;
 pub mod outcome;
-pub mod promise;
-pub mod run_report;
+pub(crate) mod property;
+pub(crate) mod report;
+pub(crate) mod run;
 pub mod stopped_early;
-pub mod story;
+pub(crate) mod story;
 pub mod understanding;
 pub(crate) mod virtual_lab;

@@ -1,7 +1,7 @@
 //! The formats in which a report is written.
 
-pub mod github;
-pub mod html;
-pub mod json;
+pub(crate) mod github;
+mod html;
+pub(crate) mod json;
 pub mod junit;
-pub mod text;
+pub(crate) mod text;

@@ -1,33 +1,53 @@
-//! A recording and its verdict, turned into what people and programs read: text for a terminal,
-//! JSON, JUnit XML, annotations and a summary for GitHub, one self-contained HTML page, and the
-//! files that hold a verdict's evidence.
+//! Turns a history and its verdict into what people and programs read. A [`Report`] holds all that
+//! is known, and writes itself as text for a terminal, JSON, JUnit XML, an annotation or a summary
+//! for GitHub, or one self-contained HTML page. [`evidence`] writes the files that prove a verdict.
 //!
 //! Everything here is a function from data to text or to an [`std::io::Write`]. There is no clock,
 //! no file and no network in this crate; the same data gives the same bytes.
 
 mod blame;
+mod compat;
 pub mod evidence;
 mod findings;
 mod formats;
 mod overview;
-mod words;
-
 mod plot;
 mod scene;
+mod words;
 
 pub use blame::{behind, denied, power};
-pub use findings::promise;
-pub use findings::{check_report, order, outcome, run_report, stopped_early, story, understanding};
-pub use formats::{github, html, json, junit, text};
-
-pub use findings::check_report::{CheckReport, Timings};
+pub use findings::file::{MANY, NO_WRITE_READ, completes_too_few};
 pub use findings::outcome::RunOutcome;
-pub use findings::run_report::RunReport;
+pub use findings::property::verdict_name;
+pub use findings::report::{Detail, Report, Timings};
+pub use findings::run::RunFacts;
+pub use findings::run::finding::{Finding, FindingKind};
+pub use findings::run::logs::{LogFile, LogLine};
 pub use findings::stopped_early::StoppedEarly;
 pub use findings::understanding::Tally;
-pub use overview::coverage::warnings;
-pub use overview::details::Details;
-pub use overview::logs::{LogFile, LogLine};
+pub use findings::{order, outcome, stopped_early, understanding};
+pub use formats::junit;
 pub use overview::recap;
 pub use scene::surroundings::neighbours;
 pub use words::phrase::counted;
+
+pub use compat::{check_report, html, promise, run_report, story};
+pub use compat::{check_report::CheckReport, run_report::RunReport};
+
+/// What GitHub Actions shows: annotations on standard output, and a step summary in Markdown.
+pub mod github {
+    pub use crate::compat::github::{annotations, summary};
+    pub use crate::formats::github::{Annotations, Page, summary_of_lost, warning};
+}
+
+/// Verdicts as JSON.
+pub mod json {
+    pub use crate::compat::json::{check, check_understood, run, with_levels, with_shrinking};
+    pub use crate::formats::json::shrinking;
+}
+
+/// Text for a terminal.
+pub mod text {
+    pub use crate::compat::text::{check, check_understood, order, run};
+    pub use crate::formats::text::{Layout, shrinking};
+}

@@ -220,11 +220,6 @@ pub enum Warning {
         /// The key that it is close to.
         known: &'static str,
     },
-    /// A person asks that at least this share of the operations completed.
-    LeastCompleted {
-        /// The share, in millionths.
-        millionths: u32,
-    },
     /// Some records of a foreign file did not complete, for one reason.
     Records {
         /// How they count.
@@ -425,10 +420,6 @@ impl Warning {
                 f,
                 "the header's key {found:?} means nothing here; is it meant to be {known:?}?"
             ),
-            Warning::LeastCompleted { millionths } => {
-                let percent = f64::from(*millionths) / 1e4;
-                write!(f, "at least {percent} % of the operations have to complete")
-            }
             Warning::Records {
                 counted,
                 reason,

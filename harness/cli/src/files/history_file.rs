@@ -14,7 +14,7 @@ use testimony_history::{
     Answer, Call, CompactHistory, Event, Format, Model, Operation, Process, Recording, Value,
     Warning, spelled_alike,
 };
-use testimony_report::check_report::MANY;
+use testimony_report::MANY;
 
 use crate::files::keys;
 use crate::files::reading::{Beginning, Understood, initial};
@@ -24,6 +24,7 @@ use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::terminal;
 pub(crate) use reader::{refused, unread};
+pub(crate) use transactions::Database;
 
 /// A first event later than this, in nanoseconds, is by a clock that did not start with the test.
 const LATE: u64 = 60_000_000_000;
@@ -37,7 +38,7 @@ pub(crate) struct HistoryFile {
     pub(crate) recording: Recording,
     /// Empty if the history is one of transactions.
     pub(crate) history: CompactHistory,
-    pub(crate) database: Option<transactions::Database>,
+    pub(crate) database: Option<Database>,
     pub(crate) initial: Option<Value>,
     /// The command of the model, as typed. A file never names one: reading must run nothing.
     pub(crate) model_program: Option<String>,
@@ -86,8 +87,8 @@ impl HistoryFile {
         Ok(HistoryFile { typed, ..file })
     }
 
-    /// Reads the JSON lines that somebody followed.
-    pub(crate) fn load_followed(
+    /// Reads JSON lines that have no path: those that were followed, or those of a simulation.
+    pub(crate) fn of_lines(
         name: String,
         source: Source,
         reading: &Reading,
@@ -97,11 +98,8 @@ impl HistoryFile {
             ..reading.clone()
         };
         let file = HistoryFile::of(name, source, &as_lines, &Stopwatch::start())?;
-        file.warn();
-        Ok(HistoryFile {
-            typed: reading.as_typed(),
-            ..file
-        })
+        let typed = reading.as_typed();
+        Ok(HistoryFile { typed, ..file })
     }
 
     fn of(
@@ -170,7 +168,8 @@ impl HistoryFile {
         Ok(file)
     }
 
-    fn warn(&self) {
+    /// Prints the reader's warnings to stderr.
+    pub(crate) fn warn(&self) {
         for warning in &self.recording.warnings {
             if !testimony_report::understanding::is_said(warning) {
                 terminal::tell(&format!("warning: {}: {warning}", self.name));

@@ -105,7 +105,7 @@ impl Source {
     pub(crate) fn of(path: &Path) -> io::Result<Self> {
         if let logs @ [_, ..] = &cobra_logs(path)[..] {
             let logs: Vec<Vec<u8>> = logs.iter().map(std::fs::read).collect::<io::Result<_>>()?;
-            return Ok(Source::Kept(Kept(Arc::new(join_cobra_logs(&logs)))));
+            return Ok(Source::of_bytes(join_cobra_logs(&logs)));
         }
         let mut bytes = Vec::new();
         match path.as_os_str() == "-" {
@@ -116,7 +116,11 @@ impl Source {
             }
             false => return Ok(Source::File(path.to_path_buf())),
         };
-        Ok(Source::Kept(Kept(Arc::new(bytes))))
+        Ok(Source::of_bytes(bytes))
+    }
+
+    pub(crate) fn of_bytes(bytes: Vec<u8>) -> Self {
+        Source::Kept(Kept(Arc::new(bytes)))
     }
 
     /// The bytes from the beginning, unpacked.

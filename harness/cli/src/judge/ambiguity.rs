@@ -16,18 +16,16 @@ mod unlearnt;
 use std::iter;
 
 use testimony_checker::beginning::{AnyBeginning, check_from_any, check_from_plausible};
-use testimony_checker::transactions::Assessment;
-use testimony_checker::{
-    Budget, Counterexample, Exhausted, Judgement, Reason, Verdict, decide_recorded,
-};
-use testimony_history::{Model, RecordedHistory, Value, spelled_alike};
+use testimony_checker::{Budget, Counterexample, Exhausted, Reason, Verdict, decide_recorded};
+use testimony_history::{Property, RecordedHistory, Value, spelled_alike};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys;
 use crate::files::reading::Beginning;
-use crate::judge::custom_model;
-use crate::judge::judging::{self, Judged};
-use crate::judge::simplest_key::Standing;
+use crate::judge::judged::Judged;
+use crate::judge::properties;
+use crate::judge::properties::linearizable::Linearizability;
+use crate::judge::simplest_key::Certainty;
 use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -38,41 +36,27 @@ use crate::shell::stopwatch::Stopwatch;
 /// Where the violation would rest on what was recorded in a way that cannot be judged.
 pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
     if file.is_too_large {
-        let judged = judging::judge(file, limits, standing);
-        return Ok(with(
-            judged,
-            Verdict::Undecided(Exhausted::because(Reason::Bytes)),
-        ));
+        let judged = properties::judge(file, limits, certainty)?;
+        return Ok(with(judged, Exhausted::because(Reason::Bytes)));
     }
     let judged = judge_as_read(file, limits)?;
-    let Some(reason) = readings::weigh(file, &judged, limits) else {
-        return Ok(judged);
-    };
-    // What holds besides rests on the same reading.
-    testimony_report::promise::show_beside(&mut file.recording.header, &[]);
-    let levels = judged.levels.as_ref().map(|levels| {
-        let mut nothing = Assessment::default();
-        nothing.asked = levels.asked;
-        nothing
-    });
-    let judged = with(judged, Verdict::Undecided(Exhausted::because(reason)));
-    Ok(Judged { levels, ..judged })
+    Ok(match readings::weigh(file, &judged, limits) {
+        Some(reason) => with(judged, Exhausted::because(reason)),
+        None => judged,
+    })
 }
 
 /// Judges the operations as they were read, and doubts what they leave open.
 fn judge_as_read(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
-    if file.model() == Model::Own {
-        let judged = custom_model::judge(file, limits)?;
-        if judged.illegal_key().is_some() && successes::are_untold(file) {
+    let mut judged = properties::judge(file, limits, certainty)?;
+    let found = match (file.property(), judged.judgement.verdict.counterexample()) {
+        (Property::ModelProgram, Some(_)) if successes::are_untold(file) => {
             let how =
                 "not linearizable if every operation without a status succeeded: `--all-succeeded`";
             return Ok(undecided(judged, how.to_owned()));
         }
-        return Ok(judged);
-    }
-    let mut judged = judging::judge(file, limits, standing);
-    let (Verdict::Illegal(found), None) = (&judged.judgement.verdict, &judged.levels) else {
-        return Ok(judged);
+        (Property::Linearizable | Property::Promise(_), Some(found)) => found,
+        _ => return Ok(judged),
     };
     callers::heed(file, found)?;
     if judged.keys.is_across_keys || !is_open(file) {
@@ -83,7 +67,6 @@ fn judge_as_read(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Fail
         let Some(how) = promises::excuse(file, promise, found, limits) else {
             return Ok(judged);
         };
-        testimony_report::promise::show_beside(&mut file.recording.header, &[]);
         return Ok(undecided(
             judged,
             format!("the promise may be kept if {how}"),
@@ -95,7 +78,7 @@ fn judge_as_read(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Fail
         balances::heed(file, &whole, limits)?;
         judged = weigh(file, &whole, judged, limits);
     }
-    let excusable = clocks::may_excuse(judged.examination.as_ref());
+    let excusable = clocks::may_excuse(judged.detail.examination.as_ref());
     if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
         let said = excusable.then(|| clocks::explain(file, limits)).flatten();
         found.explanation.sentences.extend(said);
@@ -107,12 +90,12 @@ fn judge_as_read(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Fail
 }
 
 /// Raises the same doubts against one key of several, before a report tells or names it.
-fn standing(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Standing {
+fn certainty(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Certainty {
     if callers::heed(file, found).is_err() {
-        return Standing::Doubted;
+        return Certainty::Doubted;
     }
     if !is_open(file) {
-        return Standing::Certain;
+        return Certainty::Certain;
     }
     let part = file
         .history
@@ -134,16 +117,16 @@ fn standing(file: &HistoryFile, found: &Counterexample, budget: &Budget) -> Stan
     let others = other_readings(file, &part).map(|(history, _)| history);
     let mut others = others.chain(balances::corrected(file, &part));
     if has_unlearnt || !others.all(|history| is_illegal(&history)) {
-        return Standing::Doubted;
+        return Certainty::Doubted;
     }
     if file.beginning == Beginning::Known {
-        return Standing::Certain;
+        return Certainty::Certain;
     }
     let any = check_from_any(file.model(), &part, budget);
     match any.judgement.verdict {
-        Verdict::Illegal(_) if any.beginnings.is_empty() => Standing::Certain,
-        Verdict::Illegal(_) => Standing::FromAnotherBeginning,
-        Verdict::Linearizable(_) | Verdict::Undecided(_) => Standing::Doubted,
+        Verdict::Illegal(_) if any.beginnings.is_empty() => Certainty::Certain,
+        Verdict::Illegal(_) => Certainty::FromAnotherBeginning,
+        Verdict::Linearizable(_) | Verdict::Undecided(_) => Certainty::Doubted,
     }
 }
 
@@ -186,16 +169,15 @@ fn weigh(
     match any.judgement.verdict {
         Verdict::Linearizable(_) if file.beginning == Beginning::Any => {
             return Judged {
-                judgement: any.judgement,
-                examination: None,
-                ..judged
+                explain_seconds: judged.explain_seconds,
+                ..Judged::new(any.judgement, judged.check_seconds)
             };
         }
         Verdict::Linearizable(_) => {
             let how = started(&any);
             return undecided(judged, format!("linearizable if {how}"));
         }
-        Verdict::Undecided(_) => return with(judged, any.judgement.verdict),
+        Verdict::Undecided(why) => return with(judged, why),
         Verdict::Illegal(_) => {}
     }
     for (history, how) in other_readings(file, whole) {
@@ -273,7 +255,7 @@ fn judge_key(
     }
     file.history = keys::only(&file.history, found.key.as_ref());
     file.initial = beginning.map(|(_, value)| value.clone());
-    let mut again = judging::judge(file, limits, standing);
+    let mut again = properties::judge_by(&Linearizability(certainty), file, limits);
     if let Verdict::Illegal(told) = &mut again.judgement.verdict {
         judged.keys.name_others(told);
     }
@@ -286,21 +268,12 @@ fn judge_key(
 }
 
 fn undecided(judged: Judged, how: String) -> Judged {
-    with(
-        judged,
-        Verdict::Undecided(Exhausted::because(Reason::Reading(how))),
-    )
+    with(judged, Exhausted::because(Reason::Reading(how)))
 }
 
-fn with(judged: Judged, verdict: Verdict) -> Judged {
-    Judged {
-        judgement: Judgement {
-            verdict,
-            ..judged.judgement
-        },
-        examination: None,
-        ..judged
-    }
+fn with(mut judged: Judged, why: Exhausted) -> Judged {
+    judged.withdraw(why);
+    judged
 }
 
 /// The values that are in others, and those that are in none.

@@ -1,30 +1,33 @@
-//! A history file with its verdict.
+//! A history with its verdict, from which every command makes its report and its evidence.
 
+use std::borrow::Cow;
+use std::io::Write;
 use std::path::Path;
 
 use testimony_checker::Verdict;
-use testimony_checker::promises::losses::{Losses, Setting, losses};
-use testimony_report::text::Layout;
-use testimony_report::{CheckReport, Details, Tally, json};
+use testimony_checker::promises::losses::{Setting, losses};
+use testimony_history::Property;
+use testimony_report::{Report, Tally, Timings, evidence};
 
+use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
-use crate::judge::ambiguity;
-use crate::judge::judging::{self, Judged};
+use crate::judge::judged::Judged;
+use crate::judge::simplest_key::Certainty;
+use crate::judge::{ambiguity, properties};
 use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
-use crate::shell::{memory, terminal};
+use crate::shell::memory;
 
-/// One file that has been judged.
+/// One history that has been judged.
 pub(crate) struct Checked {
     pub(crate) file: HistoryFile,
     pub(crate) judged: Judged,
-    pub(crate) tally: Tally,
-    /// What the verdict is about.
-    subject: String,
-    command: String,
-    /// What a violation cost.
-    losses: Option<Losses>,
+    /// The share of the operations that has to complete, in millionths, if one was typed.
+    pub(crate) least_completed: Option<u32>,
+    tally: Option<Tally>,
+    /// The limits within which it was judged, as they are typed.
+    pub(super) limits: Vec<String>,
 }
 
 impl Checked {
@@ -61,72 +64,89 @@ impl Checked {
             Some(_) => tally,
         };
         let judged = ambiguity::judge(&mut file, limits)?;
-        let command = command(&file, limits);
-        let subject = match &file.key {
+        let is_illegal = judged.judgement.verdict.counterexample().is_some();
+        let mut checked = Checked::new(file, judged, Some(tally), limits);
+        if is_illegal && checked.file.beginning != Beginning::Any {
+            checked.count_losses(false);
+        }
+        Ok(checked)
+    }
+
+    /// Judges what a run recorded, which can be read in one way only.
+    pub(super) fn of_run(mut file: HistoryFile, limits: &Limits) -> Result<Self, Failure> {
+        let judged = properties::judge(&mut file, limits, |_, _, _| Certainty::Certain)?;
+        Ok(Checked::new(file, judged, None, limits))
+    }
+
+    fn new(file: HistoryFile, judged: Judged, tally: Option<Tally>, limits: &Limits) -> Self {
+        Checked {
+            file,
+            judged,
+            least_completed: None,
+            tally,
+            limits: limits.as_typed(),
+        }
+    }
+
+    pub(super) fn count_losses(&mut self, has_final_reads: bool) {
+        let mut setting = Setting::default();
+        (setting.initial, setting.promise) = (self.file.initial.as_ref(), self.file.promise());
+        setting.has_final_reads = has_final_reads;
+        self.judged.detail.losses = losses(&self.file.history, setting);
+    }
+
+    pub(crate) fn report(&self) -> Report<'_> {
+        let Checked { file, judged, .. } = self;
+        let mut report = Report::new(&file.recording, file.model(), Some(&judged.judgement));
+        report.name = match &file.key {
             Some(key) => format!("key {key} of {}", file.name),
             None => file.name.clone(),
         };
-        let mut setting = Setting::default();
-        (setting.initial, setting.promise) = (file.initial.as_ref(), file.promise());
-        let is_countable = matches!(judged.judgement.verdict, Verdict::Illegal(_))
-            && file.beginning != Beginning::Any;
-        Ok(Checked {
-            losses: is_countable
-                .then(|| losses(&file.history, setting))
-                .flatten(),
-            subject,
-            file,
-            judged,
-            tally,
-            command,
-        })
+        (report.initial, report.detail) = (file.initial.as_ref(), Cow::Borrowed(&judged.detail));
+        (report.completed, report.least_completed) = (file.completed, self.least_completed);
+        (report.tally, report.command) = (self.tally, command(file, &self.limits));
+        report.timings = Some(Timings {
+            parse: file.seconds,
+            check: judged.check_seconds,
+            explain: judged.explain_seconds,
+        });
+        report
     }
 
-    /// Asks that at least this share of the operations completed, in millionths.
-    pub(crate) fn require_completed(&mut self, least: Option<u32>) {
-        let warning =
-            least.map(|millionths| testimony_history::Warning::LeastCompleted { millionths });
-        self.file.recording.warnings.extend(warning);
-    }
-
-    /// The report, as a terminal shows it.
-    pub(crate) fn text(&self) -> String {
-        self.text_in(terminal::layout())
-    }
-
-    pub(crate) fn text_in(&self, layout: Layout) -> String {
-        layout.check_with(&self.report(), &self.tally, &self.details())
-    }
-
-    pub(crate) fn details(&self) -> Details<'_> {
-        let mut details = Details::of_levels(self.judged.levels.as_ref());
-        details.losses = self.losses.as_ref();
-        details
-    }
-
-    pub(crate) fn json(&self) -> String {
-        let object = json::check_understood(&self.report(), &self.tally);
-        let object = json::with_harm(object, &self.report(), &self.details());
-        json::with_levels(object, self.judged.levels.as_ref())
-    }
-
-    pub(crate) fn report(&self) -> CheckReport<'_> {
-        CheckReport {
-            file: &self.subject,
-            model: self.file.model(),
-            initial: self.file.initial.as_ref(),
-            recording: &self.file.recording,
-            completed: self.file.completed,
-            judgement: &self.judged.judgement,
-            examination: self.judged.examination.as_ref().map(judging::known),
-            timings: Some(self.judged.timings(&self.file)),
-            command: &self.command,
+    /// Writes `witness.jsonl` or `counterexample.jsonl` for a simpler program to check, and
+    /// `breaks-LEVEL.jsonl` for each other contradiction of transactions.
+    pub(crate) fn write_evidence(&self, folder: &Path) -> Result<(), Failure> {
+        let (file, detail) = (&self.file, &self.judged.detail);
+        let (verdict, levels) = (&self.judged.judgement.verdict, detail.levels.as_ref());
+        let witness_file = folder.join("witness.jsonl");
+        match (verdict, levels.and_then(|it| it.witnessed)) {
+            (Verdict::Linearizable(witness), Some(level)) => {
+                write_to(&witness_file, |out| {
+                    evidence::write_commits(witness, level, out)
+                })?;
+            }
+            (Verdict::Linearizable(witness), None) if file.has_order(witness) => {
+                write_to(&witness_file, |out| evidence::write_witness(witness, out))?;
+            }
+            (Verdict::Illegal(found), _) => {
+                write_to(&folder.join("counterexample.jsonl"), |out| {
+                    properties::write_counterexample(found, detail, file, out)
+                })?
+            }
+            _ => {}
         }
+        let others = levels.iter().flat_map(|it| &it.contradictions);
+        for found in others.skip(verdict.counterexample().is_some().into()) {
+            let lines = evidence::contradiction_lines(found, &file.recording);
+            let path = folder.join(format!("breaks-{}.jsonl", found.levels[0]));
+            write_to(&path, |out| out.write_all(lines.as_bytes()))?;
+        }
+        Ok(())
     }
 }
 
 /// The command that judges the file again, whatever its header says.
-fn command(file: &HistoryFile, limits: &Limits) -> String {
+fn command(file: &HistoryFile, limits: &[String]) -> String {
     // A name that begins with a dash would be taken for an option.
     let is_dashed = file.name.starts_with('-') && file.name != "-";
     let name = format!("{}{}", if is_dashed { "./" } else { "" }, file.name);
@@ -140,11 +160,10 @@ fn command(file: &HistoryFile, limits: &Limits) -> String {
             testimony_lab::quoted(&initial.to_string())
         ));
     }
-    if let (Some(_), Ok(Some(level))) = (&file.database, file.recording.header.level()) {
+    if let Property::Isolation(Some(level)) = file.property() {
         words.push(format!("--level {level}"));
     }
-    words.extend(file.typed.iter().cloned());
-    words.extend(limits.as_typed());
+    words.extend(file.typed.iter().chain(limits).cloned());
     if file.name == "-" {
         words.push("< HISTORY".to_owned());
     }

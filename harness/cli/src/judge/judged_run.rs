@@ -1,50 +1,36 @@
-//! Judges what a run left, and writes down the evidence first, the report after it.
+//! Judges a run from its folder, and writes its evidence and its report there.
 
 mod node_logs;
-mod overview;
 
-use std::io::Write;
+use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-use testimony_checker::examination::Examination;
-use testimony_checker::transactions::Assessment;
-use testimony_checker::{Judgement, ShrinkLog, Verdict};
+use testimony_checker::Verdict;
 use testimony_engine::plan::virtual_lab::VIRTUAL;
-use testimony_engine::{Moment, Nanos, Plan, Recovery, RunSummary, TargetInfo, story};
-use testimony_history::Warning;
-use testimony_lab::sim::{Costs, Finding};
-use testimony_report::{
-    Details, RunOutcome, RunReport, Timings, counted, evidence, html, json, power,
-};
+use testimony_engine::{Moment, Plan, RunSummary, Stretch, TargetInfo, story};
+use testimony_report::{Finding, FindingKind, LogFile, Report, RunOutcome, power, recap};
 
-use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
-use crate::files::run_folder::{PAGE, RunArtifacts, RunEnd, RunFolder, SIMULATED_LAB};
-use crate::judge::judging::{self, Judged};
-use crate::judge::simplest_key::Standing;
-use crate::judge::transactions;
+use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder, SIMULATED_LAB};
+use crate::judge::checked::Checked;
+use crate::judge::run_facts;
 use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
-use overview::Overview;
 
 /// A run that has been judged.
 pub(crate) struct JudgedRun {
+    pub(crate) checked: Checked,
+    pub(crate) outcome: RunOutcome,
     folder: RunFolder,
     artifacts: RunArtifacts,
-    pub(crate) file: HistoryFile,
-    judgement: Judgement,
-    examination: Option<Result<Examination, String>>,
-    pub(crate) levels: Option<Assessment>,
-    timings: Option<Timings>,
-    unavailable: Option<String>,
-    /// The limits within which it was judged, as they are typed.
-    limits: Vec<String>,
+    require_recovery: Option<Duration>,
     has_page: bool,
-    overview: Overview,
-    pub(crate) shrinking: Option<ShrinkLog>,
-    pub(crate) outcome: RunOutcome,
+    recap: Vec<recap::Step>,
+    /// Older runs lack these files, and their reports do without.
+    logs: Vec<LogFile>,
+    stretch: Option<Stretch>,
 }
 
 impl JudgedRun {
@@ -61,139 +47,113 @@ impl JudgedRun {
         limits: &Limits,
         require_recovery: Option<Duration>,
     ) -> Result<Self, Failure> {
-        let mut file = HistoryFile::load(folder.path(), &as_recorded(&artifacts.plan))?;
-        let judged = judging::judge(&mut file, limits, |_, _, _| Standing::Certain);
-        JudgedRun::with((folder, artifacts), file, judged, limits, require_recovery)
-    }
-
-    /// The same, of a recording that has just been judged.
-    pub(crate) fn of_judged(
-        folder: RunFolder,
-        file: HistoryFile,
-        judged: Judged,
-        limits: &Limits,
-    ) -> Result<Self, Failure> {
-        let artifacts = folder.artifacts()?;
-        JudgedRun::with((folder, artifacts), file, judged, limits, None)
-    }
-
-    fn with(
-        (folder, mut artifacts): (RunFolder, RunArtifacts),
-        mut file: HistoryFile,
-        mut judged: Judged,
-        limits: &Limits,
-        require_recovery: Option<Duration>,
-    ) -> Result<Self, Failure> {
-        file.recall_all()?;
-        if artifacts.run_end.summary == RunSummary::default() {
-            artifacts.run_end.summary = recounted(&artifacts, &file);
-        }
-        let unlike = unlike(&artifacts.run_end, file.completed);
-        artifacts.run_end.deaths.extend(unlike);
-        artifacts.run_end.deaths.extend(untold(&file));
-        if let Some(stopped) = &artifacts.run_end.stopped_early
-            && file.promise().is_none()
-            && let Verdict::Linearizable(_) = judged.judgement.verdict
-        {
-            // One of the two is wrong, so nobody knows.
-            judged.judgement.verdict = judging::disagrees(None, &stopped.to_string());
-        }
-        // No file of a run in virtual time depends on a clock.
-        let timings = (!has_fixed_bytes(&artifacts.plan)).then(|| judged.timings(&file));
-        // In virtual time nothing else can have held the cluster up.
-        let simulated = is_simulated(&artifacts.plan).then_some(artifacts.plan.recovery);
-        let required = require_recovery.or(simulated);
-        let unavailable = power::unavailable(&artifacts.failed_restarts, &artifacts.outages)
-            .or_else(|| unavailable(&artifacts.run_end.summary.recovery, required));
-        if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
-            power::explain(
-                found,
-                &file.history,
-                &file.recording.events,
-                &artifacts.outages,
-            );
-        }
-        let outcome = outcome(&judged.judgement, &artifacts.run_end, unavailable.is_some());
-        let judgement = judged.judgement;
-        let required = require_recovery.map(|limit| {
-            format!(
-                "--require-recovery {}",
-                testimony_lab::quoted(&humantime::format_duration(limit).to_string())
-            )
-        });
-        let mut run = JudgedRun {
-            overview: Overview::default(),
-            has_page: folder.file(PAGE).is_file(),
+        let file = HistoryFile::load(folder.path(), &as_recorded(&artifacts.plan))?;
+        JudgedRun::of_checked(
             folder,
             artifacts,
-            file,
-            judgement,
-            examination: judged.examination,
-            shrinking: judged.shrinking,
-            levels: judged.levels,
-            timings,
-            unavailable,
-            limits: limits.as_typed().into_iter().chain(required).collect(),
-            outcome,
+            Checked::of_run(file, limits)?,
+            require_recovery,
+        )
+    }
+
+    /// The same, where the history has been judged.
+    pub(crate) fn of_checked(
+        folder: RunFolder,
+        mut artifacts: RunArtifacts,
+        mut checked: Checked,
+        require_recovery: Option<Duration>,
+    ) -> Result<Self, Failure> {
+        let (Checked { file, judged, .. }, end) = (&mut checked, &mut artifacts.run_end);
+        file.recall_all()?;
+        let events = &file.recording.events;
+        // A harness that was killed wrote no summary.
+        if end.summary == RunSummary::default() {
+            end.summary = RunSummary::recounted(&artifacts.plan, events, &artifacts.injections);
+        }
+        run_facts::compare(end, file);
+        if let Some(stopped) = end
+            .stopped_early
+            .as_ref()
+            .filter(|_| file.promise().is_none())
+        {
+            judged.compare_with_online(&stopped.to_string());
+        }
+        if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
+            power::explain(found, &file.history, events, &artifacts.outages);
+        }
+        checked.count_losses(end.summary.final_reads.completed > 0);
+        checked.limits.extend(require_recovery.map(|limit| {
+            let limit = humantime::format_duration(limit).to_string();
+            format!("--require-recovery {}", testimony_lab::quoted(&limit))
+        }));
+        let stretch = fs::read(folder.file(Stretch::FILE)).ok();
+        let mut run = JudgedRun {
+            outcome: RunOutcome::Broken,
+            has_page: folder.file(PAGE).is_file(),
+            recap: Vec::new(),
+            logs: node_logs::files(folder.path(), &artifacts.plan),
+            stretch: stretch.and_then(|bytes| serde_json::from_slice(&bytes).ok()),
+            checked,
+            folder,
+            artifacts,
+            require_recovery,
         };
-        run.overview = Overview::of(run.folder(), &run.file, &run.report());
+        let report = run.report_here();
+        let log =
+            |node: &str, from, to| node_logs::lines(run.folder(), &run.logs, node, (from, to));
+        (run.outcome, run.recap) = (report.outcome(), recap::story(&report, &log));
         Ok(run)
     }
 
-    pub(crate) fn report(&self) -> RunReport<'_> {
-        RunReport {
-            plan: &self.artifacts.plan,
-            summary: &self.artifacts.run_end.summary,
-            judgement: Some(&self.judgement),
-            examination: self.examination.as_ref().map(judging::known),
-            outcome: self.outcome,
-            events: &self.file.recording,
-            injections: &self.artifacts.injections,
-            status: &self.artifacts.status,
-            story: &self.artifacts.story,
-            timings: self.timings,
-            deaths: &self.artifacts.run_end.deaths,
-            unavailable: self.unavailable.clone(),
-            stopped_early: self.artifacts.run_end.stopped_early.as_ref(),
-            invariant: self.artifacts.run_end.breach.as_ref().map(invariant),
-            costs: self
-                .artifacts
-                .run_end
-                .costs
-                .as_ref()
-                .map(|costs| self.costs(costs)),
-            folder: self.folder_as_told(),
-            command: self.command(),
-        }
+    /// The report for the run's files. That of a run in virtual time is the same wherever it lies.
+    pub(crate) fn report(&self) -> Report<'_> {
+        let (mut report, plan) = (self.report_here(), &self.artifacts.plan);
+        report.command = match plan.lab.as_str() {
+            SIMULATED_LAB => {
+                "testimony run plan.toml   (in this folder: the same bytes again)".to_owned()
+            }
+            VIRTUAL => self.replay(".", report.outcome()),
+            _ => return report,
+        };
+        report.name = format!("{}-{}", plan.target, plan.seed);
+        report
     }
 
-    /// The same for who reads it on this machine, now: with the folder as it is called here.
-    pub(crate) fn report_here(&self) -> RunReport<'_> {
-        RunReport {
-            folder: self.folder.path().display().to_string(),
-            command: self.command_here(),
-            ..self.report()
+    /// The report with the folder as it is called on this machine.
+    pub(crate) fn report_here(&self) -> Report<'_> {
+        let (it, mut report) = (&self.artifacts, self.checked.report());
+        let mut run = run_facts::of(&it.plan, &it.run_end, self.require_recovery);
+        // A node that does not start again is the reason why the cluster did not recover.
+        if let Some(sentence) = power::unavailable(&it.failed_restarts, &it.outages) {
+            run.findings
+                .retain(|it| it.kind != FindingKind::Unavailable);
+            run.findings
+                .push(Finding::new(FindingKind::Unavailable, sentence));
         }
-    }
-
-    /// What its reports show beyond [`JudgedRun::report`].
-    pub(crate) fn details(&self) -> Details<'_> {
-        self.overview.details(self.levels.as_ref())
+        (run.injections, run.status, run.story) = (&it.injections, &it.status, &it.story);
+        (run.recap, run.logs, run.stretch) = (&self.recap, &self.logs, self.stretch.as_ref());
+        report.run = Some(run);
+        // No file of a run in virtual time depends on a clock.
+        report.timings = report.timings.filter(|_| !has_fixed_bytes(&it.plan));
+        report.name = self.folder().display().to_string();
+        report.command = self.replay(&quoted(self.folder()), report.outcome());
+        report
     }
 
     /// The report, as a terminal shows it.
     pub(crate) fn text(&self) -> String {
-        let (page, search) = (self.page(), self.search());
-        let mut details = self.details();
-        (details.page, details.search) = (page.as_deref(), search.as_deref());
-        terminal::layout().run_with(&self.report_here(), &details)
+        let mut report = self.report_here();
+        if let Some(run) = &mut report.run {
+            (run.page, run.search) = (self.page(), self.search());
+        }
+        report.to_text(terminal::layout())
     }
 
-    /// Completes a run of the virtual lab by its stamped plan, and by its story around the messages
-    /// that the links have noted.
+    /// Completes a run of the virtual lab by its plan with the fingerprint, and by its story around
+    /// the messages that the links have noted.
     pub(crate) fn complete(&mut self, plan: Plan) {
-        let it = &mut self.artifacts;
-        let (events, messages) = (&self.file.recording.events, std::mem::take(&mut it.story));
+        let (it, events) = (&mut self.artifacts, &self.checked.file.recording.events);
+        let messages = std::mem::take(&mut it.story);
         it.story = story::of_recording(events, &it.injections, &it.status, messages);
         it.plan = plan;
         terminal::survive(
@@ -202,9 +162,8 @@ impl JudgedRun {
         );
     }
 
-    /// One of its reports as JSON.
-    pub(crate) fn json(&self, report: &RunReport<'_>) -> String {
-        json::run_with(report, &self.details())
+    pub(crate) fn plan(&self) -> &Plan {
+        &self.artifacts.plan
     }
 
     /// The path of the report for a browser, if there is one.
@@ -224,35 +183,10 @@ impl JudgedRun {
         self.folder.path()
     }
 
-    /// Where the recording is. A run in virtual time is the same wherever it lies.
-    fn folder_as_told(&self) -> String {
-        match has_fixed_bytes(&self.artifacts.plan) {
-            true => format!(
-                "{}-{}",
-                self.artifacts.plan.target, self.artifacts.plan.seed
-            ),
-            false => self.folder.path().display().to_string(),
-        }
-    }
-
-    fn command(&self) -> String {
-        match self.artifacts.plan.lab.as_str() {
-            SIMULATED_LAB => {
-                "testimony run plan.toml   (in this folder: the same bytes again)".to_owned()
-            }
-            VIRTUAL => self.replay("."),
-            _ => self.command_here(),
-        }
-    }
-
     /// What a person types to see it again. On real processes one more run need not be red.
-    fn command_here(&self) -> String {
-        self.replay(&quoted(self.folder()))
-    }
-
-    fn replay(&self, folder: &str) -> String {
+    fn replay(&self, folder: &str, outcome: RunOutcome) -> String {
         let plan = &self.artifacts.plan;
-        let needs_luck = self.outcome == RunOutcome::Violation && !is_simulated(plan);
+        let needs_luck = outcome == RunOutcome::Violation && !is_simulated(plan);
         let command = match plan.virtual_lab().ran {
             Some(stamp) if needs_luck && !stamp.is_repeatable() => {
                 format!("testimony replay {folder} --interleavings 0..200")
@@ -273,7 +207,8 @@ impl JudgedRun {
         // A system of the user's own is in the netns lab because it needs addresses of its own.
         let fits = plan.lab == "process" || (plan.lab != VIRTUAL && plan.system.is_none());
         let loses_power = plan.injections.iter().any(|it| it.kind.is_of_power());
-        let can = matches!(self.judgement.verdict, Verdict::Illegal(_)) && fits && !loses_power;
+        let found = self.checked.judged.judgement.verdict.counterexample();
+        let can = found.is_some() && fits && !loses_power;
         (can && testimony_systems::targets().iter().any(has_it)).then(|| {
             self.with_limits(format!(
                 "testimony replay {} --interleavings 0..200",
@@ -283,73 +218,15 @@ impl JudgedRun {
     }
 
     fn with_limits(&self, command: String) -> String {
-        [&[command], &self.limits[..]].concat().join(" ")
+        [&[command], &self.checked.limits[..]].concat().join(" ")
     }
 
-    fn costs(&self, costs: &Costs) -> String {
-        let completed = self.artifacts.run_end.summary.completed().max(1);
-        let tenths = |number: u64, of: u64| {
-            let tenths = number * 10 / of;
-            format!("{}.{}", tenths / 10, tenths % 10)
-        };
-        // A round is a message to every other node, and its answer.
-        let round = 2 * u64::from(self.artifacts.plan.nodes.max(2) - 1);
-        format!(
-            "{} messages ({} rounds) and {} per completed operation; {}, {}, {} without any; at \
-             most {} in a log; half of the operations took {} at most, 99 of 100 {}",
-            tenths(costs.all_messages(), completed),
-            tenths(costs.all_messages(), completed * round),
-            counted(costs.all_bytes() / completed, "byte"),
-            counted(costs.elections, "election"),
-            counted(costs.leaders, "leader"),
-            costs.leaderless,
-            match costs.log_max {
-                1 => "1 entry".to_owned(),
-                many => format!("{many} entries"),
-            },
-            milliseconds(costs.latency_median),
-            milliseconds(costs.latency_p99),
-        )
-    }
-
-    pub(crate) fn seconds(&self) -> f64 {
-        self.artifacts.run_end.summary.worked.as_secs_f64()
-    }
-
-    /// Evidence, verdict, report, in this order: a full disk or a crash costs the least of them.
+    /// Evidence, verdict, page, in this order: a full disk or a crash costs the least of them.
     pub(crate) fn write(&mut self) {
-        let report = self.report();
-        terminal::survive(self.write_evidence());
-        let verdict = format!("{}\n", self.json(&report));
-        terminal::survive(self.folder.write("verdict.json", verdict.as_bytes()));
-        self.has_page = terminal::survive(
-            self.folder
-                .write(PAGE, html::run_with(&report, &self.details()).as_bytes()),
-        );
-    }
-
-    fn write_evidence(&self) -> Result<(), Failure> {
-        let file = &self.file;
-        if let Some(levels) = &self.levels {
-            return transactions::write_evidence(
-                self.folder(),
-                &self.judgement.verdict,
-                levels,
-                &file.recording,
-            );
-        }
-        match &self.judgement.verdict {
-            Verdict::Linearizable(witness) if !file.has_order(witness) => Ok(()),
-            Verdict::Linearizable(witness) => write_to(&self.folder.file("witness.jsonl"), |out| {
-                evidence::write_witness(witness, out)?;
-                out.flush()
-            }),
-            Verdict::Illegal(found) => write_to(&self.folder.file("counterexample.jsonl"), |out| {
-                let initial = file.initial.as_ref();
-                evidence::write_counterexample(found, &file.recording, file.model(), initial, out)
-            }),
-            Verdict::Undecided(_) => Ok(()),
-        }
+        let (report, folder) = (self.report(), &self.folder);
+        terminal::survive(self.checked.write_evidence(folder.path()));
+        terminal::survive(folder.write("verdict.json", (report.to_json() + "\n").as_bytes()));
+        self.has_page = terminal::survive(folder.write(PAGE, report.to_html().as_bytes()));
     }
 }
 
@@ -373,79 +250,4 @@ fn has_fixed_bytes(plan: &Plan) -> bool {
 
 fn quoted(path: &Path) -> String {
     testimony_lab::quoted(&path.display().to_string())
-}
-
-fn invariant(found: &Finding) -> String {
-    let Finding {
-        time,
-        invariant,
-        seen,
-    } = found;
-    format!("{invariant} did not hold at {time}: {seen}.")
-}
-
-fn outcome(judgement: &Judgement, run_end: &RunEnd, unavailable: bool) -> RunOutcome {
-    let broken = !run_end.deaths.is_empty() || !run_end.summary.shortcomings().is_empty();
-    match judgement.verdict {
-        Verdict::Illegal(_) => RunOutcome::Violation,
-        _ if run_end.breach.is_some() => RunOutcome::Violation,
-        _ if unavailable => RunOutcome::Violation,
-        Verdict::Undecided(_) => RunOutcome::Undecided,
-        Verdict::Linearizable(_) if broken => RunOutcome::Broken,
-        Verdict::Linearizable(_) => RunOutcome::Pass,
-    }
-}
-
-/// The summary that a harness which was killed did not write.
-fn recounted(artifacts: &RunArtifacts, file: &HistoryFile) -> RunSummary {
-    let RunArtifacts {
-        plan, injections, ..
-    } = artifacts;
-    RunSummary::recounted(plan, &file.recording.events, injections)
-}
-
-/// That the recording is not the one that the run counted, so that what it says is not judged.
-fn unlike(run_end: &RunEnd, completed: u64) -> Option<String> {
-    let operations = run_end.summary.operations.values();
-    let counted: u64 = operations.map(|counts| counts.completed).sum();
-    (run_end.summary.finished && counted != completed).then(|| {
-        format!(
-            "The recording has {completed} completed operations, but the run counted {counted}: it \
-             was changed or cut."
-        )
-    })
-}
-
-/// That no transaction read what another wrote, though enough may have completed.
-fn untold(file: &HistoryFile) -> Option<String> {
-    let is_untold =
-        file.database.is_some() && file.recording.warnings.contains(&Warning::NothingTold);
-    is_untold.then(|| transactions::UNTOLD.to_owned())
-}
-
-/// That the cluster did not recover within the limit, where one was given and recovery was awaited.
-fn unavailable(recovery: &Recovery, limit: Option<Duration>) -> Option<String> {
-    let limit = limit?;
-    let within = testimony_engine::span::format(limit);
-    match recovery {
-        Recovery::Recovered { after } if *after > limit => {
-            let after = testimony_engine::span::format(*after);
-            Some(format!(
-                "Every node served {after} after the last heal, not within {within}."
-            ))
-        }
-        Recovery::NotRecovered { silent } => {
-            let silent = silent.join(", ");
-            Some(format!(
-                "{silent} did not serve within {within} of the last heal."
-            ))
-        }
-        Recovery::NotReached | Recovery::NotAsked | Recovery::Recovered { .. } => None,
-    }
-}
-
-/// To a tenth of one: `0.4 ms`.
-fn milliseconds(span: Nanos) -> String {
-    let tenths = span.0 / 100_000;
-    format!("{}.{} ms", tenths / 10, tenths % 10)
 }

@@ -1,5 +1,4 @@
-//! A history that is judged while it is still being written: bytes in, and whether what they say so
-//! far is legal.
+//! Judges a history while it is still being written.
 
 use anyhow::anyhow;
 use serde_json::Value as Json;
@@ -7,13 +6,14 @@ use testimony_checker::stream::Tickets;
 use testimony_checker::transactions::{Follower, Question};
 use testimony_checker::{Stream, StreamLimits, StreamVerdict, Violation};
 use testimony_history::{
-    EventReader, Format, Header, Level, Model, OnlinePairing, Paired, PlacedEvent, Value,
+    EventReader, Format, Header, Level, Model, OnlinePairing, Paired, PlacedEvent, Property, Value,
 };
 
 use crate::files::compression;
 use crate::files::reading::initial;
 use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
+use crate::shell::terminal;
 
 /// A history in JSON lines, as far as it has been written.
 pub(crate) struct Live {
@@ -29,12 +29,13 @@ pub(crate) struct Live {
 
 struct Judge {
     model: Model,
+    property: Property,
     pairing: OnlinePairing,
-    watcher: Watcher,
+    check: OnlineCheck,
     paired: Vec<Paired>,
 }
 
-enum Watcher {
+enum OnlineCheck {
     /// With the operations that are open or have just ended.
     Objects(Stream, Tickets),
     Transactions(Box<Follower>),
@@ -44,11 +45,10 @@ enum Watcher {
 pub(crate) struct LiveEnd {
     pub(crate) verdict: StreamVerdict,
     pub(crate) model: Model,
+    pub(crate) property: Property,
     pub(crate) operations: u64,
     pub(crate) completed: u64,
     pub(crate) keys: usize,
-    /// What the reader had to pass over.
-    pub(crate) warning: Option<String>,
 }
 
 impl Live {
@@ -106,61 +106,60 @@ impl Live {
             let flushed = judge.pairing.flush(&mut judge.paired);
             self.tell(flushed)?;
         }
-        match &mut self.judge()?.watcher {
-            Watcher::Objects(stream, _) => stream.catch_up(),
-            Watcher::Transactions(follower) => follower.catch_up(),
+        match &mut self.judge()?.check {
+            OnlineCheck::Objects(stream, _) => stream.catch_up(),
+            OnlineCheck::Transactions(follower) => follower.catch_up(),
         }
         Ok(())
     }
 
     /// The first violation, if one was found.
     pub(crate) fn violation(&self) -> Option<&Violation> {
-        match &self.judge.as_ref()?.watcher {
-            Watcher::Objects(stream, _) => stream.violation(),
-            Watcher::Transactions(follower) => follower.violation(),
+        match &self.judge.as_ref()?.check {
+            OnlineCheck::Objects(stream, _) => stream.violation(),
+            OnlineCheck::Transactions(follower) => follower.violation(),
         }
     }
 
-    /// The verdict on all that was fed.
+    /// The verdict on all that was fed. What follows a violation is not read.
     pub(crate) fn finish(mut self) -> Result<LiveEnd, Failure> {
-        let (last, warning) = self.reader.finish().map_err(|error| self.in_file(error))?;
-        let judge = self.judge()?;
-        let pushed = match last {
-            Some(event) => judge.pairing.push(event, &mut judge.paired),
-            None => Ok(()),
-        };
-        let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
-        self.tell(flushed)?;
-        let name = self.name.clone();
-        let completed = self.completed;
-        self.judge()?;
-        let judge = self.judge.ok_or_else(|| no_model(&name))?;
-        let (keys, verdict) = match judge.watcher {
-            Watcher::Objects(stream, _) => (stream.size().keys, stream.finish()),
-            Watcher::Transactions(follower) => (1, follower.finish()),
+        let found = self.violation().cloned().map(StreamVerdict::Illegal);
+        if found.is_none() {
+            let (last, warning) = self.reader.finish().map_err(|error| self.in_file(error))?;
+            let judge = self.judge()?;
+            let pushed = last.map_or(Ok(()), |it| judge.pairing.push(it, &mut judge.paired));
+            let flushed = pushed.and_then(|()| judge.pairing.flush(&mut judge.paired));
+            self.tell(flushed)?;
+            warning.inspect(|it| terminal::tell(&format!("warning: {}: {it}", self.name)));
+        }
+        let judge = self.judge.ok_or_else(|| no_model(&self.name))?;
+        let (keys, verdict) = match (found, judge.check) {
+            (Some(found), _) => (0, found),
+            (_, OnlineCheck::Objects(stream, _)) => (stream.size().keys, stream.finish()),
+            (_, OnlineCheck::Transactions(follower)) => (1, follower.finish()),
         };
         Ok(LiveEnd {
             model: judge.model,
+            property: judge.property,
             operations: judge.pairing.operations(),
-            completed,
+            completed: self.completed,
             keys,
             verdict,
-            warning: warning.map(|warning| format!("{name}: {warning}")),
         })
     }
 
     /// Tells the stream what was paired, also what came before an error.
     fn tell(&mut self, paired: Result<(), testimony_history::HistoryError>) -> Result<(), Failure> {
         if let Some(judge) = &mut self.judge {
-            self.completed += match &mut judge.watcher {
-                Watcher::Objects(stream, tickets) => tickets.tell(stream, &mut judge.paired),
-                Watcher::Transactions(follower) => follower.tell(&mut judge.paired),
+            self.completed += match &mut judge.check {
+                OnlineCheck::Objects(stream, tickets) => tickets.tell(stream, &mut judge.paired),
+                OnlineCheck::Transactions(follower) => follower.tell(&mut judge.paired),
             };
         }
         paired.map_err(|error| self.in_file(error))
     }
 
-    /// The judge, who comes when the header is there.
+    /// The online check, which is made when the header has been read.
     fn judge(&mut self) -> Result<&mut Judge, Failure> {
         if self.judge.is_none() {
             let header = self.reader.header().ok_or_else(|| no_model(&self.name))?;
@@ -187,30 +186,32 @@ impl Judge {
         let model = reading.model()?.or(header.model);
         let model = model.ok_or_else(|| no_model(name))?;
         let initial: Option<Value> = initial(header, reading)?;
+        let refuse = |what: &str| {
+            Failure::usage(anyhow!(
+                "{name}: {what} cannot be followed; check the finished history without --follow"
+            ))
+        };
         let promise = reading.weaker_promise(header, model);
         if let Some(promise) = promise.map_err(|it| Failure::usage(anyhow!("{name}: {it}")))? {
-            return Err(Failure::usage(anyhow!(
-                "{name}: the promise `{promise}` cannot be followed; check the finished history \
-                 without --follow"
-            )));
+            return Err(refuse(&format!("the promise `{promise}`")));
         }
         if header.clock_error() > 0 || reading.clock_error.is_some_and(|it| !it.is_zero()) {
-            return Err(Failure::usage(anyhow!(
-                "{name}: a history with a clock error cannot be followed; check the finished \
-                 history without --follow"
-            )));
+            return Err(refuse("a history with a clock error"));
         }
-        let watcher = match model {
-            Model::Txn => follower(header.clone(), reading, initial.as_ref()),
+        // A typed `--promise linearizable` has overruled any promise of the header.
+        let property = Property::of(model, &Header::default());
+        let check = match property {
+            Property::Isolation(_) => follower(header.clone(), reading, initial.as_ref()),
             _ => reading.refuse_level(model).and_then(|()| {
                 let stream = Stream::new(model, initial.as_ref(), StreamLimits::default())?;
-                Ok(Watcher::Objects(stream, Tickets::default()))
+                Ok(OnlineCheck::Objects(stream, Tickets::default()))
             }),
         };
         Ok(Judge {
             model,
+            property,
             pairing: OnlinePairing::new(model),
-            watcher: watcher.map_err(|problem| Failure::usage(anyhow!(problem)))?,
+            check: check.map_err(|problem| Failure::usage(anyhow!(problem)))?,
             paired: Vec::new(),
         })
     }
@@ -220,14 +221,14 @@ fn follower(
     mut header: Header,
     reading: &Reading,
     initial: Option<&Value>,
-) -> Result<Watcher, String> {
+) -> Result<OnlineCheck, String> {
     let levels = reading.promise(&mut header)?;
     Question::new(&header, &levels)?;
     let mut follower = Follower::new(header.level()?.unwrap_or(Level::StrictSerializable));
     if !header.has_real_time() || reading.as_text || initial.is_some_and(|it| *it != Value::Null) {
         follower.give_up();
     }
-    Ok(Watcher::Transactions(Box::new(follower)))
+    Ok(OnlineCheck::Transactions(Box::new(follower)))
 }
 
 fn no_model(name: &str) -> Failure {

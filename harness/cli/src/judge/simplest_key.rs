@@ -1,5 +1,5 @@
-//! Chooses the contradiction to tell where several keys are illegal: one with a plain sentence, and
-//! of those the smallest.
+//! Chooses the counterexample to show where several keys are illegal: the smallest of those that a
+//! plain sentence explains.
 
 use testimony_checker::{Budget, Counterexample, ShrinkLog, Verdict, decide_compact};
 use testimony_history::{CompactHistory, Value};
@@ -7,7 +7,7 @@ use testimony_report::counted;
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys::{KEYS_MAX, listed};
-use crate::judge::shrinking::conclude;
+use crate::judge::judged::Judged;
 
 /// The verdict is known already, so the comparison is bounded, alike on every machine: this many
 /// operations of other keys, and this many steps for each key.
@@ -16,7 +16,7 @@ const STEPS_MAX: u64 = 20_000;
 
 /// Whether a key is illegal however the file is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum Certainty {
     /// It is, and its counterexample shows why.
     Certain,
     /// It is, but its counterexample assumes an initial value that the file does not state.
@@ -25,13 +25,13 @@ pub(crate) enum Standing {
     Doubted,
 }
 
-/// Finds the standing of the key that a counterexample is about.
-pub(crate) type Scrutiny = fn(&HistoryFile, &Counterexample, &Budget) -> Standing;
+/// Finds how certain it is that the key of a counterexample is illegal.
+pub(crate) type Scrutiny = fn(&HistoryFile, &Counterexample, &Budget) -> Certainty;
 
 /// The outcome of comparing the keys.
 #[derive(Debug, Default)]
 pub(crate) struct Comparison {
-    /// Whether the chosen counterexample was found to be [`Standing::Certain`].
+    /// Whether the chosen counterexample was found to be [`Certainty::Certain`].
     pub(super) is_certain: bool,
     /// Whether each key is linearizable, and only the clients' orders across keys contradict.
     pub(super) is_across_keys: bool,
@@ -41,7 +41,7 @@ pub(crate) struct Comparison {
 }
 
 impl Comparison {
-    /// Checks the other keys, and replaces `found` and its log if one has a plainer contradiction.
+    /// Checks the other keys, and replaces `found` and its log if one has a simpler counterexample.
     pub(crate) fn of(
         found: &mut Counterexample,
         log: &mut Option<ShrinkLog>,
@@ -60,11 +60,11 @@ impl Comparison {
             return comparison;
         }
         let mut stands = |it: &Counterexample| {
-            let standing = scrutiny(file, it, &budget);
-            if standing != Standing::Doubted {
+            let certainty = scrutiny(file, it, &budget);
+            if certainty != Certainty::Doubted {
                 comparison.illegal.extend(it.key.clone());
             }
-            standing == Standing::Certain
+            certainty == Certainty::Certain
         };
         let mut is_certain = stands(found);
         for (rival, its_log) in rivals {
@@ -98,9 +98,9 @@ impl Comparison {
             left -= numbers.len();
             let part = CompactHistory::of(file.model(), &file.history.select(&numbers));
             let decision = decide_compact(file.initial.as_ref(), &part, budget);
-            let (judgement, log) = conclude(decision, logs);
-            match judgement.verdict {
-                Verdict::Illegal(rival) => rivals.push((*rival, log)),
+            let judged = Judged::conclude(decision, logs, 0.0);
+            match judged.judgement.verdict {
+                Verdict::Illegal(rival) => rivals.push((*rival, judged.shrinking)),
                 Verdict::Undecided(_) => self.unchecked += 1,
                 Verdict::Linearizable(_) => {}
             }

@@ -8,7 +8,6 @@ use serde_json::json;
 use testimony_report::RunOutcome;
 use testimony_report::github::{self, Annotations, Page};
 use testimony_report::junit::{self, Case};
-use testimony_report::text::Layout;
 
 use crate::files::disk::write_to;
 use crate::judge::judged_run::JudgedRun;
@@ -50,21 +49,17 @@ impl Output {
     pub(crate) fn show(&mut self, run: &JudgedRun) {
         let report = run.report_here();
         if self.json {
-            self.objects.push(run.json(&run.report()));
+            self.objects.push(run.report().to_json());
         } else {
             terminal::verdict(&run.text());
         }
-        let details = run.details();
-        self.cases.push(Case {
-            text: Layout::new(false).run_with(&report, &details),
-            ..Case::of_run(&report, run.seconds())
-        });
+        self.cases.push(report.to_junit());
         if let Some(step) = &mut self.step {
-            command(&step.annotations.add(&report));
-            for warning in testimony_report::warnings(&report, &details) {
+            command(&step.annotations.push(&report));
+            for warning in report.warnings() {
                 command(&github::warning(&warning));
             }
-            step.append(&github::summary_with(&report, &details));
+            step.append(&report.to_markdown());
         }
         // If it cannot be written, that was said at the start and is said at the end.
         let _ = self.write_junit_so_far();

@@ -4,6 +4,8 @@ use testimony_engine::Plan;
 use testimony_lab::sim::{SimOptions, Simulated, simulate};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
+use crate::judge::simulated::{self, Assessed};
+use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -23,6 +25,12 @@ pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<RunEnd, Failure
     terminal::survive(folder.write("status.jsonl", &ended.status));
     terminal::survive(folder.write("story.jsonl", &ended.story));
     Ok(run_end(ended))
+}
+
+/// Judges a simulated run that has no folder.
+pub(crate) fn judge(plan: &Plan, mut ended: Simulated, limits: &Limits) -> Assessed {
+    let history = std::mem::take(&mut ended.history);
+    simulated::judge(plan, history, run_end(ended), limits)
 }
 
 /// What the harness knows of a simulated run.

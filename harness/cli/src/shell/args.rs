@@ -144,6 +144,9 @@ pub(crate) struct Limits {
     /// Whether the checker also spends time on a log of its shrinking.
     #[arg(skip)]
     pub(crate) logs_shrinking: bool,
+    /// Whether the checker spends no time on evidence and details.
+    #[arg(skip)]
+    pub(crate) verdict_only: bool,
 }
 
 #[derive(Clone, Debug, Default, Args)]

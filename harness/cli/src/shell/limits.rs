@@ -11,14 +11,30 @@ use crate::shell::args::Limits;
 use crate::shell::deadline::Deadline;
 use crate::shell::memory;
 
-/// The time limit of who gives none.
+/// The time limit unless the user gives one.
 const USUAL: Duration = Duration::from_secs(60);
 
 /// The least that is allowed for a second look, so that the whole ends within a second of the
 /// limit where that is all it takes.
 const GRACE: Duration = Duration::from_millis(500);
 
+/// The most that judging one of many simulated runs may cost, unless the user says otherwise.
+const SEED_STEPS: u64 = 200_000_000;
+const SEED_BYTES: u64 = 2 << 30;
+
 impl Limits {
+    /// The limits for one of many simulated runs, which are the same on every machine.
+    pub(crate) fn for_verdict(&self) -> Self {
+        Limits {
+            time_limit: Duration::MAX,
+            memory_limit: self.memory_limit.or(Some(SEED_BYTES)),
+            step_limit: self.step_limit.or(Some(SEED_STEPS)),
+            threads: Some(1),
+            logs_shrinking: false,
+            verdict_only: true,
+        }
+    }
+
     /// Starts the clock. The budget holds until the deadline is dropped.
     pub(crate) fn start(&self) -> (Budget, Deadline) {
         self.start_with(self.time_limit)
@@ -98,6 +114,7 @@ mod tests {
     fn reasons_leave_time_to_judge_once_more() {
         let limits = Limits {
             logs_shrinking: false,
+            verdict_only: false,
             time_limit: Duration::from_secs(60),
             memory_limit: None,
             step_limit: None,

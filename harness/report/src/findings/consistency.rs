@@ -373,11 +373,11 @@ struct DeltaSaid {
 
 impl Consistency {
     /// What programs are told.
-    pub(crate) fn of(examination: Result<&Examination, &str>) -> Self {
+    pub(crate) fn of(examination: &Result<Examination, String>) -> Self {
         match examination {
             Ok(examination) => Consistency::Examined(Box::new(Examined::of(examination))),
             Err(why) => Consistency::NotExamined {
-                not_examined: why.to_owned(),
+                not_examined: why.clone(),
             },
         }
     }

@@ -3,23 +3,36 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use testimony_checker::Standing;
 
 /// What a run came to. Ordered from good to bad: of several runs, or of several reasons in one run,
 /// the greatest counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum RunOutcome {
-    /// The history is linearizable, and enough happened for that to mean something.
+    /// The history keeps its property, and enough happened for that to mean something.
     Pass,
     /// The harness failed, or nothing was tested.
     Broken,
-    /// The checker ran out of its budget: nobody knows.
+    /// The checker could not decide.
     Undecided,
-    /// No order of the operations explains the history.
+    /// The history breaks its property, or the run found another defect.
     Violation,
 }
 
 impl RunOutcome {
+    /// The rule of every command. `has_finding` says that a run found a defect beside its history,
+    /// and `is_untested` that too little happened for a pass.
+    pub fn of(history: Standing, has_finding: bool, is_untested: bool) -> Self {
+        match history {
+            Standing::Broken => RunOutcome::Violation,
+            _ if has_finding => RunOutcome::Violation,
+            Standing::Undecided => RunOutcome::Undecided,
+            Standing::Holds if is_untested => RunOutcome::Broken,
+            Standing::Holds => RunOutcome::Pass,
+        }
+    }
+
     /// The code the program exits with. 2 is kept for wrong usage and unreadable input.
     pub fn exit_code(self) -> u8 {
         match self {

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use testimony_engine::{Happening, Moment};
 
-use crate::findings::run_report::RunReport;
+use crate::findings::report::Report;
 use crate::words::links;
 use crate::words::phrase::{self, Instants};
 
@@ -42,17 +42,19 @@ enum Weight {
     Remark,
 }
 
-/// The story of a run in numbered sentences, at most forty; none if nobody wrote it down.
-/// O(moments).
-pub fn sentences(report: &RunReport<'_>) -> Vec<String> {
-    let cast = Cast::of(report);
-    let turns = shortened(joined(turns(report.story, &cast)));
-    let instants = Instants::telling_apart([]);
-    let numbered = turns.iter().zip(1..).map(|(turn, number)| {
-        let (at, text) = (instants.say(turn.time), phrase::printable(&turn.text));
-        format!("{number:>3}. {at} s  {text}")
-    });
-    numbered.collect()
+impl Report<'_> {
+    /// What happened inside the nodes, in at most forty numbered sentences. There are none if the lab
+    /// could not see it. O(moments).
+    pub fn story(&self) -> Vec<String> {
+        let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
+        let turns = shortened(joined(turns(moments, &Cast::of(self, moments))));
+        let instants = Instants::telling_apart([]);
+        let numbered = turns.iter().zip(1..).map(|(turn, number)| {
+            let (at, text) = (instants.say(turn.time), phrase::printable(&turn.text));
+            format!("{number:>3}. {at} s  {text}")
+        });
+        numbered.collect()
+    }
 }
 
 fn turns(moments: &[Moment], cast: &Cast) -> Vec<Turn> {

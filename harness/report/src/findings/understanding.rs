@@ -9,8 +9,8 @@ use testimony_history::compact::{Action, Fate};
 use testimony_history::recording::Counted;
 use testimony_history::{CompactHistory, Contents, Model, Recording, Transactions, Warning};
 
-use crate::findings::check_report::CheckReport;
 use crate::findings::outcome::RunOutcome;
+use crate::findings::report::Report;
 use crate::words::phrase;
 
 /// How many operations of a history came to what.
@@ -87,7 +87,7 @@ impl Tally {
 }
 
 /// The line: model, keys, the beginning, what a failed compare-and-set says, and the counts.
-pub(crate) fn line(report: &CheckReport<'_>, tally: &Tally) -> String {
+pub(crate) fn line(report: &Report<'_>, tally: &Tally) -> String {
     let mut parts = vec![object(report)];
     parts.extend(comparisons(report, tally));
     parts.extend(clients(report));
@@ -116,15 +116,19 @@ pub(crate) fn groups(recording: &Recording) -> impl Iterator<Item = &Warning> {
     warnings.filter(|warning| matches!(warning, Warning::Records { .. }))
 }
 
+fn keys(report: &Report<'_>) -> usize {
+    report.judgement.map_or(0, |judgement| judgement.partitions)
+}
+
 /// Such as "kv with 3 keys, each starting as null".
-fn object(report: &CheckReport<'_>) -> String {
+fn object(report: &Report<'_>) -> String {
     match (report.model, report.recording.header.has_real_time()) {
         (Model::Txn, true) => return "transactions in real time".to_owned(),
         (Model::Txn, false) => return "transactions in sessions, without real time".to_owned(),
         _ => {}
     }
     let warned = |warning: &Warning| report.recording.warnings.contains(warning);
-    let keys = match report.judgement.partitions as u64 {
+    let keys = match keys(report) as u64 {
         0 | 1 if !warned(&Warning::KeyedValues) => String::new(),
         keys => format!(" with {}", phrase::counted(keys, "key")),
     };
@@ -144,7 +148,7 @@ fn object(report: &CheckReport<'_>) -> String {
 }
 
 /// What failed compare-and-sets were taken to say.
-fn comparisons(report: &CheckReport<'_>, tally: &Tally) -> Option<String> {
+fn comparisons(report: &Report<'_>, tally: &Tally) -> Option<String> {
     let (found, silent) = (tally.mismatched, tally.silent);
     if found + silent == 0 {
         return None;
@@ -167,7 +171,7 @@ fn comparisons(report: &CheckReport<'_>, tally: &Tally) -> Option<String> {
 }
 
 /// The names of clients, where they have names.
-fn clients(report: &CheckReport<'_>) -> Option<String> {
+fn clients(report: &Report<'_>) -> Option<String> {
     const MOST: usize = 8;
     let mut named = report
         .recording
@@ -191,7 +195,7 @@ fn clients(report: &CheckReport<'_>) -> Option<String> {
 }
 
 /// What the records say besides, which may be a key or an answer under another name.
-fn unread(report: &CheckReport<'_>) -> Option<String> {
+fn unread(report: &Report<'_>) -> Option<String> {
     report
         .recording
         .warnings
@@ -260,10 +264,10 @@ fn group(warning: &Warning) -> Option<Json> {
 }
 
 impl<'a> Understood<'a> {
-    pub(crate) fn of(report: &CheckReport<'a>, tally: &'a Tally) -> Self {
+    pub(crate) fn of(report: &Report<'_>, tally: &'a Tally) -> Self {
         Understood {
             model: report.model.name(),
-            keys: report.judgement.partitions,
+            keys: keys(report),
             initial: report.initial.map(phrase::json),
             tally,
             records: groups(report.recording).filter_map(group).collect(),

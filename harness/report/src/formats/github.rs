@@ -6,58 +6,60 @@ mod page;
 
 use std::fmt::Write as _;
 
-use testimony_checker::Verdict;
 use testimony_checker::examination::Examination;
 
 use crate::findings::consistency::{Kept, Promise, not_examined, promises, staleness};
 use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
-use crate::findings::promise;
-use crate::findings::run_report::RunReport;
+use crate::findings::report::Report;
+use crate::findings::run::RunFacts;
 use crate::formats::github::markdown::{block, code, plain};
 use crate::formats::text::shrunk;
 use crate::overview::coverage::Coverage;
-use crate::overview::details::Details;
 use crate::overview::harm::Harm;
 use crate::scene::{Scene, Shown};
 use crate::words::{advice, phrase};
 
-pub use annotations::{Annotations, annotations, warning};
+pub use annotations::{Annotations, warning};
 pub use page::Page;
 
 /// Characters of a value in the table.
 const VALUE_MAX: usize = 40;
 
-/// The step summary, in GitHub's Markdown.
-pub fn summary(report: &RunReport<'_>) -> String {
-    summary_with(report, &Details::default())
-}
-
-/// The same with all that is known of the run.
-pub fn summary_with(report: &RunReport<'_>, details: &Details<'_>) -> String {
-    let mut out = String::new();
-    let sign = match report.outcome {
-        RunOutcome::Pass => "✅",
-        RunOutcome::Violation => "❌",
-        RunOutcome::Undecided | RunOutcome::Broken => "⚠️",
-    };
-    let outcome = phrase::sentence(report.outcome.name());
-    let _ = writeln!(out, "## {sign} {outcome}: {}\n", plain(&report.title()));
-    opening(&mut out, report, details);
-    why(&mut out, report);
-    coverage(&mut out, &Coverage::of(report, details));
-    if report.outcome != RunOutcome::Broken {
-        for (word, names) in promise::summary(&report.events.header) {
-            let _ = writeln!(out, "**{word}:** {}\n", plain(&names));
+impl Report<'_> {
+    /// The report as a step summary, in GitHub's Markdown.
+    pub fn to_markdown(&self) -> String {
+        let mut out = String::new();
+        let sign = match self.outcome() {
+            RunOutcome::Pass => "✅",
+            RunOutcome::Violation => "❌",
+            RunOutcome::Undecided | RunOutcome::Broken => "⚠️",
+        };
+        let outcome = phrase::sentence(self.outcome().name());
+        let _ = writeln!(out, "## {sign} {outcome}: {}\n", plain(&self.title()));
+        if let Some(harm) = Harm::of(self) {
+            let _ = writeln!(out, "**{}.**\n", plain(&harm.headline));
         }
+        if let Some(run) = &self.run {
+            story(&mut out, run);
+        }
+        why(&mut out, self);
+        if let Some(run) = &self.run {
+            coverage(&mut out, &Coverage::of(self, run));
+        }
+        for (word, text) in self.promise_rows() {
+            let _ = writeln!(out, "**{word}:** {}\n", plain(&text));
+        }
+        if let Some(run) = &self.run {
+            counts(&mut out, self, run);
+        }
+        let _ = writeln!(out, "**Again:**\n\n{}", block("sh", &self.command));
+        let _ = writeln!(out, "Recording: {}", code(&self.name));
+        out
     }
-    counts(&mut out, report);
-    let _ = writeln!(out, "**Again:**\n\n{}", block("sh", &report.command));
-    let _ = writeln!(out, "Recording: {}", code(&report.folder));
-    out
 }
 
-/// The same of a run that broke off before there was anything to judge.
+/// The step summary of a run that broke off before there was anything to judge.
 pub fn summary_of_lost(seed: u64, error: &str) -> String {
     format!(
         "## ⚠️ Broken: seed {seed} was not tested\n\n{}\n",
@@ -65,19 +67,16 @@ pub fn summary_of_lost(seed: u64, error: &str) -> String {
     )
 }
 
-/// The harm, the variant of the system, and the story. The nodes' log lines stay in the run's
-/// folder: more people can read a step's page.
-fn opening(out: &mut String, report: &RunReport<'_>, details: &Details<'_>) {
-    if let Some(harm) = Harm::of(report.judgement, details.losses, report.examination) {
-        let _ = writeln!(out, "**{}.**\n", plain(&harm.headline));
-    }
-    for (word, text) in report.variant() {
+/// The variant of the system, and the steps to the violation. The nodes' log lines stay in the
+/// run's folder, because more people can read a step's page.
+fn story(out: &mut String, run: &RunFacts<'_>) {
+    for (word, text) in run.variant() {
         let _ = writeln!(out, "**{word}:** {}\n", code(&text));
     }
-    for step in details.story {
+    for step in run.recap {
         let _ = writeln!(out, "1. {}: {}", step.at(), plain(&step.text));
     }
-    if !details.story.is_empty() {
+    if !run.recap.is_empty() {
         out.push('\n');
     }
 }
@@ -94,33 +93,22 @@ fn coverage(out: &mut String, coverage: &Coverage) {
     }
 }
 
-fn why(out: &mut String, report: &RunReport<'_>) {
-    let verdict = report.judgement.map(|judgement| &judgement.verdict);
-    match (verdict, report.scene()) {
-        (Some(Verdict::Illegal(found)), Some(scene)) => {
-            contradiction(out, &scene);
-            let _ = writeln!(out, "{}.\n", plain(&shrunk(found)));
-            match report.examination {
-                Some(Ok(examination)) => consistency(out, examination),
-                Some(Err(why)) => {
-                    let _ = writeln!(out, "**How bad:** {}\n", plain(&not_examined(why)));
-                }
-                None => {}
+fn why(out: &mut String, report: &Report<'_>) {
+    if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
+        contradiction(out, &scene);
+        let _ = writeln!(out, "{}.\n", plain(&shrunk(found)));
+        match &report.detail.examination {
+            Some(Ok(examination)) => consistency(out, examination),
+            Some(Err(why)) => {
+                let _ = writeln!(out, "**How bad:** {}\n", plain(&not_examined(why)));
             }
+            None => {}
         }
-        (Some(Verdict::Undecided(exhausted)), _) => {
-            let why = advice::why_undecided(exhausted);
-            let _ = writeln!(
-                out,
-                "{} {}\n",
-                plain(&why),
-                advice::after_undecided(&exhausted.reason)
-            );
-        }
-        _ if report.unavailable.is_some() => {
-            let _ = writeln!(out, "{}\n", plain(&report.reason()));
-        }
-        _ => {}
+    } else if let Some(exhausted) = report.exhausted() {
+        let advice = advice::after_undecided(&exhausted.reason);
+        let _ = writeln!(out, "{} {advice}\n", plain(&report.reason()));
+    } else if report.finding().is_some() {
+        let _ = writeln!(out, "{}\n", plain(&report.reason()));
     }
     for remark in report
         .shortcomings()
@@ -204,14 +192,14 @@ fn row(out: &mut String, scene: &Scene, shown: &Shown) {
     );
 }
 
-fn counts(out: &mut String, report: &RunReport<'_>) {
-    if !report.summary.operations.is_empty() {
+fn counts(out: &mut String, report: &Report<'_>, run: &RunFacts<'_>) {
+    if !run.summary.operations.is_empty() {
         let _ = writeln!(
             out,
             "| operation | completed | failed | unknown |\n|---|--:|--:|--:|"
         );
     }
-    for (name, counts) in &report.summary.operations {
+    for (name, counts) in &run.summary.operations {
         let numbers = [counts.completed, counts.failed, counts.unknown];
         let [completed, failed, unknown] = numbers.map(phrase::count);
         let _ = writeln!(
@@ -221,19 +209,19 @@ fn counts(out: &mut String, report: &RunReport<'_>) {
         );
     }
     errors(out, report);
-    let end = phrase::sentence(&report.end_in_words());
+    let end = phrase::sentence(&run.end_in_words());
     let _ = writeln!(
         out,
         "\nFaults: {}. {}.\n",
-        report.faults_in_words(),
+        run.faults_in_words(),
         plain(&end)
     );
-    for trouble in report.first_troubles() {
+    for trouble in run.first_troubles() {
         let _ = writeln!(out, "{}.\n", plain(&trouble));
     }
 }
 
-fn errors(out: &mut String, report: &RunReport<'_>) {
+fn errors(out: &mut String, report: &Report<'_>) {
     let kinds = report.errors();
     if !kinds.is_empty() {
         let _ = writeln!(out, "\n| {} |\n|---|--:|--:|---|---|", HEADS.join(" | "));

@@ -1,6 +1,5 @@
 //! The report as one self-contained HTML file: no network, no fonts, no scripts.
 
-mod check;
 mod consistency;
 mod contradiction;
 mod isolation;
@@ -8,5 +7,114 @@ mod overview;
 mod page;
 mod run;
 
-pub use check::{check, check_with, check_with_levels};
-pub use run::{run, run_with, run_with_levels};
+use maud::{Markup, html};
+
+use crate::evidence;
+use crate::findings::outcome::RunOutcome;
+use crate::findings::report::Report;
+use crate::formats::text::{judged, shrunk, took};
+use crate::overview::harm::Harm;
+use crate::words::{advice, phrase};
+use page::{Banner, command, section, tiles};
+
+impl Report<'_> {
+    /// The page. Its size does not grow with the number of operations.
+    pub fn to_html(&self) -> String {
+        let content = match &self.run {
+            Some(run) => run::sections(self, run),
+            None => sections_of_file(self),
+        };
+        page::page(&banner(self).leading_with(Harm::of(self)), &content)
+    }
+}
+
+fn banner(report: &Report<'_>) -> Banner {
+    let outcome = report.outcome();
+    // The reason of a broken run begins with its deaths anyway.
+    let deaths = report.run.as_ref().filter(|_| !report.is_broken());
+    let mut meaning = report.shortcomings();
+    meaning.truncate(deaths.map_or(0, |run| run.deaths.len()));
+    meaning.push(report.reason());
+    let advice = report
+        .exhausted()
+        .map(|it| advice::after_undecided(&it.reason));
+    meaning.extend(advice.or(report.after_broken()).map(str::to_owned));
+    meaning.extend(report.remarks_in_sentences());
+    let word = phrase::sentence(outcome.name());
+    let title = match (outcome, report.claim()) {
+        _ if report.run.is_some() => format!("{word}: {}", report.title()),
+        (RunOutcome::Broken, _) => "Broken: nothing was tested".to_owned(),
+        (_, Some(claim)) => format!("{word}: the history {claim}"),
+        (RunOutcome::Violation, None) => "Violation: not linearizable".to_owned(),
+        (RunOutcome::Undecided, None) => word,
+        (RunOutcome::Pass, None) => "Linearizable".to_owned(),
+    };
+    let what = report.run.as_ref().map(|run| {
+        let variant = run.variant().into_iter();
+        run.what() + &String::from_iter(variant.map(|(word, text)| format!("; {word} {text}")))
+    });
+    Banner {
+        outcome,
+        what: what.unwrap_or_else(|| report.name.clone()),
+        title,
+        meaning,
+        warnings: report.warnings(),
+    }
+}
+
+fn sections_of_file(report: &Report<'_>) -> Markup {
+    html! {
+        (verdict(report))
+        (section("What was judged", &html! {
+            @if let Some(judgement) = report.judgement {
+                (tiles(&[
+                    (phrase::count(judgement.operations as u64), "operations".to_owned()),
+                    (phrase::count(judgement.partitions as u64), "partitions".to_owned()),
+                    (report.model.name().to_owned(), "model".to_owned()),
+                ]))
+            }
+            (notes(report))
+        }))
+        (section("Check it again", &command(&report.command)))
+    }
+}
+
+/// What was found, how it came about, and what still holds.
+fn verdict(report: &Report<'_>) -> Markup {
+    let rows = report.promise_rows();
+    html! {
+        @if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
+            // The isolation levels begin with the contradiction.
+            @if report.levels().is_none() {
+                @let (recording, model) = (report.recording, report.model);
+                @let raw = evidence::counterexample_lines(found, recording, model, report.initial);
+                @let surroundings = scene.surroundings(found, model, recording);
+                (section("The contradiction", &html! {
+                    (contradiction::contradiction(&scene, surroundings.as_ref(), &raw))
+                    p.note { (shrunk(found)) "." }
+                }))
+            }
+        } @else if report.finding().is_some() {
+            (section("What was found", &html! { p { (report.reason()) } }))
+        }
+        @if let Some((assessment, judgement)) = report.levels() {
+            (isolation::isolation(assessment, judgement, report.recording, &report.bands()))
+        }
+        (run::inside(report))
+        (consistency::consistency(report.detail.examination.as_ref()))
+        @if !rows.is_empty() {
+            (section("Other promises", &html! {
+                @for (word, text) in &rows { p { strong { (word) ": " } (text) } }
+            }))
+        }
+    }
+}
+
+/// What was judged, how long it took, and the reader's warnings.
+fn notes(report: &Report<'_>) -> Markup {
+    html! {
+        @if let Some(it) = report.judgement { p.note { (judged(it, report.model)) "." } }
+        @if let Some(timings) = report.timings { p.note { (took(timings)) "." } }
+        @for warning in &report.recording.warnings { p.note { (warning) } }
+    }
+}

@@ -1,31 +1,50 @@
 //! Verdicts as JSON: `verdict.json`, and the one object of `--json`.
 
-mod isolation;
-mod overview;
+pub(crate) mod isolation;
+mod run;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use serde_json::value::Value as Json;
-use testimony_checker::examination::Examination;
 use testimony_checker::{
     Counterexample, CycleEdge, Judgement, Kept, Note, PassLog, ShrinkLog, Verdict,
 };
-use testimony_engine::RunSummary;
-use testimony_history::{Event, Model, Recording};
+use testimony_history::{Event, Property, Recording};
 
 use crate::blame::denied;
-use crate::findings::check_report::{CheckReport, Timings};
 use crate::findings::consistency::Consistency;
-use crate::findings::errors::Errors;
 use crate::findings::outcome::RunOutcome;
-use crate::findings::promise;
-use crate::findings::run_report::RunReport;
-use crate::findings::stopped_early::StoppedEarly;
-use crate::findings::understanding::{Tally, Understood};
-use crate::findings::virtual_lab::Repetition;
+use crate::findings::property::verdict_name;
+use crate::findings::report::{Report, Timings};
+use crate::findings::understanding::Understood;
+use crate::overview::harm::Harm;
 use crate::words::phrase::json;
 
-pub use isolation::with_levels;
-pub use overview::{run_with, with_harm};
+impl Report<'_> {
+    /// The report as one JSON object on one line, without a newline at its end.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("keys are strings, and nothing here fails to serialize")
+    }
+}
+
+/// The object of [`Report::to_json`]. A program adds fields of its own with `#[serde(flatten)]`.
+impl Serialize for Report<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let Some(run) = &self.run else {
+            let file = File {
+                file: &self.name,
+                model: self.model.name(),
+                outcome: self.outcome(),
+                understood: self.tally.as_ref().map(|it| Understood::of(self, it)),
+                judged: self.judgement.map(|it| judged(self, it)),
+                warnings: warnings(self),
+                harm: Harm::of(self),
+                levels: self.detail.levels.as_ref().map(isolation::levels),
+            };
+            return file.serialize(serializer);
+        };
+        run::Run::of(self, run).serialize(serializer)
+    }
+}
 
 /// What is said of a verdict, in the order in which it is written.
 #[derive(Debug, Serialize)]
@@ -77,11 +96,11 @@ struct Shrunk<'a> {
     notes: Vec<Relaxed<'a>>,
     /// Updates that were recorded as failed, and of which one would explain all of it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    recorded_as_failed: Vec<Denied<'a>>,
+    recorded_as_failed: Vec<FailedUpdate<'a>>,
 }
 
 #[derive(Debug, Serialize)]
-struct Denied<'a> {
+struct FailedUpdate<'a> {
     /// The `index` of its invocation, which is not among the operations of the counterexample.
     operation: u64,
     process: String,
@@ -123,129 +142,28 @@ struct Hard<'a> {
 }
 
 #[derive(Debug, Serialize)]
-struct Check<'a> {
+struct File<'a> {
     file: &'a str,
     model: &'static str,
     outcome: RunOutcome,
     #[serde(skip_serializing_if = "Option::is_none")]
     understood: Option<Understood<'a>>,
     #[serde(flatten)]
-    judged: Judged<'a>,
+    judged: Option<Judged<'a>>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
-}
-
-#[derive(Debug, Serialize)]
-struct Run<'a> {
-    outcome: RunOutcome,
-    exit_code: u8,
-    /// What was found, if anything: `linearizability`, `isolation`, `invariant` or `unavailable`.
-    finding: Option<&'static str>,
-    target: String,
-    bug: Option<&'a str>,
-    lab: &'a str,
-    seed: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    harm: Option<Harm>,
     #[serde(flatten)]
-    judged: Option<Judged<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    stopped_early: Option<&'a StoppedEarly>,
-    shortcomings: Vec<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    invariant: Option<&'a str>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    unavailable: Option<&'a str>,
-    #[serde(rename = "virtual", skip_serializing_if = "Option::is_none")]
-    repetition: Option<Repetition>,
-    summary: &'a RunSummary,
-    errors: Vec<Errors>,
-    warnings: Vec<String>,
-    folder: &'a str,
-    command: &'a str,
+    levels: Option<Json>,
 }
 
-/// The text of `verdict.json`, also the one object of `run --json`, without a newline at its end.
-pub fn run(report: &RunReport<'_>) -> String {
-    one_line(&Run {
-        outcome: report.outcome,
-        exit_code: report.outcome.exit_code(),
-        finding: finding(report),
-        target: report.target(),
-        bug: report.plan.bug.as_deref(),
-        lab: &report.plan.lab,
-        seed: report.plan.seed,
-        judged: report
-            .judgement
-            .map(|judgement| judged(judgement, report.events, report.timings, report.examination)),
-        stopped_early: report.stopped_early,
-        shortcomings: report.shortcomings(),
-        invariant: report.invariant.as_deref(),
-        // The files of a simulated run keep their bytes.
-        unavailable: report
-            .unavailable
-            .as_deref()
-            .filter(|_| report.plan.lab != "sim"),
-        repetition: Repetition::of(report.plan),
-        summary: report.summary,
-        errors: report.errors(),
-        warnings: report
-            .events
-            .warnings
-            .iter()
-            .map(ToString::to_string)
-            .collect(),
-        folder: &report.folder,
-        command: &report.command,
-    })
+fn warnings(report: &Report<'_>) -> Vec<String> {
+    Vec::from_iter(report.recording.warnings.iter().map(ToString::to_string))
 }
 
-fn finding(report: &RunReport<'_>) -> Option<&'static str> {
-    let word = if report.is_illegal() && report.plan.model() == Model::Txn {
-        "isolation"
-    } else if report.is_illegal() && promise::of(&report.events.header).is_some() {
-        "promise"
-    } else if report.is_illegal() {
-        "linearizability"
-    } else if report.invariant.is_some() {
-        "invariant"
-    } else {
-        "unavailable"
-    };
-    (report.outcome == RunOutcome::Violation).then_some(word)
-}
-
-/// The one object of `check --json`, without a newline at its end.
-pub fn check(report: &CheckReport<'_>) -> String {
-    checked(report, None)
-}
-
-/// The same with `understood`: what the file was taken for, and how many operations came to what.
-pub fn check_understood(report: &CheckReport<'_>, tally: &Tally) -> String {
-    checked(report, Some(tally))
-}
-
-fn checked(report: &CheckReport<'_>, tally: Option<&Tally>) -> String {
-    one_line(&Check {
-        understood: tally.map(|tally| Understood::of(report, tally)),
-        file: report.file,
-        model: report.model.name(),
-        outcome: report.outcome(),
-        judged: judged(
-            report.judgement,
-            report.recording,
-            report.timings,
-            report.examination,
-        ),
-        warnings: report
-            .recording
-            .warnings
-            .iter()
-            .map(ToString::to_string)
-            .collect(),
-    })
-}
-
-/// Adds `shrinking` to an object that this module wrote: null if there is no counterexample.
-pub fn with_shrinking(object: &str, log: Option<&ShrinkLog>) -> String {
+/// The log of the shrinker: the field `shrinking` of `explain --shrinking --json`.
+pub fn shrinking(log: &ShrinkLog) -> Json {
     let pass = |pass: &PassLog| {
         serde_json::json!({
             "name": pass.name,
@@ -265,36 +183,35 @@ pub fn with_shrinking(object: &str, log: Option<&ShrinkLog>) -> String {
             "reason": kept.reason,
         })
     };
-    let shrinking = log.map(|log| {
-        serde_json::json!({
-            "passes": Json::from_iter(log.passes.iter().map(pass)),
-            "kept": Json::from_iter(log.kept.iter().map(kept)),
-        })
-    });
-    // Parsing the object again would sort its fields.
-    let fields = object.strip_suffix('}').unwrap_or(object);
-    format!("{fields},\"shrinking\":{}}}", one_line(&shrinking))
+    serde_json::json!({
+        "passes": Json::from_iter(log.passes.iter().map(pass)),
+        "kept": Json::from_iter(log.kept.iter().map(kept)),
+    })
 }
 
-fn one_line(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("keys are strings, and nothing here fails to serialize")
-}
-
-fn judged<'a>(
-    judgement: &'a Judgement,
-    recording: &'a Recording,
-    timings: Option<Timings>,
-    examination: Option<Result<&Examination, &str>>,
-) -> Judged<'a> {
-    let asked = promise::of(&recording.header);
+fn judged<'a>(report: &'a Report<'_>, judgement: &'a Judgement) -> Judged<'a> {
+    let detail = &report.detail;
+    let asked = match report.property {
+        Property::Promise(promise) => Some(promise.to_string()),
+        _ => None,
+    };
+    let others = detail.other_promises.iter();
+    let others = others.map(|(promise, standing)| (promise.to_string(), standing.name()));
     let mut judged = Judged {
-        verdict: "linearizable",
-        promise: asked.map(|it| it.to_string()),
-        other_promises: asked.map(|_| Json::from_iter(promise::others(&recording.header))),
-        undelivered: promise::undelivered_json(&recording.header),
+        verdict: verdict_name(report.property, judgement.verdict.standing()),
+        other_promises: asked.is_some().then(|| Json::from_iter(others)),
+        promise: asked,
+        undelivered: detail.undelivered.map(|counts| {
+            serde_json::json!({
+                "acknowledged": counts.acknowledged,
+                "missing": counts.missing,
+                "unknown_dequeues": counts.unknown_dequeues,
+                "excused": counts.excused,
+            })
+        }),
         operations: judgement.operations,
         partitions: judgement.partitions,
-        timings: timings.map(seconds),
+        timings: report.timings.map(seconds),
         steps: judgement.steps,
         stored: judgement.stored,
         algorithms: judgement
@@ -306,25 +223,18 @@ fn judged<'a>(
         headline: None,
         sentences: &[],
         counterexample: None,
-        consistency: examination.map(Consistency::of),
+        consistency: detail.examination.as_ref().map(Consistency::of),
         undecided: None,
     };
     match &judgement.verdict {
-        Verdict::Linearizable(_)
-            if asked.is_some() || recording.header.model == Some(Model::Txn) =>
-        {
-            judged.verdict = "legal";
-        }
         Verdict::Linearizable(_) => {}
         Verdict::Illegal(found) => {
-            judged.verdict = "illegal";
             judged.key = found.key.as_ref().map(json);
             judged.headline = Some(&found.explanation.headline);
             judged.sentences = &found.explanation.sentences;
-            judged.counterexample = Some(shrunk(found, recording));
+            judged.counterexample = Some(shrunk(found, report.recording));
         }
         Verdict::Undecided(exhausted) => {
-            judged.verdict = "undecided";
             judged.key = exhausted.key.as_ref().map(json);
             judged.undecided = Some(Undecided {
                 reason: exhausted.reason.to_string(),
@@ -370,8 +280,8 @@ fn shrunk<'a>(found: &'a Counterexample, recording: &'a Recording) -> Shrunk<'a>
     }
 }
 
-fn failed<'a>(call: &'a Event, end: &Event) -> Denied<'a> {
-    Denied {
+fn failed<'a>(call: &'a Event, end: &Event) -> FailedUpdate<'a> {
+    FailedUpdate {
         operation: call.index,
         process: call.process.to_string(),
         f: call.f.name(),

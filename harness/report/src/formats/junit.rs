@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 use std::io;
 
-use crate::findings::check_report::CheckReport;
 use crate::findings::outcome::RunOutcome;
-use crate::findings::run_report::RunReport;
+use crate::findings::report::Report;
+use crate::formats::text::Layout;
 
 /// One test case: one run, or one checked file.
 #[derive(Clone, Debug)]
@@ -24,40 +24,29 @@ pub struct Case {
     pub properties: Vec<(String, String)>,
 }
 
-impl Case {
-    /// A run as a test case. How long it took is the caller's to know.
-    pub fn of_run(report: &RunReport<'_>, seconds: f64) -> Self {
-        let passed = report.outcome == RunOutcome::Pass;
-        Case {
-            name: report.what(),
-            seconds,
-            outcome: report.outcome,
-            message: if passed {
-                String::new()
-            } else {
-                report.reason()
-            },
-            text: crate::formats::text::run(report, false),
-            properties: vec![
-                ("seed".to_owned(), report.plan.seed.to_string()),
-                ("target".to_owned(), report.target()),
-                ("folder".to_owned(), report.folder.clone()),
-                ("command".to_owned(), report.command.clone()),
-            ],
-        }
-    }
-
-    /// A checked file as a test case.
-    pub fn of_check(report: &CheckReport<'_>) -> Self {
-        let timings = report.timings.unwrap_or_default();
-        Case {
-            name: report.file.to_owned(),
+impl Report<'_> {
+    /// The report as a test case.
+    pub fn to_junit(&self) -> Case {
+        let (outcome, timings) = (self.outcome(), self.timings.unwrap_or_default());
+        let mut case = Case {
+            name: self.name.clone(),
             seconds: timings.parse + timings.check + timings.explain,
-            outcome: report.outcome(),
-            message: report.reason(),
-            text: crate::formats::text::check(report, false),
-            properties: vec![("command".to_owned(), report.command.to_owned())],
+            outcome,
+            message: String::from_iter((outcome != RunOutcome::Pass).then(|| self.reason())),
+            text: self.to_text(Layout::new(false)),
+            properties: Vec::new(),
+        };
+        if let Some(run) = &self.run {
+            (case.name, case.seconds) = (run.what(), run.summary.worked.as_secs_f64());
+            case.properties = vec![
+                ("seed".to_owned(), run.plan.seed.to_string()),
+                ("target".to_owned(), run.target()),
+                ("folder".to_owned(), self.name.clone()),
+            ];
         }
+        case.properties
+            .push(("command".to_owned(), self.command.clone()));
+        case
     }
 }
 

@@ -1,20 +1,76 @@
-//! What a terminal shows at the end, for someone who was woken by it: the outcome first, in words,
-//! then why, then what to do.
+//! The report for a terminal: the outcome first, then its reason, then what to do.
 
 mod blocks;
-mod check;
 mod consistency;
 mod isolation;
 mod layout;
 mod order;
 mod overview;
-pub(crate) mod paint;
+mod paint;
 mod run;
 mod shrinking;
+mod verdict;
 
-pub use check::{check, check_understood};
-pub(crate) use check::{judged, shrunk, took};
 pub use layout::Layout;
-pub use order::order;
-pub use run::run;
 pub use shrinking::shrinking;
+pub(crate) use verdict::{judged, shrunk, took};
+
+use crate::findings::outcome::RunOutcome;
+use crate::findings::report::Report;
+use crate::findings::understanding;
+use crate::overview::coverage::Coverage;
+use crate::overview::harm::Harm;
+use crate::words::phrase;
+use blocks::Screen;
+
+impl Report<'_> {
+    /// The report as a terminal shows it.
+    pub fn to_text(&self, layout: Layout) -> String {
+        let mut screen = Screen::new(layout);
+        let page = &mut screen;
+        let outcome = page.paint.outcome(self.outcome());
+        page.line(&format!("{outcome}  {}", phrase::printable(&self.title())));
+        page.gap();
+        let mut shortcomings = self.shortcomings();
+        // A failed restart takes the place of the deaths.
+        let deaths = self.run.as_ref().map_or(0, |run| run.deaths.len());
+        for death in shortcomings.drain(..deaths.min(shortcomings.len())) {
+            page.sentences(&death);
+            page.gap();
+        }
+        overview::harm(page, Harm::of(self));
+        if let Some(run) = &self.run {
+            overview::story(page, run);
+        }
+        verdict::why(page, self, &shortcomings);
+        if let Some(run) = &self.run {
+            overview::coverage(page, &Coverage::of(self, run));
+        }
+        if let Some((assessment, judgement)) = self.levels() {
+            isolation::levels(page, assessment, judgement, self.recording);
+        }
+        for (word, text) in self.promise_rows() {
+            page.paragraph(word, &text, 86);
+        }
+        if let Some(run) = &self.run {
+            run::counts(page, self, run);
+        } else if let Some(tally) = &self.tally {
+            page.entry("read as", &understanding::line(self, tally));
+            let groups = understanding::groups(self.recording);
+            page.entries("records", &Vec::from_iter(groups.map(ToString::to_string)));
+        }
+        if let Some(judgement) = self.judgement {
+            page.entry("judged", &judged(judgement, self.model));
+        }
+        if let Some(timings) = self.timings {
+            page.entry("took", &took(timings));
+        }
+        if let Some(run) = &self.run {
+            run::where_to_look(page, self, run);
+        }
+        if self.run.is_some() || self.outcome() != RunOutcome::Pass {
+            page.verbatim("again", &self.command);
+        }
+        screen.into_text()
+    }
+}

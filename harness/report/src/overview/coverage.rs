@@ -7,9 +7,8 @@ use testimony_engine::{Action, InjectionRecord, Stretch};
 use testimony_history::{Call, Event, Function, Kind, Process};
 
 use crate::findings::outcome::RunOutcome;
-use crate::findings::promise;
-use crate::findings::run_report::RunReport;
-use crate::overview::details::Details;
+use crate::findings::report::Report;
+use crate::findings::run::RunFacts;
 use crate::overview::harm::{noun, share, unknown};
 use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span, stopped};
 use crate::words::phrase::{self, Instants, count, counted};
@@ -63,12 +62,13 @@ struct Counts {
 }
 
 impl Coverage {
-    pub(crate) fn of(report: &RunReport<'_>, details: &Details<'_>) -> Self {
+    pub(crate) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Self {
+        let losses = report.detail.losses.as_ref();
         let mut it = Coverage {
-            leaders: report.is_led().then(|| Leaders::of(report)),
-            restarts: report.injections.iter().map(restarts).sum(),
-            longest_outage: longest_outage(&report.events.events),
-            updates: details.losses.map(|losses| Counts {
+            leaders: run.is_led().then(|| Leaders::of(run, report.end())),
+            restarts: run.injections.iter().map(restarts).sum(),
+            longest_outage: longest_outage(&report.recording.events),
+            updates: losses.map(|losses| Counts {
                 acknowledged: losses.acknowledged,
                 unchecked: losses.unchecked,
                 lost: losses.lost,
@@ -81,16 +81,16 @@ impl Coverage {
         it.lines.push(("exercised", it.exercised()));
         let outage = it.longest_outage.map(Outage::in_words);
         it.lines.extend(outage.map(|words| ("outage", words)));
-        if report.outcome == RunOutcome::Pass {
+        if report.outcome() == RunOutcome::Pass {
             // A promise of delivery has a row of its own for this.
-            if promise::undelivered(&report.events.header).is_none() {
-                it.lines.push(("excused", excused(report, details.losses)));
+            if report.detail.undelivered.is_none() {
+                it.lines.push(("excused", excused(run, losses)));
             }
             let no_failover = it.leaders.as_ref().and_then(Leaders::warning);
             it.warnings.extend(no_failover);
-            it.warnings.extend(details.losses.and_then(maybe_lost));
+            it.warnings.extend(losses.and_then(maybe_lost));
         }
-        let stretched = details.stretch.and_then(stretched);
+        let stretched = run.stretch.and_then(stretched);
         it.lines.extend(stretched.map(|words| ("stretched", words)));
         it
     }
@@ -113,9 +113,9 @@ impl Coverage {
 }
 
 impl Leaders {
-    fn of(report: &RunReport<'_>) -> Self {
-        let (reigns, nodes) = (reigns(report.status), report.plan.nodes);
-        let faults = report.injections.iter().filter(|fault| fault.verified);
+    fn of(run: &RunFacts<'_>, end: u64) -> Self {
+        let (reigns, nodes) = (reigns(run.status), run.plan.nodes);
+        let faults = run.injections.iter().filter(|fault| fault.verified);
         let on_leader = faults.clone().filter(|fault| {
             let leader = reign_at(&reigns, span(fault).0);
             stopped(&fault.action).len() * 2 <= nodes as usize
@@ -132,7 +132,6 @@ impl Leaders {
             };
             reigns.windows(2).filter(is_caused).count() as u64
         };
-        let end = report.end();
         let length = |fault: &&InjectionRecord| {
             let (from, to) = span(fault);
             to.min(end).saturating_sub(from)
@@ -235,9 +234,9 @@ impl Outage {
 }
 
 /// The acknowledged updates that are gone although the run passed.
-fn excused(report: &RunReport<'_>, losses: Option<&Losses>) -> String {
+fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
     let Some(losses) = losses else {
-        let open = counted(report.summary.unknown(), "operation");
+        let open = counted(run.summary.unknown(), "operation");
         return format!("not counted for this model; {open} had an unknown outcome");
     };
     let mut clauses = Vec::new();
@@ -295,7 +294,10 @@ fn stretched(stretch: &Stretch) -> Option<String> {
     })
 }
 
-/// What a reader of a pass must not miss, in sentences.
-pub fn warnings(report: &RunReport<'_>, details: &Details<'_>) -> Vec<String> {
-    Coverage::of(report, details).warnings
+impl Report<'_> {
+    /// What a reader of a run's pass must not miss, in sentences.
+    pub fn warnings(&self) -> Vec<String> {
+        let coverage = self.run.as_ref().map(|run| Coverage::of(self, run));
+        coverage.map_or_else(Vec::new, |it| it.warnings)
+    }
 }

@@ -3,9 +3,9 @@
 use serde::Serialize;
 use testimony_checker::examination::Examination;
 use testimony_checker::promises::losses::{Losses, Updates};
-use testimony_checker::{Judgement, Verdict};
 
 use crate::findings::consistency::lag;
+use crate::findings::report::Report;
 use crate::words::phrase::{count, counted, plural};
 
 /// The object `harm` of a verdict.
@@ -22,14 +22,12 @@ pub(crate) struct Harm {
 
 impl Harm {
     /// None unless the history is illegal and its harm can be counted.
-    pub(crate) fn of(
-        judgement: Option<&Judgement>,
-        losses: Option<&Losses>,
-        examination: Option<Result<&Examination, &str>>,
-    ) -> Option<Self> {
-        judgement.filter(|it| matches!(it.verdict, Verdict::Illegal(_)))?;
-        let of_updates = losses.and_then(|it| Harm::lost(it).or_else(|| Harm::surplus(it)));
-        of_updates.or_else(|| Harm::stale(examination?.ok()?))
+    pub(crate) fn of(report: &Report<'_>) -> Option<Self> {
+        report.counterexample()?;
+        let (losses, examination) = (&report.detail.losses, &report.detail.examination);
+        let of_updates = |it| Harm::lost(it).or_else(|| Harm::surplus(it));
+        let stale = || Harm::stale(examination.as_ref()?.as_ref().ok()?);
+        losses.as_ref().and_then(of_updates).or_else(stale)
     }
 
     fn lost(losses: &Losses) -> Option<Self> {

@@ -1,8 +1,6 @@
 //! What a report says first: the harm and how it came about, or what a pass exercised and excused.
 
 pub(crate) mod coverage;
-pub(crate) mod details;
 pub(crate) mod harm;
 mod leaders;
-pub(crate) mod logs;
 pub mod recap;

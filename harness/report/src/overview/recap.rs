@@ -3,14 +3,14 @@
 
 use std::cmp::Reverse;
 
-use serde::Serialize;
-use testimony_checker::promises::losses::Losses;
 use testimony_engine::{Action, InjectionRecord, NodeName};
 use testimony_history::{Function, Outcome};
 
-use crate::findings::run_report::RunReport;
+use crate::findings::report::Report;
+use crate::findings::run::RunFacts;
+pub use crate::findings::run::logs::Step;
+use crate::findings::run::logs::{self, LogLine};
 use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span};
-use crate::overview::logs::{self, LogLine};
 use crate::scene::{self, Shown};
 use crate::words::{links, phrase};
 
@@ -20,60 +20,26 @@ const VALUE_MAX: usize = 24;
 /// Log lines are quoted from so long before and after a step, in nanoseconds.
 const NEAR: u64 = 1_000_000_000;
 
-/// One step of the story.
-#[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
-pub struct Step {
-    /// When it happened.
-    pub time_ns: u64,
-    /// The node that it is about, if that is known.
-    pub node: Option<String>,
-    /// What happened.
-    pub text: String,
-    /// What that node wrote then.
-    pub log: Vec<LogLine>,
-}
-
-impl Step {
-    fn new(time_ns: u64, node: Option<&str>, text: &str) -> Self {
-        Step {
-            time_ns,
-            node: node.map(str::to_owned),
-            text: phrase::printable(text),
-            log: Vec::new(),
-        }
-    }
-
-    /// Its time, as reports say it.
-    pub(crate) fn at(&self) -> String {
-        phrase::Instants::telling_apart([]).say(self.time_ns) + " s"
-    }
-}
-
 /// The steps in order; none unless the history is illegal and has times. `read_log` gives the lines
 /// that a node wrote between two times.
-pub fn story(
-    report: &RunReport<'_>,
-    losses: Option<&Losses>,
-    read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>,
-) -> Vec<Step> {
-    let answers = answers(report, losses).unwrap_or_default();
+pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>) -> Vec<Step> {
+    let answers = answers(report).unwrap_or_default();
     let times = || answers.iter().map(|step| step.time_ns);
-    let (Some(first), Some(last)) = (times().min(), times().max()) else {
+    let (Some(run), Some(first), Some(last)) = (&report.run, times().min(), times().max()) else {
         return Vec::new();
     };
-    let reigns = reigns(report.status);
-    let fault = fault(report, &answers, &reigns, (first, last));
+    let reigns = reigns(run.status);
+    let fault = fault(run, &answers, &reigns, (first, last));
     let start = fault.map_or(first, |fault| span(fault).0.min(first));
     let mut steps = leadership(&reigns, start, last);
     if let Some(fault) = fault {
         let leader = reign_at(&reigns, span(fault).0).map(|it| it.node.as_str());
         let asked = answers.iter().filter_map(|step| step.node.as_deref());
-        let nodes = report.plan.node_names();
+        let nodes = run.plan.node_names();
         let all = nodes.iter().map(NodeName::as_str);
         let mut candidates = leader.into_iter().chain(asked).chain(all);
-        let victim = candidates.find(|node| hits(fault, node, report.plan.nodes));
-        steps.extend(fault_steps(report, fault, victim.or(leader), last));
+        let victim = candidates.find(|node| hits(fault, node, run.plan.nodes));
+        steps.extend(fault_steps(run, fault, victim.or(leader), last));
     }
     steps.extend(answers);
     steps.sort_by_key(|step| step.time_ns);
@@ -82,9 +48,9 @@ pub fn story(
 }
 
 /// The first lost update and the read that lacks it, or else the operations of the contradiction.
-fn answers(report: &RunReport<'_>, losses: Option<&Losses>) -> Option<Vec<Step>> {
+fn answers(report: &Report<'_>) -> Option<Vec<Step>> {
     let scene = report.scene()?;
-    let events = &report.events.events;
+    let (events, losses) = (&report.recording.events, report.detail.losses.as_ref());
     let event = |index| events.iter().find(|event| event.index == index);
     let Some((Some([update, read]), lost)) = losses.map(|it| (it.example.as_ref(), it.lost)) else {
         let any_marked = scene.operations.iter().any(|it| it.marked);
@@ -133,18 +99,18 @@ fn answer(operation: &Shown, what: &str) -> Option<Step> {
 /// The fault nearest to the matter: one that held a node while it answered, else the first that hit
 /// such a node or the leader, else the latest.
 fn fault<'a>(
-    report: &RunReport<'a>,
+    run: &RunFacts<'a>,
     answers: &[Step],
     reigns: &[Reign<'_>],
     (first, last): (u64, u64),
 ) -> Option<&'a InjectionRecord> {
-    let near = report.injections.iter().filter(|fault| {
+    let near = run.injections.iter().filter(|fault| {
         let (from, to) = span(fault);
         fault.verified && from <= last && to.saturating_add(AFTERMATH) >= first
     });
     near.max_by_key(|fault| {
         let (from, to) = span(fault);
-        let is_hit = |node: &str| hits(fault, node, report.plan.nodes);
+        let is_hit = |node: &str| hits(fault, node, run.plan.nodes);
         let hit = answers
             .iter()
             .filter(|it| it.node.as_deref().is_some_and(is_hit));
@@ -156,7 +122,7 @@ fn fault<'a>(
 }
 
 fn fault_steps(
-    report: &RunReport<'_>,
+    run: &RunFacts<'_>,
     fault: &InjectionRecord,
     node: Option<&str>,
     last: u64,
@@ -169,7 +135,7 @@ fn fault_steps(
         Action::PowerLoss { .. } => (format!("{names} lost power"), format!("{names} restarted")),
         Action::Pause { .. } => (format!("{names} paused"), format!("{names} resumed")),
         _ => (
-            links::action(&fault.action.to_string(), report.plan.nodes as usize),
+            links::action(&fault.action.to_string(), run.plan.nodes as usize),
             format!("injection {} healed", fault.injection),
         ),
     };

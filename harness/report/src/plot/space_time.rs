@@ -9,7 +9,7 @@ mod extract;
 
 use maud::{Markup, html};
 
-use crate::findings::run_report::RunReport;
+use crate::findings::report::Report;
 use crate::plot::canvas::label::{Px, Taken, width};
 use crate::plot::canvas::sheet::Sheet;
 use crate::words::phrase;
@@ -23,9 +23,9 @@ const BODY: f64 = 7.0;
 const BAR: f64 = 11.0;
 const CROSS: f64 = 3.5;
 
-/// The drawing and what it leaves out, in a sentence; nothing if nobody looked inside.
-pub(crate) fn space_time(report: &RunReport<'_>) -> Option<(Markup, String)> {
-    let extract = Extract::of(report)?;
+/// The drawing and what it leaves out, in a sentence; nothing if the run has no story.
+pub(crate) fn space_time(report: &Report<'_>) -> Option<(Markup, String)> {
+    let extract = Extract::of(report, report.run.as_ref()?)?;
     let top = extract.faults.len() as f64 * STRIP + 8.0;
     let bottom = top + extract.lanes.len() as f64 * ROW;
     let drawing = Sheet::both(|sheet| {

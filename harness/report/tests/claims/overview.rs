@@ -6,7 +6,7 @@ use testimony_checker::{Budget, Verdict, check_recorded};
 use testimony_engine::{InjectionRecord, StatusSample};
 use testimony_history::{CompactHistory, ReadOptions, read};
 use testimony_report::text::Layout;
-use testimony_report::{Details, LogFile, LogLine, RunOutcome, github, html, json, recap};
+use testimony_report::{LogFile, LogLine, Report, RunOutcome, recap};
 
 use crate::sample::run::{plan, report, summary};
 use crate::sample::{Sample, Shape};
@@ -82,20 +82,23 @@ fn reports(
     let (mut plan, summary) = (plan(&SHAPE, &sample), summary(&SHAPE, &sample));
     plan.nodes = 3;
     let report = report(&sample, &plan, &summary, Some(&judgement), outcome);
+    let mut report = Report::from(&report);
+    report.model = model;
     let losses = losses(&CompactHistory::of(model, &history), Setting::default());
-    let story = recap::story(&report, losses.as_ref(), &|node, from, to| {
+    report.detail.to_mut().losses = losses;
+    let story = recap::story(&report, &|node, from, to| {
         let is_then = node == "n1" && (from..=to).contains(&(3_450 * MILLI));
         Vec::from_iter(is_then.then(|| LogLine::new(3_450 * MILLI, "won the <b>election</b>")))
     });
     let logs = [LogFile::new("n1", "stderr")];
-    let mut details = Details::default();
-    (details.losses, details.story, details.logs) = (losses.as_ref(), &story, &logs);
+    let run = report.run.as_mut().expect("it is a run");
+    (run.recap, run.logs) = (&story, &logs);
     let texts = [
-        Layout::new(false).run_with(&report, &details),
-        html::run_with(&report, &details),
-        github::summary_with(&report, &details),
+        report.to_text(Layout::new(false)),
+        report.to_html(),
+        report.to_markdown(),
     ];
-    let object = serde_json::from_str(&json::run_with(&report, &details));
+    let object = serde_json::from_str(&report.to_json());
     (texts, object.expect("it is JSON"))
 }
 

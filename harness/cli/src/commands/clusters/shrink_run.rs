@@ -8,19 +8,19 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_checker::Verdict;
+use testimony_checker::Counterexample;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::workload::steps;
 use testimony_engine::{LabKind, Plan, Script};
 use testimony_history::{Event, Kind, Process};
 use testimony_lab::sim::{SimOptions, simulate};
-use testimony_report::{RunOutcome, counted, story};
+use testimony_report::{RunOutcome, counted};
 
-use crate::commands::clusters::simulate::verdict;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::runner::Runner;
+use crate::running::simulation;
 use crate::shell::args::{Limits, ShrinkArguments};
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -58,10 +58,10 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     }
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let report = judged.report();
-    let (plan, events) = (report.plan, report.events.events.as_slice());
+    let (plan, events) = (judged.plan(), report.recording.events.as_slice());
     let mut trials = Trials::new(arguments, plan)?;
     let start = trials.start(plan, events);
-    let guesses = guesses(report.judgement.map(|judgement| &judgement.verdict), events);
+    let guesses = guesses(report.counterexample(), events);
     let before = Size::of(&start);
     let shrunk = Shrinker::new(start, &mut |plan, what| trials.shows(plan, what)).shrink(&guesses);
     let summary = trials
@@ -87,7 +87,7 @@ pub(super) fn conclude(
         return Err(Failure::Broken(why));
     }
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
-    for sentence in story::sentences(&again.report()) {
+    for sentence in again.report().story() {
         let _ = writeln!(text, "{sentence}");
     }
     if let Some(page) = again.page() {
@@ -177,8 +177,8 @@ impl<'a> Trials<'a> {
             ..SimOptions::default()
         };
         let ended = simulate(plan, options).ok()?;
-        let (outcome, said) = verdict(plan, &ended, self.limits);
-        let (kind, what) = said.filter(|_| outcome == RunOutcome::Violation)?;
+        let it = simulation::judge(plan, ended, self.limits);
+        let (kind, what) = it.cause.filter(|_| it.outcome == RunOutcome::Violation)?;
         let invariant = what.split(':').next().filter(|_| kind == "invariant");
         Some(invariant.map_or(kind.to_owned(), |name| format!("{kind} {name}")))
     }
@@ -285,8 +285,8 @@ impl std::fmt::Display for Size {
 }
 
 /// The operations that may be all it takes: those of the counterexample, or of its key.
-pub(super) fn guesses(verdict: Option<&Verdict>, events: &[Event]) -> Vec<Vec<usize>> {
-    let Some(Verdict::Illegal(found)) = verdict else {
+pub(super) fn guesses(found: Option<&Counterexample>, events: &[Event]) -> Vec<Vec<usize>> {
+    let Some(found) = found else {
         return Vec::new();
     };
     let called =

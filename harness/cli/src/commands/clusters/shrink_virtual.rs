@@ -7,11 +7,10 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_checker::Verdict;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::{Plan, RunSpec};
 use testimony_history::Event;
-use testimony_report::{RunOutcome, RunReport};
+use testimony_report::{Report, RunOutcome};
 
 use super::shrink_run::{Allowance, Size, conclude, guesses};
 use crate::files::run_folder::RunFolder;
@@ -30,16 +29,15 @@ const WITHIN: Duration = Duration::from_secs(600);
 
 pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<RunOutcome, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
-    let report = judged.report();
     let nothing = || {
         Failure::usage(anyhow!(
             "this run's history is not illegal, so nothing can be shrunk"
         ))
     };
-    let end = end_of_finding(&report).ok_or_else(nothing)?;
+    let end = end_of_finding(&judged).ok_or_else(nothing)?;
     let mut trials = Trials {
         arguments,
-        virtual_lab: VirtualRun::prepare(&RunSpec::of(report.plan), Some(earlier))?,
+        virtual_lab: VirtualRun::prepare(&RunSpec::of(judged.plan()), Some(earlier))?,
         allowance: Allowance::new(arguments, WITHIN),
         interleavings: 1,
     };
@@ -68,7 +66,7 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Ru
     }
     let summary = trials
         .allowance
-        .summary("violation", &Size::of(report.plan), &Size::of(&best));
+        .summary("violation", &Size::of(judged.plan()), &Size::of(&best));
     conclude(arguments, earlier, &best, summary + &remark)
 }
 
@@ -94,9 +92,9 @@ impl Trials<'_> {
         (hits, samples)
     }
 
-    fn shrink(&mut self, plan: Plan, report: &RunReport<'_>) -> Plan {
-        let events = report.events.events.as_slice();
-        let guesses = guesses(report.judgement.map(|it| &it.verdict), events);
+    fn shrink(&mut self, plan: Plan, report: &Report<'_>) -> Plan {
+        let events = report.recording.events.as_slice();
+        let guesses = guesses(report.counterexample(), events);
         let start = self
             .shows(&plan.scripted(events), "list of operations")
             .unwrap_or(plan);
@@ -134,11 +132,10 @@ impl Trials<'_> {
 }
 
 /// How long after the first call the history has become illegal, if it is.
-fn end_of_finding(report: &RunReport<'_>) -> Option<Duration> {
-    let Verdict::Illegal(found) = &report.judgement?.verdict else {
-        return None;
-    };
-    let events: &[Event] = &report.events.events;
+fn end_of_finding(run: &JudgedRun) -> Option<Duration> {
+    let report = run.report();
+    let found = report.counterexample()?;
+    let events: &[Event] = &report.recording.events;
     let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
     let called = found
         .operations
@@ -149,5 +146,5 @@ fn end_of_finding(report: &RunReport<'_>) -> Option<Duration> {
     // The counterexample of transactions names no operations: then all of the run counts.
     let last = called.and_then(time).or(events.last()?.time)?;
     let span = Duration::from_nanos(last - events.first()?.time?);
-    Some(Duration::from_secs(span.as_secs() + 1) + report.plan.call_timeout)
+    Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
 }

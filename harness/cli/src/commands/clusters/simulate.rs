@@ -6,35 +6,26 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::anyhow;
 use indicatif::ProgressBar;
-use testimony_checker::{Budget, Judgement, Verdict, decide_compact, promises, transactions};
-use testimony_engine::{Draft, LabKind, Plan, Recovery, TargetInfo};
-use testimony_history::{
-    CompactOptions, Model, ReadOptions, Recording, Transactions, read, read_compact,
-};
-use testimony_lab::sim::{SimOptions, Simulated, simulate};
+use testimony_engine::{Draft, LabKind, Plan, TargetInfo};
+use testimony_lab::sim::{SimOptions, simulate};
 use testimony_report::RunOutcome;
-use testimony_report::check_report::MANY;
 use testimony_systems::targets;
 
 use crate::files::runs::Runs;
-use crate::judge::transactions::UNTOLD;
+use crate::judge::simulated::Assessed;
 use crate::running::campaign::{Campaign, Found, Part};
 use crate::running::runner::Runner;
-use crate::running::{planning, scenario_file};
-use crate::shell::args::{Limits, Shard, SimulateArguments};
+use crate::running::{planning, scenario_file, simulation};
+use crate::shell::args::{Shard, SimulateArguments};
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{limits, terminal};
-
-/// The most that judging one run may cost where nobody said otherwise; the same on every machine.
-const STEPS: u64 = 200_000_000;
-const BYTES: u64 = 2 << 30;
 
 /// Troubles that are told.
 const TROUBLES_TOLD: usize = 10;
@@ -198,124 +189,22 @@ impl<'a> Crew<'a> {
 
     fn trial(&self, seed: u64) -> Trial {
         let scenario = self.arguments.scenario.as_deref();
-        let ran =
-            plan(self.draft, self.info, seed, scenario).map_err(|failure| failure.to_string());
+        let ran = plan(self.draft, self.info, seed, scenario).map_err(|it| Assessed::broken(&it));
         let ran = ran.and_then(|plan| {
             let ended = simulate(&plan, SimOptions::default());
-            let ended = ended.map_err(|error| error.to_string())?;
-            Ok(judge(&plan, &ended, &self.arguments.limits))
+            let ended = ended.map_err(|error| Assessed::broken(&error))?;
+            let (operations, length) = (ended.summary.completed(), ended.costs.length.into());
+            let assessed = simulation::judge(&plan, ended, &self.arguments.limits);
+            Ok((assessed, operations, length))
         });
-        ran.unwrap_or_else(|why| Trial {
+        let (assessed, operations, length) = ran.unwrap_or_else(|it| (it, 0, Duration::ZERO));
+        Trial {
             seed,
-            outcome: RunOutcome::Broken,
-            operations: 0,
-            length: Duration::ZERO,
-            said: Some(("broken", why)),
-        })
-    }
-}
-
-/// The verdict on what was recorded, read back as anybody would.
-fn judge(plan: &Plan, ended: &Simulated, limits: &Limits) -> Trial {
-    let (outcome, said) = verdict(plan, ended, limits);
-    Trial {
-        seed: plan.seed,
-        outcome,
-        operations: ended.summary.completed(),
-        length: ended.costs.length.into(),
-        said,
-    }
-}
-
-fn judge_objects(
-    history: &[u8],
-    model: Model,
-    budget: &Budget,
-    stop: &AtomicBool,
-) -> Result<Judgement, String> {
-    let options = CompactOptions {
-        model: Some(model),
-        ..CompactOptions::default()
-    };
-    let read = read_compact(|| Ok(history), &options).map_err(|error| error.to_string())?;
-    let decision = decide_compact(None, &read.history, budget);
-    // A contradiction is shrunk when its run is kept; here it is only made sure of.
-    stop.store(true, Ordering::Relaxed);
-    Ok(decision.conclude())
-}
-
-fn judge_by_header(history: &[u8], budget: &Budget) -> Result<Judgement, String> {
-    let recording = read(history, &ReadOptions::default()).map_err(|error| error.to_string())?;
-    match recording.header.model {
-        Some(Model::Txn) => judge_transactions(&recording, budget),
-        _ => promises::check_recording(&recording, budget),
-    }
-}
-
-fn judge_transactions(recording: &Recording, budget: &Budget) -> Result<Judgement, String> {
-    let history = Transactions::of_recording(recording).map_err(|error| error.to_string())?;
-    let question = transactions::Question::new(&recording.header, &[])?;
-    let judgement = transactions::check(&history, &question, budget);
-    let is_untold = history.spans().len() as u64 >= MANY && !history.tells_anything();
-    match judgement.verdict {
-        Verdict::Linearizable(_) if is_untold => Err(UNTOLD.to_owned()),
-        _ => Ok(judgement),
-    }
-}
-
-/// What a run came to, and what was found in which words; or why it means nothing.
-pub(crate) fn verdict(
-    plan: &Plan,
-    ended: &Simulated,
-    limits: &Limits,
-) -> (RunOutcome, Option<(&'static str, String)>) {
-    let stop = Arc::new(AtomicBool::new(false));
-    let budget = Budget {
-        steps: limits.step_limit.unwrap_or(STEPS),
-        bytes: limits.memory_limit.unwrap_or(BYTES),
-        stop: Some(Arc::clone(&stop)),
-        threads: 1,
-    };
-    let (finding, judged) = match plan.model() {
-        Model::Txn => ("isolation", judge_by_header(&ended.history, &budget)),
-        _ if plan.promise().is_some() => ("promise", judge_by_header(&ended.history, &budget)),
-        model => (
-            "linearizability",
-            judge_objects(&ended.history, model, &budget, &stop),
-        ),
-    };
-    let judged = match judged {
-        Ok(judged) => judged,
-        Err(error) => return (RunOutcome::Broken, Some(("broken", error))),
-    };
-    let broken = ended.deaths.first().cloned();
-    let short = ended
-        .summary
-        .shortcomings()
-        .first()
-        .map(ToString::to_string);
-    match (judged.verdict, &ended.breach, &ended.summary.recovery) {
-        (Verdict::Illegal(found), _, _) => {
-            let headline = found.explanation.headline.clone();
-            (RunOutcome::Violation, Some((finding, headline)))
+            outcome: assessed.outcome,
+            operations,
+            length,
+            said: assessed.cause,
         }
-        (_, Some(breach), _) => {
-            let what = format!("{}: {}", breach.invariant, breach.seen);
-            (RunOutcome::Violation, Some(("invariant", what)))
-        }
-        (_, _, Recovery::NotRecovered { silent }) => {
-            let silent = silent.join(", ");
-            let what = format!("{silent} did not serve after the last heal");
-            (RunOutcome::Violation, Some(("unavailable", what)))
-        }
-        (Verdict::Undecided(why), _, _) => (
-            RunOutcome::Undecided,
-            Some(("undecided", why.reason.to_string())),
-        ),
-        (Verdict::Linearizable(_), _, _) => match broken.or(short) {
-            Some(why) => (RunOutcome::Broken, Some(("broken", why))),
-            None => (RunOutcome::Pass, None),
-        },
     }
 }
 

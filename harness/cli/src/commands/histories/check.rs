@@ -5,11 +5,9 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
-use testimony_checker::Verdict;
 use testimony_history::intake::read_account;
 use testimony_report::junit::Case;
-use testimony_report::text::Layout;
-use testimony_report::{RunOutcome, evidence, html, junit};
+use testimony_report::{Report, RunOutcome, junit};
 
 use crate::commands::histories::elle;
 use crate::files::browser;
@@ -20,8 +18,7 @@ use crate::files::run_folder::RunFolder;
 use crate::files::source::Source;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::JudgedRun;
-use crate::judge::transactions;
-use crate::shell::args::{CheckArguments, Limits};
+use crate::shell::args::CheckArguments;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -43,9 +40,9 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
             &arguments.limits,
         ) {
             Ok(mut checked) => {
-                checked.require_completed(arguments.min_completed);
+                checked.least_completed = arguments.min_completed;
                 answers.take(&checked, arguments);
-                answers.heed_the_run(path, checked, &arguments.limits);
+                answers.judge_the_run(path, checked);
             }
             Err(failure) if unread.is_none() => unread = Some(failure),
             Err(failure) => terminal::tell(&failure.to_string()),
@@ -103,46 +100,44 @@ impl Answers {
     /// Says what was found in a file, and leaves the evidence.
     pub(crate) fn take(&mut self, checked: &Checked, arguments: &CheckArguments) {
         let report = checked.report();
-        self.count(report.outcome());
-        let mut case = Case::of_check(&report);
-        if checked.judged.levels.is_some() || checked.details().losses.is_some() {
-            case.text = checked.text_in(Layout::new(false));
-        }
+        let case = report.to_junit();
         match (arguments.json, arguments.reading.is_elle_cli) {
-            (true, true) => self
-                .objects
-                .push(elle::with_validity(&checked.json(), case.outcome)),
-            (true, false) => self.objects.push(checked.json()),
+            (true, true) => self.objects.push(elle::with_validity(&report)),
+            (true, false) => self.objects.push(report.to_json()),
             (false, true) => {
                 if case.outcome != RunOutcome::Pass {
                     terminal::progress(&case.text);
                 }
-                terminal::verdict(&format!(
-                    "{}\t{}\n",
-                    case.name,
-                    elle::validity(case.outcome)
-                ));
+                let validity = elle::validity(case.outcome);
+                terminal::verdict(&format!("{}\t{validity}\n", case.name));
             }
-            (false, false) => terminal::verdict(&checked.text()),
+            (false, false) => terminal::verdict(&report.to_text(terminal::layout())),
         }
+        self.add(case);
+        leave_evidence(checked, &report, arguments);
+    }
+
+    /// Counts a history's outcome, and keeps it for the JUnit file.
+    pub(crate) fn add(&mut self, case: Case) {
+        self.count(case.outcome);
         self.cases.push(case);
-        leave_evidence(checked, arguments);
     }
 
     fn count(&mut self, outcome: RunOutcome) {
         self.outcome = Some(self.outcome.map_or(outcome, |worst| worst.worse(outcome)));
     }
 
-    /// Of a run's folder the history may be fine and the run not: it tested nothing, or found
-    /// something else. Then that counts.
-    fn heed_the_run(&mut self, path: &Path, checked: Checked, limits: &Limits) {
+    /// The history in a run's folder may pass although the run tested nothing or found something
+    /// else. Then the run's outcome counts.
+    fn judge_the_run(&mut self, path: &Path, checked: Checked) {
         let passes = checked.report().outcome() == RunOutcome::Pass;
         if !passes || checked.file.key.is_some() || !path.join("plan.toml").exists() {
             return;
         }
-        let Checked { file, judged, .. } = checked;
-        let run = RunFolder::open(path)
-            .and_then(|folder| JudgedRun::of_judged(folder, file, judged, limits));
+        let run = RunFolder::open(path).and_then(|folder| {
+            let artifacts = folder.artifacts()?;
+            JudgedRun::of_checked(folder, artifacts, checked, None)
+        });
         let (outcome, why) = match run {
             Ok(run) => (run.outcome, run.report().in_a_sentence()),
             Err(failure) => (RunOutcome::Broken, failure.to_string()),
@@ -171,7 +166,7 @@ impl Answers {
     }
 }
 
-fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {
+fn leave_evidence(checked: &Checked, report: &Report<'_>, arguments: &CheckArguments) {
     let many = arguments.files.len() > 1;
     if let Some(folder) = &arguments.evidence {
         let folder = if many {
@@ -179,15 +174,12 @@ fn leave_evidence(checked: &Checked, arguments: &CheckArguments) {
         } else {
             folder.clone()
         };
-        if terminal::survive(write_evidence(checked, &folder)) {
+        if terminal::survive(write_folder(checked, report, &folder)) {
             terminal::progress(&format!("  evidence   {}", folder.display()));
         }
     }
     if let Some(path) = &arguments.html {
-        let (path, page) = (
-            numbered(path, checked, many),
-            html::check_with(&checked.report(), &checked.details()),
-        );
+        let (path, page) = (numbered(path, checked, many), report.to_html());
         if terminal::survive(write_to(&path, |out| out.write_all(page.as_bytes()))) {
             terminal::progress(&format!("  report     {}", path.display()));
             if arguments.open {
@@ -218,32 +210,13 @@ fn folder_name(name: &str) -> String {
 }
 
 /// `verdict.json`, and the witness or the counterexample that a simpler program can check.
-fn write_evidence(checked: &Checked, folder: &Path) -> Result<(), Failure> {
+fn write_folder(checked: &Checked, report: &Report<'_>, folder: &Path) -> Result<(), Failure> {
     fs::create_dir_all(folder)
         .with_context(|| format!("{} cannot be made", folder.display()))
         .map_err(Failure::Broken)?;
-    let report = checked.report();
-    match &checked.judged.judgement.verdict {
-        verdict if let Some(levels) = &checked.judged.levels => {
-            transactions::write_evidence(folder, verdict, levels, report.recording)?;
-        }
-        Verdict::Linearizable(witness) if !checked.file.has_order(witness) => {}
-        Verdict::Linearizable(witness) => write_to(&folder.join("witness.jsonl"), |out| {
-            evidence::write_witness(witness, out)
-        })?,
-        Verdict::Illegal(found) => write_to(&folder.join("counterexample.jsonl"), |out| {
-            evidence::write_counterexample(
-                found,
-                report.recording,
-                report.model,
-                report.initial,
-                out,
-            )
-        })?,
-        Verdict::Undecided(_) => {}
-    }
+    checked.write_evidence(folder)?;
     write_to(&folder.join("verdict.json"), |out| {
-        writeln!(out, "{}", checked.json())
+        writeln!(out, "{}", report.to_json())
     })
 }
 

@@ -1,6 +1,8 @@
 //! `testimony check` in the place of elle-cli: its options in ours, and our outcome in its words.
 
-use testimony_report::RunOutcome;
+use serde::Serialize;
+use serde_json::Value as Json;
+use testimony_report::{Report, RunOutcome};
 
 use crate::shell::args::{CheckArguments, ElleOutput};
 use crate::shell::terminal;
@@ -39,8 +41,16 @@ pub(super) fn validity(outcome: RunOutcome) -> &'static str {
     }
 }
 
-/// Puts Elle's field `valid?` at the front of an object.
-pub(super) fn with_validity(object: &str, outcome: RunOutcome) -> String {
-    let value = validity(outcome).replace("unknown", "\"unknown\"");
-    object.replacen('{', &format!("{{\"valid?\":{value},"), 1)
+/// The report as JSON, with Elle's field `valid?` in front.
+pub(super) fn with_validity(report: &Report<'_>) -> String {
+    #[derive(Serialize)]
+    struct WithValidity<'a> {
+        #[serde(rename = "valid?")]
+        valid: Json,
+        #[serde(flatten)]
+        report: &'a Report<'a>,
+    }
+    let word = validity(report.outcome());
+    let valid = word.parse().map_or(word.into(), Json::Bool);
+    serde_json::to_string(&WithValidity { valid, report }).expect("a report is JSON")
 }

@@ -1,12 +1,10 @@
 //! `testimony explain`: the contradiction in words, or an order that explains every answer.
 
-use testimony_checker::transactions::Assessment;
-use testimony_checker::{Judgement, ShrinkLog, Verdict};
-use testimony_history::CompactHistory;
+use serde::Serialize;
+use testimony_checker::{ShrinkLog, Verdict};
 use testimony_report::order::Order;
-use testimony_report::{RunOutcome, RunReport, json, text};
+use testimony_report::{Report, RunOutcome, json, text};
 
-use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::RunFolder;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::JudgedRun;
@@ -21,100 +19,82 @@ pub(crate) fn run(arguments: &ExplainArguments) -> Result<RunOutcome, Failure> {
         logs_shrinking: arguments.shrinking,
         ..arguments.limits.clone()
     };
-    if arguments.key.is_none()
-        && arguments.reading.level.is_empty()
-        && arguments.reading.model_program.is_none()
-        && arguments.reading.promised.is_none()
-        && arguments.input.join("plan.toml").exists()
-    {
-        let judged = JudgedRun::of(RunFolder::open(&arguments.input)?, &limits)?;
-        let report = judged.report_here();
-        let answer = match arguments.json {
-            true => judged.json(&report),
-            false if let (Some(levels), Some(judgement)) = (&judged.levels, report.judgement) => {
-                judged.text() + &commits(&judged.file, judgement, levels).unwrap_or_default()
-            }
-            false => judged.text() + &order_of_run(&report, &judged.file).unwrap_or_default(),
-        };
-        print(
-            arguments,
-            &answer,
-            report.judgement,
-            judged.shrinking.as_ref(),
-        );
-        return Ok(judged.outcome);
-    }
-    let key = arguments.key.as_deref();
-    let mut checked = Checked::load(&arguments.input, &arguments.reading, key, &limits)?;
-    let answer = match arguments.json {
-        true => checked.json(),
-        false if let Some(levels) = &checked.judged.levels => {
-            checked.text()
-                + &commits(&checked.file, &checked.judged.judgement, levels).unwrap_or_default()
-        }
-        false => checked.text() + &order(&mut checked).unwrap_or_default(),
-    };
-    let judged = &checked.judged;
-    print(
-        arguments,
-        &answer,
-        Some(&judged.judgement),
-        judged.shrinking.as_ref(),
+    let (input, reading, key) = (
+        &arguments.input,
+        &arguments.reading,
+        arguments.key.as_deref(),
     );
-    Ok(checked.report().outcome())
+    let is_run = key.is_none() && !reading.names_a_property() && input.join("plan.toml").exists();
+    let (answer, outcome, mut checked) = if is_run {
+        let run = JudgedRun::of(RunFolder::open(input)?, &limits)?;
+        let object = to_json(&run.report_here(), &run.checked, arguments);
+        (
+            object.unwrap_or_else(|| run.text()),
+            run.outcome,
+            run.checked,
+        )
+    } else {
+        let checked = Checked::load(input, reading, key, &limits)?;
+        let report = checked.report();
+        let object = to_json(&report, &checked, arguments);
+        let answer = object.unwrap_or_else(|| report.to_text(terminal::layout()));
+        (answer, report.outcome(), checked)
+    };
+    let more = match arguments.json {
+        true => "\n".to_owned(),
+        false => order(&mut checked).unwrap_or_default() + &shrinking(&checked, arguments),
+    };
+    terminal::verdict(&(answer + &more));
+    Ok(outcome)
 }
 
-/// Prints the answer, with the shrinker's log if the user asked for it.
-fn print(
-    arguments: &ExplainArguments,
-    answer: &str,
-    judgement: Option<&Judgement>,
-    log: Option<&ShrinkLog>,
-) {
-    // A doubt may have withdrawn the counterexample that the log is about.
-    let is_illegal = judgement.is_some_and(|it| matches!(it.verdict, Verdict::Illegal(_)));
-    let log = log.filter(|_| is_illegal);
-    terminal::verdict(&match (arguments.json, arguments.shrinking) {
-        (true, true) => json::with_shrinking(answer, log) + "\n",
-        (true, false) => format!("{answer}\n"),
-        (false, true) if is_illegal && log.is_none() => {
-            format!("{answer}\n  This counterexample was shrunk without a log.\n")
-        }
-        (false, true) => format!("{answer}\n{}", text::shrinking(log)),
-        (false, false) => answer.to_owned(),
-    });
+/// The report as JSON, if the user asked for that.
+fn to_json(report: &Report<'_>, checked: &Checked, arguments: &ExplainArguments) -> Option<String> {
+    #[derive(Serialize)]
+    struct Explained<'a> {
+        #[serde(flatten)]
+        report: &'a Report<'a>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        shrinking: Option<serde_json::Value>,
+    }
+    let shrinking = arguments
+        .shrinking
+        .then(|| log(checked).map(json::shrinking).into());
+    let object = arguments.json.then_some(Explained { report, shrinking })?;
+    Some(serde_json::to_string(&object).expect("a report is JSON"))
 }
 
-/// The order that explains a history, if there is one.
-fn order(checked: &mut Checked) -> Option<String> {
-    let Verdict::Linearizable(witness) = &checked.judged.judgement.verdict else {
+fn log(checked: &Checked) -> Option<&ShrinkLog> {
+    checked.judged.judgement.verdict.counterexample()?;
+    checked.judged.shrinking.as_ref()
+}
+
+/// The shrinker's log, if the user asked for it.
+fn shrinking(checked: &Checked, arguments: &ExplainArguments) -> String {
+    match (
+        checked.judged.judgement.verdict.counterexample(),
+        log(checked),
+    ) {
+        _ if !arguments.shrinking => String::new(),
+        (Some(_), None) => "\n  This counterexample was shrunk without a log.\n".to_owned(),
+        (_, log) => format!("\n{}", text::shrinking(log)),
+    }
+}
+
+/// The order of the operations or commits that explains a history, if there is one.
+fn order(Checked { file, judged, .. }: &mut Checked) -> Option<String> {
+    let Verdict::Linearizable(witness) = &judged.judgement.verdict else {
         return None;
     };
-    let file = Some(&mut checked.file).filter(|file| file.has_order(witness))?;
-    let order = Order::of(witness, &file.history, file.initial.as_ref());
+    if let Some((levels, database)) = judged.detail.levels.as_ref().zip(file.database.as_ref()) {
+        return Some(terminal::layout().commits(
+            witness,
+            levels.witnessed?,
+            &database.transactions,
+        ));
+    }
+    let order = file.has_order(witness);
+    let order = order.then(|| Order::of(witness, &file.history, file.initial.as_ref()))?;
     file.recall(order.operations());
     Some(terminal::layout().order(&order, &file.recording.events))
-}
-
-fn order_of_run(report: &RunReport<'_>, file: &HistoryFile) -> Option<String> {
-    let Verdict::Linearizable(witness) = &report.judgement?.verdict else {
-        return None;
-    };
-    if !file.has_order(witness) {
-        return None;
-    }
-    let (model, recording) = (report.plan.model(), report.events);
-    let (history, _) = recording.history(model).ok()?;
-    let history = CompactHistory::of(model, &history);
-    let order = Order::of(witness, &history, recording.header.initial.as_ref());
-    Some(terminal::layout().order(&order, &recording.events))
-}
-
-/// The order in which transactions keep their level, if they do.
-fn commits(file: &HistoryFile, judgement: &Judgement, levels: &Assessment) -> Option<String> {
-    let Verdict::Linearizable(witness) = &judgement.verdict else {
-        return None;
-    };
-    let history = &file.database.as_ref()?.transactions;
-    Some(terminal::layout().commits(witness, levels.witnessed?, history))
 }

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use serde_json::{Value as Json, json};
-use testimony_checker::{StreamVerdict, Verdict, Violation};
+use testimony_checker::StreamVerdict;
 use testimony_history::Model;
-use testimony_report::RunOutcome;
-use testimony_report::check_report::completes_too_few;
+use testimony_report::junit::Case;
+use testimony_report::{RunOutcome, completes_too_few, verdict_name};
 
 use crate::commands::histories::check::Answers;
 use crate::commands::histories::elle;
@@ -45,16 +45,14 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let path = history_in(path);
     let mut input = Input::open(&path)?;
     let followed = Followed::to_its_end(path.display().to_string(), &mut input, arguments)?;
-    if followed.is_decided() {
-        return followed.answer(arguments);
+    let mut answers = Answers::default();
+    // The online check has to keep up, and keeps no evidence. The full check may take its time.
+    let is_decided = !followed.is_misspelt && followed.end.verdict == StreamVerdict::Linearizable;
+    match (!is_decided).then(|| input.into_source()).flatten() {
+        Some(source) => answers.take(&followed.check_fully(source, arguments)?, arguments),
+        None => answers.add(followed.answer(arguments)),
     }
-    match input.into_source() {
-        Some(source) => {
-            let read = Source::Start(Box::new(source), followed.lines);
-            followed.explain(read, arguments)
-        }
-        None => followed.answer(arguments),
-    }
+    Ok(answers.close(arguments))
 }
 
 fn only_json_lines(arguments: &CheckArguments) -> Result<(), Failure> {
@@ -96,7 +94,7 @@ impl Input {
         }
     }
 
-    /// Whether there will be no more. Nobody knows of a file.
+    /// Whether there will be no more. A file may always grow.
     fn is_over(&self) -> bool {
         matches!(self, Input::Pipe(piped) if piped.is_over())
     }
@@ -123,17 +121,9 @@ struct Followed {
     name: String,
     /// So many lines were read.
     lines: u64,
-    ended: Ended,
+    end: LiveEnd,
     /// Whether a key of its header may be misspelt, which only the full check weighs.
     is_misspelt: bool,
-    /// The share of the operations that has to complete, in millionths.
-    least_completed: Option<u32>,
-}
-
-/// How following it ended.
-enum Ended {
-    Illegal(Violation),
-    Over(Box<LiveEnd>),
 }
 
 impl Followed {
@@ -152,7 +142,7 @@ impl Followed {
             let read = input.read(|bytes| {
                 let fed = live.feed(bytes);
                 if fed.is_err() {
-                    // What came before decides; nobody knows what is behind.
+                    // The events before the error may already be illegal.
                     live.catch_up(true)?;
                 }
                 lines += memchr::memchr_iter(b'\n', bytes).count() as u64;
@@ -164,185 +154,124 @@ impl Followed {
             })?;
             silence = if read { Duration::ZERO } else { silence + POLL };
             live.catch_up(silence >= QUIET)?;
-            if let Some(violation) = live.violation() {
-                let ended = Ended::Illegal(violation.clone());
-                return Ok(Followed::of(name, lines, ended, arguments));
-            }
             let is_quiet = arguments.until_quiet.is_some_and(|limit| silence >= limit);
-            if is_last || is_quiet || input.is_over() {
-                // The last line may have no end.
-                return Followed::over(name, lines + 1, live, arguments);
+            if live.violation().is_some() || is_last || is_quiet || input.is_over() {
+                break;
             }
-            // Who writes into a pipe hears the same Ctrl-C, and may have some last words.
+            // A program that writes into the pipe gets the same Ctrl-C, and may write a little more.
             is_last = interrupted(&interrupts, input.pause());
         }
-    }
-
-    fn of(name: String, lines: u64, ended: Ended, arguments: &CheckArguments) -> Self {
-        Followed {
-            name,
-            lines,
-            ended,
-            is_misspelt: false,
-            least_completed: arguments.min_completed,
-        }
-    }
-
-    fn completes_too_few(&self, end: &LiveEnd) -> bool {
-        completes_too_few(end.completed, end.operations, self.least_completed)
-    }
-
-    fn over(
-        name: String,
-        lines: u64,
-        live: Live,
-        arguments: &CheckArguments,
-    ) -> Result<Self, Failure> {
         let is_misspelt = live
             .header()
             .is_some_and(|it| misspelt::keys(it).next().is_some());
+        // Unless a violation came first, the last line counts even without its end.
+        lines += u64::from(live.violation().is_none());
         let end = live.finish()?;
-        if let Some(warning) = &end.warning {
-            terminal::tell(&format!("warning: {warning}"));
-        }
-        let ended = match &end.verdict {
-            StreamVerdict::Illegal(violation) => Ended::Illegal(violation.clone()),
-            StreamVerdict::Linearizable | StreamVerdict::Undecided(_) => Ended::Over(Box::new(end)),
-        };
         Ok(Followed {
+            name,
+            lines,
+            end,
             is_misspelt,
-            ..Followed::of(name, lines, ended, arguments)
         })
     }
 
-    /// Whether there is nothing that the full check could add. Following has to keep up, and gives
-    /// up where that one may take its time.
-    fn is_decided(&self) -> bool {
-        !self.is_misspelt
-            && matches!(&self.ended, Ended::Over(end) if end.verdict == StreamVerdict::Linearizable)
-    }
-
-    /// The full check of what was read, until a violation if there was one, for the evidence and
-    /// the words.
-    fn explain(self, source: Source, arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
-        let violation = match &self.ended {
-            Ended::Illegal(violation) => Some(violation),
-            Ended::Over(_) => None,
+    /// Judges what was read as `check` does, for the evidence and the words.
+    fn check_fully(self, source: Source, arguments: &CheckArguments) -> Result<Checked, Failure> {
+        let found = match &self.end.verdict {
+            StreamVerdict::Illegal(violation) => Some(described(violation)),
+            StreamVerdict::Linearizable | StreamVerdict::Undecided(_) => None,
         };
-        let said = violation.map_or_else(|| GAVE_UP.to_owned(), described);
-        terminal::tell(&format!("{}: {said}", self.name));
-        let file = HistoryFile::load_followed(self.name, source, &arguments.reading)?;
+        terminal::tell(&format!(
+            "{}: {}",
+            self.name,
+            found.as_deref().unwrap_or(GAVE_UP)
+        ));
+        let source = Source::Start(Box::new(source), self.lines);
+        let file = HistoryFile::of_lines(self.name, source, &arguments.reading)?;
+        file.warn();
         let mut checked = Checked::of(file, &arguments.limits)?;
-        if let (Some(violation), Verdict::Linearizable(_)) =
-            (violation, &checked.judged.judgement.verdict)
-        {
-            checked.judged.judgement.verdict =
-                crate::judge::judging::disagrees(violation.key.clone(), &described(violation));
+        found.inspect(|found| checked.judged.compare_with_online(found));
+        checked.least_completed = arguments.min_completed;
+        Ok(checked)
+    }
+
+    /// Says what the online check found, which has no evidence.
+    fn answer(&self, arguments: &CheckArguments) -> Case {
+        let end = &self.end;
+        let is_untested = completes_too_few(end.completed, end.operations, arguments.min_completed);
+        let outcome = RunOutcome::of(end.verdict.standing(), false, is_untested);
+        let text = format!("{}: {}\n", self.name, self.text(outcome));
+        match arguments.json {
+            true => terminal::verdict(&format!("{}\n", self.json(outcome))),
+            false => terminal::verdict(&text),
         }
-        checked.require_completed(arguments.min_completed);
-        let mut answers = Answers::default();
-        answers.take(&checked, arguments);
-        Ok(answers.close(arguments))
-    }
-
-    /// Says what was found, without evidence: a stream keeps none.
-    fn answer(&self, arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
-        let outcome = self.outcome();
-        let text = if arguments.json {
-            format!("{}\n", self.json(outcome))
-        } else {
-            format!("{}: {}\n", self.name, self.text())
-        };
-        terminal::verdict(&text);
-        Ok(outcome)
-    }
-
-    fn outcome(&self) -> RunOutcome {
-        match &self.ended {
-            Ended::Illegal(_) => RunOutcome::Violation,
-            Ended::Over(end) => match &end.verdict {
-                StreamVerdict::Illegal(_) => RunOutcome::Violation,
-                StreamVerdict::Undecided(_) => RunOutcome::Undecided,
-                StreamVerdict::Linearizable if self.completes_too_few(end) => RunOutcome::Broken,
-                StreamVerdict::Linearizable => RunOutcome::Pass,
-            },
+        Case {
+            name: self.name.clone(),
+            seconds: 0.0,
+            outcome,
+            message: self.text(outcome),
+            text,
+            properties: Vec::new(),
         }
     }
 
-    fn text(&self) -> String {
-        match &self.ended {
-            Ended::Illegal(violation) => format!(
-                "illegal: {}\nTo see why, keep the history in a file and check that.",
-                described(violation)
-            ),
-            Ended::Over(end) => {
-                let said = match &end.verdict {
-                    StreamVerdict::Undecided(why) => {
-                        let key = why.key.as_ref();
-                        let key = key.map_or(String::new(), |key| format!(" on key {key}"));
-                        format!(
-                            "undecided{key}: {}; a full check may decide it: keep the history in a \
-                             file and check that",
-                            why.reason
-                        )
-                    }
-                    _ if end.completed == 0 => {
-                        format!(
-                            "0 of {} operations completed: nothing to check",
-                            end.operations
-                        )
-                    }
-                    _ if self.completes_too_few(end) => format!(
-                        "linearizable, but only {} of {} completed",
-                        end.completed, end.operations
-                    ),
-                    _ if end.model == Model::Txn => {
-                        return format!(
-                            "strict-serializable ({} transactions followed, no witness kept)",
-                            end.operations
-                        );
-                    }
-                    _ => "linearizable".to_owned(),
-                };
-                let (operations, keys) = (end.operations, end.keys);
+    fn text(&self, outcome: RunOutcome) -> String {
+        let LiveEnd {
+            model,
+            operations,
+            completed,
+            keys,
+            ..
+        } = self.end;
+        let advice = "keep the history in a file and check that";
+        let said = match &self.end.verdict {
+            StreamVerdict::Illegal(found) => {
+                return format!("illegal: {}\nTo see why, {advice}.", described(found));
+            }
+            StreamVerdict::Undecided(why) => {
+                let key = String::from_iter(why.key.iter().map(|key| format!(" on key {key}")));
                 format!(
-                    "{said} (followed as a {}: operations {operations}, keys {keys}, no witness \
-                     kept)",
-                    end.model
+                    "undecided{key}: {}; a full check may decide it: {advice}",
+                    why.reason
                 )
             }
-        }
+            _ if completed == 0 => {
+                format!("0 of {operations} operations completed: nothing to check")
+            }
+            _ if outcome == RunOutcome::Broken => {
+                format!("linearizable, but only {completed} of {operations} completed")
+            }
+            _ if model == Model::Txn => {
+                let what = format!("{operations} transactions followed");
+                return format!("strict-serializable ({what}, no witness kept)");
+            }
+            _ => "linearizable".to_owned(),
+        };
+        format!(
+            "{said} (followed as a {model}: operations {operations}, keys {keys}, no witness kept)"
+        )
     }
 
     fn json(&self, outcome: RunOutcome) -> Json {
+        let end = &self.end;
         let mut object = json!({
             "file": self.name,
             "outcome": outcome,
             "followed": true,
+            "verdict": verdict_name(end.property, end.verdict.standing()),
         });
-        match &self.ended {
-            Ended::Illegal(violation) => {
-                object["verdict"] = "illegal".into();
-                object["key"] = key_of(violation);
-                object["event"] = violation.event.index.into();
-                object["line"] = violation.event.line.into();
-            }
-            Ended::Over(end) => {
-                object["model"] = end.model.name().into();
-                object["operations"] = end.operations.into();
-                object["partitions"] = end.keys.into();
-                object["verdict"] = "linearizable".into();
-                if end.model == Model::Txn {
-                    object["verdict"] = "legal".into();
-                }
-                if let StreamVerdict::Undecided(why) = &end.verdict {
-                    object["verdict"] = "undecided".into();
-                    object["undecided"] = json!({
-                        "reason": why.reason.to_string(),
-                        "partitions": why.partitions,
-                    });
-                }
-            }
+        if let StreamVerdict::Illegal(violation) = &end.verdict {
+            object["key"] = key_of(violation);
+            object["event"] = violation.event.index.into();
+            object["line"] = violation.event.line.into();
+            return object;
+        }
+        object["model"] = end.model.name().into();
+        object["operations"] = end.operations.into();
+        object["partitions"] = end.keys.into();
+        if let StreamVerdict::Undecided(why) = &end.verdict {
+            let reason = why.reason.to_string();
+            object["undecided"] = json!({ "reason": reason, "partitions": why.partitions });
         }
         object
     }

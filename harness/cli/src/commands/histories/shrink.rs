@@ -2,8 +2,8 @@
 
 use std::io::Write;
 
-use testimony_checker::Verdict;
-use testimony_report::{RunOutcome, counted, evidence, text};
+use testimony_report::text::Layout;
+use testimony_report::{RunOutcome, counted, evidence};
 
 use crate::commands::clusters::shrink_run;
 use crate::files::disk::write_to;
@@ -15,11 +15,7 @@ use crate::shell::terminal;
 /// Makes the plan of a simulated run smaller. Of anything else, and where a file is named, writes
 /// the counterexample; a history that is not illegal has none.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
-    if shrink_run::is_for(arguments)
-        && arguments.reading.level.is_empty()
-        && arguments.reading.model_program.is_none()
-        && arguments.reading.promised.is_none()
-    {
+    if shrink_run::is_for(arguments) && !arguments.reading.names_a_property() {
         return shrink_run::run(arguments);
     }
     let checked = Checked::load(
@@ -29,19 +25,13 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         &arguments.limits,
     )?;
     let report = checked.report();
-    let Verdict::Illegal(found) = &report.judgement.verdict else {
-        terminal::tell(&text::check(&report, false));
+    let Some(found) = report.counterexample() else {
+        terminal::tell(&report.to_text(Layout::new(false)));
         return Ok(report.outcome());
     };
-    let write = |out: &mut dyn Write| {
-        let mut out = out;
-        evidence::write_counterexample(
-            found,
-            report.recording,
-            report.model,
-            report.initial,
-            &mut out,
-        )
+    let write = |mut out: &mut dyn Write| {
+        let (recording, initial) = (report.recording, report.initial);
+        evidence::write_counterexample(found, recording, report.model, initial, &mut out)
     };
     let written = match &arguments.output {
         None => terminal::answer_with(write),

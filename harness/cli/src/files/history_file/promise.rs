@@ -2,7 +2,7 @@
 
 use anyhow::anyhow;
 use testimony_checker::Witness;
-use testimony_history::{Header, Model, Promise};
+use testimony_history::{Header, Model, Promise, Property};
 
 use super::HistoryFile;
 use crate::files::reading::Beginning;
@@ -10,6 +10,11 @@ use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
 
 impl Reading {
+    /// Whether the user named a property, so that a run's history is judged without its run.
+    pub(crate) fn names_a_property(&self) -> bool {
+        !self.level.is_empty() || self.model_program.is_some() || self.promised.is_some()
+    }
+
     /// The promise, if it is weaker than linearizability.
     pub(crate) fn weaker_promise(
         &self,
@@ -24,14 +29,19 @@ impl Reading {
 }
 
 impl HistoryFile {
-    /// The promise, if it is weaker than linearizability.
-    pub(crate) fn promise(&self) -> Option<Promise> {
-        testimony_report::promise::of(&self.recording.header)
+    /// What it is judged by.
+    pub(crate) fn property(&self) -> Property {
+        Property::of(self.model(), &self.recording.header)
     }
 
-    /// Whether a pass comes with an order. One that only keeps a weaker promise does not.
+    /// The promise, if it is weaker than linearizability.
+    pub(crate) fn promise(&self) -> Option<Promise> {
+        self.recording.header.promise().ok().flatten()
+    }
+
+    /// Whether a witness orders operations on objects. That of a weaker promise may be empty.
     pub(crate) fn has_order(&self, witness: &Witness) -> bool {
-        self.promise().is_none() || !witness.partitions.is_empty()
+        self.database.is_none() && (self.promise().is_none() || !witness.partitions.is_empty())
     }
 
     /// Writes a typed promise into the header, and refuses one that cannot be judged.

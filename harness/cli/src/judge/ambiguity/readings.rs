@@ -4,12 +4,12 @@ use testimony_checker::beginning::check_from_plausible;
 use testimony_checker::{Reason, Verdict, decide_compact};
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::compact::ValueId;
-use testimony_history::{Entry, Level, Model, Part, Precedence, Promise, Warning};
+use testimony_history::{Entry, Level, Part, Precedence, Promise, Property, Warning};
 
 use super::judge_as_read;
 use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
-use crate::judge::judging::Judged;
+use crate::judge::judged::Judged;
 use crate::shell::args::{Limits, Reading};
 
 /// A verdict without its evidence.
@@ -48,7 +48,11 @@ pub(super) fn weigh(file: &HistoryFile, judged: &Judged, limits: &Limits) -> Opt
         file,
         limits,
         answer,
-        level: judged.levels.as_ref().and_then(|levels| levels.asked),
+        level: judged
+            .detail
+            .levels
+            .as_ref()
+            .and_then(|levels| levels.asked),
     };
     let mut doubts = file.account.doubts.iter();
     let doubted = doubts.find_map(|doubt| trial.doubt(doubt));
@@ -172,8 +176,7 @@ impl Trial<'_> {
     }
 
     fn answer_of(&self, file: &mut HistoryFile) -> Option<Answer> {
-        let is_plain = file.promise().is_none() && !matches!(file.model(), Model::Txn | Model::Own);
-        if !is_plain || file.beginning == Beginning::Any {
+        if file.property() != Property::Linearizable || file.beginning == Beginning::Any {
             let judged = judge_as_read(file, self.limits).ok()?;
             return Some(Answer::of(&judged.judgement.verdict));
         }

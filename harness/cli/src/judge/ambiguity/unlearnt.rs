@@ -6,7 +6,7 @@ use testimony_history::{Outcome, RecordedHistory, Value, Warning};
 
 use super::{parts, undecided};
 use crate::files::history_file::HistoryFile;
-use crate::judge::judging::Judged;
+use crate::judge::judged::Judged;
 
 /// More values than these are not tried.
 const MOST: usize = 64;
@@ -27,7 +27,8 @@ pub(super) fn heed(
     judged: Judged,
     is_linearizable: impl Fn(&RecordedHistory) -> bool,
 ) -> Judged {
-    let (Some(calls), Some(key)) = (calls(file), judged.illegal_key()) else {
+    let found = judged.judgement.verdict.counterexample();
+    let (Some(calls), Some(key)) = (calls(file), found.map(|it| it.key.clone())) else {
         return judged;
     };
     let history = file.history.expand();

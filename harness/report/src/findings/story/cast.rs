@@ -1,15 +1,15 @@
-//! Whose operations are told and drawn: those of the counterexample, or all if they are few.
+//! The operations that a story tells and draws: those of the counterexample, or all if they are few.
 
 use std::collections::BTreeSet;
 
 use testimony_engine::{Happening, Moment};
 
-use crate::findings::run_report::RunReport;
+use crate::findings::report::Report;
 
 /// So many operations are few.
 const FEW: usize = 24;
 
-/// The operations that matter, and who takes part.
+/// The operations that matter, and their processes.
 pub(crate) struct Cast {
     /// When they were called, by process.
     called: BTreeSet<(String, u64)>,
@@ -19,8 +19,8 @@ pub(crate) struct Cast {
 
 impl Cast {
     /// Of a run: the operations of its counterexample, unless there are few altogether.
-    pub(crate) fn of(report: &RunReport<'_>) -> Self {
-        let all = Cast::of_all(report.story);
+    pub(crate) fn of(report: &Report<'_>, story: &[Moment]) -> Self {
+        let all = Cast::of_all(story);
         if all.called.len() <= FEW {
             return all;
         }
@@ -29,7 +29,7 @@ impl Cast {
         let shown: BTreeSet<(String, u64)> = shown
             .filter_map(|shown| Some((format!("p{}", shown.process), shown.from?)))
             .collect();
-        Cast::among(report.story, |process, time| {
+        Cast::among(story, |process, time| {
             shown.contains(&(process.to_owned(), time))
         })
     }

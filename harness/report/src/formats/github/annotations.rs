@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::findings::outcome::RunOutcome;
-use crate::findings::run_report::RunReport;
+use crate::findings::report::Report;
 
 /// Errors of a step that GitHub shows; it only logs the later ones (`_maxCountPerIssueType` in
 /// actions/runner, `ExecutionContext.cs`).
@@ -26,12 +26,12 @@ struct Held {
 
 impl Annotations {
     /// What a run has to say at once: nothing if it passed, or if it may be one too many.
-    pub fn add(&mut self, report: &RunReport<'_>) -> String {
-        let command = annotations(report);
-        self.next(report.plan.seed, report.outcome, command)
+    pub fn push(&mut self, report: &Report<'_>) -> String {
+        let seed = report.run.as_ref().map_or(0, |run| run.plan.seed);
+        self.next(seed, report.outcome(), report.to_annotation())
     }
 
-    /// As [`Annotations::add`], of a run that broke off before there was anything to judge.
+    /// As [`Annotations::push`], of a run that broke off before there was anything to judge.
     pub fn lose(&mut self, seed: u64, error: &str) -> String {
         let command = command(
             "error",
@@ -76,16 +76,16 @@ impl Annotations {
     }
 }
 
-/// Workflow commands, a line each, for standard output: an error unless the run passed.
-pub fn annotations(report: &RunReport<'_>) -> String {
-    if report.outcome == RunOutcome::Pass {
-        return String::new();
+impl Report<'_> {
+    /// The report as a workflow command for standard output: an error, or nothing for a pass.
+    pub fn to_annotation(&self) -> String {
+        if self.outcome() == RunOutcome::Pass {
+            return String::new();
+        }
+        let (reason, folder, again) = (self.reason(), &self.name, &self.command);
+        let message = format!("{reason}\nFolder: {folder}\nAgain: {again}");
+        command("error", &format!("Testimony: {}", self.title()), &message)
     }
-    let mut message = vec![report.reason()];
-    message.push(format!("Folder: {}", report.folder));
-    message.push(format!("Again: {}", report.command));
-    let title = format!("Testimony: {}", report.title());
-    command("error", &title, &message.join("\n"))
 }
 
 /// A warning that stands for itself.

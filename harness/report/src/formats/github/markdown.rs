@@ -1,4 +1,4 @@
-//! Markdown as GitHub renders it, from text that nobody vetted.
+//! Markdown as GitHub renders it, from untrusted text.
 
 /// Text that shows as it is, whatever it holds.
 pub(crate) fn plain(raw: &str) -> String {

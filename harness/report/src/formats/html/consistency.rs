@@ -2,10 +2,8 @@
 
 use maud::{Markup, html};
 use testimony_checker::examination::Examination;
-use testimony_history::Header;
 
 use crate::findings::consistency::{Kept, Promise, delta, not_examined, promises, staleness};
-use crate::findings::promise;
 use crate::formats::html::page::section;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::staleness::staleness as drawn;
@@ -14,7 +12,7 @@ use crate::words::phrase;
 const TITLE: &str = "How bad it is, and what still holds";
 
 /// The section; nothing if that was not asked.
-pub(crate) fn consistency(examination: Option<Result<&Examination, &str>>) -> Markup {
+pub(crate) fn consistency(examination: Option<&Result<Examination, String>>) -> Markup {
     match examination {
         None => html! {},
         Some(Err(why)) => section(TITLE, &html! { p { (not_examined(why)) } }),
@@ -80,11 +78,4 @@ fn asked(examination: &Examination) -> String {
         phrase::count(answers.ambiguous),
         phrase::count(answers.partial),
     )
-}
-
-/// How the other promises stand, beside the one that was judged.
-pub(super) fn other_promises(header: &Header) -> Markup {
-    let rows = promise::summary(header);
-    let content = html! { @for (word, names) in &rows { p { strong { (word) ": " } (names) } } };
-    html! { @if !rows.is_empty() { (section("Other promises", &content)) } }
 }

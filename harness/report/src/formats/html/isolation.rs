@@ -6,7 +6,7 @@ use testimony_checker::{Judgement, Verdict};
 use testimony_history::{Level, Precedence, Recording};
 
 use crate::evidence::contradiction_lines;
-use crate::findings::isolation::{names, summary};
+use crate::findings::property::{level_rows, names};
 use crate::formats::html::contradiction::{faults, lines, table};
 use crate::formats::html::page::section;
 use crate::formats::text::shrunk;
@@ -47,7 +47,7 @@ pub(super) fn isolation(
     html! {
         @if let Some(found) = decisive { (told(found, "")) }
         (section("Isolation levels", &html! {
-            @for (word, text) in summary(assessment, judgement) {
+            @for (word, text) in level_rows(assessment, judgement) {
                 p { b { (phrase::sentence(word)) ": " } (text) }
             }
             (levels(assessment))

@@ -2,15 +2,15 @@
 
 use maud::{Markup, html};
 
+use crate::findings::run::RunFacts;
 use crate::formats::html::page::section;
 use crate::overview::coverage::Coverage;
-use crate::overview::details::Details;
 use crate::words::phrase;
 
-pub(super) fn story(details: &Details<'_>) -> Markup {
+pub(super) fn story(run: &RunFacts<'_>) -> Markup {
     let steps = html! {
         div.scroll tabindex="0" role="group" aria-label="Steps to the violation" {
-            table { tbody { @for step in details.story { tr {
+            table { tbody { @for step in run.recap { tr {
                 td.number { (step.at()) }
                 td.words.step {
                     (step.text)
@@ -20,18 +20,18 @@ pub(super) fn story(details: &Details<'_>) -> Markup {
                 }
             } } } }
         }
-        (logs(details))
+        (logs(run))
     };
-    html! { @if !details.story.is_empty() { (section("How it came to this", &steps)) } }
+    html! { @if !run.recap.is_empty() { (section("How it came to this", &steps)) } }
 }
 
 /// Links that work while the page lies in the run's folder.
-pub(super) fn logs(details: &Details<'_>) -> Markup {
+pub(super) fn logs(run: &RunFacts<'_>) -> Markup {
     html! {
-        @if !details.logs.is_empty() {
+        @if !run.logs.is_empty() {
             p.note {
                 "The nodes' logs:"
-                @for file in details.logs { " " a href=(file.path) { (file.path) } }
+                @for file in run.logs { " " a href=(file.path) { (file.path) } }
             }
         }
     }

@@ -4,28 +4,23 @@ use serde_json::{Map, Value as Json, json};
 use testimony_checker::transactions::{Assessment, Contradiction, Dependency};
 use testimony_history::{Level, Outcome};
 
-use crate::findings::isolation::names;
+use crate::findings::property::names;
 use crate::words::phrase;
 
-/// Adds the levels of a history of transactions, if it is one, to an object that this module wrote.
-pub fn with_levels(object: String, assessment: Option<&Assessment>) -> String {
-    let (Some(assessment), Some(fields)) = (assessment, object.strip_suffix('}')) else {
-        return object;
-    };
+/// The fields that a history of transactions has besides.
+pub(crate) fn levels(assessment: &Assessment) -> Json {
     let levels = assessment
         .levels
         .iter()
         .map(|it| (it.0.to_string(), it.1.name().into()));
-    let more = json!({
+    json!({
         "level": assessment.asked.map(Level::name),
         "levels": Map::from_iter(levels),
         "strongest": names(&assessment.strongest),
         "broken_at": names(&assessment.broken_at),
         "anomalies": assessment.anomalies,
         "contradictions": Json::from_iter(assessment.contradictions.iter().map(contradiction)),
-    });
-    // Parsing the object again would sort its fields.
-    format!("{fields},{}", &more.to_string()[1..])
+    })
 }
 
 fn contradiction(found: &Contradiction) -> Json {

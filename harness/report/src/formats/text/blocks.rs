@@ -14,17 +14,17 @@ pub(crate) const MARGIN: usize = 13;
 const VALUE_MAX: usize = 32;
 
 /// Lines of text, and how they are painted.
-pub(crate) struct Page {
+pub(crate) struct Screen {
     /// Whether to paint.
     pub(crate) paint: Paint,
     columns: usize,
     text: String,
 }
 
-impl Page {
+impl Screen {
     /// An empty page.
     pub(crate) fn new(layout: Layout) -> Self {
-        Page {
+        Screen {
             paint: Paint { on: layout.colour },
             columns: layout.columns,
             text: String::new(),
@@ -105,7 +105,7 @@ impl Page {
 }
 
 /// The contradiction: sentences, the operations as a table, the faults around them.
-pub(crate) fn contradiction(page: &mut Page, scene: &Scene) {
+pub(crate) fn contradiction(page: &mut Screen, scene: &Scene) {
     page.strong(&scene.headline);
     page.gap();
     for sentence in scene
@@ -136,7 +136,7 @@ pub(crate) fn contradiction(page: &mut Page, scene: &Scene) {
     faults(page, scene);
 }
 
-fn operations(page: &mut Page, scene: &Scene) {
+fn operations(page: &mut Screen, scene: &Scene) {
     let lines = lines(scene);
     let paint = page.paint;
     page.line(&format!("  {}", paint.faint(&lines[0])));
@@ -155,7 +155,7 @@ fn operations(page: &mut Page, scene: &Scene) {
 }
 
 /// The faults that were under way.
-fn faults(page: &mut Page, scene: &Scene) {
+fn faults(page: &mut Screen, scene: &Scene) {
     if scene.faults.is_empty() {
         return;
     }

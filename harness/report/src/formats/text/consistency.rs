@@ -1,21 +1,18 @@
 //! How bad an illegal history is and what still holds, on a terminal.
 
 use testimony_checker::examination::Examination;
-use testimony_history::Header;
 
 use crate::findings::consistency::{
     Kept, UNTESTED, delta, delta_tells_more, not_examined, promises, staleness,
 };
-use crate::findings::promise;
-use crate::formats::text::blocks::Page;
-use crate::words::phrase;
+use crate::formats::text::blocks::Screen;
 
 /// Width of what stands beside a word.
 const WIDTH: usize = 84;
 const HANDFUL: u64 = 5;
 
 /// The lines, where there is something to say.
-pub(crate) fn consistency(page: &mut Page, examination: Option<Result<&Examination, &str>>) {
+pub(crate) fn consistency(page: &mut Screen, examination: Option<&Result<Examination, String>>) {
     match examination {
         None => {}
         Some(Err(why)) => wrapped(page, "how bad", &not_examined(why)),
@@ -23,7 +20,7 @@ pub(crate) fn consistency(page: &mut Page, examination: Option<Result<&Examinati
     }
 }
 
-fn examined(page: &mut Page, examination: &Examination) {
+fn examined(page: &mut Screen, examination: &Examination) {
     let mut sentences = staleness(examination);
     if delta_tells_more(examination) {
         sentences.push(delta(examination));
@@ -63,13 +60,6 @@ fn by_reason(unknown: Vec<(&'static str, String)>) -> Vec<(String, Vec<&'static 
     lines
 }
 
-fn wrapped(page: &mut Page, word: &str, text: &str) {
+fn wrapped(page: &mut Screen, word: &str, text: &str) {
     page.paragraph(word, text, WIDTH);
-}
-
-/// How the other promises stand, beside the one that was judged.
-pub(super) fn other_promises(page: &mut Page, header: &Header) {
-    for (word, names) in promise::summary(header) {
-        page.paragraph(word, &phrase::printable(&names), 86);
-    }
 }

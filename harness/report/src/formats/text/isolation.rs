@@ -6,9 +6,9 @@ use testimony_checker::transactions::Assessment;
 use testimony_checker::{Judgement, Verdict, Witness};
 use testimony_history::{Level, Recording, Rule, Transactions};
 
-use crate::findings::isolation::{names, summary};
+use crate::findings::property::{level_rows, names};
 use crate::formats::text::Layout;
-use crate::formats::text::blocks::{Page, contradiction};
+use crate::formats::text::blocks::{Screen, contradiction};
 use crate::scene::Scene;
 use crate::words::{phrase, table};
 
@@ -19,12 +19,12 @@ const VALUE_MAX: usize = 32;
 
 /// What holds and what is broken, and the contradictions that the verdict has not shown.
 pub(super) fn levels(
-    page: &mut Page,
+    page: &mut Screen,
     assessment: &Assessment,
     judgement: &Judgement,
     recording: &Recording,
 ) {
-    for (word, text) in summary(assessment, judgement) {
+    for (word, text) in level_rows(assessment, judgement) {
         page.paragraph(word, &text, 86);
     }
     let is_illegal = matches!(judgement.verdict, Verdict::Illegal(_));
@@ -71,7 +71,7 @@ impl Layout {
                 phrase::operation(&operation.input, &operation.outcome, VALUE_MAX),
             ]);
         }
-        let mut page = Page::new(self);
+        let mut page = Screen::new(self);
         page.gap();
         page.sentences(&format!("This order keeps {level}:"));
         for line in table::align(&rows) {

@@ -3,7 +3,7 @@
 /// Narrower than this nothing can be read, however it is wrapped.
 const COLUMNS_MIN: usize = 40;
 
-/// Colour and width of what is shown. Its methods give the texts of this module's functions.
+/// Colour and width of what is shown.
 #[derive(Clone, Copy, Debug)]
 pub struct Layout {
     pub(super) colour: bool,

@@ -4,19 +4,14 @@ use testimony_history::Event;
 
 use crate::findings::order::Order;
 use crate::formats::text::Layout;
-use crate::formats::text::blocks::{Page, lines};
+use crate::formats::text::blocks::{Screen, lines};
 use crate::words::phrase;
 
-/// The order, to stand behind a verdict; nothing if nothing happened. `events` are at least those
-/// of the order's [operations](Order::operations).
-pub fn order(order: &Order, events: &[Event], colour: bool) -> String {
-    Layout::new(colour).order(order, events)
-}
-
 impl Layout {
-    /// See [`order`].
+    /// The order, to stand behind a verdict; nothing if nothing happened. `events` are at least
+    /// those of the order's [operations](Order::operations).
     pub fn order(self, order: &Order, events: &[Event]) -> String {
-        let mut page = Page::new(self);
+        let mut page = Screen::new(self);
         if order.operations().next().is_none() {
             return page.into_text();
         }

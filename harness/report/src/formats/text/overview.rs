@@ -1,23 +1,31 @@
 //! The first lines of a report on a terminal: the harm and its story, or what was exercised.
 
-use crate::formats::text::blocks::{MARGIN, Page};
+use crate::findings::run::RunFacts;
+use crate::formats::text::blocks::{MARGIN, Screen};
 use crate::overview::coverage::Coverage;
 use crate::overview::harm::Harm;
-use crate::overview::recap::Step;
 use crate::words::phrase;
 
 /// Characters of a quoted log line where the terminal's width is not known.
 const LOG_WIDTH: usize = 160;
 
-pub(super) fn harm(page: &mut Page, harm: Option<Harm>) {
+pub(super) fn harm(page: &mut Screen, harm: Option<Harm>) {
     if let Some(harm) = harm {
         page.strong(&format!("{}.", harm.headline));
         page.gap();
     }
 }
 
-pub(super) fn story(page: &mut Page, steps: &[Step]) {
-    for step in steps {
+/// Which variant of the system ran, and the steps that led to its violation.
+pub(super) fn story(page: &mut Screen, run: &RunFacts<'_>) {
+    let variant = run.variant();
+    for (word, text) in &variant {
+        page.entry(word, text);
+    }
+    if !variant.is_empty() {
+        page.gap();
+    }
+    for step in run.recap {
         page.entry(&step.at(), &step.text);
         for line in &step.log {
             let quoted = format!("  {}| {}", step.node.as_deref().unwrap_or(""), line.text);
@@ -26,12 +34,12 @@ pub(super) fn story(page: &mut Page, steps: &[Step]) {
             page.line(&format!("{:MARGIN$}{quoted}", ""));
         }
     }
-    if !steps.is_empty() {
+    if !run.recap.is_empty() {
         page.gap();
     }
 }
 
-pub(super) fn coverage(page: &mut Page, coverage: &Coverage) {
+pub(super) fn coverage(page: &mut Screen, coverage: &Coverage) {
     for warning in &coverage.warnings {
         page.strong(&format!("Warning: {warning}"));
         page.gap();

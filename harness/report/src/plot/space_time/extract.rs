@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use testimony_engine::{Happening, Moment};
 
-use crate::findings::run_report::RunReport;
+use crate::findings::report::Report;
+use crate::findings::run::RunFacts;
 use crate::findings::story::Cast;
 use crate::scene::band::Band;
 use crate::words::phrase;
@@ -73,10 +74,10 @@ pub(super) struct Extract {
 
 impl Extract {
     /// Nothing if there is no story, or nothing in it that anybody looks for.
-    pub(super) fn of(report: &RunReport<'_>) -> Option<Self> {
-        let cast = Cast::of(report);
-        let (window, whole) = window(report, &cast)?;
-        let nodes = report.plan.node_names();
+    pub(super) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Option<Self> {
+        let cast = Cast::of(report, run.story);
+        let (window, whole) = window(report, run.story, &cast)?;
+        let nodes = run.plan.node_names();
         let nodes = nodes.iter().map(|node| node.as_str().to_owned());
         let mut extract = Extract {
             window,
@@ -89,7 +90,7 @@ impl Extract {
             faults: Vec::new(),
             left_out: BTreeMap::new(),
         };
-        for moment in report.story {
+        for moment in run.story {
             extract.look_at(moment, &cast);
         }
         extract.close(window.1);
@@ -341,18 +342,18 @@ impl Extract {
 }
 
 /// The time that is drawn, and whether that is all of it.
-fn window(report: &RunReport<'_>, cast: &Cast) -> Option<((u64, u64), bool)> {
-    let last = report.story.last()?.time.0;
-    let messages = report.story.iter();
+fn window(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Option<((u64, u64), bool)> {
+    let last = story.last()?.time.0;
+    let messages = story.iter();
     let messages = messages.filter(|moment| matches!(moment.what, Happening::Message { .. }));
     if messages.count() <= WHOLE {
         return Some(((0, last), true));
     }
-    let broken = report.story.iter().find_map(|moment| match &moment.what {
+    let broken = story.iter().find_map(|moment| match &moment.what {
         Happening::Broken { .. } => Some(moment.time.0),
         _ => None,
     });
-    let (from, to) = match (report.is_illegal(), broken, cast.window()) {
+    let (from, to) = match (report.counterexample().is_some(), broken, cast.window()) {
         (false, Some(at), _) => (at.saturating_sub(BEFORE), at),
         (_, _, Some(window)) => window,
         _ => return None,
@@ -365,7 +366,7 @@ fn window(report: &RunReport<'_>, cast: &Cast) -> Option<((u64, u64), bool)> {
 }
 
 /// The faults of a stretch of time, within it.
-fn faults(report: &RunReport<'_>, (from, to): (u64, u64)) -> Vec<Band> {
+fn faults(report: &Report<'_>, (from, to): (u64, u64)) -> Vec<Band> {
     let bands = report.bands().into_iter();
     let inside = bands.filter(|band| band.from <= to && band.to >= from);
     let mut inside: Vec<Band> = inside.take(FAULTS_MAX).collect();

@@ -1,4 +1,4 @@
-//! The nodes' output, and the few lines of it that are worth quoting at a moment.
+//! The steps that led to a violation, and the lines of the nodes' output that they quote.
 
 use serde::Serialize;
 
@@ -33,6 +33,36 @@ pub struct LogLine {
     pub text: String,
 }
 
+/// One step on the way to a violation.
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct Step {
+    /// When it happened.
+    pub time_ns: u64,
+    /// The node that it is about, if that is known.
+    pub node: Option<String>,
+    /// What happened.
+    pub text: String,
+    /// What that node wrote then.
+    pub log: Vec<LogLine>,
+}
+
+impl Step {
+    pub(crate) fn new(time_ns: u64, node: Option<&str>, text: &str) -> Self {
+        Step {
+            time_ns,
+            node: node.map(str::to_owned),
+            text: phrase::printable(text),
+            log: Vec::new(),
+        }
+    }
+
+    /// Its time, as reports say it.
+    pub(crate) fn at(&self) -> String {
+        phrase::Instants::telling_apart([]).say(self.time_ns) + " s"
+    }
+}
+
 impl LogFile {
     /// The file `stream` of a node.
     pub fn new(node: &str, stream: &str) -> Self {
@@ -64,7 +94,7 @@ impl LogLine {
 }
 
 /// The most telling lines nearest to a moment, in the order in which they were written.
-pub(super) fn choose(lines: Vec<LogLine>, moment: u64) -> Vec<LogLine> {
+pub(crate) fn choose(lines: Vec<LogLine>, moment: u64) -> Vec<LogLine> {
     let mut lines = Vec::from_iter(lines.into_iter().enumerate());
     lines.retain(|(_, line)| !line.text.is_empty());
     lines.sort_by_cached_key(|(_, line)| {

@@ -1,74 +1,163 @@
-//! What is known after a run, and the views of it that all reports share.
+//! What is known of the run that recorded a history, and the sentences that all formats share.
+
+pub(crate) mod finding;
+pub(crate) mod logs;
 
 use std::collections::BTreeSet;
 
-use testimony_checker::examination::Examination;
-use testimony_checker::{Judgement, Verdict};
 use testimony_engine::plan::is_carried;
 use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
-    RunSummary, Shortcoming, StatusSample, Trouble,
+    RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
 };
-use testimony_history::{Event, Model, Recording};
 
 use crate::blame::power;
-use crate::findings::check_report::Timings;
 use crate::findings::errors::Errors;
-use crate::findings::isolation;
 use crate::findings::outcome::RunOutcome;
-use crate::findings::promise;
+use crate::findings::report::Report;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
-use crate::scene::Scene;
 use crate::scene::band::Band;
 use crate::words::{advice, links, phrase};
+use finding::{Finding, FindingKind};
+use logs::{LogFile, Step};
 
 /// Reasons told of why faults did not go as planned, where space is short.
 const TROUBLES_MAX: usize = 3;
 /// Faults of the plan said at most.
 const SCHEDULE_MAX: usize = 60;
 
-/// A run, its recording, and what became of it.
+/// A run, apart from its history. Start from [`RunFacts::new`], and set what else is known.
 #[derive(Clone, Debug)]
-pub struct RunReport<'a> {
+#[non_exhaustive]
+pub struct RunFacts<'a> {
     /// What was to be done.
     pub plan: &'a Plan,
     /// What was done.
     pub summary: &'a RunSummary,
-    /// What the checker says; `None` if it was not asked.
-    pub judgement: Option<&'a Judgement>,
-    /// How bad it is and what still holds, where the history is illegal and that was asked; or why
-    /// that is not known.
-    pub examination: Option<Result<&'a Examination, &'a str>>,
-    /// What it came to.
-    pub outcome: RunOutcome,
-    /// The recorded history.
-    pub events: &'a Recording,
-    /// What was really broken, and when.
+    /// What it found wrong beside its history. The first one leads the report.
+    pub findings: Vec<Finding>,
+    /// Which nodes ended by themselves and why, and whatever else spoils the run, in sentences.
+    pub deaths: &'a [String],
+    /// The violation that ended the run before its time, if one did.
+    pub stopped_early: Option<&'a StoppedEarly>,
+    /// The faults that were injected, and when.
     pub injections: &'a [InjectionRecord],
     /// What the nodes said of themselves over time.
     pub status: &'a [StatusSample],
-    /// What went on inside, where a simulation looked; else empty.
+    /// What happened inside the nodes, if the lab can see that.
     pub story: &'a [Moment],
-    /// How long reading and checking took. `None` where no file may depend on a clock.
-    pub timings: Option<Timings>,
-    /// Which nodes ended by themselves, and why, in sentences.
-    pub deaths: &'a [String],
-    /// That the cluster did not recover in the time that was asked for, where one was.
-    pub unavailable: Option<String>,
-    /// What must hold across all nodes and did not, where a simulation looked inside.
-    pub invariant: Option<String>,
-    /// What it took, where a simulation counted.
+    /// The few steps that led to the violation; see [`recap::story`](crate::recap::story).
+    pub recap: &'a [Step],
+    /// The nodes' output in the run's folder.
+    pub logs: &'a [LogFile],
+    /// How much longer than planned the schedule took.
+    pub stretch: Option<&'a Stretch>,
+    /// What the protocol cost, if a simulation counted.
     pub costs: Option<String>,
-    /// The violation that ended the run before its time, if one did.
-    pub stopped_early: Option<&'a StoppedEarly>,
-    /// The run's folder, as a person would type it.
-    pub folder: String,
-    /// The command that repeats the run.
-    pub command: String,
+    /// The path of the run's page.
+    pub page: Option<String>,
+    /// The command that looks for the run's violation in the virtual lab.
+    pub search: Option<String>,
 }
 
-impl RunReport<'_> {
+impl Report<'_> {
+    pub(super) fn title_of_run(&self, run: &RunFacts<'_>) -> String {
+        let (system, seed) = (run.system(), run.seed());
+        let what = match (self.outcome(), self.claim()) {
+            (RunOutcome::Broken, _) if run.lacks_its_end_only() => "was tested in part only",
+            (RunOutcome::Broken, _) => "was not tested",
+            (RunOutcome::Violation, _) if self.counterexample().is_none() => {
+                self.finding_kind().claim()
+            }
+            (_, Some(claim)) => return format!("{system} {claim} (seed {seed})"),
+            (RunOutcome::Violation, None) => "is not linearizable",
+            (RunOutcome::Pass, None) => "answered linearizably",
+            (RunOutcome::Undecided, None) => {
+                let unknown = "the checker could not decide whether";
+                return format!("{unknown} {system} answered linearizably (seed {seed})");
+            }
+        };
+        format!("{system} {what} (seed {seed})")
+    }
+
+    /// The kind of a violation that has no counterexample. The facade lets a program call a run a
+    /// violation without a finding, which has always meant that it did not recover.
+    pub(crate) fn finding_kind(&self) -> FindingKind {
+        self.finding()
+            .map_or(FindingKind::Unavailable, |it| it.kind)
+    }
+
+    /// Nodes that ended by themselves come first, because the rest mostly follows from that.
+    pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
+        // Deaths and missing reads follow from a failed restart, and advice on them would mislead.
+        let unavailable = run.found(FindingKind::Unavailable);
+        if let Some(found) = unavailable.filter(|it| it.starts_with(power::OPENING)) {
+            return Vec::from_iter((self.reason() != found).then(|| found.to_owned()));
+        }
+        let mut said = run.deaths.to_vec();
+        if run.summary.completed() == 0 {
+            let kinds = Vec::from_iter(self.errors().iter().map(Errors::in_words)).join("; ");
+            said.extend((!kinds.is_empty()).then(|| format!("Only errors came back: {kinds}.")));
+        }
+        // A run that its first violation ended early does not have to be complete.
+        if run.stopped_early.is_none() {
+            said.extend(run.summary.shortcomings().iter().map(|it| format!("{it}.")));
+        }
+        Vec::from_iter(
+            said.iter()
+                .map(|it| phrase::printable(&phrase::sentence(it))),
+        )
+    }
+
+    /// What to make of a broken run, and what to do.
+    pub(crate) fn after_broken(&self) -> Option<&'static str> {
+        let run = self.run.as_ref().filter(|_| self.is_broken())?;
+        Some(match run.lacks_its_end_only() {
+            true => advice::AFTER_INTERRUPTED,
+            false => advice::AFTER_BROKEN,
+        })
+    }
+
+    /// The operations that were not completed, by their errors.
+    pub(crate) fn errors(&self) -> Vec<Errors> {
+        Errors::of(&self.recording.events)
+    }
+
+    /// What a reader has to know of a run in the virtual lab, beside a word each.
+    pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
+        let repetition = self.run.as_ref().and_then(|run| Repetition::of(run.plan));
+        repetition.map_or_else(Vec::new, |it| it.remarks(self.outcome()))
+    }
+
+    /// The same in sentences.
+    pub(crate) fn remarks_in_sentences(&self) -> impl Iterator<Item = String> {
+        let sentence = |(_, text): (_, String)| phrase::printable(&phrase::sentence(&(text + ".")));
+        self.remarks().into_iter().map(sentence)
+    }
+}
+
+impl<'a> RunFacts<'a> {
+    /// A run of which only the plan and the summary are known.
+    pub fn new(plan: &'a Plan, summary: &'a RunSummary) -> Self {
+        RunFacts {
+            plan,
+            summary,
+            findings: Vec::new(),
+            deaths: &[],
+            stopped_early: None,
+            injections: &[],
+            status: &[],
+            story: &[],
+            recap: &[],
+            logs: &[],
+            stretch: None,
+            costs: None,
+            page: None,
+            search: None,
+        }
+    }
+
     /// What was tested, in a few words: `raft, 5 nodes, 10 clients, seed 42`.
     pub(crate) fn what(&self) -> String {
         let plan = self.plan;
@@ -96,20 +185,6 @@ impl RunReport<'_> {
             Some(it) => format!("{}, interleaving {}", self.plan.seed, it.interleaving),
             None => self.plan.seed.to_string(),
         }
-    }
-
-    /// What a reader has to know of a run in the virtual lab, beside a word each.
-    pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
-        let repetition = Repetition::of(self.plan);
-        repetition
-            .map(|it| it.remarks(self.outcome))
-            .unwrap_or_default()
-    }
-
-    /// The same in sentences.
-    pub(crate) fn remarks_in_sentences(&self) -> impl Iterator<Item = String> {
-        let sentence = |(_, text): (_, String)| phrase::printable(&phrase::sentence(&(text + ".")));
-        self.remarks().into_iter().map(sentence)
     }
 
     /// How many clients, and where, if the lab has places.
@@ -155,131 +230,16 @@ impl RunReport<'_> {
             .collect()
     }
 
-    /// What it came to, in a few words.
-    pub(crate) fn title(&self) -> String {
-        let (target, seed) = (self.system(), self.seed());
-        let is_by_history =
-            self.is_illegal() || matches!(self.outcome, RunOutcome::Pass | RunOutcome::Undecided);
-        let judgement = self.judgement.filter(|_| is_by_history);
-        let header = &self.events.header;
-        let claim = |it| isolation::claim(header, it).or_else(|| promise::claim(header, it));
-        if let Some(claim) = judgement.and_then(claim) {
-            return format!("{target} {claim} (seed {seed})");
-        }
-        match self.outcome {
-            RunOutcome::Pass => format!("{target} answered linearizably (seed {seed})"),
-            RunOutcome::Violation if !self.is_illegal() && self.invariant.is_some() => {
-                format!("{target} broke an invariant of its own (seed {seed})")
-            }
-            RunOutcome::Violation if !self.is_illegal() => {
-                format!("{target} did not recover (seed {seed})")
-            }
-            RunOutcome::Violation => format!("{target} is not linearizable (seed {seed})"),
-            RunOutcome::Undecided => {
-                format!(
-                    "the checker could not decide whether {target} answered linearizably \
-                    (seed {seed})"
-                )
-            }
-            RunOutcome::Broken if self.lacks_its_end_only() => {
-                format!("{target} was tested in part only (seed {seed})")
-            }
-            RunOutcome::Broken => format!("{target} was not tested (seed {seed})"),
-        }
+    /// The sentence of the first finding of a kind.
+    pub(crate) fn found(&self, kind: FindingKind) -> Option<&str> {
+        let finding = self.findings.iter().find(|it| it.kind == kind)?;
+        Some(&finding.sentence)
     }
 
-    /// What to make of a broken run, and what to do.
-    pub(crate) fn after_broken(&self) -> Option<&'static str> {
-        match self.outcome {
-            RunOutcome::Broken if self.lacks_its_end_only() => Some(advice::AFTER_INTERRUPTED),
-            RunOutcome::Broken => Some(advice::AFTER_BROKEN),
-            _ => None,
-        }
-    }
-
-    /// Whether a person ended it early, and there is nothing else to be said against it.
+    /// Whether a person ended it early, and nothing else is wrong with it.
     fn lacks_its_end_only(&self) -> bool {
         let shortcomings = self.summary.shortcomings();
         self.deaths.is_empty() && matches!(shortcomings[..], [Shortcoming::Interrupted { .. }])
-    }
-
-    /// Whether the history is what was found fault with.
-    pub(crate) fn is_illegal(&self) -> bool {
-        let verdict = self.judgement.map(|judgement| &judgement.verdict);
-        matches!(verdict, Some(Verdict::Illegal(_)))
-    }
-
-    /// What it came to, in a sentence: the contradiction, or whatever else was found.
-    pub fn in_a_sentence(&self) -> String {
-        let beyond = self.beyond().map(|beyond| format!(" ({beyond})"));
-        phrase::printable(&(self.reason() + &beyond.unwrap_or_default()))
-    }
-
-    /// Why it came to that, in a sentence or two.
-    pub(crate) fn reason(&self) -> String {
-        match self.judgement.map(|judgement| &judgement.verdict) {
-            Some(Verdict::Illegal(found)) => phrase::sentence(&found.explanation.headline),
-            Some(Verdict::Undecided(exhausted)) => advice::why_undecided(exhausted),
-            _ if self.invariant.is_some() => self.invariant.clone().unwrap_or_default(),
-            _ if self.unavailable.is_some() => self.unavailable.clone().unwrap_or_default(),
-            _ if self.outcome == RunOutcome::Pass && self.plan.model() == Model::Txn => {
-                self.judgement.map_or("", isolation::meaning).to_owned()
-            }
-            _ if self.outcome == RunOutcome::Pass
-                && let Some(meaning) = promise::meaning(&self.events.header) =>
-            {
-                meaning
-            }
-            _ if self.outcome == RunOutcome::Pass => {
-                "One order of the operations explains every answer, and the run had enough \
-                 operations and faults to count."
-                    .to_owned()
-            }
-            _ => self.shortcomings().join(" "),
-        }
-    }
-
-    /// Why the run tested too little, in sentences. Nodes that ended by themselves come first: the
-    /// rest mostly follows from that.
-    pub(crate) fn shortcomings(&self) -> Vec<String> {
-        // Deaths and missing reads follow from the finding, and advice on them would lead astray.
-        if let Some(found) = self
-            .unavailable
-            .as_ref()
-            .filter(|it| it.starts_with(power::OPENING))
-        {
-            return Vec::from_iter((self.reason() != *found).then(|| found.clone()));
-        }
-        // A run that its first violation ended before its time owes nothing more.
-        let owed = self.stopped_early.is_none();
-        let shortcomings = self
-            .summary
-            .shortcomings()
-            .into_iter()
-            .filter(|_| owed)
-            .map(|s| s.to_string() + ".");
-        let said = self
-            .deaths
-            .iter()
-            .cloned()
-            .chain(self.what_came_back())
-            .chain(shortcomings);
-        said.map(|text| phrase::printable(&phrase::sentence(&text)))
-            .collect()
-    }
-
-    /// The operations that were not completed, by their errors.
-    pub(crate) fn errors(&self) -> Vec<Errors> {
-        Errors::of(&self.events.events)
-    }
-
-    /// The same in a sentence, if that is all that came back.
-    fn what_came_back(&self) -> Option<String> {
-        if self.summary.completed() > 0 {
-            return None;
-        }
-        let kinds: Vec<String> = self.errors().iter().map(Errors::in_words).collect();
-        (!kinds.is_empty()).then(|| format!("Only errors came back: {}.", kinds.join("; ")))
     }
 
     /// The injections, counted, in one line: `14 planned, 13 verified, 13 healed, 1 skipped`.
@@ -465,26 +425,8 @@ impl RunReport<'_> {
         }
     }
 
-    /// The contradiction, if there is one.
-    pub(crate) fn scene(&self) -> Option<Scene> {
-        match &self.judgement?.verdict {
-            Verdict::Illegal(found) => {
-                let model = Some(self.plan.model());
-                Some(Scene::of(found, model, self.events, &self.bands()))
-            }
-            Verdict::Linearizable(_) | Verdict::Undecided(_) => None,
-        }
-    }
-
-    /// When the recording ends, in nanoseconds.
-    pub(crate) fn end(&self) -> u64 {
-        let status = self.status.last().map_or(0, |sample| sample.time.0);
-        last_time(&self.events.events).max(status)
-    }
-
-    /// The faults as stretches of time.
-    pub(crate) fn bands(&self) -> Vec<Band> {
-        let end = self.end();
+    /// The faults as stretches of time. One that was never healed lasts until `end`.
+    pub(super) fn bands(&self, end: u64) -> Vec<Band> {
         self.injections
             .iter()
             .map(|injection| band(injection, end, self.plan.nodes))
@@ -535,13 +477,4 @@ fn trouble_in_words(group: &[&InjectionTrouble]) -> String {
         if group.len() == 1 { "was" } else { "were" },
         phrase::printable(&group[0].reason)
     )
-}
-
-/// The last time in the recording, in nanoseconds; 0 if there is none.
-fn last_time(events: &[Event]) -> u64 {
-    events
-        .iter()
-        .filter_map(|event| event.time)
-        .max()
-        .unwrap_or(0)
 }

@@ -1,0 +1,63 @@
+//! What judging a history gives, whatever its property.
+
+use testimony_checker::transactions::Assessment;
+use testimony_checker::{Decision, Exhausted, Judgement, Reason, ShrinkLog, Verdict};
+use testimony_report::Detail;
+
+use crate::judge::simplest_key::Comparison;
+
+/// A judgement, what was found out besides, and how long it took.
+pub(crate) struct Judged {
+    pub(crate) judgement: Judgement,
+    pub(crate) detail: Detail,
+    /// How the counterexample was shrunk, if the user asked.
+    pub(crate) shrinking: Option<ShrinkLog>,
+    pub(super) keys: Comparison,
+    /// From the parsed history to the verdict.
+    pub(super) check_seconds: f64,
+    /// Shrinking, explaining and examining.
+    pub(super) explain_seconds: f64,
+}
+
+impl Judged {
+    pub(super) fn new(judgement: Judgement, check_seconds: f64) -> Self {
+        Judged {
+            judgement,
+            detail: Detail::default(),
+            shrinking: None,
+            keys: Comparison::default(),
+            check_seconds,
+            explain_seconds: 0.0,
+        }
+    }
+
+    /// Shrinks the counterexample, with a log only on request: the log costs further checks.
+    pub(super) fn conclude(decision: Decision<'_>, logs: bool, check_seconds: f64) -> Self {
+        if !logs {
+            return Judged::new(decision.conclude(), check_seconds);
+        }
+        let (judgement, log) = decision.conclude_with_log();
+        Judged {
+            shrinking: Some(log),
+            ..Judged::new(judgement, check_seconds)
+        }
+    }
+
+    /// Makes the verdict undecided, and forgets all that rested on it.
+    pub(super) fn withdraw(&mut self, why: Exhausted) {
+        self.judgement.verdict = Verdict::Undecided(why);
+        self.shrinking = None;
+        if let Some(levels) = std::mem::take(&mut self.detail).levels {
+            self.detail.levels.insert(Assessment::default()).asked = levels.asked;
+        }
+    }
+
+    /// The online check found a violation. If this full check passes, one of the two is wrong.
+    pub(crate) fn compare_with_online(&mut self, found: &str) {
+        if self.judgement.verdict.holds() {
+            self.withdraw(Exhausted::because(Reason::EvidenceFailed(format!(
+                "the full check finds an order, but the online check found a violation ({found})"
+            ))));
+        }
+    }
+}

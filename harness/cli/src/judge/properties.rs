@@ -1,0 +1,120 @@
+//! The table of properties: the check that judges each one. A counterexample counts only after it
+//! has been written as a file, read back and judged again.
+
+mod isolation;
+pub(super) mod linearizable;
+mod model_program;
+mod promise;
+
+use std::io::{self, Write};
+
+use testimony_checker::{Budget, Counterexample, Exhausted, Judgement, Reason, Verdict};
+use testimony_history::{Answer, Call, Operation, Property, ReadOptions, Recording, read};
+use testimony_report::{Detail, evidence};
+
+use crate::files::history_file::HistoryFile;
+use crate::judge::judged::Judged;
+use crate::judge::simplest_key::Scrutiny;
+use crate::shell::args::Limits;
+use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
+
+/// How a property is judged.
+pub(super) trait Check {
+    /// Judges a history, and recalls the events that its evidence needs.
+    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged;
+
+    /// Judges a counterexample that was read back; `None` if it is found illegal again.
+    fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String>;
+
+    /// Why the check itself failed, which is never a verdict.
+    fn failure(&self) -> Option<Failure> {
+        None
+    }
+}
+
+/// Judges a history by its property. If several keys are not linearizable, the simplest
+/// counterexample that passes `scrutiny` is chosen.
+pub(super) fn judge(
+    file: &mut HistoryFile,
+    limits: &Limits,
+    scrutiny: Scrutiny,
+) -> Result<Judged, Failure> {
+    let check: &dyn Check = match file.property() {
+        Property::Linearizable => &linearizable::Linearizability(scrutiny),
+        Property::Promise(promise) => &promise::WeakerPromise(promise),
+        Property::Isolation(_) => &isolation::Isolation,
+        Property::ModelProgram => &model_program::CustomModel::start(file)?,
+    };
+    let judged = judge_by(check, file, limits);
+    check.failure().map_or(Ok(judged), Err)
+}
+
+/// The same with the check at hand.
+pub(super) fn judge_by(check: &dyn Check, file: &mut HistoryFile, limits: &Limits) -> Judged {
+    let watch = Stopwatch::start();
+    let mut judged = check.judge(file, limits);
+    let found = judged.judgement.verdict.counterexample();
+    if let Some(found) = found.filter(|_| !limits.verdict_only) {
+        let (budget, _deadline) = limits.judge_again(watch.seconds(), judged.check_seconds);
+        if let Err(reason) = recheck(check, (found, &judged.detail), file, &budget) {
+            judged.withdraw(Exhausted {
+                key: found.key.clone(),
+                steps: judged.judgement.steps,
+                ..Exhausted::because(reason)
+            });
+        }
+    }
+    judged.explain_seconds = watch.seconds() - judged.check_seconds;
+    judged
+}
+
+fn recheck(
+    check: &dyn Check,
+    (found, detail): (&Counterexample, &Detail),
+    file: &HistoryFile,
+    budget: &Budget,
+) -> Result<(), Reason> {
+    let judge_again = || -> Result<Option<Judgement>, String> {
+        let mut lines = Vec::new();
+        write_counterexample(found, detail, file, &mut lines).map_err(|it| it.to_string())?;
+        let written = read(&lines, &ReadOptions::default()).map_err(|it| it.to_string())?;
+        check.recheck(&written, budget)
+    };
+    match judge_again()
+        .map_err(Reason::EvidenceFailed)?
+        .map(|it| it.verdict)
+    {
+        None | Some(Verdict::Illegal(_)) => Ok(()),
+        Some(Verdict::Undecided(why)) => Err(why.reason),
+        Some(Verdict::Linearizable(_)) => Err(Reason::EvidenceFailed(
+            "the counterexample is legal as written".to_owned(),
+        )),
+    }
+}
+
+/// Writes `counterexample.jsonl`. That of transactions names the weakest level that it breaks.
+pub(super) fn write_counterexample(
+    found: &Counterexample,
+    detail: &Detail,
+    file: &HistoryFile,
+    out: &mut impl Write,
+) -> io::Result<()> {
+    let (recording, initial) = (&file.recording, file.initial.as_ref());
+    match detail
+        .levels
+        .as_ref()
+        .and_then(|it| it.contradictions.first())
+    {
+        Some(first) => out.write_all(evidence::contradiction_lines(first, recording).as_bytes()),
+        None => evidence::write_counterexample(found, recording, file.model(), initial, out),
+    }
+}
+
+/// The operations of a counterexample as the file has them, with the ends that shrinking dropped.
+fn as_recorded(found: &Counterexample, file: &HistoryFile) -> Vec<Operation<Call, Answer>> {
+    let operations = found.operations.operations().iter();
+    let calls: Vec<u64> = operations.map(|operation| operation.call.index).collect();
+    let numbers = file.history.called_at(&calls).into_iter();
+    numbers.map(|it| file.history.operation(it)).collect()
+}

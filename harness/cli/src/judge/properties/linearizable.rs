@@ -1,0 +1,119 @@
+//! Judges whether a history of objects is linearizable: each key, and then the order across keys.
+
+use std::panic::resume_unwind;
+use std::sync::atomic::Ordering;
+use std::thread;
+
+use testimony_checker::examination::{self, Delta, Examination, examine};
+use testimony_checker::promises::{Inquiry, check_recording};
+use testimony_checker::{Budget, Judgement, Verdict, decide_compact, decide_recorded};
+use testimony_history::Recording;
+use testimony_report::denied::Denied;
+use testimony_report::{behind, evidence, neighbours};
+
+use super::{Check, as_recorded, promise};
+use crate::files::history_file::HistoryFile;
+use crate::judge::judged::Judged;
+use crate::judge::simplest_key::{Comparison, Scrutiny};
+use crate::shell::args::Limits;
+use crate::shell::stopwatch::Stopwatch;
+
+/// Longer histories take too much memory and time to be searched for an order across keys.
+const ACROSS_KEYS_MAX: usize = 20_000;
+
+pub(in crate::judge) struct Linearizability(pub(in crate::judge) Scrutiny);
+
+impl Check for Linearizability {
+    fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
+        let watch = Stopwatch::start();
+        let mut judged = each_key(file, limits);
+        match &mut judged.judgement.verdict {
+            Verdict::Linearizable(_) => across_keys(&mut judged, file, limits),
+            Verdict::Illegal(found) if !limits.verdict_only => {
+                if judged.judgement.partitions > 1 && found.key.is_some() {
+                    let (budget, _deadline) = limits.with_what_is_left(watch.seconds());
+                    let log = &mut judged.shrinking;
+                    judged.keys = Comparison::of(found, log, file, self.0, &budget);
+                }
+                let denied = Denied::of(found, &file.history, file.initial.as_ref());
+                let updates = denied.iter().flat_map(|denied| &denied.updates);
+                let shown = [as_recorded(found, file), neighbours(found, &file.history)];
+                file.recall(shown.iter().flatten().chain(updates));
+                behind::sharpen(found, &file.recording.events);
+                if let Some(denied) = denied {
+                    denied.blame(found, &file.recording.events);
+                }
+                judged.keys.name_others(found);
+            }
+            _ => judged.detail.examination = None,
+        }
+        judged
+    }
+
+    fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {
+        let model = written.header.model.ok_or("the header names no model")?;
+        let (history, _) = written.history(model).map_err(|it| it.to_string())?;
+        if decide_recorded(model, written.header.initial.as_ref(), &history, budget).is_illegal() {
+            return Ok(None);
+        }
+        // No single key is illegal, but the order across keys may be.
+        check_recording(written, budget).map(Some)
+    }
+}
+
+/// Examining an illegal history takes as long as shrinking it, so both run at once.
+fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
+    let (watch, (budget, deadline)) = (Stopwatch::start(), limits.start());
+    let decision = decide_compact(file.initial.as_ref(), &file.history, &budget);
+    let seconds = watch.seconds();
+    if limits.verdict_only {
+        // The shrinker stops at once, and the verdict stands.
+        deadline.flag().store(true, Ordering::Relaxed);
+    }
+    if limits.verdict_only || !decision.is_illegal() {
+        return Judged::conclude(decision, false, seconds);
+    }
+    deadline.restart(limits.for_reasons(seconds));
+    thread::scope(|scope| {
+        let examining = scope.spawn(|| examined(file));
+        let mut judged = Judged::conclude(decision, limits.logs_shrinking, seconds);
+        let examination = examining.join().unwrap_or_else(|it| resume_unwind(it));
+        judged.detail.examination = Some(examination);
+        judged
+    })
+}
+
+/// How stale the answers are and which weaker promises hold, or why that is not known.
+fn examined(file: &HistoryFile) -> Result<Examination, String> {
+    // Expanding a history that is too long would take its memory for nothing.
+    examination::covers(file.model(), file.history.len())?;
+    let examination = examine(file.model(), file.initial.as_ref(), &file.history.expand())?;
+    // "Staleness explains nothing" would be said of a read that its run has just called stale.
+    if examination.delta == Delta::Least(0) && evidence::is_counterexample(&file.recording.header) {
+        let why = "a counterexample leaves out ends and answers that tell how stale a read was; \
+                   the whole recording has them";
+        return Err(why.to_owned());
+    }
+    Ok(examination)
+}
+
+/// Where the clock cannot order a client's calls, their order may close a cycle through several
+/// keys that are each linearizable.
+fn across_keys(judged: &mut Judged, file: &mut HistoryFile, limits: &Limits) {
+    let key = |op: u32| file.history.rows()[op as usize].key;
+    if file.history.links().iter().all(|it| key(it.0) == key(it.1)) {
+        return;
+    }
+    let (budget, _deadline) = limits.start();
+    let history = (file.history.len() <= ACROSS_KEYS_MAX).then(|| file.history.expand());
+    let across = history.and_then(|history| {
+        Inquiry::of(file.model(), file.initial.as_ref(), &history, &budget).across_keys()
+    });
+    match across {
+        Some(across) if across.verdict.counterexample().is_some() => {
+            promise::recall(&across, file);
+            (judged.judgement, judged.keys.is_across_keys) = (across, true);
+        }
+        across => judged.detail.is_open_across_keys = !across.is_some_and(|it| it.verdict.holds()),
+    }
+}

@@ -1,0 +1,45 @@
+//! Judges one of many simulated runs in memory. It gets the outcome that its folder would get, but
+//! no evidence: that is made when the run is kept.
+
+use testimony_engine::Plan;
+use testimony_report::RunOutcome;
+
+use crate::files::history_file::HistoryFile;
+use crate::files::run_folder::RunEnd;
+use crate::files::source::Source;
+use crate::judge::checked::Checked;
+use crate::judge::judged_run::as_recorded;
+use crate::judge::run_facts;
+use crate::shell::args::Limits;
+
+/// What a list of many runs keeps of a report.
+pub(crate) struct Assessed {
+    pub(crate) outcome: RunOutcome,
+    /// See [`testimony_report::Report::cause`].
+    pub(crate) cause: Option<(&'static str, String)>,
+}
+
+impl Assessed {
+    pub(crate) fn broken(why: &impl ToString) -> Self {
+        let outcome = RunOutcome::Broken;
+        let cause = Some((outcome.name(), why.to_string()));
+        Assessed { outcome, cause }
+    }
+}
+
+/// The result is the same on every machine, because no clock limits it.
+pub(crate) fn judge(plan: &Plan, history: Vec<u8>, mut end: RunEnd, limits: &Limits) -> Assessed {
+    let (name, source) = (format!("seed {}", plan.seed), Source::of_bytes(history));
+    let file = HistoryFile::of_lines(name, source, &as_recorded(plan));
+    let checked = match file.and_then(|file| Checked::of_run(file, &limits.for_verdict())) {
+        Ok(checked) => checked,
+        Err(failure) => return Assessed::broken(&failure),
+    };
+    run_facts::compare(&mut end, &checked.file);
+    let mut report = checked.report();
+    report.run = Some(run_facts::of(plan, &end, None));
+    Assessed {
+        outcome: report.outcome(),
+        cause: report.cause(),
+    }
+}

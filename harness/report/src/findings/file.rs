@@ -1,0 +1,82 @@
+//! When a history that comes without its run has tested too little, and the title of its report.
+
+use testimony_checker::Standing;
+use testimony_history::{Model, Warning};
+
+use crate::findings::report::Report;
+use crate::words::phrase;
+
+/// From so many calls on, a tenth of them has to complete, and one has to get an answer.
+pub const MANY: u64 = 20;
+
+/// Why transactions have tested nothing that are legal only because all their writes may be lost.
+pub const NO_WRITE_READ: &str = "No read shows any write, so nothing was tested.";
+
+/// Whether too few of the called operations completed for a pass. `least` is the share that has to
+/// complete, in millionths, if not a tenth.
+pub fn completes_too_few(completed: u64, called: u64, least: Option<u32>) -> bool {
+    let usual = if called >= MANY { 100_000 } else { 0 };
+    let least = u128::from(least.unwrap_or(usual));
+    completed == 0 || u128::from(completed) * 1_000_000 < u128::from(called) * least
+}
+
+impl Report<'_> {
+    pub(super) fn title_of_file(&self) -> String {
+        let plain = match self.judgement.map(|it| it.verdict.standing()) {
+            Some(Standing::Holds) => "is linearizable",
+            Some(Standing::Broken) => "is not linearizable",
+            Some(Standing::Undecided) | None => "is undecided: it may or may not be linearizable",
+        };
+        let what = match self.is_broken() {
+            true => self
+                .too_few()
+                .unwrap_or_else(|| "was not tested".to_owned()),
+            false => self.claim().unwrap_or_else(|| plain.to_owned()),
+        };
+        format!("{} {what}", self.name)
+    }
+
+    /// Such as "is linearizable, but only 13 of 702 completed", if some did and too few.
+    fn too_few(&self) -> Option<String> {
+        let (completed, called) = (self.completed, self.judgement?.operations as u64);
+        (completed > 0 && completes_too_few(completed, called, self.least_completed)).then(|| {
+            format!(
+                "{}, but only {} of {} completed",
+                self.claim().as_deref().unwrap_or("is linearizable"),
+                phrase::count(completed),
+                phrase::count(called)
+            )
+        })
+    }
+
+    /// Why an order that explains everything says almost nothing about the system, if it does.
+    pub(super) fn untested_file(&self) -> Option<String> {
+        if let Some(too_few) = self.too_few() {
+            return Some(format!(
+                "The history {too_few}. That is too few for a pass; --min-completed sets the share."
+            ));
+        }
+        if self.completed == 0 {
+            let called = phrase::counted(self.judgement?.operations as u64, "operation");
+            return Some(format!("0 of {called} completed, so nothing was tested."));
+        }
+        let mut warnings = self.recording.warnings.iter();
+        warnings.find_map(|warning| match warning {
+            Warning::MostlyConcurrent {
+                concurrent,
+                operations,
+            } => Some(format!(
+                "The clock is so coarse that {} of {} completed operations have no order, so that \
+                 next to nothing was tested. Record finer times, or the order of events.",
+                phrase::count(*concurrent),
+                phrase::count(*operations)
+            )),
+            Warning::NothingTold if self.model == Model::Txn => Some(NO_WRITE_READ.to_owned()),
+            Warning::NothingTold => Some(
+                "No answer was recorded that any order could contradict, so nothing was tested."
+                    .to_owned(),
+            ),
+            _ => None,
+        })
+    }
+}

@@ -1,0 +1,236 @@
+//! Everything that is known of one history. Every format renders this and nothing else.
+
+use std::borrow::Cow;
+
+use testimony_checker::examination::Examination;
+use testimony_checker::promises::Undelivered;
+use testimony_checker::promises::losses::Losses;
+use testimony_checker::transactions::Assessment;
+use testimony_checker::{Counterexample, Exhausted, Judgement, Standing, Verdict};
+use testimony_history::{Model, Promise, Property, Recording, Value};
+
+use crate::findings::outcome::RunOutcome;
+use crate::findings::property;
+use crate::findings::run::RunFacts;
+use crate::findings::run::finding::Finding;
+use crate::findings::understanding::Tally;
+use crate::scene::band::Band;
+use crate::scene::{Scene, nemesis};
+use crate::words::{advice, phrase};
+
+/// A history, its verdict, and the run that recorded it if that is known. Start from
+/// [`Report::new`], and set what else is known.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Report<'a> {
+    /// The file as it was named, or the run's folder.
+    pub name: String,
+    /// The events. For a file, those of the nemesis and of the counterexample suffice.
+    pub recording: &'a Recording,
+    /// The model of its objects.
+    pub model: Model,
+    /// The value that each object started with.
+    pub initial: Option<&'a Value>,
+    /// What the verdict is about.
+    pub property: Property,
+    /// What the checker says; `None` if it was not asked.
+    pub judgement: Option<&'a Judgement>,
+    /// What the checker found out besides.
+    pub detail: Cow<'a, Detail>,
+    /// How long judging took. `None` where no file may depend on a clock.
+    pub timings: Option<Timings>,
+    /// How many operations completed. A file with too few is no pass.
+    pub completed: u64,
+    /// The share of a file's operations that has to complete, in millionths, if not a tenth.
+    pub least_completed: Option<u32>,
+    /// How the operations of a file ended, for the line that says how it was read.
+    pub tally: Option<Tally>,
+    /// The run that recorded the history.
+    pub run: Option<RunFacts<'a>>,
+    /// The command that checks the file again, or repeats the run.
+    pub command: String,
+    /// The outcome that a program gave to the facade, which replaces the rule.
+    pub(crate) given_outcome: Option<RunOutcome>,
+}
+
+/// What a check finds out beside its verdict.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Detail {
+    /// How stale the answers of a history are that is not linearizable, or why that is not known.
+    pub examination: Option<Result<Examination, String>>,
+    /// Every isolation level of a history of transactions.
+    pub levels: Option<Assessment>,
+    /// The promises other than the one that was judged.
+    pub other_promises: Vec<(Promise, Standing)>,
+    /// The elements that a queue with a promise of delivery never delivered.
+    pub undelivered: Option<Undelivered>,
+    /// Whether each key is linearizable, and an order across keys was neither found nor ruled out.
+    pub is_open_across_keys: bool,
+    /// What became of the acknowledged updates.
+    pub losses: Option<Losses>,
+}
+
+/// How long the parts of a check took, in seconds.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Timings {
+    /// Reading the file.
+    pub parse: f64,
+    /// From the parsed history to the verdict.
+    pub check: f64,
+    /// Shrinking and explaining a counterexample.
+    pub explain: f64,
+}
+
+impl<'a> Report<'a> {
+    /// A report with the property and the initial value of the recording's header.
+    pub fn new(recording: &'a Recording, model: Model, judgement: Option<&'a Judgement>) -> Self {
+        Report {
+            name: String::new(),
+            recording,
+            model,
+            initial: recording.header.initial.as_ref(),
+            property: Property::of(model, &recording.header),
+            judgement,
+            detail: Cow::default(),
+            timings: None,
+            completed: 0,
+            least_completed: None,
+            tally: None,
+            run: None,
+            command: String::new(),
+            given_outcome: None,
+        }
+    }
+
+    /// The outcome, which gives the exit code.
+    pub fn outcome(&self) -> RunOutcome {
+        self.given_outcome.unwrap_or_else(|| {
+            let standing = self
+                .verdict()
+                .map_or(Standing::Undecided, Verdict::standing);
+            RunOutcome::of(
+                standing,
+                self.finding().is_some(),
+                self.untested().is_some(),
+            )
+        })
+    }
+
+    /// Why it is no pass, for a list of many runs: a kind such as `linearizability`, `invariant` or
+    /// `broken`, and a few words.
+    pub fn cause(&self) -> Option<(&'static str, String)> {
+        let outcome = self.outcome().name();
+        match (self.verdict()?, self.finding()) {
+            (Verdict::Illegal(found), _) => Some((
+                property::name(self.property),
+                found.explanation.headline.clone(),
+            )),
+            (_, Some(finding)) => Some((finding.kind.name(), finding.brief.clone())),
+            (Verdict::Undecided(why), None) => Some((outcome, why.reason.to_string())),
+            (Verdict::Linearizable(_), None) => Some((outcome, self.untested()?)),
+        }
+    }
+
+    /// The reason for the outcome in a sentence or two, such as the contradiction.
+    pub fn in_a_sentence(&self) -> String {
+        let beyond = self.run.as_ref().and_then(RunFacts::beyond);
+        let beyond = beyond.map(|beyond| format!(" ({beyond})"));
+        phrase::printable(&(self.reason() + &beyond.unwrap_or_default()))
+    }
+
+    /// The counterexample of an illegal history.
+    pub fn counterexample(&self) -> Option<&'a Counterexample> {
+        self.verdict()?.counterexample()
+    }
+
+    fn verdict(&self) -> Option<&'a Verdict> {
+        Some(&self.judgement?.verdict)
+    }
+
+    /// The first thing that a run found wrong beside its history.
+    pub(crate) fn finding(&self) -> Option<&Finding> {
+        self.run.as_ref()?.findings.first()
+    }
+
+    /// Why the checker gave up, if that decides the outcome.
+    pub(crate) fn exhausted(&self) -> Option<&'a Exhausted> {
+        match self.verdict()? {
+            Verdict::Undecided(why) if self.finding().is_none() => Some(why),
+            _ => None,
+        }
+    }
+
+    /// The first reason why a history that keeps its property would say too little.
+    fn untested(&self) -> Option<String> {
+        let Some(run) = &self.run else {
+            return self.untested_file();
+        };
+        let shortcoming = || Some(run.summary.shortcomings().first()?.to_string());
+        run.deaths.first().cloned().or_else(shortcoming)
+    }
+
+    /// Whether too little was tested to conclude anything. Then no level or promise is said to hold.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.outcome() == RunOutcome::Broken
+    }
+
+    /// The outcome in a few words.
+    pub(crate) fn title(&self) -> String {
+        match &self.run {
+            Some(run) => self.title_of_run(run),
+            None => self.title_of_file(),
+        }
+    }
+
+    /// The reason for the outcome, in a sentence or two.
+    pub(crate) fn reason(&self) -> String {
+        match (self.counterexample(), self.finding(), self.exhausted()) {
+            (Some(found), ..) => phrase::sentence(&found.explanation.headline),
+            (_, Some(finding), _) => finding.sentence.clone(),
+            (.., Some(exhausted)) => advice::why_undecided(exhausted),
+            _ if self.outcome() == RunOutcome::Pass => self.meaning_of_pass(),
+            _ => self.shortcomings().join(" "),
+        }
+    }
+
+    /// Why too little was tested, in sentences.
+    pub(crate) fn shortcomings(&self) -> Vec<String> {
+        match &self.run {
+            Some(run) => self.shortcomings_of_run(run),
+            None => Vec::from_iter(self.untested_file().filter(|_| self.is_broken())),
+        }
+    }
+
+    /// The isolation levels with their verdict, unless nothing can be concluded.
+    pub(crate) fn levels(&self) -> Option<(&Assessment, &'a Judgement)> {
+        let levels = self.detail.levels.as_ref().filter(|_| !self.is_broken());
+        levels.zip(self.judgement)
+    }
+
+    /// The counterexample as it is shown, if there is one.
+    pub(crate) fn scene(&self) -> Option<Scene> {
+        let found = self.counterexample()?;
+        Some(Scene::of(
+            found,
+            Some(self.model),
+            self.recording,
+            &self.bands(),
+        ))
+    }
+
+    /// The faults as stretches of time.
+    pub(crate) fn bands(&self) -> Vec<Band> {
+        match &self.run {
+            Some(run) => run.bands(self.end()),
+            None => nemesis::faults(self.recording),
+        }
+    }
+
+    /// When the recording ends, in nanoseconds.
+    pub(crate) fn end(&self) -> u64 {
+        let events = self.recording.events.iter().filter_map(|event| event.time);
+        let sample = self.run.as_ref().and_then(|run| run.status.last());
+        events.chain(sample.map(|it| it.time.0)).max().unwrap_or(0)
+    }
+}

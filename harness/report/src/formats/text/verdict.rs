@@ -1,0 +1,92 @@
+//! The verdict on a terminal, and the lines about it that the other formats quote.
+
+use testimony_checker::{ConfirmedBy, Counterexample, Judgement};
+use testimony_history::{Function, Model};
+
+use crate::findings::outcome::RunOutcome;
+use crate::findings::report::{Report, Timings};
+use crate::formats::text::blocks::{Screen, contradiction};
+use crate::formats::text::consistency::consistency;
+use crate::words::{advice, phrase};
+
+/// The reason for any outcome but a pass.
+pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String]) {
+    if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
+        contradiction(page, &scene);
+        page.entry("shown", &shrunk(found));
+        consistency(page, report.detail.examination.as_ref());
+    } else if let Some(exhausted) = report.exhausted() {
+        page.sentences(&report.reason());
+        page.sentences(advice::after_undecided(&exhausted.reason));
+        page.gap();
+    } else if report.outcome() == RunOutcome::Violation {
+        page.sentences(&report.reason());
+        page.gap();
+    }
+    for shortcoming in shortcomings {
+        page.sentences(shortcoming);
+    }
+    if let Some(advice) = report.after_broken() {
+        page.sentences(advice);
+    }
+    if !shortcomings.is_empty() || report.is_broken() {
+        page.gap();
+    }
+}
+
+/// How the counterexample relates to what it was made from.
+pub(crate) fn shrunk(found: &Counterexample) -> String {
+    let kept = found.operations.operations().len() as u64;
+    let key = found.key.as_ref();
+    let of = key
+        .map(|key| format!(" on key {}", phrase::key_name(key)))
+        .unwrap_or_default();
+    let mut calls = found.operations.operations().iter().map(|it| &it.input.f);
+    let whole = found.original_operations as u64;
+    let whole = match calls.any(|f| *f == Function::Txn) {
+        true => phrase::counted(whole, "transaction") + ", with all else erased",
+        false => phrase::counted(whole, "operation"),
+    };
+    let confirmed = match found.confirmed_by {
+        ConfirmedBy::Oracle => "brute force over every order confirms them",
+        ConfirmedBy::Search => "a plain search confirms them",
+        ConfirmedBy::ThriftySearch => "a plain search that counts unknown outcomes confirms them",
+        ConfirmedBy::PrunedSearch => "a search confirms them",
+        ConfirmedBy::SecondCheck => "a second check of the excerpt confirms them",
+        ConfirmedBy::Balances => "the balances alone show it",
+        ConfirmedBy::Finder => {
+            "only the algorithm that found them confirms them: any other takes too long"
+        }
+    };
+    let confirmed = match kept {
+        1 => confirmed.replace(" them", " it"),
+        _ => confirmed.to_owned(),
+    };
+    format!("{} of {whole}{of}; {confirmed}", phrase::count(kept))
+}
+
+/// What was judged, and by what.
+pub(crate) fn judged(judgement: &Judgement, model: Model) -> String {
+    let algorithms: Vec<&str> = judgement.algorithms.iter().map(|a| a.name()).collect();
+    let by = if algorithms.is_empty() {
+        String::new()
+    } else {
+        format!(" by {}", algorithms.join(", "))
+    };
+    if model == Model::Txn {
+        return phrase::counted(judgement.operations as u64, "transaction") + &by;
+    }
+    format!(
+        "{} in {} as {model}{by}, {}",
+        phrase::counted(judgement.operations as u64, "operation"),
+        phrase::counted(judgement.partitions as u64, "partition"),
+        phrase::counted(judgement.steps, "step"),
+    )
+}
+
+/// How long the parts took.
+pub(crate) fn took(timings: Timings) -> String {
+    let [parse, check, explain] =
+        [timings.parse, timings.check, timings.explain].map(phrase::duration_of_seconds);
+    format!("{parse} to read, {check} to check, {explain} to explain")
+}
