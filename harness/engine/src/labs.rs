@@ -139,7 +139,7 @@ labs! {
     }
     /// Programs that speak Maelstrom's protocol.
     Maelstrom = "maelstrom" {
-        capabilities: &[Links, Processes, Admin, LoseMessages],
+        capabilities: &[Links, Processes, LoseMessages],
         nodes: NodeSource::Stdio,
     }
 }

@@ -22,6 +22,7 @@ macro_rules! pages {
 const PAGES: &[(&str, &str)] = pages![
     "start/install",
     "start/tutorial",
+    "concepts/faults",
     "concepts/workloads",
     "concepts/properties",
     "guides/your-system",

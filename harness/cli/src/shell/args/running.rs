@@ -5,12 +5,25 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
-use testimony_engine::ClientPlace;
 use testimony_engine::plan::isolation::{ISOLATION, LEVEL};
 use testimony_engine::plan::promise::PROMISE;
+use testimony_engine::{ClientPlace, FaultKind};
 
 use super::values::{parse_bytes, parse_seeds, parse_shard};
 use super::{Limits, heading};
+
+/// Names the faults that `all` leaves out, as the table of faults has them.
+fn nemesis_help() -> String {
+    let named = FaultKind::known().filter(|kind| !kind.is_in_all());
+    let mut named = Vec::from_iter(named.map(FaultKind::name));
+    // `power-loss` also stands for `power-loss-all` and its like.
+    named.dedup_by(|name, before| name.starts_with(*before));
+    format!(
+        "The faults: `all`, `none`, or a list such as `kill-leader,halves`; see `testimony manual \
+         faults`. `all` leaves out {}. [default: all]",
+        named.join(", ")
+    )
+}
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("several").args(["seeds", "interleavings"]).multiple(true)))]
@@ -42,9 +55,7 @@ pub(crate) struct RunArguments {
     /// With --seeds or --interleavings: continue after a run has failed.
     #[arg(long, requires = "several", help_heading = heading::SEARCH)]
     pub(crate) keep_going: bool,
-    /// The faults: `all`, `none`, or a list such as `kill-leader,halves`. Faults that destroy data,
-    /// and some others, run only if named; see `testimony manual faults`. [default: all]
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', help = nemesis_help())]
     pub(crate) nemesis: Option<Vec<String>>,
     /// The operations, such as `register`, `queue` or `txn`. [default: kv]
     #[arg(long)]
@@ -110,9 +121,7 @@ pub(crate) struct SimulateArguments {
     /// How many nodes. [default: 5]
     #[arg(long, help_heading = heading::TARGET)]
     pub(crate) nodes: Option<u32>,
-    /// The faults: `all`, `none`, or a list such as `kill-leader,halves`. Faults that destroy data,
-    /// and some others, run only if named; see `testimony manual faults`. [default: all]
-    #[arg(long, value_delimiter = ',')]
+    #[arg(long, value_delimiter = ',', help = nemesis_help())]
     pub(crate) nemesis: Option<Vec<String>>,
     /// The operations, such as `register`, `queue` or `txn`. [default: kv]
     #[arg(long)]
