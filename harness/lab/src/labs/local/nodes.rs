@@ -132,11 +132,19 @@ impl Nodes {
             .unwrap_or_default()
     }
 
-    /// Asks every node to end, kills those that do not. Returns who ended as if something was
-    /// wrong.
+    /// SIGTERM, and SIGKILL if the node does not end in time. Returns how each program ended, or an
+    /// error for one that had to be killed.
+    pub(crate) async fn terminate(&self, name: &NodeName) -> Vec<io::Result<Exit>> {
+        match self.nodes.get(name) {
+            Some(node) => node.stop(STOP_PATIENCE).await,
+            None => Vec::new(),
+        }
+    }
+
+    /// Terminates every node. Returns a remark for each that ended with an error.
     pub(crate) async fn stop(&self) -> Vec<String> {
-        let stops = self.nodes.iter().map(|(name, node)| async move {
-            let ends = node.stop(STOP_PATIENCE).await.into_iter();
+        let stops = self.names().map(|name| async move {
+            let ends = self.terminate(name).await.into_iter();
             ends.filter_map(|ended| match ended {
                 Ok(Exit { code: Some(0), .. }) => None,
                 // Most programs leave it to the kernel to end them; Java says itself that it was.
