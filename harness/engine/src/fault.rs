@@ -186,6 +186,11 @@ pub enum Fault {
         #[serde(default)]
         written_back: u32,
     },
+    /// Asks to shut down (SIGTERM); the heal restarts.
+    Stop {
+        /// The nodes, all at once.
+        nodes: Vec<Selector>,
+    },
 }
 
 /// A turn of events that an ambush waits for.
@@ -231,6 +236,7 @@ macro_rules! fields {
             | Fault::Throttle { nodes, .. }
             | Fault::Reset { nodes }
             | Fault::Kill { nodes }
+            | Fault::Stop { nodes }
             | Fault::Lossy { nodes, .. }
             | Fault::Skew { nodes, .. }
             | Fault::SlowDisk { nodes, .. }
@@ -315,6 +321,7 @@ impl Fault {
             Fault::Lossy { flaws, .. } => Action::Lossy { links, flaws },
             Fault::Corrupt { percent, .. } => Action::Corrupt { links, percent },
             Fault::Kill { .. } => Action::Kill { nodes },
+            Fault::Stop { .. } => Action::Stop { nodes },
             Fault::Pause { .. } => Action::Pause { nodes },
             Fault::Remove { .. } => Action::Remove { node },
             Fault::Replace { .. } => Action::Replace { node },

@@ -166,6 +166,11 @@ pub enum Action {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
     },
+    /// The nodes have shut down (SIGTERM). The heal restarts them.
+    Stop {
+        /// The nodes.
+        nodes: BTreeSet<NodeName>,
+    },
 }
 
 /// The links or the nodes that an action affects.
@@ -215,6 +220,7 @@ impl Action {
             | Action::LockDisk { nodes }
             | Action::Starve { nodes, .. }
             | Action::Upgrade { nodes }
+            | Action::Stop { nodes }
             | Action::Lie { nodes } => Targets::Nodes(nodes.iter().collect()),
             Action::Remove { node }
             | Action::Replace { node }
@@ -253,6 +259,7 @@ impl Action {
             self,
             Action::Kill { .. }
                 | Action::Upgrade { .. }
+                | Action::Stop { .. }
                 | Action::Wipe { .. }
                 | Action::LockDisk { .. }
                 | Action::PowerLoss { .. }
@@ -339,6 +346,7 @@ impl fmt::Display for Action {
                 Turn::Leads => "kill when it begins to lead, the first of",
             },
             Action::Upgrade { .. } => "kill and upgrade",
+            Action::Stop { .. } => "shut down",
         };
         f.write_str(verb)?;
         let targets = self.targets().names();

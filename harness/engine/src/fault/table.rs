@@ -299,4 +299,9 @@ faults! {
         needs: Programs, lane: Life, nodes_min: 1, weight: 20,
         group: Described, draw: Series(ROLL_ROOM, |d| d.rolling_upgrade()),
     }
+    /// One node gets SIGTERM, is killed if it still runs 3 s later, and is later restarted.
+    StopGracefully = "stop-gracefully" {
+        needs: Programs, lane: Life, nodes_min: 1, weight: 2,
+        group: Named, draw: One(|d| Fault::Stop { nodes: d.one_node() }),
+    }
 }

@@ -21,7 +21,7 @@ use clocks::ClockSkew;
 use disks::{BrokenDisk, DiskError, SlowDisk};
 pub(super) use power::Power;
 use power::PowerLoss;
-use processes::{Kill, NodeGroup, Pause, Upgrade};
+use processes::{GracefulStop, Kill, NodeGroup, Pause, Upgrade};
 use starvation::Starvation;
 
 /// The match is exhaustive, so a new action does not compile until it is handled or refused here.
@@ -44,6 +44,7 @@ pub(super) fn prepare(
         Action::Reset { .. } => network.reset(links),
         Action::Kill { nodes } => Prepared::lasting(Kill(group(nodes))),
         Action::Upgrade { nodes } => Prepared::lasting(Upgrade(group(nodes))),
+        Action::Stop { nodes } => Prepared::lasting(GracefulStop(group(nodes))),
         Action::Pause { nodes } => Prepared::lasting(Pause(group(nodes))),
         Action::Starve { nodes, percent } => {
             Prepared::lasting(Starvation::new(group(nodes), percent))

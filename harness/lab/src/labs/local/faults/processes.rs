@@ -1,9 +1,10 @@
-//! Faults of processes: nodes are killed and restarted, or paused and resumed.
+//! Faults of processes: nodes are killed or stopped and then restarted, or paused and resumed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::try_join_all;
 use testimony_engine::{BoxFuture, NodeName};
 use tokio::time::sleep;
 
@@ -39,6 +40,35 @@ impl Injection for Upgrade {
         let NodeGroup { local, nodes } = &self.0;
         nodes.iter().for_each(|node| local.target.upgrade(node));
         Box::pin(self.0.kill())
+    }
+
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(self.0.restart())
+    }
+}
+
+pub(super) struct GracefulStop(pub(super) NodeGroup);
+
+impl Injection for GracefulStop {
+    /// Verified when every program has ended and the port refuses clients. The note says how.
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        let NodeGroup { local, nodes } = &self.0;
+        let stops = nodes.iter().map(move |node| async move {
+            let ends = local.nodes.terminate(node).await.into_iter();
+            let ends = Vec::from_iter(ends.map(|end| match end {
+                Ok(exit) => format!("{node} ended with {exit}"),
+                Err(_) => format!("{node} did not end after SIGTERM and was killed"),
+            }));
+            if ends.is_empty() {
+                return Err(format!("{node} is not running"));
+            }
+            // The children of a wrapper script end a moment after it.
+            while !local.refuses(node).await {
+                sleep(LOOK_INTERVAL).await;
+            }
+            Ok(ends.join(", "))
+        });
+        Box::pin(async { Ok(Some(try_join_all(stops).await?.join(", "))) })
     }
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {

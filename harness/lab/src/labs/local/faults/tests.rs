@@ -323,6 +323,21 @@ async fn killing_a_node_that_does_not_run_fails_and_its_heal_starts_it() {
     assert!(scene.answers("n1").await);
 }
 
+/// The fake node exits with code 0 at SIGTERM, which it could not do at SIGKILL.
+#[tokio::test]
+async fn a_node_that_is_stopped_gracefully_exits_by_itself_and_is_restarted() {
+    let mut scene = Scene::set(Fake::default()).await;
+    let stop = Action::Stop { nodes: nodes("n2") };
+    let note = scene.inject(&stop).await.unwrap();
+    assert_eq!(note.as_deref(), Some("n2 ended with exit code 0"));
+    assert!(!scene.answers("n2").await);
+    let again = scene.faults.inject(2, &stop).await;
+    assert_eq!(again, Err("n2 is not running".to_owned()));
+    scene.faults.heal(1).await.unwrap();
+    assert!(scene.site.nodes.is_running(&"n2".into()));
+    assert!(scene.deaths.try_recv().is_err(), "the exit is no crash");
+}
+
 #[tokio::test]
 async fn a_paused_node_is_silent_until_it_is_resumed() {
     let scene = Scene::set(Fake::default()).await;
