@@ -62,6 +62,7 @@ const PAGES: &[(&str, &str)] = pages![
     "internals/algorithms",
     "internals/add-a-model",
     "internals/add-a-system",
+    "internals/add-a-fault",
     "internals/building",
 ];
 
