@@ -72,7 +72,21 @@ impl<M: StateMachine> MultiPaxos<M> {
         let sent = first + actions.len() as u64 - 1;
         self.accept(ballot, (first..).zip(actions));
         self.apply_up_to(commit.min(self.agreed(ballot)));
+        if self.is_left_alone_by(from, self.agreed(ballot)) {
+            self.apply_up_to(self.agreed(ballot));
+        }
         self.confirm(from, ballot, sent, beat);
+    }
+
+    /// Whether the position removes the leader from a cluster of two. Both members have accepted it
+    /// then, so it is chosen, although the leader may never say so.
+    fn is_left_alone_by(&self, leader: NodeId, position: Position) -> bool {
+        let action = self.slots.get(&position).map(|slot| &slot.action);
+        self.state
+            .members
+            .iter()
+            .all(|id| [leader, self.id].contains(id))
+            && matches!(action, Some(Action::Members(new)) if new.iter().eq([&self.id]))
     }
 
     pub(super) fn on_install(

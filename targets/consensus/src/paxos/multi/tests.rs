@@ -3,7 +3,7 @@
 use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::paxos::Paxos;
-use crate::replica::{Replica, Request};
+use crate::replica::{Input, Replica, Request};
 use crate::testing::{Net, Stirred, add, seeds};
 
 type Logs = Net<MultiPaxos<Counter>>;
@@ -177,6 +177,34 @@ fn nothing_is_proposed_behind_a_change_of_members() {
     net.pass(20);
     let id = net.leader();
     assert_eq!(net.done(id, add(session, 1)), Reply::Applied(1));
+}
+
+/// An operator switches a node off as soon as its removal is confirmed. The other member may crash
+/// at any point of its last step.
+#[test]
+fn the_last_of_two_members_serves_once_the_removal_of_the_other_is_confirmed() {
+    for (removes_itself, survive) in (0..8).flat_map(|n| [(true, n), (false, n)]) {
+        let mut net = Logs::new(2, None, None, 1);
+        let session = net.session();
+        let leader = net.leader();
+        let gone = if removes_itself { leader } else { 3 - leader };
+        net.pass(20);
+        let ticket = net.ask(leader, Request::RemoveNode(NodeId(gone)));
+        net.deliver(0);
+        let (from, _, message) = net.wire.remove(0);
+        net.step(leader, Input::Message { from, message }, Some(survive));
+        if net.replies.get(&ticket) != Some(&Reply::Done) {
+            assert!(survive < 7, "the removal is never confirmed");
+            continue;
+        }
+        net.wire.clear();
+        net.crash(1);
+        net.crash(2);
+        net.start(3 - gone);
+        net.pass(200);
+        assert_eq!(net.leaders(), [3 - gone], "{removes_itself} {survive}");
+        assert_eq!(net.done(3 - gone, add(session, 1)), Reply::Applied(1));
+    }
 }
 
 #[test]
