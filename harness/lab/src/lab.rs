@@ -55,6 +55,16 @@ pub(crate) trait Lab: Send + Sync {
     /// How this lab carries out the action of injection `id`, or why it cannot.
     fn prepare(self: Arc<Self>, id: u64, action: &Action) -> Result<Prepared, String>;
 
+    /// The running processes of a node, in a lab that starts them.
+    fn processes(&self, _node: &NodeName) -> Option<Vec<u32>> {
+        None
+    }
+
+    /// Starts a node again that has ended by itself, unless it runs.
+    fn restart<'a>(&'a self, _node: &'a NodeName) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Err("this lab starts no nodes".to_owned()) })
+    }
+
     /// What the lab has seen that may be why the cluster does not serve, or completes nothing.
     fn clue(&self) -> Option<&'static str> {
         None

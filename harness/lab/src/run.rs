@@ -3,11 +3,14 @@
 
 pub(crate) mod host;
 pub(crate) mod injections;
+mod logs;
+mod node_watch;
 mod observer;
 mod options;
 mod output_sizes;
 mod processes;
 mod progress;
+mod replicas;
 mod run_loop;
 
 use futures_util::future::LocalBoxFuture;

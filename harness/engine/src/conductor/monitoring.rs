@@ -10,6 +10,7 @@ use super::processes::OpenCall;
 use super::signal::{Command, Phase, Signal};
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::finding::{Monitor, Silence};
+use crate::recording::summary::Recovery;
 
 impl Conductor {
     /// The findings of the run. The lab tells it what it sees of the nodes.
@@ -25,6 +26,13 @@ impl Conductor {
             Phase::Done => self.remaining(),
             _ => self.monitor.majority().to_vec(),
         }
+    }
+
+    /// Whether the run has come to its planned end, and no node was found silent.
+    pub fn has_recovered(&self) -> bool {
+        let summary = &self.summary;
+        let is_served = matches!(summary.recovery, Recovery::Recovered { .. } | Recovery::NotAsked);
+        summary.finished && !summary.interrupted && is_served
     }
 
     /// The keys that clients have used.

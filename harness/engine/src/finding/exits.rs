@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use super::faults::{Faults, reaches};
-use super::output::{is_panic, reason, without_numbers};
+use super::output::{is_panic, printable, reason, without_numbers};
 use super::record::{Finding, FindingKind, Severity, listed};
 use super::rules::{ExpectedExit, FindingRules};
 use crate::cluster::node::NodeName;
@@ -217,7 +217,7 @@ pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str
             time: Nanos::ZERO,
             node: node.clone(),
             exit: Some(exit),
-            lines: lines.map(str::to_owned).collect(),
+            lines: lines.map(printable).collect(),
             excuse: None,
         }
     };

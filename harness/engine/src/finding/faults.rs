@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use crate::cluster::node::{Link, NodeName};
-use crate::fault::action::Action;
+use crate::fault::action::{Action, Targets};
 use crate::units::nanos::Nanos;
 
 /// How many healed faults are remembered.
@@ -32,9 +32,7 @@ struct Open {
 
 impl Faults {
     pub(super) fn asked(&mut self, now: Nanos, injection: u64, action: &Action) {
-        if let Action::Wipe { nodes } = action {
-            self.damaged.extend(nodes.iter().cloned());
-        }
+        self.damaged.extend(action.damaged().into_iter().cloned());
         if action.is_instant() {
             return self.remember(now, action.clone());
         }
@@ -149,13 +147,8 @@ pub(super) fn restarted(action: &Action) -> BTreeSet<&NodeName> {
 }
 
 fn links(action: &Action) -> Option<&BTreeSet<Link>> {
-    match action {
-        Action::Cut { links }
-        | Action::Slow { links, .. }
-        | Action::Throttle { links, .. }
-        | Action::Lossy { links, .. }
-        | Action::Corrupt { links, .. }
-        | Action::Reset { links } => Some(links),
-        _ => None,
+    match action.targets() {
+        Targets::Links(links) => Some(links),
+        Targets::Nodes(_) => None,
     }
 }

@@ -8,7 +8,7 @@ use super::faults::{Faults, restarted};
 use super::leaders::Leaders;
 use super::output::{Stream, Tail, is_unfinished, reason, without_numbers};
 use super::patience::{Patience, Scheduling, Wait};
-use super::record::{Finding, FindingKind, Severity, rounded};
+use super::record::{Finding, FindingKind, Severity, listed, rounded};
 use super::replicas::{Convergence, ReplicaState, Replicas, Settling};
 use super::rules::{FindingRules, PanicRule, Required};
 use super::stalls::{Progress, STARVED, Service, Silence};
@@ -18,8 +18,10 @@ use crate::fault::action::Action;
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
-/// How long after an explained exit the lab restarts the node.
+/// How long the lab waits before it restarts a node that exits again and again.
 const RESTART_DELAY: Duration = Duration::from_millis(200);
+/// The lab reports a wait for the replicas that takes longer.
+const NOTICE_AFTER: Duration = Duration::from_secs(5);
 /// How many different panics are kept.
 const PANICS_MAX: usize = 10;
 
@@ -48,6 +50,8 @@ pub struct Monitor {
     /// The wait for recovery, from the last heal on.
     recovery: Option<Wait>,
     replicas: Replicas,
+    /// Why the run takes longer than planned, and whether the lab has been told.
+    notice: Option<(String, bool)>,
     /// The findings that no later event changes.
     found: Vec<Finding>,
 }
@@ -120,17 +124,19 @@ impl Monitor {
             excuse: None,
         };
         let earlier = self.ended.iter().rfind(|it| it.node == *node);
+        let is_retry = earlier.is_some_and(|it| it.time >= since && is_explained(it));
         ended.excuse = ended.excuse_in(&Circumstances {
             rules: &self.rules,
             nodes: &self.nodes,
             leader: self.leader.as_ref(),
             faults: &self.faults,
             since,
-            is_retry: earlier.is_some_and(|it| it.time >= since && is_explained(it)),
+            is_retry,
         });
         let is_explained = is_explained(&ended);
         if is_explained && !self.faults.damaged.contains(node) {
-            self.restarts.insert(node.clone(), now + RESTART_DELAY);
+            let delay = RESTART_DELAY * u32::from(is_retry);
+            self.restarts.insert(node.clone(), now + delay);
         }
         self.ended.push(ended);
         self.leaders.end_claim(node);
@@ -191,7 +197,14 @@ impl Monitor {
         }
         let limit = (&self.patience, self.patience.limit(self.rules.patience));
         match self.replicas.settle(now, (&nodes, &states), limit) {
-            Settling::Pending => false,
+            Settling::Pending(waited) => {
+                if waited >= NOTICE_AFTER {
+                    let limit = span::format(limit.1);
+                    let notice = format!("the replicas are not equal yet; they get {limit}");
+                    self.notice.get_or_insert((notice, false));
+                }
+                false
+            }
             Settling::Done(finding) => {
                 self.found.extend(finding);
                 true
@@ -199,11 +212,25 @@ impl Monitor {
         }
     }
 
+    /// The run has ended before [`settle`](Self::settle) came to a result.
+    pub fn leave_unsettled(&mut self, now: Nanos) {
+        let text = "The run ended before the replicas were seen to be equal.".to_owned();
+        let mut finding = Finding::new(FindingKind::Divergence, now, Vec::new(), text);
+        finding.severity = Severity::Broken;
+        self.report(finding.because("not compared"));
+    }
+
     /// The lab is running at `now`. A long time without this call or a signal counts as starved.
     pub fn tick(&mut self, now: Nanos) {
         if self.is_real {
             self.patience.hear(now);
         }
+    }
+
+    /// Why the run takes longer than planned, once for each wait.
+    pub fn take_notice(&mut self) -> Option<String> {
+        let (notice, is_told) = self.notice.as_mut()?;
+        (!std::mem::replace(is_told, true)).then(|| notice.clone())
     }
 
     /// The lab observes nothing more.
@@ -323,6 +350,7 @@ impl Monitor {
         let wait = self.recovery.unwrap_or_default();
         let after = now.since(wait.since);
         self.patience.measure(after);
+        self.notice = None;
         let is_whole = !self.nodes.iter().any(|node| self.has_died(node));
         let Some(limit) = self.required.recovery.filter(|it| after > *it && is_whole) else {
             return;
@@ -361,6 +389,9 @@ impl Monitor {
             return None;
         }
         if !left.is_zero() && now < wait.end(limit) {
+            let (nodes, limit) = (listed(&nodes), span::format(limit));
+            let notice = format!("still waiting for {nodes} to serve again, for {limit} in all");
+            self.notice.get_or_insert((notice, false));
             // The lab's next report may show that a node is gone, or the user may interrupt.
             return Some(left.min(Duration::from_secs(1)));
         }

@@ -58,6 +58,13 @@ impl ReplicaState {
         self.position.is_some()
     }
 
+    /// The same content, for a position that may belong to another state.
+    #[must_use]
+    pub fn without_position(self) -> Self {
+        let (position, parts) = (None, self.parts);
+        ReplicaState { position, parts }
+    }
+
     /// The first part in which it differs from `other`.
     fn difference(&self, node: &NodeName, other: &ReplicaState) -> String {
         let mut parts = self.parts.iter();
@@ -87,7 +94,8 @@ pub(super) struct Replicas {
 
 /// How the comparison after a run stands.
 pub(super) enum Settling {
-    Pending,
+    /// It has taken so long, and goes on.
+    Pending(Duration),
     Done(Option<Finding>),
 }
 
@@ -138,7 +146,7 @@ impl Replicas {
             let is_late = is_given_up || it.waited(*first, now) >= limit.min(ANSWER_TIME);
             return match is_late {
                 true => Settling::Done(Some(unanswered(now, mute))),
-                false => Settling::Pending,
+                false => Settling::Pending(now.since(first.since)),
             };
         }
         let mut converging = latest.clone();
@@ -156,7 +164,7 @@ impl Replicas {
             return Settling::Done(Some(finding.because("no convergence")));
         }
         if !is_given_up {
-            return Settling::Pending;
+            return Settling::Pending(now.since(first.since));
         }
         let why = "The replicas kept changing or did not answer, or the machine was too busy, so \
                    the system may not be at fault.";

@@ -67,11 +67,11 @@ impl Service {
     /// The silent nodes whose silence nothing but the system explains.
     pub(super) fn suspects(&self, silence: &Silence, faults: &Faults, all: usize) -> Vec<NodeName> {
         // The heal of a kill or a pause fails if the node does not come back, which is the stall.
-        let is_unhealed = |action: &Action| match action {
-            Action::Kill { nodes } | Action::Pause { nodes } | Action::PowerLoss { nodes, .. } => {
-                !nodes.iter().any(|node| silence.nodes.contains(node))
-            }
-            _ => true,
+        let is_unhealed = |action: &Action| {
+            let is_awaited = action.lives().iter().any(|it| silence.nodes.contains(it));
+            let is_of_disk = matches!(action, Action::LockDisk { .. });
+            let is_stop = action.restarts() || matches!(action, Action::Pause { .. });
+            !is_awaited || is_of_disk || !is_stop
         };
         let is_lab_at_fault = match &self.absent {
             Some(absent) => !absent.is_empty(),

@@ -146,6 +146,14 @@ impl Lab for LocalLab {
         Box::pin(self.local.nodes.stop())
     }
 
+    fn processes(&self, node: &NodeName) -> Option<Vec<u32>> {
+        Some(self.local.nodes.processes(node))
+    }
+
+    fn restart<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(self.local.restart(node))
+    }
+
     fn clue(&self) -> Option<&'static str> {
         let is_cluster = self.local.cluster.nodes.len() > 1;
         (is_cluster && self.local.network.is_unused()).then_some(

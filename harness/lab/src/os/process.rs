@@ -7,18 +7,19 @@ mod guard;
 mod output;
 mod port;
 mod spawner;
+pub(crate) mod starvation;
 #[cfg_attr(target_os = "linux", path = "process/linux.rs")]
 #[cfg_attr(not(target_os = "linux"), path = "process/unix.rs")]
 mod system;
 
 pub(crate) use child::Child;
-pub use child::Exit;
 pub(crate) use exec::has_become_its_program;
 pub use exec::{EXEC_SUBCOMMAND, Entrance};
 pub(crate) use port::ReservedPort;
 pub use spawner::Launcher;
 pub(crate) use spawner::{Pipes, Spawner, Start, secrets_of};
 pub use system::sees_processes;
+pub use testimony_engine::finding::Exit;
 #[cfg(target_os = "linux")]
 pub(crate) use system::{bind_to_parent, of_threads};
 

@@ -56,6 +56,14 @@ impl Observer {
         })
     }
 
+    /// The answers that have come since the last call.
+    pub(crate) fn new_answers(&mut self) -> Vec<(NodeName, NodeStatus)> {
+        let latest = self.latest.iter_mut();
+        let new = latest.filter(|(_, answer)| answer.has_changed().unwrap_or(false));
+        new.map(|(node, answer)| (node.clone(), answer.borrow_and_update().clone()))
+            .collect()
+    }
+
     /// What every node said last; written down as of `time`.
     pub(crate) fn sample(&mut self, time: Nanos) -> Result<ClusterStatus, LabError> {
         self.output.note(time);

@@ -43,6 +43,7 @@ type Building<'a> = LocalBoxFuture<'a, Result<Arc<dyn Lab>, LabError>>;
 pub struct Ended {
     /// What it amounted to.
     pub summary: RunSummary,
-    /// Nodes that ended by themselves. A run with any of them is broken, whatever else it shows.
+    /// Nodes that ended by themselves, unless a fault or the scenario explains it. A run with any
+    /// of them does not pass; `findings.jsonl` in its folder says whether they have crashed.
     pub deaths: Vec<Death>,
 }

@@ -7,19 +7,21 @@ use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use testimony_engine::finding::printable;
 use testimony_engine::{
     Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeStatus,
-    Role, RunSpec, Signal, Stretch,
+    Role, RunSpec, Signal, Stretch, span,
 };
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
 
 use super::injections::Injections;
+use super::node_watch::NodeWatch;
 use super::observer::{self, Observer};
 use super::options::{BuildLab, Ended, LabOptions};
 use super::processes::Processes;
 use super::progress::{Progress, Tally};
-use crate::lab::death::{Death, printable};
+use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::lab::verification::Seen;
 use crate::lab::{Lab, Notes};
@@ -27,6 +29,9 @@ use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
 use crate::recording::journal::Journal;
+
+/// A start that takes longer is reported, since a mistake in the scenario looks the same.
+const START_NOTICE: Duration = Duration::from_secs(15);
 
 /// Everything of a run.
 pub(super) struct RunLoop {
@@ -43,6 +48,7 @@ pub(super) struct RunLoop {
     journal: Journal<File>,
     journal_path: PathBuf,
     observer: Observer,
+    watch: NodeWatch,
     processes: Processes,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_notes: mpsc::UnboundedReceiver<Death>,
@@ -122,6 +128,7 @@ impl RunLoop {
             journal,
             journal_path,
             observer: Observer::create(&folder, &node_names, &lab)?,
+            watch: NodeWatch::new(&lab, &folder, &node_names, plan.lab_kind().row().repeatable),
             processes: Processes::new(Arc::clone(&lab), plan, recorder, sender)?,
             node_names,
             folder,
@@ -140,8 +147,9 @@ impl RunLoop {
     pub(super) async fn perform(mut self) -> Result<Ended, LabError> {
         let performed = self.play().await;
         while let Ok(death) = self.death_notes.try_recv() {
-            self.deaths.push(death);
+            self.died(death);
         }
+        let watched = self.watch.finish(self.clock.now(), &mut self.conductor);
         let finished = self.conductor.summary();
         let RunLoop {
             lab,
@@ -175,7 +183,7 @@ impl RunLoop {
         }
         let written = self.journal.finish().and_then(|out| out.sync_all());
         let written = written.map_err(LabError::write(&self.journal_path));
-        let written = written.and(self.recording.finish());
+        let written = written.and(self.recording.finish()).and(watched);
         let written = written.and(record(&self.folder, self.conductor.stretch()));
         performed.map_err(|error| match error {
             // A client often dies because its node did.
@@ -203,6 +211,7 @@ impl RunLoop {
         self.await_service().await?;
         self.attend(lab.set_up(), LabError::SetUp).await?;
         self.conduct().await?;
+        self.settle_replicas().await?;
         tokio::select! {
             biased;
             vouched = target.vouch() => vouched.map_err(LabError::Client),
@@ -228,6 +237,7 @@ impl RunLoop {
     }
 
     async fn conduct(&mut self) -> Result<(), LabError> {
+        self.watch.begin(&mut self.conductor);
         let mut commands = self.signal(Signal::Started);
         loop {
             for command in commands {
@@ -245,10 +255,7 @@ impl RunLoop {
                 }
                 Event::Interrupt => self.signal(Signal::Interrupted),
                 Event::Death(death) => {
-                    if self.lab.investigates(&death.node) {
-                        self.conductor.end_faults();
-                    }
-                    self.deaths.push(death);
+                    self.died(death);
                     Vec::new()
                 }
                 Event::Break(error) => return Err(error),
@@ -256,10 +263,36 @@ impl RunLoop {
         }
     }
 
+    fn died(&mut self, death: Death) {
+        if self.watch.died(self.clock.now(), &mut self.conductor, &death) {
+            return;
+        }
+        if self.lab.investigates(&death.node) {
+            self.conductor.end_faults();
+        }
+        self.deaths.push(death);
+    }
+
+    /// Waits until the replicas are equal, or the monitor has judged their difference.
+    async fn settle_replicas(&mut self) -> Result<(), LabError> {
+        self.watch.begin_to_settle(&self.conductor);
+        while self.watch.is_settling() {
+            match self.next_event().await {
+                Event::Tick => drop(self.observe(self.clock.now())?),
+                Event::Death(death) => self.died(death),
+                Event::Break(error) => return Err(error),
+                Event::Interrupt => break,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
     /// Waits until every node answers and one leads.
     async fn await_service(&mut self) -> Result<(), LabError> {
         let waited = self.options.start_deadline;
         let deadline = Instant::now() + waited;
+        let mut notice = Some(Instant::now() + START_NOTICE).filter(|at| *at < deadline);
         loop {
             match self.next_event().await {
                 Event::Tick => {
@@ -267,6 +300,10 @@ impl RunLoop {
                     if self.serves(&status) {
                         self.adapt_to(self.clock.now().into());
                         return Ok(());
+                    }
+                    if notice.take_if(|at| Instant::now() > *at).is_some() {
+                        let (seen, limit) = (words(&status), span::format(waited));
+                        tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
                     }
                     if Instant::now() > deadline {
                         let nodes = self.folder.nodes();
@@ -325,9 +362,16 @@ impl RunLoop {
         self.conductor.step(self.clock.now(), signal)
     }
 
+    fn observe(&mut self, now: Nanos) -> Result<ClusterStatus, LabError> {
+        let status = self.observer.sample(now)?;
+        let answers = self.observer.new_answers();
+        self.watch.look(now, &mut self.conductor, &answers)?;
+        Ok(status)
+    }
+
     fn look(&mut self) -> Result<ClusterStatus, LabError> {
         let now = self.clock.now();
-        let status = self.observer.sample(now)?;
+        let status = self.observe(now)?;
         let (phase, faults) = (self.conductor.phase(), self.journal.active().collect());
         (self.options.progress)(&Progress {
             leaderless: self.lab.is_leaderless(),

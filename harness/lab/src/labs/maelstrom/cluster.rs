@@ -116,6 +116,20 @@ impl Lab for Cluster {
         faults::prepare(self, action)
     }
 
+    fn processes(&self, node: &NodeName) -> Option<Vec<u32>> {
+        Some(Vec::from_iter(self.nodes.get(node)?.process()))
+    }
+
+    fn restart<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async {
+            let node = self.node(node)?;
+            match node.is_running() {
+                true => Ok(()),
+                false => node.start(&self.spawner).await.map_err(|it| it.to_string()),
+            }
+        })
+    }
+
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {
         Box::pin(async {
             let stops = self.nodes.values().map(|node| node.stop(STOP_PATIENCE));

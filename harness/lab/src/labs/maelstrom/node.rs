@@ -154,6 +154,12 @@ impl Node {
             .is_some_and(|present| !present.child.has_ended())
     }
 
+    /// The number of its process, if that is there.
+    pub(crate) fn process(&self) -> Option<u32> {
+        let child = self.child().ok().filter(|child| !child.has_ended())?;
+        Some(child.pid())
+    }
+
     /// Whether it is there, has answered `init`, and does not stand still.
     pub(crate) fn serves(&self) -> bool {
         let is_ready = self

@@ -1,12 +1,12 @@
 //! A running node process, which can be signalled safely and awaited.
 
-use std::fmt;
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rustix::process::Signal;
+use testimony_engine::finding::Exit;
 use tokio::time::timeout;
 
 use super::family::{self, EFFECT_DEADLINE};
@@ -14,25 +14,6 @@ use super::guard::Guard;
 use super::output::RedactedOutput;
 use super::spawner::Started;
 use super::system::{End, Handle};
-
-/// How a process ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Exit {
-    /// Its exit code, if it exited.
-    pub code: Option<i32>,
-    /// The signal that ended it, if one did.
-    pub signal: Option<i32>,
-}
-
-impl fmt::Display for Exit {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (self.code, self.signal) {
-            (Some(code), _) => write!(f, "exit code {code}"),
-            (None, Some(signal)) => write!(f, "signal {signal}"),
-            (None, None) => f.write_str("an unknown cause"),
-        }
-    }
-}
 
 /// A child process. Dropping it kills and reaps it. When it has ended, by whatever cause, all that
 /// is left of its process group is killed.

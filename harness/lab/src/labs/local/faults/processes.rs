@@ -131,7 +131,7 @@ impl NodeGroup {
 
 impl LocalCluster {
     /// Starts the node unless it runs, and waits until it answers.
-    pub(super) async fn restart(&self, node: &NodeName) -> Result<(), String> {
+    pub(crate) async fn restart(&self, node: &NodeName) -> Result<(), String> {
         if !self.nodes.is_running(node) {
             if let Some(programs) = self.target.restart(&self.cluster, node) {
                 self.nodes.replace(node, programs).map_err(at(node))?;

@@ -1,0 +1,192 @@
+//! Tells the monitor what the nodes do by themselves, and writes its findings down.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use testimony_engine::finding::{Convergence, Finding, Scheduling};
+use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase};
+use tokio::task::JoinSet;
+
+use super::logs::LogFollower;
+use super::replicas::ReplicaReader;
+use crate::lab::Lab;
+use crate::lab::death::Death;
+use crate::lab::error::LabError;
+use crate::os::process::starvation::CpuTimes;
+use crate::recording::folder::Folder;
+
+/// How often the lab looks whether the awaited nodes are starved.
+const WINDOW: Duration = Duration::from_millis(500);
+
+/// The lab's side of the findings of a run.
+pub(super) struct NodeWatch {
+    lab: Arc<dyn Lab>,
+    logs: LogFollower,
+    /// Whether time is virtual, so that the load of the machine cannot matter.
+    is_virtual: bool,
+    sees_processes: bool,
+    /// When the present window began, and the awaited nodes' times then.
+    window: (Nanos, BTreeMap<NodeName, CpuTimes>),
+    /// The nodes that keep a replica which is compared.
+    replicas: BTreeMap<NodeName, Convergence>,
+    reader: Option<ReplicaReader>,
+    is_settling: bool,
+    restarts: JoinSet<()>,
+    path: PathBuf,
+    written: Vec<Finding>,
+}
+
+impl NodeWatch {
+    pub(super) fn new(
+        lab: &Arc<dyn Lab>,
+        folder: &Folder,
+        nodes: &[NodeName],
+        is_virtual: bool,
+    ) -> Self {
+        let promise = |node: &NodeName| Some((node.clone(), lab.target()?.0.convergence(node)?));
+        NodeWatch {
+            lab: Arc::clone(lab),
+            logs: LogFollower::new(folder, nodes),
+            is_virtual,
+            sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
+            window: (Nanos::ZERO, BTreeMap::new()),
+            replicas: nodes.iter().filter_map(promise).collect(),
+            reader: None,
+            is_settling: false,
+            restarts: JoinSet::new(),
+            path: folder.file(Finding::FILE),
+            written: Vec::new(),
+        }
+    }
+
+    /// The clients begin.
+    pub(super) fn begin(&mut self, conductor: &mut Conductor) {
+        if !conductor.monitor().rules().divergence || self.replicas.len() < 2 {
+            return self.replicas.clear();
+        }
+        let nodes = self.replicas.keys().cloned().collect();
+        self.reader = Some(ReplicaReader::start(Arc::clone(&self.lab), nodes, None));
+    }
+
+    /// The clients have stopped. From now on the replicas have to become equal.
+    pub(super) fn begin_to_settle(&mut self, conductor: &Conductor) {
+        self.reader = None;
+        if conductor.has_recovered() && !self.replicas.is_empty() {
+            let (nodes, keys) = (self.replicas.keys().cloned(), conductor.used_keys());
+            let lab = Arc::clone(&self.lab);
+            self.reader = Some(ReplicaReader::start(lab, nodes.collect(), Some(keys)));
+            self.is_settling = true;
+        }
+    }
+
+    /// Whether the comparison after the run goes on.
+    pub(super) fn is_settling(&self) -> bool {
+        self.is_settling
+    }
+
+    /// Does what is due ten times a second. `answers` are the status answers since the last call.
+    pub(super) fn look(
+        &mut self,
+        now: Nanos,
+        conductor: &mut Conductor,
+        answers: &[(NodeName, NodeStatus)],
+    ) -> Result<(), LabError> {
+        conductor.monitor().tick(now);
+        self.read_logs(now, conductor, None);
+        self.look_at_scheduling(now, conductor);
+        let is_running = conductor.phase() != Phase::Starting;
+        let monitor = conductor.monitor();
+        let target = self.lab.target();
+        if is_running && target.is_some_and(|(target, _)| target.has_one_leader_per_term()) {
+            for (node, status) in answers {
+                monitor.answered(now, node, status);
+            }
+        }
+        match self.reader.as_mut().and_then(ReplicaReader::take) {
+            Some(states) if self.is_settling => {
+                self.is_settling = !monitor.settle(now, self.replicas.clone(), states);
+            }
+            Some(states) => monitor.compare(now, states),
+            None => {}
+        }
+        if let Some(notice) = monitor.take_notice() {
+            tracing::warn!("{notice}");
+        }
+        self.restart_nodes(now, conductor);
+        self.write(conductor)
+    }
+
+    fn restart_nodes(&mut self, now: Nanos, conductor: &mut Conductor) {
+        for node in conductor.monitor().take_restarts(now) {
+            let lab = Arc::clone(&self.lab);
+            self.restarts.spawn(async move {
+                if let Err(why) = lab.restart(&node).await {
+                    tracing::warn!("{node} cannot be restarted after its exit: {why}");
+                }
+            });
+        }
+    }
+
+    /// A node has ended by itself. Returns whether the scenario or a fault explains it.
+    pub(super) fn died(&mut self, now: Nanos, conductor: &mut Conductor, death: &Death) -> bool {
+        self.read_logs(now, conductor, Some(&death.node));
+        let monitor = conductor.monitor();
+        let is_explained = monitor.exited(now, &death.node, Some(death.exit));
+        self.restart_nodes(now, conductor);
+        is_explained
+    }
+
+    /// Writes the last findings. What nodes log while the lab stops them does not count.
+    pub(super) fn finish(mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
+        self.read_logs(now, conductor, None);
+        if self.is_settling {
+            conductor.monitor().leave_unsettled(now);
+        }
+        conductor.monitor().finish();
+        self.write(conductor)
+    }
+
+    fn read_logs(&mut self, now: Nanos, conductor: &mut Conductor, ended: Option<&NodeName>) {
+        let monitor = conductor.monitor();
+        self.logs.read(ended, |node, stream, line| {
+            monitor.logged(now, node, stream, line);
+        });
+    }
+
+    fn look_at_scheduling(&mut self, now: Nanos, conductor: &mut Conductor) {
+        let span = now.since(self.window.0);
+        if span < WINDOW || !self.sees_processes {
+            return;
+        }
+        let (before, mut all) = (std::mem::take(&mut self.window.1), BTreeMap::new());
+        self.window.0 = now;
+        for node in conductor.awaited_nodes() {
+            let processes = self.lab.processes(&node).unwrap_or_default();
+            let mut how = Scheduling::Unhindered;
+            if processes.is_empty() {
+                how = Scheduling::Absent;
+            } else if !self.is_virtual {
+                let times = CpuTimes::of(&processes);
+                if times.show_starvation(before.get(&node), span) {
+                    how = Scheduling::Starved;
+                }
+                self.window.1.insert(node.clone(), times);
+            }
+            all.insert(node, how);
+        }
+        conductor.monitor().scheduled(span, &all);
+    }
+
+    /// A harness that is killed has left its findings. A run without any has no file.
+    fn write(&mut self, conductor: &mut Conductor) -> Result<(), LabError> {
+        let findings = conductor.monitor().findings();
+        if findings != self.written {
+            let written = std::fs::write(&self.path, Finding::to_lines(&findings));
+            written.map_err(LabError::write(&self.path))?;
+            self.written = findings;
+        }
+        Ok(())
+    }
+}

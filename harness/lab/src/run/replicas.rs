@@ -1,0 +1,82 @@
+//! Reads the nodes' replicas again and again, beside the loop of the run.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use testimony_engine::NodeName;
+use testimony_engine::finding::ReplicaState;
+use testimony_history::Value;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::lab::Lab;
+
+/// The pause between two rounds while clients call, and afterwards.
+const PAUSE: Duration = Duration::from_secs(1);
+const FINAL_PAUSE: Duration = Duration::from_millis(250);
+/// While clients call, a pause is at least so many times as long as the fastest answer took. A
+/// digest of a large state must not become the cluster's main load.
+const REST: u32 = 20;
+/// How long a node may take while clients call, and afterwards, when it may be read key by key.
+const DEADLINE: Duration = Duration::from_secs(1);
+const FINAL_DEADLINE: Duration = Duration::from_secs(60);
+
+pub(super) type States = BTreeMap<NodeName, ReplicaState>;
+
+/// The rounds of answers. Dropping it ends the reading.
+pub(super) struct ReplicaReader {
+    rounds: mpsc::UnboundedReceiver<States>,
+    _task: JoinSet<()>,
+}
+
+impl ReplicaReader {
+    /// Starts reading. `keys` are given once the clients have stopped.
+    pub(super) fn start(lab: Arc<dyn Lab>, nodes: Vec<NodeName>, keys: Option<Vec<Value>>) -> Self {
+        let (sender, rounds) = mpsc::unbounded_channel();
+        let mut task = JoinSet::new();
+        task.spawn(async move {
+            loop {
+                let reads = nodes.iter().map(|node| read(&*lab, node, keys.as_deref()));
+                let answers = nodes.iter().cloned().zip(join_all(reads).await);
+                let answers = Vec::from_iter(answers.filter_map(|(node, it)| Some((node, it?))));
+                let fastest = answers.iter().map(|(_, (_, took))| *took).min();
+                let states = answers.into_iter().map(|(node, (state, _))| (node, state));
+                if sender.send(states.collect()).is_err() {
+                    return;
+                }
+                let rest = PAUSE.max(fastest.unwrap_or_default() * REST);
+                sleep(if keys.is_some() { FINAL_PAUSE } else { rest }).await;
+            }
+        });
+        ReplicaReader {
+            rounds,
+            _task: task,
+        }
+    }
+
+    /// The next round, if one is complete.
+    pub(super) fn take(&mut self) -> Option<States> {
+        self.rounds.try_recv().ok()
+    }
+}
+
+/// A node's state, and how long it took to tell it. A position counts only if a second answer is
+/// the same, since an update may come between a server's reading of position and state.
+async fn read(
+    lab: &dyn Lab,
+    node: &NodeName,
+    keys: Option<&[Value]>,
+) -> Option<(ReplicaState, Duration)> {
+    let ((target, cluster), begun) = (lab.target()?, Instant::now());
+    let ask = || target.replica(cluster, node, keys.unwrap_or_default());
+    let twice = async {
+        let state = ask().await?;
+        let is_torn = state.has_position() && ask().await? != state;
+        Some(if is_torn { state.without_position() } else { state })
+    };
+    let deadline = keys.map_or(DEADLINE, |_| FINAL_DEADLINE);
+    Some((timeout(deadline, twice).await.ok()??, begun.elapsed()))
+}
