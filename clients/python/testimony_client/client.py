@@ -18,7 +18,7 @@ from ._values import plain
 _PROTOCOL = 1
 _FUNCTIONS = (
     *("read", "write", "cas", "create", "contains", "remove", "append", "add", "read_at"),
-    *("enqueue", "dequeue", "acquire", "release", "txn", "status"),
+    *("enqueue", "dequeue", "acquire", "release", "txn", "status", "digest"),
 )
 _ARGUMENTS = ("key", "value", "old", "new")
 

@@ -5,6 +5,7 @@
 //! | `POST /v1/session` | opens a session: `{"session":17}` |
 //! | `POST /v1/operation` | reads or updates a key, or runs a transaction; see [`operation`] |
 //! | `GET /status` | what the node thinks of itself and of its peers |
+//! | `GET /digest` | a digest of its state, and how many commands led to it |
 //! | `POST /admin/members` | `{"add":"n4"}` or `{"remove":"n4"}` |
 //! | `POST /admin/transfer` | `{"to":"n2"}` |
 //! | `POST /admin/snapshot` | takes a snapshot of this node's state |
@@ -75,6 +76,7 @@ pub(crate) fn router(desk: Arc<Desk>) -> Router {
         .route("/v1/session", post(session))
         .route("/v1/operation", post(operate))
         .route("/status", get(status))
+        .route("/digest", get(digest))
         .route("/admin/members", post(members))
         .route("/admin/transfer", post(transfer))
         .route("/admin/snapshot", post(snapshot))
@@ -125,6 +127,16 @@ async fn status(State(desk): Shared) -> Answer {
     body["peer_sent"] = json!(traffic.sent);
     body["peer_received"] = json!(traffic.received);
     Answer::done(body)
+}
+
+async fn digest(State(desk): Shared) -> Answer {
+    match timeout(desk.patience, desk.service.state()).await {
+        Ok(Some((applied, state))) => {
+            let digest = format!("{:08x}", crc32fast::hash(&state));
+            Answer::done(json!({"applied": applied, "digest": digest}))
+        }
+        _ => refused(StatusCode::SERVICE_UNAVAILABLE, "no digest"),
+    }
 }
 
 fn understood<T>(body: Body, parse: impl Fn(&[u8]) -> Result<T, Malformed>) -> Result<T, Answer> {

@@ -12,6 +12,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant, SystemTime};
 
 use testimony_consensus::NodeId;
+use testimony_consensus::machine::StateMachine;
 use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::{Input, Note, Output, Reply, Request, Servable, View};
 use tokio::sync::{oneshot, watch};
@@ -41,6 +42,8 @@ pub(crate) enum Work {
     Message { from: NodeId, message: AnyMessage },
     /// A client's request, and the channel for its reply.
     Request(Request<Store>, oneshot::Sender<Reply<Store>>),
+    /// A request for the state and its position. A core without positions drops the sender.
+    State(oneshot::Sender<(u64, Vec<u8>)>),
 }
 
 /// A node's role and members, as it sees them.
@@ -115,6 +118,13 @@ impl<R: Servable> Runner<R> {
                     ticket: self.waiting.add(reply),
                     request,
                 },
+                Work::State(sender) => {
+                    if let Some((applied, store)) = self.core.state() {
+                        // The caller may have given up.
+                        let _ = sender.send((applied, store.snapshot()));
+                    }
+                    continue;
+                }
             };
             self.core.step(clock, input, &mut outputs);
         }

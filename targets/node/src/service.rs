@@ -39,6 +39,12 @@ pub trait Service: Send + Sync + 'static {
         None
     }
 
+    /// The state as bytes, and how many commands led to it. Nodes with the same number must have
+    /// the same bytes. `None` where no number says that much.
+    fn state(&self) -> Option<(u64, Vec<u8>)> {
+        None
+    }
+
     /// How many messages went to the peers and came from them, if the service counts them.
     fn traffic(&self) -> Traffic {
         Traffic::default()
@@ -77,6 +83,7 @@ pub(crate) trait AnyService: Send + Sync {
     fn view(&self) -> View;
     fn members(&self) -> BTreeSet<NodeId>;
     fn applied(&self) -> Option<u64>;
+    fn state(&self) -> BoxFuture<'_, Option<(u64, Vec<u8>)>>;
     fn traffic(&self) -> Traffic;
 }
 
@@ -99,6 +106,10 @@ impl<S: Service> AnyService for S {
 
     fn applied(&self) -> Option<u64> {
         Service::applied(self)
+    }
+
+    fn state(&self) -> BoxFuture<'_, Option<(u64, Vec<u8>)>> {
+        Box::pin(async { Service::state(self) })
     }
 
     fn traffic(&self) -> Traffic {

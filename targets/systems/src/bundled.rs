@@ -13,11 +13,12 @@ mod settings;
 mod status;
 mod wire;
 
+use testimony_engine::finding::{Convergence, ReplicaState};
 use testimony_engine::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, FaultKind,
     LabKind, NodeName, NodeSource, NodeSpec, NodeStatus, ProcessId, Program, Target, TargetInfo,
 };
-use testimony_history::Model;
+use testimony_history::{Model, Value};
 
 use crate::client::http;
 use crate::client::wire::CONNECT_TIMEOUT;
@@ -160,6 +161,26 @@ impl Target for BundledTarget {
         let exchange = Exchange::new(connections, cluster);
         let (options, settings) = (options.clone(), &self.settings);
         Box::new(MapClient::new(process, exchange, options, settings))
+    }
+
+    fn convergence(&self, _node: &NodeName) -> Option<Convergence> {
+        match self.info.name.as_str() {
+            "raft" | "multi-paxos" => Some(Convergence::Eventually),
+            // A node of these may learn of a decision only with the next call.
+            "paxos" | "two-phase-commit" | openraft::NAME | TIKV_RAFT => {
+                Some(Convergence::AtEqualPositions)
+            }
+            _ => None,
+        }
+    }
+
+    fn replica<'a>(
+        &'a self,
+        cluster: &'a Cluster,
+        node: &'a NodeName,
+        _keys: &'a [Value],
+    ) -> BoxFuture<'a, Option<ReplicaState>> {
+        Box::pin(status::replica(&self.http, cluster, node))
     }
 
     fn status<'a>(

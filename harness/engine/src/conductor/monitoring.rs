@@ -31,7 +31,10 @@ impl Conductor {
     /// Whether the run has come to its planned end, and no node was found silent.
     pub fn has_recovered(&self) -> bool {
         let summary = &self.summary;
-        let is_served = matches!(summary.recovery, Recovery::Recovered { .. } | Recovery::NotAsked);
+        let is_served = matches!(
+            summary.recovery,
+            Recovery::Recovered { .. } | Recovery::NotAsked
+        );
         summary.finished && !summary.interrupted && is_served
     }
 

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::access::{ClientProgram, Connection};
 use super::lifecycle::{Members, Setup, Variation};
+use super::replica::ReplicaLookup;
 use super::requests::Requests;
 use super::{LeaderLookup, OwnSystem, Ready, Start};
 use crate::cluster::node::NodeName;
@@ -25,6 +26,8 @@ pub struct Description {
     pub ready: Option<Ready>,
     /// How a node shows over HTTP that it leads.
     pub leader: Option<LeaderLookup>,
+    /// How to read one node's own replica.
+    pub replica: Option<ReplicaLookup>,
     /// The operations, as HTTP requests.
     #[serde(skip_serializing_if = "Requests::is_empty")]
     pub http: Requests,
@@ -65,13 +68,20 @@ impl Description {
 
     /// Whether Testimony itself sends HTTP requests.
     pub fn uses_http(&self) -> bool {
+        self.shows_status_over_http() || self.replica.as_ref().is_some_and(|it| !it.client)
+    }
+
+    /// Whether the scenario asks for a node's status over HTTP, or has no client program to ask.
+    pub fn shows_status_over_http(&self) -> bool {
         self.client.is_none() || self.ready.is_some() || self.leader.is_some()
     }
 
     /// The values of all headers, in which `${NAME}` stands for a secret.
     pub fn header_values(&self) -> impl Iterator<Item = &str> {
         let shared = self.connection.iter().map(|it| &it.headers);
-        let headers = shared.chain(self.http.iter().map(|(_, request)| &request.headers));
+        let local = self.replica.iter().flat_map(|it| &it.read);
+        let requests = self.http.iter().map(|(_, request)| request).chain(local);
+        let headers = shared.chain(requests.map(|request| &request.headers));
         headers.flat_map(BTreeMap::values).map(String::as_str)
     }
 
@@ -117,12 +127,15 @@ impl Description {
         let prepares = self.setup.as_ref().is_some_and(|it| it.prepare.is_some());
         let varies = variations.clone().count() + self.roles.len() > 0;
         let rests = self.roles.values().filter(|role| role.nodes.is_empty());
+        let replica = self.replica.as_ref();
         let problem = if self.client.is_some() && !self.http.is_empty() {
             "[system.client] and [system.http] both say how to call the system: remove one"
         } else if self.client.is_none() && self.http.is_empty() {
             "the scenario does not say how to call the system: add [system.http] or [system.client]"
         } else if self.connection.is_some() && !self.uses_http() {
             "[system.connection] is for HTTP requests; a client program connects by itself"
+        } else if let Some(problem) = replica.and_then(|it| it.problem(self.client.is_some())) {
+            problem
         } else if self.start.is_none() && (varies || prepares || self.members.is_some()) {
             "`first`, `roles`, `upgrade`, `members` and `setup.prepare` need [system.start]"
         } else if variations.any(|it| !it.nodes.is_empty() || it.clients.is_some()) {

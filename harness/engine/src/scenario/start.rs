@@ -111,7 +111,7 @@ fn command<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Template<InStart>>,
     Ok(command)
 }
 
-fn path<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+pub(super) fn path<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     let path = String::deserialize(from)?;
     let problem = match path.contains(['{', '}']) {
         true => format!("{path:?} takes no placeholders: remove the braces"),
@@ -121,7 +121,9 @@ fn path<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
     Err(serde::de::Error::custom(problem))
 }
 
-fn optional_pointer<'de, D: Deserializer<'de>>(from: D) -> Result<Option<String>, D::Error> {
+pub(super) fn optional_pointer<'de, D: Deserializer<'de>>(
+    from: D,
+) -> Result<Option<String>, D::Error> {
     pointer::<InStatus, D>(from).map(Some)
 }
 

@@ -19,9 +19,9 @@ pub(crate) use port::ReservedPort;
 pub use spawner::Launcher;
 pub(crate) use spawner::{Pipes, Spawner, Start, secrets_of};
 pub use system::sees_processes;
-pub use testimony_engine::finding::Exit;
 #[cfg(target_os = "linux")]
 pub(crate) use system::{bind_to_parent, of_threads};
+pub use testimony_engine::finding::Exit;
 
 /// The error for a feature that only Linux has.
 #[cfg(not(target_os = "linux"))]

@@ -88,7 +88,11 @@ mod tests {
         let nodes = [node.clone()];
         let folder = Folder::create(root.path(), &nodes).unwrap();
         let (mut follower, mut lines) = (LogFollower::new(&folder, &nodes), Vec::new());
-        for (text, ended) in [("a\nb", None), ("a\nbc\nd", None), ("a\nbc\nd", Some(&node))] {
+        for (text, ended) in [
+            ("a\nb", None),
+            ("a\nbc\nd", None),
+            ("a\nbc\nd", Some(&node)),
+        ] {
             std::fs::write(folder.node(&node).join("stderr"), text).unwrap();
             follower.read(ended, |_, _, line| lines.push(line.to_owned()));
         }

@@ -75,7 +75,11 @@ async fn read(
     let twice = async {
         let state = ask().await?;
         let is_torn = state.has_position() && ask().await? != state;
-        Some(if is_torn { state.without_position() } else { state })
+        Some(if is_torn {
+            state.without_position()
+        } else {
+            state
+        })
     };
     let deadline = keys.map_or(DEADLINE, |_| FINAL_DEADLINE);
     Some((timeout(deadline, twice).await.ok()??, begun.elapsed()))

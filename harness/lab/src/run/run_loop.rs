@@ -264,7 +264,10 @@ impl RunLoop {
     }
 
     fn died(&mut self, death: Death) {
-        if self.watch.died(self.clock.now(), &mut self.conductor, &death) {
+        if self
+            .watch
+            .died(self.clock.now(), &mut self.conductor, &death)
+        {
             return;
         }
         if self.lab.investigates(&death.node) {

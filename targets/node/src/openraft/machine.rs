@@ -58,6 +58,15 @@ impl Machine {
         self.state().applied.map_or(0, |entry| entry.index)
     }
 
+    /// That index, and the state at it.
+    pub(crate) fn encoded(&self) -> (u64, Vec<u8>) {
+        let state = self.state();
+        (
+            state.applied.map_or(0, |entry| entry.index),
+            state.ledger.encode(),
+        )
+    }
+
     /// Whole at every step, so a panic elsewhere does not spoil it.
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)

@@ -62,6 +62,10 @@ impl Service for Member {
         Some(self.machine.applied())
     }
 
+    fn state(&self) -> Option<(u64, Vec<u8>)> {
+        Some(self.machine.encoded())
+    }
+
     fn traffic(&self) -> Traffic {
         self.counters.read()
     }

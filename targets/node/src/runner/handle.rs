@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::mpsc::{SyncSender, TrySendError};
 
+use futures_util::future::BoxFuture;
 use testimony_consensus::NodeId;
 use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::{Request, View};
@@ -46,6 +47,14 @@ impl AnyService for Handle {
 
     fn applied(&self) -> Option<u64> {
         self.seen.borrow().applied
+    }
+
+    fn state(&self) -> BoxFuture<'_, Option<(u64, Vec<u8>)>> {
+        Box::pin(async move {
+            let (sender, state) = oneshot::channel();
+            self.work.try_send(Work::State(sender)).ok()?;
+            state.await.ok()
+        })
     }
 
     fn traffic(&self) -> Traffic {

@@ -1,4 +1,4 @@
-//! Reads a bundled server's `/status`.
+//! Reads a bundled server's `/status` and `/digest`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Deserialize;
 use testimony_consensus::NodeId;
 use testimony_consensus::replica::{Role, View};
+use testimony_engine::finding::ReplicaState;
 use testimony_engine::{Cluster, NodeName, NodeStatus};
 use tokio::time::timeout;
 
@@ -30,6 +31,24 @@ pub(super) async fn of(
     let url = format!("http://{}/status", cluster.node(node)?.client_listen);
     let answer = async { http.get(url).send().await?.json().await };
     timeout(PATIENCE, answer).await.ok()?.ok()
+}
+
+/// The answer to `/digest`.
+#[derive(Deserialize)]
+struct Digest {
+    applied: u64,
+    digest: String,
+}
+
+/// Asks `node` for the digest of its state.
+pub(super) async fn replica(
+    http: &reqwest::Client,
+    cluster: &Cluster,
+    node: &NodeName,
+) -> Option<ReplicaState> {
+    let url = format!("http://{}/digest", cluster.node(node)?.client_listen);
+    let Digest { applied, digest } = http.get(url).send().await.ok()?.json().await.ok()?;
+    Some(ReplicaState::of_digest(digest, Some(applied.to_string())))
 }
 
 impl ServerStatus {

@@ -19,5 +19,6 @@
 pub(super) mod answer;
 pub(super) mod client;
 pub(super) mod connection;
+pub(super) mod replica;
 pub(super) mod request;
 pub(super) mod status;

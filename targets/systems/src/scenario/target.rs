@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use testimony_engine::finding::{Convergence, ReplicaState};
 use testimony_engine::scenario::{ClientProgram, Description, External, OwnSystem, Setup};
 use testimony_engine::target::host::Host;
 use testimony_engine::{
@@ -11,6 +12,7 @@ use testimony_engine::{
     NodeName, NodeSpec, NodeStatus, Plan, ProcessId, Program, Role, RunSpec, Target, TargetInfo,
     WorkloadKind,
 };
+use testimony_history::Value;
 use tokio::time::timeout;
 
 use super::conformance::{self, Finding};
@@ -127,6 +129,30 @@ impl OwnTarget {
         }
     }
 
+    fn http_client(
+        &self,
+        cluster: &Cluster,
+        process: ProcessId,
+        options: &ClientOptions,
+    ) -> OwnClient {
+        let nodes = self.layout(cluster).addresses();
+        let planned = self.plan.as_ref().map(|plan| plan.workload.name);
+        let fitting = WorkloadKind::ALL
+            .into_iter()
+            .find(|kind| kind.model() == options.model);
+        let own = options.apart.then(|| self.connect().ok()).flatten();
+        OwnClient {
+            system: Arc::clone(&self.system),
+            variables: Arc::clone(&self.variables),
+            http: own.unwrap_or_else(|| self.http.clone()),
+            nodes: nodes.into_iter().map(|it| (it.node, it.url)).collect(),
+            prefix: Arc::clone(&self.prefix),
+            process,
+            workload: planned.or(fitting).unwrap_or_default(),
+            options: options.clone(),
+        }
+    }
+
     fn host(&self) -> Result<&Arc<dyn Host>, String> {
         self.host
             .get()
@@ -162,6 +188,9 @@ impl OwnTarget {
         if client.leader && !session.offers("status") {
             return Err("`leader = true` needs a client program that offers `status`".to_owned());
         }
+        if self.system.replica.as_ref().is_some_and(|it| it.client) && !session.offers("digest") {
+            return Err("[system.replica] needs a client program that offers `digest`".to_owned());
+        }
         match plan.operations().iter().find(|name| !session.offers(name)) {
             None => Ok(()),
             Some(name) => Err(format!(
@@ -185,7 +214,7 @@ impl OwnTarget {
         };
         let session = self.sessions().first()?;
         let over_http = status::of(&self.http, &self.system, &address);
-        if !session.offers("status") || (self.system.uses_http() && !client.leader) {
+        if !session.offers("status") || (self.system.shows_status_over_http() && !client.leader) {
             return over_http.await;
         }
         let mut status = session.status(&address).await?;
@@ -310,8 +339,8 @@ impl Target for OwnTarget {
         process: ProcessId,
         options: &ClientOptions,
     ) -> Box<dyn Client> {
-        let nodes = self.layout(cluster).addresses();
         if let (Some(plan), [outside, beside @ ..]) = (&self.plan, self.sessions()) {
+            let nodes = self.layout(cluster).addresses();
             let mut places = cluster.nodes.iter().zip(beside);
             let home = places.find(|(node, _)| node.name == plan.home(process));
             return Box::new(ProgramClient {
@@ -321,21 +350,7 @@ impl Target for OwnTarget {
                 timeout: options.timeout,
             });
         }
-        let planned = self.plan.as_ref().map(|plan| plan.workload.name);
-        let fitting = WorkloadKind::ALL
-            .into_iter()
-            .find(|kind| kind.model() == options.model);
-        let own = options.apart.then(|| self.connect().ok()).flatten();
-        Box::new(OwnClient {
-            system: Arc::clone(&self.system),
-            variables: Arc::clone(&self.variables),
-            http: own.unwrap_or_else(|| self.http.clone()),
-            nodes: nodes.into_iter().map(|it| (it.node, it.url)).collect(),
-            prefix: Arc::clone(&self.prefix),
-            process,
-            workload: planned.or(fitting).unwrap_or_default(),
-            options: options.clone(),
-        })
+        Box::new(self.http_client(cluster, process, options))
     }
 
     fn status<'a>(
@@ -347,6 +362,42 @@ impl Target for OwnTarget {
             timeout(status::PATIENCE, self.look(cluster, node))
                 .await
                 .ok()?
+        })
+    }
+
+    fn convergence(&self, node: &NodeName) -> Option<Convergence> {
+        let replica = self.system.replica.as_ref();
+        Some(
+            match replica
+                .filter(|_| self.system.serves_clients(node))?
+                .converges
+            {
+                true => Convergence::Eventually,
+                false => Convergence::AtEqualPositions,
+            },
+        )
+    }
+
+    fn replica<'a>(
+        &'a self,
+        cluster: &'a Cluster,
+        node: &'a NodeName,
+        keys: &'a [Value],
+    ) -> BoxFuture<'a, Option<ReplicaState>> {
+        Box::pin(async {
+            let (replica, plan) = self.system.replica.as_ref().zip(self.plan.as_ref())?;
+            let address = self.layout(cluster).address(cluster.node(node)?);
+            let options = ClientOptions {
+                timeout: plan.call_timeout,
+                model: plan.model(),
+                apart: false,
+            };
+            let client = self.http_client(cluster, ProcessId(0), &options);
+            match (&replica.digest, &replica.read) {
+                (Some(lookup), _) => client.digest(&address.url, lookup).await,
+                (_, Some(read)) => client.read_locally(&address.url, read, keys).await,
+                (None, None) => self.sessions().first()?.digest(&address).await,
+            }
         })
     }
 

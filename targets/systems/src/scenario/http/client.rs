@@ -123,7 +123,7 @@ impl OwnClient {
         (met, Some(heard))
     }
 
-    async fn exchange(
+    pub(super) async fn exchange(
         &self,
         url: &str,
         request: &Request,

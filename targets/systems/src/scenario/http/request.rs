@@ -31,6 +31,15 @@ pub(crate) fn request(
 ) -> Result<Request, String> {
     let missing = || format!("the scenario describes no `{}`", question.name);
     let operation = requests.get(question.name).ok_or_else(missing)?;
+    Ok(filled(operation, question, variables))
+}
+
+/// The request that `operation` describes, with the question's arguments in its placeholders.
+pub(crate) fn filled(
+    operation: &Operation,
+    question: &Question<'_>,
+    variables: &BTreeMap<String, String>,
+) -> Request {
     let argument = |word: &str| match word.strip_prefix(VARIABLE) {
         Some(name) => variables.get(name).map(|text| variable(text)),
         None => question.argument(word).cloned(),
@@ -41,7 +50,7 @@ pub(crate) fn request(
         true => as_json(argument(word).as_ref(), quoted),
         false => plain(word),
     };
-    Ok(Request {
+    Request {
         operation: operation.asked_with(&plain),
         path: operation
             .path
@@ -52,7 +61,7 @@ pub(crate) fn request(
         } else {
             "text/plain"
         },
-    })
+    }
 }
 
 /// A value as JSON; within quotes as what a JSON string says.

@@ -17,6 +17,7 @@ const VERSION: u32 = 1;
 pub(crate) enum Asked {
     Init,
     Status,
+    Digest,
     Call(Call),
 }
 
@@ -25,6 +26,8 @@ pub(crate) enum Asked {
 pub(crate) enum Outcome {
     Offers(Vec<String>),
     Serves(NodeStatus),
+    /// A digest, and the applied position that it belongs to or null.
+    Holds(Json, Json),
     Completed(Answer),
     Failed(String),
     Elsewhere(String),
@@ -121,6 +124,7 @@ fn success(asked: &Asked, workload: WorkloadKind, value: Option<Json>) -> Result
             )
         }
         Asked::Status => ("status", status(&told).map(Outcome::Serves)),
+        Asked::Digest => ("digest", digest(&told)),
         Asked::Call(call) if is_missing && matches!(call.f, Function::Read | Function::Dequeue) => {
             (call.f.name(), Err("present, and null if nothing was found"))
         }
@@ -130,6 +134,15 @@ fn success(asked: &Asked, workload: WorkloadKind, value: Option<Json>) -> Result
         ),
     };
     outcome.map_err(|shape| format!("the `value` that answers `{name}` must be {shape}"))
+}
+
+fn digest(told: &Json) -> Result<Outcome, &'static str> {
+    match told.get("digest").unwrap_or(told) {
+        digest @ (Json::String(_) | Json::Number(_)) => {
+            Ok(Outcome::Holds(digest.clone(), told["applied"].clone()))
+        }
+        _ => Err(r#"a string, a number or {"digest": "9f2c", "applied": 17}"#),
+    }
 }
 
 fn status(told: &Json) -> Result<NodeStatus, &'static str> {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
 use serde_json::Value as Json;
+use testimony_engine::finding::ReplicaState;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::target::host::{Conversation, Host};
 use testimony_engine::{NodeName, NodeStatus, Plan, ProcessId, WorkloadKind, span};
@@ -14,6 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::protocol::{self, Asked, Line, Outcome, excerpt};
 use crate::scenario::address::{Address, PAUSE};
+use crate::scenario::http::replica::state;
 use crate::scenario::question::Question;
 
 /// How long a program may take to answer `init`; `go run` compiles it first.
@@ -128,7 +130,15 @@ impl Session {
                     ..NodeStatus::default()
                 })
             }
-            Outcome::Offers(_) | Outcome::Completed(_) => None,
+            Outcome::Offers(_) | Outcome::Holds(..) | Outcome::Completed(_) => None,
+        }
+    }
+
+    pub(crate) async fn digest(&self, of: &Address) -> Option<ReplicaState> {
+        let (_, answer) = self.send(protocol::request("digest", of), Asked::Digest);
+        match answer.await.ok()?.outcome {
+            Outcome::Holds(digest, applied) => state(&digest, Some(&applied), &self.secrets),
+            _ => None,
         }
     }
 

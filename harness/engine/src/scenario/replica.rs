@@ -1,0 +1,73 @@
+//! `[system.replica]`: how to read what one node holds, without its asking the others.
+
+use serde::{Deserialize, Deserializer, Serialize};
+
+use super::answers::Place;
+use super::api::{Operation, checked};
+use super::start::{optional_pointer, path};
+
+/// How to read a node's own replica. Naming it promises that replicas do not diverge.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ReplicaLookup {
+    /// Whether the client program's `digest` reads it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub client: bool,
+    /// Whether every replica catches up without further calls.
+    #[serde(default = "yes")]
+    pub converges: bool,
+    /// The request for a digest of the whole state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub digest: Option<DigestLookup>,
+    /// The request for the node's own value of one key.
+    #[serde(default, deserialize_with = "read")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub read: Option<Operation>,
+}
+
+/// The request for a digest of a node's whole state.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct DigestLookup {
+    /// What is asked for, with GET.
+    #[serde(deserialize_with = "path")]
+    pub path: String,
+    /// Where the answer holds the digest.
+    #[serde(default = "body")]
+    pub value: Place,
+    /// Where it holds the applied position that the digest belongs to: a JSON pointer.
+    #[serde(default, deserialize_with = "optional_pointer")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub applied: Option<String>,
+}
+
+impl ReplicaLookup {
+    /// Why this table would compare nothing, or could be read in two ways.
+    pub(super) fn problem(&self, has_client_program: bool) -> Option<&'static str> {
+        let ways = [self.client, self.digest.is_some(), self.read.is_some()];
+        let has_positions = self.client || self.digest.iter().any(|it| it.applied.is_some());
+        if ways.iter().filter(|way| **way).count() != 1 {
+            Some("[system.replica] needs exactly one of `digest`, `read` and `client = true`")
+        } else if self.client && !has_client_program {
+            Some("`client = true` in [system.replica] needs [system.client]")
+        } else if !self.converges && !has_positions {
+            Some("with `converges = false`, replicas can be compared only by `digest.applied`")
+        } else {
+            None
+        }
+    }
+}
+
+fn read<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Operation>, D::Error> {
+    checked(from, "read").map(Some)
+}
+
+fn yes() -> bool {
+    true
+}
+
+fn body() -> Place {
+    Place::Body
+}

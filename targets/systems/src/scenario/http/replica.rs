@@ -1,0 +1,101 @@
+//! Reads a node's own replica by the requests of `[system.replica]`.
+
+use std::time::Duration;
+
+use serde_json::Value as Json;
+use testimony_engine::finding::ReplicaState;
+use testimony_engine::scenario::secrets::Secrets;
+use testimony_engine::scenario::{DigestLookup, Heard, Meaning, Operation, Place};
+use testimony_history::{Call, Function, Model, Value};
+use tokio::time::timeout;
+
+use super::client::OwnClient;
+use super::connection::hear;
+use super::request::filled;
+use crate::scenario::question::{Question, plain};
+
+/// How long a node may take for one request.
+const PATIENCE: Duration = Duration::from_secs(5);
+
+impl OwnClient {
+    /// The digest of the node at `url`.
+    pub(crate) async fn digest(&self, url: &str, lookup: &DigestLookup) -> Option<ReplicaState> {
+        let asked = async {
+            hear(
+                self.http
+                    .get(format!("{url}{}", lookup.path))
+                    .send()
+                    .await?,
+            )
+            .await
+        };
+        let heard = timeout(PATIENCE, asked).await.ok()?.ok()??;
+        let digest = found(&lookup.value, &heard).filter(|_| heard.status == 200)?;
+        let position = match &lookup.applied {
+            Some(pointer) => Some(heard.json.as_ref()?.pointer(pointer)?),
+            None => None,
+        };
+        state(&digest, position, &self.variables.secrets)
+    }
+
+    /// The values that the node at `url` has for these keys.
+    pub(crate) async fn read_locally(
+        &self,
+        url: &str,
+        operation: &Operation,
+        keys: &[Value],
+    ) -> Option<ReplicaState> {
+        let mut values = Vec::new();
+        for key in keys {
+            let (f, value) = (Function::Read, None);
+            let call = Call {
+                f,
+                key: Some(key.clone()),
+                value,
+            };
+            let question = Question::of(&call, self.process, &self.prefix);
+            let request = filled(operation, &question, &self.variables.all);
+            let heard = timeout(PATIENCE, self.exchange(url, &request)).await;
+            let heard = heard.ok()?.ok()?.0?;
+            let mut value = match request.operation.meaning(&heard) {
+                Meaning::Ok => found(request.operation.value.as_ref()?, &heard)?,
+                Meaning::Absent => Json::Null,
+                _ => return None,
+            };
+            if let (Json::Array(elements), Model::Set) = (&mut value, self.options.model) {
+                elements.sort_by_cached_key(Json::to_string);
+            }
+            values.push((plain(key), text(&value, &self.variables.secrets)));
+        }
+        (!values.is_empty()).then(|| ReplicaState::of_values(values))
+    }
+}
+
+/// The state for a digest and a position. An empty digest would make all replicas equal.
+pub(crate) fn state(
+    digest: &Json,
+    position: Option<&Json>,
+    secrets: &Secrets,
+) -> Option<ReplicaState> {
+    let position = position.filter(|it| !it.is_null());
+    let position = position.map(|it| text(it, secrets));
+    let is_empty = digest.is_null() || digest == "";
+    (!is_empty).then(|| ReplicaState::of_digest(text(digest, secrets), position))
+}
+
+/// A body of JSON is compared as a value, since two servers may order its fields differently.
+fn found(place: &Place, heard: &Heard) -> Option<Json> {
+    match (place, &heard.json) {
+        (Place::Body, Some(json @ (Json::Object(_) | Json::Array(_)))) => Some(json.clone()),
+        _ => place.of(heard),
+    }
+}
+
+fn text(value: &Json, secrets: &Secrets) -> String {
+    let mut value = value.clone();
+    value.sort_all_objects();
+    let text = value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned);
+    secrets.redact(&text).into_owned()
+}
