@@ -34,7 +34,7 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
-use crate::finding::{FindingRules, Monitor, Required};
+use crate::finding::Monitor;
 use crate::plan::{CALL_GRACE, Plan};
 use crate::recording::summary::RunSummary;
 use crate::units::nanos::Nanos;
@@ -94,6 +94,7 @@ pub struct Conductor {
 impl Conductor {
     /// A run of `plan` that has not begun. It begins with [`Signal::Started`].
     pub fn new(plan: &Plan) -> Self {
+        let (plan, monitor) = &monitoring::prepare(plan);
         Conductor {
             plan: plan.clone(),
             nodes: plan.node_names(),
@@ -117,11 +118,7 @@ impl Conductor {
             interruptions: 0,
             ends_faults: false,
             real_time: None,
-            monitor: Monitor::new(
-                plan.node_names(),
-                FindingRules::default(),
-                Required::default(),
-            ),
+            monitor: monitor.clone(),
             summary: tally::blank(plan),
         }
     }

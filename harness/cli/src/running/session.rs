@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context;
+use testimony_engine::scenario::Setup;
 use testimony_engine::{Plan, RunSpec, RunSummary};
 use testimony_lab::{Death, Ended, LabError, LabOptions, Launcher};
 use tokio::runtime::{Builder, Runtime};
@@ -16,8 +17,8 @@ use crate::running::stop_on_violation::{Interrupter, StopOnViolation};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
-/// How long the servers may take until one of them leads.
-const START_DEADLINE: Duration = Duration::from_secs(30);
+/// How long a cluster that already runs may take to answer.
+const EXTERNAL_DEADLINE: Duration = Duration::from_secs(30);
 
 /// How many threads a lab's runtime has.
 #[derive(Clone, Copy)]
@@ -61,12 +62,16 @@ pub(crate) fn run(
     let (interrupt, interrupts) = unbounded_channel();
     let mut display = Display::new(plan);
     let setup = plan.description().and_then(|system| system.setup.as_ref());
+    let usual_deadline = match plan.external {
+        Some(_) => EXTERNAL_DEADLINE,
+        None => Setup::USUAL_LIMIT,
+    };
     let options = LabOptions {
         folder: folder.to_path_buf(),
         launcher,
         progress: Box::new(move |progress| display.show(progress)),
         interrupts,
-        start_deadline: setup.and_then(|it| it.timeout).unwrap_or(START_DEADLINE),
+        start_deadline: setup.and_then(|it| it.timeout).unwrap_or(usual_deadline),
         // Whether they stay depends on the verdict.
         keep_data: true,
     };

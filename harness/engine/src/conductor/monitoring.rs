@@ -9,8 +9,25 @@ use super::Conductor;
 use super::processes::OpenCall;
 use super::signal::{Command, Phase, Signal};
 use crate::cluster::node::{NodeName, ProcessId};
-use crate::finding::{Monitor, Silence};
+use crate::finding::{Monitor, Required, Silence};
+use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::Recovery;
+
+/// The longest time that a run waits for a required recovery: one week.
+const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
+
+/// The monitor for a plan, and the plan with enough time for the recovery that it requires.
+pub(super) fn prepare(plan: &Plan) -> (Plan, Monitor) {
+    let (spec, mut plan) = (RunSpec::of(plan), plan.clone());
+    let keys = spec.keys();
+    let required = Required {
+        recovery: keys.require_recovery.map(|it| it.min(RECOVERY_MAX)),
+        progress: keys.require_progress,
+    };
+    plan.recovery = plan.recovery.max(required.recovery.unwrap_or_default());
+    let monitor = Monitor::new(plan.node_names(), keys.findings.clone(), required);
+    (plan, monitor)
+}
 
 impl Conductor {
     /// The findings of the run. The lab tells it what it sees of the nodes.

@@ -85,13 +85,6 @@ impl Default for FindingRules {
     }
 }
 
-impl FindingRules {
-    /// Whether a plan can leave the table out.
-    pub fn is_default(&self) -> bool {
-        *self == FindingRules::default()
-    }
-}
-
 /// An entry that matches every exit would hide all crashes, and one that matches none is a mistake.
 fn exits<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<ExpectedExit>, D::Error> {
     let exits = Vec::<ExpectedExit>::deserialize(from)?;

@@ -56,13 +56,22 @@ impl RunSpec {
             ("call_timeout", self.call_timeout),
             ("verify_timeout", self.verify_timeout),
         ];
-        for (field, value) in positive {
+        let progress = self.keys.require_progress;
+        let positive = positive
+            .into_iter()
+            .chain(progress.map(|it| ("require_progress", it)));
+        for (field, value) in positive.clone() {
             if value.is_zero() {
                 return Err(too_short(field));
             }
         }
         let all = positive
-            .into_iter()
+            .chain(
+                self.keys
+                    .findings
+                    .patience
+                    .map(|it| ("findings.patience", it)),
+            )
             .chain([("warm_up", self.warm_up), ("start_wait", self.start_wait)])
             .chain(self.site_delays.map(|delays| ("site_delays", delays.max())));
         match all.into_iter().find(|(_, value)| *value > SPAN_MAX) {

@@ -64,9 +64,12 @@ pub struct Members {
 }
 
 impl Setup {
+    /// The limit without a `timeout`. A server that takes a minute to start is not wrong.
+    pub const USUAL_LIMIT: Duration = Duration::from_secs(120);
+
     /// How long each command may take.
     pub fn limit(&self) -> Duration {
-        self.timeout.unwrap_or(Duration::from_secs(30))
+        self.timeout.unwrap_or(Setup::USUAL_LIMIT)
     }
 }
 

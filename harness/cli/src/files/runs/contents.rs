@@ -26,7 +26,7 @@ const WRITTEN_LATER: [&str; 7] = [
 ];
 
 /// What else a run without a list may hold at its top. It was killed, or an older version made it.
-const USUAL: [&str; 16] = [
+const USUAL: [&str; 17] = [
     "plan.toml",
     "history.jsonl",
     "injections.jsonl",
@@ -34,6 +34,7 @@ const USUAL: [&str; 16] = [
     "summary.json",
     "stretch.json",
     "output-sizes.jsonl",
+    "findings.jsonl",
     "power.jsonl",
     "failed-restarts.jsonl",
     "harness.log",

@@ -5,9 +5,13 @@
 //! its default when it is written, so that the plans that do not use it keep their bytes.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::finding::FindingRules;
+use crate::units::span;
 
 /// A name is a part of headlines.
 const NAME_MAX: usize = 80;
@@ -26,6 +30,15 @@ pub struct ScenarioKeys {
     /// It may hold the values of secrets, so it is read through [`RunSpec`](crate::RunSpec).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(super) variables: BTreeMap<VariableName, VariableValue>,
+    /// Every node has to serve so soon after the last heal.
+    #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
+    pub require_recovery: Option<Duration>,
+    /// A connected majority has to complete an update so often, whatever fault is in effect.
+    #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
+    pub require_progress: Option<Duration>,
+    /// What counts as a finding.
+    #[serde(skip_serializing_if = "is_default")]
+    pub findings: FindingRules,
     /// The program of a third-party target.
     #[serde(skip_serializing_if = "is_default")]
     pub server: Server,
@@ -33,7 +46,15 @@ pub struct ScenarioKeys {
 
 impl ScenarioKeys {
     /// The names of the fields, as files have them.
-    pub const NAMES: &[&str] = &["name", "secrets", "variables", "server"];
+    pub const NAMES: &[&str] = &[
+        "name",
+        "secrets",
+        "variables",
+        "require_recovery",
+        "require_progress",
+        "findings",
+        "server",
+    ];
 }
 
 /// The table `[server]`.
