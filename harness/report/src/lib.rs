@@ -21,7 +21,6 @@ pub use findings::outcome::RunOutcome;
 pub use findings::property::verdict_name;
 pub use findings::report::{Detail, Report, Timings};
 pub use findings::run::RunFacts;
-pub use findings::run::finding::{Finding, FindingKind};
 pub use findings::run::logs::{LogFile, LogLine};
 pub use findings::stopped_early::StoppedEarly;
 pub use findings::understanding::Tally;

@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
+use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage};
 use testimony_engine::{InjectionRecord, Moment, Plan, RunSummary, StatusSample};
-use testimony_lab::sim::{Costs, Finding};
+use testimony_lab::sim::{self, Costs};
 use testimony_report::StoppedEarly;
 
 use crate::files::disk::write_to;
@@ -38,15 +39,18 @@ pub(crate) struct RunFolder {
 pub(crate) struct RunEnd {
     /// What it amounted to. That of a run which did not come to its end says so.
     pub(crate) summary: RunSummary,
-    /// Nodes that ended by themselves, with the end of what they had to say, and whatever else
-    /// makes the run worthless.
+    /// What it found about its nodes. They have a file of their own, which a real lab writes while
+    /// the run goes on.
+    #[serde(skip)]
+    pub(crate) findings: Vec<Finding>,
+    /// What else makes the run worthless. Runs before 0.1.2 have their crashes here.
     pub(crate) deaths: Vec<String>,
     /// The violation that ended it before its time.
     #[serde(default)]
     pub(crate) stopped_early: Option<StoppedEarly>,
     /// What must hold across all nodes and did not, where a simulation looked inside.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) breach: Option<Finding>,
+    pub(crate) breach: Option<sim::Finding>,
     /// What it took, where a simulation counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) costs: Option<Costs>,
@@ -174,9 +178,13 @@ impl RunFolder {
     /// The same of a run whose summary is at hand, and need not have reached the disk.
     pub(crate) fn artifacts_with(&self, run_end: Option<RunEnd>) -> Result<RunArtifacts, Failure> {
         let read = || -> anyhow::Result<RunArtifacts> {
+            let mut run_end = run_end.map_or_else(|| self.run_end(), Ok)?;
+            if run_end.findings.is_empty() {
+                run_end.findings = self.findings()?;
+            }
             Ok(RunArtifacts {
                 plan: self.plan()?,
-                run_end: run_end.map_or_else(|| self.run_end(), Ok)?,
+                run_end,
                 injections: self.lines("injections.jsonl", |line| serde_json::from_slice(line))?,
                 status: self.lines("status.jsonl", |line| serde_json::from_slice(line))?,
                 story: self.lines("story.jsonl", Moment::from_line)?,
@@ -211,6 +219,19 @@ impl RunFolder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(RunEnd::default()),
             Err(error) => Err(error).context("summary.json"),
         }
+    }
+
+    fn findings(&self) -> anyhow::Result<Vec<Finding>> {
+        self.lines(Finding::FILE, |line| serde_json::from_slice(line))
+    }
+
+    /// Whether the run's only violation is a finding, in a lab that can run its plan again. Such a
+    /// run has no counterexample, so `shrink` works on its plan.
+    pub(crate) fn has_only_a_finding(&self) -> bool {
+        let is_found = |findings: Vec<Finding>| findings.iter().any(Finding::is_violation);
+        self.findings().is_ok_and(is_found)
+            && !self.file("counterexample.jsonl").exists()
+            && self.plan().is_ok_and(|plan| plan.external.is_none())
     }
 
     /// One object a line; a last line that a crash tore is left out.

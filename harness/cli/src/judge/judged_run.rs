@@ -4,12 +4,12 @@ mod node_logs;
 
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use testimony_checker::Verdict;
+use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::plan::virtual_lab::VIRTUAL;
 use testimony_engine::{Moment, Plan, RunSummary, Stretch, TargetInfo, story};
-use testimony_report::{Finding, FindingKind, LogFile, Report, RunOutcome, power, recap};
+use testimony_report::{LogFile, Report, RunOutcome, power, recap};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder, SIMULATED_LAB};
@@ -25,7 +25,6 @@ pub(crate) struct JudgedRun {
     pub(crate) outcome: RunOutcome,
     folder: RunFolder,
     artifacts: RunArtifacts,
-    require_recovery: Option<Duration>,
     has_page: bool,
     recap: Vec<recap::Step>,
     /// Older runs lack these files, and their reports do without.
@@ -37,7 +36,7 @@ impl JudgedRun {
     /// Reads the recording back from the disk and judges it: what counts is what was written down.
     pub(crate) fn of(folder: RunFolder, limits: &Limits) -> Result<Self, Failure> {
         let artifacts = folder.artifacts()?;
-        JudgedRun::of_artifacts(folder, artifacts, limits, None)
+        JudgedRun::of_artifacts(folder, artifacts, limits)
     }
 
     /// The same, where all but the history has been read.
@@ -45,15 +44,9 @@ impl JudgedRun {
         folder: RunFolder,
         artifacts: RunArtifacts,
         limits: &Limits,
-        require_recovery: Option<Duration>,
     ) -> Result<Self, Failure> {
         let file = HistoryFile::load(folder.path(), &as_recorded(&artifacts.plan))?;
-        JudgedRun::of_checked(
-            folder,
-            artifacts,
-            Checked::of_run(file, limits)?,
-            require_recovery,
-        )
+        JudgedRun::of_checked(folder, artifacts, Checked::of_run(file, limits)?)
     }
 
     /// The same, where the history has been judged.
@@ -61,7 +54,6 @@ impl JudgedRun {
         folder: RunFolder,
         mut artifacts: RunArtifacts,
         mut checked: Checked,
-        require_recovery: Option<Duration>,
     ) -> Result<Self, Failure> {
         let (Checked { file, judged, .. }, end) = (&mut checked, &mut artifacts.run_end);
         file.recall_all()?;
@@ -82,10 +74,6 @@ impl JudgedRun {
             power::explain(found, &file.history, events, &artifacts.outages);
         }
         checked.count_losses(end.summary.final_reads.completed > 0);
-        checked.limits.extend(require_recovery.map(|limit| {
-            let limit = humantime::format_duration(limit).to_string();
-            format!("--require-recovery {}", testimony_lab::quoted(&limit))
-        }));
         let stretch = fs::read(folder.file(Stretch::FILE)).ok();
         let mut run = JudgedRun {
             outcome: RunOutcome::Broken,
@@ -96,7 +84,6 @@ impl JudgedRun {
             checked,
             folder,
             artifacts,
-            require_recovery,
         };
         let report = run.report_here();
         let log =
@@ -122,13 +109,20 @@ impl JudgedRun {
     /// The report with the folder as it is called on this machine.
     pub(crate) fn report_here(&self) -> Report<'_> {
         let (it, mut report) = (&self.artifacts, self.checked.report());
-        let mut run = run_facts::of(&it.plan, &it.run_end, self.require_recovery);
+        let mut run = run_facts::of(&it.plan, &it.run_end);
         // A node that does not start again is the reason why the cluster did not recover.
         if let Some(sentence) = power::unavailable(&it.failed_restarts, &it.outages) {
+            let nodes = it
+                .failed_restarts
+                .iter()
+                .map(|it| it.node.clone())
+                .collect();
+            let time = it.outages.last().map(|it| it.at).unwrap_or_default();
+            let is_part = |it: &Finding| matches!(it.kind, FindingKind::Crash | FindingKind::Stall);
+            run.findings.retain(|it| !is_part(it));
+            let finding = Finding::new(FindingKind::Stall, time, nodes, sentence);
             run.findings
-                .retain(|it| it.kind != FindingKind::Unavailable);
-            run.findings
-                .push(Finding::new(FindingKind::Unavailable, sentence));
+                .insert(0, finding.because("no start after a power loss"));
         }
         (run.injections, run.status, run.story) = (&it.injections, &it.status, &it.story);
         (run.recap, run.logs, run.stretch) = (&self.recap, &self.logs, self.stretch.as_ref());
@@ -207,8 +201,7 @@ impl JudgedRun {
         // A system of the user's own is in the netns lab because it needs addresses of its own.
         let fits = plan.lab == "process" || (plan.lab != VIRTUAL && plan.system.is_none());
         let loses_power = plan.injections.iter().any(|it| it.kind.is_of_power());
-        let found = self.checked.judged.judgement.verdict.counterexample();
-        let can = found.is_some() && fits && !loses_power;
+        let can = self.outcome == RunOutcome::Violation && fits && !loses_power;
         (can && testimony_systems::targets().iter().any(has_it)).then(|| {
             self.with_limits(format!(
                 "testimony replay {} --interleavings 0..200",

@@ -1,59 +1,62 @@
 //! What a run's end means for its report: what it found beside its history, and what spoils it.
 
-use std::time::Duration;
-
-use testimony_engine::{Nanos, Plan, Recovery, span};
+use testimony_engine::finding::{Finding, FindingKind, Severity};
+use testimony_engine::{Nanos, NodeName, Plan, Recovery, RunSpec};
 use testimony_history::Warning;
 use testimony_lab::sim::Costs;
-use testimony_report::{Finding, FindingKind, NO_WRITE_READ, RunFacts, counted};
+use testimony_report::{NO_WRITE_READ, RunFacts, counted};
 
 use crate::files::history_file::HistoryFile;
-use crate::files::run_folder::{RunEnd, SIMULATED_LAB};
+use crate::files::run_folder::RunEnd;
 
 /// The facts that decide the outcome. Every command that judges a run takes them from here.
-pub(super) fn of<'a>(
-    plan: &'a Plan,
-    end: &'a RunEnd,
-    require_recovery: Option<Duration>,
-) -> RunFacts<'a> {
+pub(super) fn of<'a>(plan: &'a Plan, end: &'a RunEnd) -> RunFacts<'a> {
     let mut run = RunFacts::new(plan, &end.summary);
-    run.findings = findings(plan, end, require_recovery);
+    run.findings = match end.findings.is_empty() {
+        true => of_older_simulation(plan, end),
+        false => end.findings.clone(),
+    };
+    doubt_the_box(plan, &mut run.findings);
     (run.deaths, run.stopped_early) = (&end.deaths, end.stopped_early.as_ref());
     run.costs = end.costs.as_ref().map(|it| costs(it, plan, end));
     run
 }
 
-fn findings(plan: &Plan, end: &RunEnd, require_recovery: Option<Duration>) -> Vec<Finding> {
-    let invariant = end.breach.as_ref().map(|it| {
-        let sentence = format!("{} did not hold at {}: {}.", it.invariant, it.time, it.seen);
-        let mut finding = Finding::new(FindingKind::Invariant, sentence);
-        finding.brief = format!("{}: {}", it.invariant, it.seen);
-        finding
-    });
-    // In virtual time nothing else can have held the cluster up.
-    let limit = require_recovery.or((plan.lab == SIMULATED_LAB).then_some(plan.recovery));
-    let unavailable = limit.and_then(|limit| unavailable(&end.summary.recovery, limit));
-    invariant.into_iter().chain(unavailable).collect()
+/// The findings of a simulated run from before 0.1.2, which stored no list of them.
+fn of_older_simulation(plan: &Plan, end: &RunEnd) -> Vec<Finding> {
+    let breach = end.breach.iter();
+    let invariant = breach.map(|it| Finding::of_invariant(it.time, &it.invariant, &it.seen));
+    let stall = match (&end.summary.recovery, &end.costs) {
+        (Recovery::NotRecovered { silent }, Some(costs))
+            if RunSpec::of(plan).keys().findings.stall =>
+        {
+            let silent = silent.iter().map(|name| NodeName::new(name)).collect();
+            Some(Finding::of_silence(costs.length, silent, plan.recovery))
+        }
+        _ => None,
+    };
+    invariant.chain(stall).collect()
 }
 
-/// That the cluster did not recover within the limit, if the run waited for that.
-fn unavailable(recovery: &Recovery, limit: Duration) -> Option<Finding> {
-    let (kind, within) = (FindingKind::Unavailable, span::format(limit));
-    match recovery {
-        Recovery::Recovered { after } if *after > limit => {
-            let after = span::format(*after);
-            let late =
-                format!("Every node served {after} after the last heal, not within {within}.");
-            Some(Finding::new(kind, late))
+/// A correct program may crash or hang where the box does not behave like Linux.
+fn doubt_the_box(plan: &Plan, findings: &mut [Finding]) {
+    if findings.is_empty() {
+        return;
+    }
+    let ran = RunSpec::of(plan)
+        .virtual_lab()
+        .ran
+        .clone()
+        .unwrap_or_default();
+    if ran.unknown_calls.is_empty() && ran.differences.is_empty() {
+        return;
+    }
+    let why = "The virtual lab differed from Linux in this run, which may be the cause: repeat \
+               it with --lab process.";
+    for finding in findings.iter_mut().filter(|it| it.is_violation()) {
+        if let FindingKind::Crash | FindingKind::Panic | FindingKind::Stall = finding.kind {
+            *finding = finding.clone().excused(Severity::Broken, why);
         }
-        Recovery::NotRecovered { silent } => {
-            let silent = silent.join(", ");
-            let sentence = format!("{silent} did not serve within {within} of the last heal.");
-            let mut finding = Finding::new(kind, sentence);
-            finding.brief = format!("{silent} did not serve after the last heal");
-            Some(finding)
-        }
-        Recovery::NotReached | Recovery::NotAsked | Recovery::Recovered { .. } => None,
     }
 }
 

@@ -17,13 +17,19 @@ pub(crate) struct Assessed {
     pub(crate) outcome: RunOutcome,
     /// See [`testimony_report::Report::cause`].
     pub(crate) cause: Option<(&'static str, String)>,
+    /// See [`testimony_report::Report::signature`].
+    pub(crate) signature: Option<String>,
 }
 
 impl Assessed {
     pub(crate) fn broken(why: &impl ToString) -> Self {
         let outcome = RunOutcome::Broken;
         let cause = Some((outcome.name(), why.to_string()));
-        Assessed { outcome, cause }
+        Assessed {
+            outcome,
+            cause,
+            signature: None,
+        }
     }
 }
 
@@ -37,9 +43,10 @@ pub(crate) fn judge(plan: &Plan, history: Vec<u8>, mut end: RunEnd, limits: &Lim
     };
     run_facts::compare(&mut end, &checked.file);
     let mut report = checked.report();
-    report.run = Some(run_facts::of(plan, &end, None));
+    report.run = Some(run_facts::of(plan, &end));
     Assessed {
         outcome: report.outcome(),
         cause: report.cause(),
+        signature: report.signature(),
     }
 }

@@ -16,15 +16,13 @@ use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
-/// The longest span that a plan may have: one week.
-const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
-
 /// What all runs of one command have in common.
 pub(crate) struct Runner<'a> {
     pub(crate) runs: Runs,
     pub(crate) limits: &'a Limits,
     /// Whether a run goes on after its first violation.
     pub(crate) to_the_end: bool,
+    /// Replaces the key of that name in every plan.
     pub(crate) require_recovery: Option<Duration>,
     /// Whether each plan is told before it begins.
     pub(crate) announces: bool,
@@ -62,15 +60,11 @@ impl<'a> Runner<'a> {
         plan: &Plan,
         earlier: Option<&RunFolder>,
     ) -> Result<JudgedRun, Failure> {
-        let mut plan = plan.clone();
-        // A run that gave up sooner would accuse a cluster that was still within the requirement.
-        if let Some(required) = self.require_recovery
-            && !plan.lab_kind().is_simulated()
-        {
-            plan.recovery = plan.recovery.max(required.min(RECOVERY_MAX));
-        }
         // A plan that this program cannot start is refused before it has a folder.
         let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
+        if let Some(limit) = self.require_recovery {
+            spec.change_keys(|keys| keys.require_recovery = Some(limit));
+        }
         let secrets = secrets::settle(&mut spec)?;
         planning::find_server(&mut spec)?;
         let launch = labs::launch(&spec, labs::target_of)?;
@@ -102,12 +96,7 @@ impl<'a> Runner<'a> {
     fn judge(&self, folder: &RunFolder, run_end: RunEnd) -> Result<JudgedRun, Failure> {
         terminal::survive(folder.close(&run_end));
         let artifacts = folder.artifacts_with(Some(run_end))?;
-        JudgedRun::of_artifacts(
-            folder.clone(),
-            artifacts,
-            self.limits,
-            self.require_recovery,
-        )
+        JudgedRun::of_artifacts(folder.clone(), artifacts, self.limits)
     }
 }
 

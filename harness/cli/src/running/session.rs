@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context;
 use testimony_engine::scenario::Setup;
 use testimony_engine::{Plan, RunSpec, RunSummary};
-use testimony_lab::{Death, Ended, LabError, LabOptions, Launcher};
+use testimony_lab::{Ended, LabError, LabOptions, Launcher};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::unbounded_channel;
@@ -102,7 +102,7 @@ pub(crate) fn run(
         }
         ended => {
             let ended = ended.with_context(where_to_look).map_err(Failure::Broken)?;
-            (ended.summary, Death::in_sentences(&ended.deaths))
+            (ended.summary, Vec::new())
         }
     };
     let has_commands =

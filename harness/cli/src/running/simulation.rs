@@ -37,6 +37,7 @@ pub(crate) fn judge(plan: &Plan, mut ended: Simulated, limits: &Limits) -> Asses
 pub(crate) fn run_end(ended: Simulated) -> RunEnd {
     RunEnd {
         summary: ended.summary,
+        findings: Vec::new(),
         deaths: ended.deaths,
         stopped_early: None,
         called_in: None,

@@ -2,6 +2,8 @@
 
 use testimony_checker::Judgement;
 use testimony_checker::examination::Examination;
+use testimony_engine::Nanos;
+use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{InjectionRecord, Moment, Plan, RunSummary, StatusSample};
 use testimony_history::Recording;
 
@@ -9,7 +11,6 @@ use crate::compat::promise::detail;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::report::{Report, Timings};
 use crate::findings::run::RunFacts;
-use crate::findings::run::finding::{Finding, FindingKind};
 use crate::findings::stopped_early::StoppedEarly;
 use crate::formats::junit::Case;
 
@@ -54,9 +55,11 @@ pub struct RunReport<'a> {
 
 impl<'a> From<&RunReport<'a>> for Report<'a> {
     fn from(old: &RunReport<'a>) -> Self {
-        let finding = |kind, said: &Option<String>| Some(Finding::new(kind, said.clone()?));
+        let finding = |kind, said: &Option<String>| {
+            Some(Finding::new(kind, Nanos::ZERO, Vec::new(), said.clone()?))
+        };
         let invariant = finding(FindingKind::Invariant, &old.invariant);
-        let unavailable = finding(FindingKind::Unavailable, &old.unavailable);
+        let unavailable = finding(FindingKind::Stall, &old.unavailable);
         Report {
             name: old.folder.clone(),
             detail: detail(&old.events.header, old.examination),

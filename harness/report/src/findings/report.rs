@@ -12,7 +12,7 @@ use testimony_history::{Model, Promise, Property, Recording, Value};
 use crate::findings::outcome::RunOutcome;
 use crate::findings::property;
 use crate::findings::run::RunFacts;
-use crate::findings::run::finding::Finding;
+use crate::findings::run::finding;
 use crate::findings::understanding::Tally;
 use crate::scene::band::Band;
 use crate::scene::{Scene, nemesis};
@@ -126,7 +126,7 @@ impl<'a> Report<'a> {
                 property::name(self.property),
                 found.explanation.headline.clone(),
             )),
-            (_, Some(finding)) => Some((finding.kind.name(), finding.brief.clone())),
+            (_, Some(finding)) => Some((finding.kind.word(), finding::brief(finding))),
             (Verdict::Undecided(why), None) => Some((outcome, why.reason.to_string())),
             (Verdict::Linearizable(_), None) => Some((outcome, self.untested()?)),
         }
@@ -148,11 +148,6 @@ impl<'a> Report<'a> {
         Some(&self.judgement?.verdict)
     }
 
-    /// The first thing that a run found wrong beside its history.
-    pub(crate) fn finding(&self) -> Option<&Finding> {
-        self.run.as_ref()?.findings.first()
-    }
-
     /// Why the checker gave up, if that decides the outcome.
     pub(crate) fn exhausted(&self) -> Option<&'a Exhausted> {
         match self.verdict()? {
@@ -167,7 +162,7 @@ impl<'a> Report<'a> {
             return self.untested_file();
         };
         let shortcoming = || Some(run.summary.shortcomings().first()?.to_string());
-        run.deaths.first().cloned().or_else(shortcoming)
+        run.spoilers().next().or_else(shortcoming)
     }
 
     /// Whether too little was tested to conclude anything. Then no level or promise is said to hold.
@@ -187,7 +182,7 @@ impl<'a> Report<'a> {
     pub(crate) fn reason(&self) -> String {
         match (self.counterexample(), self.finding(), self.exhausted()) {
             (Some(found), ..) => phrase::sentence(&found.explanation.headline),
-            (_, Some(finding), _) => finding.sentence.clone(),
+            (_, Some(finding), _) => finding.text.clone(),
             (.., Some(exhausted)) => advice::why_undecided(exhausted),
             _ if self.outcome() == RunOutcome::Pass => self.meaning_of_pass(),
             _ => self.shortcomings().join(" "),

@@ -5,13 +5,13 @@ pub(crate) mod logs;
 
 use std::collections::BTreeSet;
 
+use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::plan::is_carried;
 use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
     RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
 };
 
-use crate::blame::power;
 use crate::findings::errors::Errors;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
@@ -19,7 +19,6 @@ use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
 use crate::scene::band::Band;
 use crate::words::{advice, links, phrase};
-use finding::{Finding, FindingKind};
 use logs::{LogFile, Step};
 
 /// Reasons told of why faults did not go as planned, where space is short.
@@ -35,9 +34,9 @@ pub struct RunFacts<'a> {
     pub plan: &'a Plan,
     /// What was done.
     pub summary: &'a RunSummary,
-    /// What it found wrong beside its history. The first one leads the report.
+    /// What it found about its nodes. The first violation among them leads the report.
     pub findings: Vec<Finding>,
-    /// Which nodes ended by themselves and why, and whatever else spoils the run, in sentences.
+    /// What else spoils the run, in sentences. Runs before 0.1.2 have their crashes here.
     pub deaths: &'a [String],
     /// The violation that ended the run before its time, if one did.
     pub stopped_early: Option<&'a StoppedEarly>,
@@ -68,7 +67,7 @@ impl Report<'_> {
             (RunOutcome::Broken, _) if run.lacks_its_end_only() => "was tested in part only",
             (RunOutcome::Broken, _) => "was not tested",
             (RunOutcome::Violation, _) if self.counterexample().is_none() => {
-                self.finding_kind().claim()
+                finding::claim(self.finding())
             }
             (_, Some(claim)) => return format!("{system} {claim} (seed {seed})"),
             (RunOutcome::Violation, None) => "is not linearizable",
@@ -81,27 +80,20 @@ impl Report<'_> {
         format!("{system} {what} (seed {seed})")
     }
 
-    /// The kind of a violation that has no counterexample. The facade lets a program call a run a
-    /// violation without a finding, which has always meant that it did not recover.
-    pub(crate) fn finding_kind(&self) -> FindingKind {
-        self.finding()
-            .map_or(FindingKind::Unavailable, |it| it.kind)
-    }
-
     /// Nodes that ended by themselves come first, because the rest mostly follows from that.
     pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
-        // Deaths and missing reads follow from a failed restart, and advice on them would mislead.
-        let unavailable = run.found(FindingKind::Unavailable);
-        if let Some(found) = unavailable.filter(|it| it.starts_with(power::OPENING)) {
-            return Vec::from_iter((self.reason() != found).then(|| found.to_owned()));
-        }
-        let mut said = run.deaths.to_vec();
-        if run.summary.completed() == 0 {
+        let mut said = Vec::from_iter(run.spoilers());
+        // Skipped faults and missing reads follow from these, and advice on them would mislead.
+        let is_explained = run
+            .found(FindingKind::Crash)
+            .or(run.found(FindingKind::Stall))
+            .is_some();
+        if run.summary.completed() == 0 && !is_explained {
             let kinds = Vec::from_iter(self.errors().iter().map(Errors::in_words)).join("; ");
             said.extend((!kinds.is_empty()).then(|| format!("Only errors came back: {kinds}.")));
         }
         // A run that its first violation ended early does not have to be complete.
-        if run.stopped_early.is_none() {
+        if run.stopped_early.is_none() && !is_explained {
             said.extend(run.summary.shortcomings().iter().map(|it| format!("{it}.")));
         }
         Vec::from_iter(
@@ -230,16 +222,28 @@ impl<'a> RunFacts<'a> {
             .collect()
     }
 
-    /// The sentence of the first finding of a kind.
+    /// The text of the first violation of a kind.
     pub(crate) fn found(&self, kind: FindingKind) -> Option<&str> {
-        let finding = self.findings.iter().find(|it| it.kind == kind)?;
-        Some(&finding.sentence)
+        let mut findings = self.findings.iter();
+        let finding = findings.find(|it| it.kind == kind && it.is_violation())?;
+        Some(&finding.text)
+    }
+
+    /// Why the run cannot pass whatever its summary says, in sentences.
+    pub(crate) fn spoilers(&self) -> impl Iterator<Item = String> {
+        let doubts = self
+            .findings
+            .iter()
+            .filter(|it| it.severity == Severity::Broken);
+        let doubts = doubts.map(|it| &it.text);
+        self.deaths.iter().chain(doubts).cloned()
     }
 
     /// Whether a person ended it early, and nothing else is wrong with it.
     fn lacks_its_end_only(&self) -> bool {
         let shortcomings = self.summary.shortcomings();
-        self.deaths.is_empty() && matches!(shortcomings[..], [Shortcoming::Interrupted { .. }])
+        self.spoilers().next().is_none()
+            && matches!(shortcomings[..], [Shortcoming::Interrupted { .. }])
     }
 
     /// The injections, counted, in one line: `14 planned, 13 verified, 13 healed, 1 skipped`.
@@ -315,7 +319,15 @@ impl<'a> RunFacts<'a> {
         let faults = self.injections.iter();
         let lasting = faults.filter(|it| it.verified && (!it.healed || it.kind.is_for_good()));
         let nodes = lasting.flat_map(|it| it.action.lives());
-        // A run keeps its deaths as sentences: `n1, n2 and n3 ended by themselves`.
+        let is_crash =
+            |it: &&Finding| it.kind == FindingKind::Crash && it.severity != Severity::Warning;
+        let nodes = nodes.chain(
+            self.findings
+                .iter()
+                .filter(is_crash)
+                .flat_map(|it| &it.nodes),
+        );
+        // Older runs keep their deaths as sentences: `n1, n2 and n3 ended by themselves`.
         let dead = self
             .deaths
             .iter()

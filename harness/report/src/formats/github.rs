@@ -13,6 +13,7 @@ use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
+use crate::findings::run::finding::in_words;
 use crate::formats::github::markdown::{block, code, plain};
 use crate::formats::text::shrunk;
 use crate::overview::coverage::Coverage;
@@ -107,12 +108,14 @@ fn why(out: &mut String, report: &Report<'_>) {
     } else if let Some(exhausted) = report.exhausted() {
         let advice = advice::after_undecided(&exhausted.reason);
         let _ = writeln!(out, "{} {advice}\n", plain(&report.reason()));
-    } else if report.finding().is_some() {
-        let _ = writeln!(out, "{}\n", plain(&report.reason()));
+    }
+    for finding in report.findings() {
+        let _ = writeln!(out, "{}\n", plain(&in_words(finding)));
     }
     for remark in report
         .shortcomings()
         .into_iter()
+        .filter(|it| !report.has_said(it))
         .chain(report.remarks_in_sentences())
     {
         let _ = writeln!(out, "- {}", plain(&remark));

@@ -12,6 +12,7 @@ use maud::{Markup, html};
 use crate::evidence;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
+use crate::findings::run::finding::{in_words, way_out};
 use crate::formats::text::{judged, shrunk, took};
 use crate::overview::harm::Harm;
 use crate::words::{advice, phrase};
@@ -94,8 +95,9 @@ fn verdict(report: &Report<'_>) -> Markup {
                     p.note { (shrunk(found)) "." }
                 }))
             }
-        } @else if report.finding().is_some() {
-            (section("What was found", &html! { p { (report.reason()) } }))
+        }
+        @if report.findings().next().is_some() {
+            (section("What was found", &findings(report)))
         }
         @if let Some((assessment, judgement)) = report.levels() {
             (isolation::isolation(assessment, judgement, report.recording, &report.bands()))
@@ -106,6 +108,17 @@ fn verdict(report: &Report<'_>) -> Markup {
             (section("Other promises", &html! {
                 @for (word, text) in &rows { p { strong { (word) ": " } (text) } }
             }))
+        }
+    }
+}
+
+/// What the run found about its nodes, each with its evidence.
+fn findings(report: &Report<'_>) -> Markup {
+    html! {
+        @for finding in report.findings() {
+            p { (in_words(finding)) }
+            @if !finding.lines.is_empty() { pre.log { (finding.lines.join("\n")) } }
+            @if let Some(advice) = way_out(finding) { p.note { (advice) } }
         }
     }
 }

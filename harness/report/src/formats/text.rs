@@ -31,8 +31,9 @@ impl Report<'_> {
         let outcome = page.paint.outcome(self.outcome());
         page.line(&format!("{outcome}  {}", phrase::printable(&self.title())));
         page.gap();
+        run::findings(page, self);
         let mut shortcomings = self.shortcomings();
-        // A failed restart takes the place of the deaths.
+        shortcomings.retain(|it| !self.has_said(it));
         let deaths = self.run.as_ref().map_or(0, |run| run.deaths.len());
         for death in shortcomings.drain(..deaths.min(shortcomings.len())) {
             page.sentences(&death);

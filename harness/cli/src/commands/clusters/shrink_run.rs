@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_checker::Counterexample;
+use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::workload::steps;
 use testimony_engine::{LabKind, Plan, Script};
@@ -37,12 +38,14 @@ const SEEDS_MAX: u64 = 64;
 const TOLD_EVERY: u64 = 250;
 const WITHIN: Duration = Duration::from_secs(120);
 
-/// Whether `shrink` has a plan to make smaller there: the folder of a run in virtual time.
+/// Whether `shrink` has a plan to make smaller there: the folder of a run in virtual time, or of a
+/// run with a finding and no counterexample.
 pub(crate) fn is_for(arguments: &ShrinkArguments) -> bool {
     arguments.output.is_none()
         && arguments.key.is_none()
         && arguments.input.is_dir()
-        && lab(arguments).is_some_and(|lab| lab.row().repeatable)
+        && (lab(arguments).is_some_and(|lab| lab.row().repeatable)
+            || RunFolder::open(&arguments.input).is_ok_and(|it| it.has_only_a_finding()))
 }
 
 fn lab(arguments: &ShrinkArguments) -> Option<LabKind> {
@@ -55,6 +58,9 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let earlier = RunFolder::open(&arguments.input)?;
     if lab(arguments).is_some_and(|lab| lab.row().has_interleavings) {
         return super::shrink_virtual::run(arguments, &earlier);
+    }
+    if lab(arguments).is_some_and(|lab| !lab.row().repeatable) {
+        return super::shrink_real::run(arguments, &earlier);
     }
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let report = judged.report();
@@ -75,7 +81,7 @@ pub(super) fn conclude(
     arguments: &ShrinkArguments,
     earlier: &RunFolder,
     shrunk: &Plan,
-    mut text: String,
+    text: String,
 ) -> Result<RunOutcome, Failure> {
     let again =
         Runner::new(Runs::usual(&arguments.out), &arguments.limits).repeat(shrunk, earlier)?;
@@ -86,15 +92,43 @@ pub(super) fn conclude(
         );
         return Err(Failure::Broken(why));
     }
+    terminal::verdict(&told(text, &again));
+    Ok(again.outcome)
+}
+
+/// The `text`, and then the folder, the story and the finding of the smallest plan's run.
+pub(super) fn told(mut text: String, again: &JudgedRun) -> String {
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
-    for sentence in again.report().story() {
+    let report = again.report();
+    let finding = report
+        .finding()
+        .filter(|it| it.kind != FindingKind::Invariant);
+    let finding = finding.map(|it| format!("  {}", it.text));
+    for sentence in report.story().into_iter().chain(finding) {
         let _ = writeln!(text, "{sentence}");
     }
     if let Some(page) = again.page() {
         let _ = writeln!(text, "\nreport: {page}");
     }
-    terminal::verdict(&text);
-    Ok(again.outcome)
+    text
+}
+
+/// How long after the first call the history has become illegal, or a finding was complete.
+pub(super) fn end_of_finding(run: &JudgedRun) -> Option<Duration> {
+    let report = run.report();
+    let events: &[Event] = &report.recording.events;
+    let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
+    let last = match report.counterexample() {
+        Some(found) => {
+            let operations = found.operations.operations().iter();
+            // The counterexample of transactions names no operations: then all of the run counts.
+            let called = operations.map(|it| it.call.index).max();
+            called.and_then(time).or(events.last()?.time)?
+        }
+        None => report.finding()?.time.0,
+    };
+    let span = Duration::from_nanos(last.saturating_sub(events.first()?.time?));
+    Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
 }
 
 /// Carries plans out and looks whether they show what was found; a limited number of times.
@@ -126,7 +160,7 @@ impl<'a> Trials<'a> {
     fn start(&mut self, plan: &Plan, events: &[Event]) -> Plan {
         let mut listed = plan.scripted(events);
         if let Some(script) = &mut listed.script {
-            script.probes = self.finding == "unavailable";
+            script.probes = self.finding.starts_with(FindingKind::Stall.name());
         }
         let shown = self.shows(&listed, "list of operations");
         shown.unwrap_or_else(|| plan.clone())
@@ -169,7 +203,7 @@ impl<'a> Trials<'a> {
         shows
     }
 
-    /// The kind of what a plan shows, and which invariant if it is one.
+    /// The signature of the violation that a plan shows.
     fn finding(&self, plan: &Plan) -> Option<String> {
         // Nodes that disagree may do much work for nothing, of which nobody wants to know more.
         let options = SimOptions {
@@ -177,10 +211,7 @@ impl<'a> Trials<'a> {
             ..SimOptions::default()
         };
         let ended = simulate(plan, options).ok()?;
-        let it = simulation::judge(plan, ended, self.limits);
-        let (kind, what) = it.cause.filter(|_| it.outcome == RunOutcome::Violation)?;
-        let invariant = what.split(':').next().filter(|_| kind == "invariant");
-        Some(invariant.map_or(kind.to_owned(), |name| format!("{kind} {name}")))
+        simulation::judge(plan, ended, self.limits).signature
     }
 }
 

@@ -7,12 +7,12 @@
 use std::time::Duration;
 
 use anyhow::anyhow;
+use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::{Plan, RunSpec};
-use testimony_history::Event;
 use testimony_report::{Report, RunOutcome};
 
-use super::shrink_run::{Allowance, Size, conclude, guesses};
+use super::shrink_run::{Allowance, Size, conclude, end_of_finding, guesses};
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::virtual_lab::VirtualRun;
@@ -29,17 +29,17 @@ const WITHIN: Duration = Duration::from_secs(600);
 
 pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<RunOutcome, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
-    let nothing = || {
-        Failure::usage(anyhow!(
-            "this run's history is not illegal, so nothing can be shrunk"
-        ))
-    };
+    let nothing = || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
     let end = end_of_finding(&judged).ok_or_else(nothing)?;
     let mut trials = Trials {
         arguments,
         virtual_lab: VirtualRun::prepare(&RunSpec::of(judged.plan()), Some(earlier))?,
         allowance: Allowance::new(arguments, WITHIN),
         interleavings: 1,
+        finding: judged
+            .report()
+            .signature()
+            .filter(|_| judged.report().counterexample().is_none()),
     };
     let whole = trials.virtual_lab.plan.clone().into_plan();
     let mut plans = [whole.until(end), whole].into_iter();
@@ -64,9 +64,10 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Ru
         remark +=
             ": that rate is too low to go on, since a smaller plan would not show it either\n";
     }
+    let finding = trials.finding.as_deref().unwrap_or("violation");
     let summary = trials
         .allowance
-        .summary("violation", &Size::of(judged.plan()), &Size::of(&best));
+        .summary(finding, &Size::of(judged.plan()), &Size::of(&best));
     conclude(arguments, earlier, &best, summary + &remark)
 }
 
@@ -76,6 +77,8 @@ struct Trials<'a> {
     allowance: Allowance,
     /// How many a plan is tried with.
     interleavings: u64,
+    /// The cause to look for, unless the history is illegal.
+    finding: Option<String>,
 }
 
 impl Trials<'_> {
@@ -95,9 +98,13 @@ impl Trials<'_> {
     fn shrink(&mut self, plan: Plan, report: &Report<'_>) -> Plan {
         let events = report.recording.events.as_slice();
         let guesses = guesses(report.counterexample(), events);
-        let start = self
-            .shows(&plan.scripted(events), "list of operations")
-            .unwrap_or(plan);
+        let mut listed = plan.scripted(events);
+        if let Some(script) = &mut listed.script {
+            script.probes = report
+                .finding()
+                .is_some_and(|it| it.kind == FindingKind::Stall);
+        }
+        let start = self.shows(&listed, "list of operations").unwrap_or(plan);
         Shrinker::new(start, &mut |plan, what| self.shows(plan, what)).shrink(&guesses)
     }
 
@@ -125,26 +132,12 @@ impl Trials<'_> {
         }
         let (folder, run_end) = tried.ok()?;
         let artifacts = folder.artifacts_with(Some(run_end)).ok()?;
-        let judged =
-            JudgedRun::of_artifacts(folder, artifacts, &self.arguments.limits, None).ok()?;
-        (judged.outcome == RunOutcome::Violation).then_some(judged)
+        let judged = JudgedRun::of_artifacts(folder, artifacts, &self.arguments.limits).ok()?;
+        let report = judged.report();
+        let shows = match &self.finding {
+            Some(_) => report.signature() == self.finding,
+            None => report.counterexample().is_some(),
+        };
+        shows.then_some(judged)
     }
-}
-
-/// How long after the first call the history has become illegal, if it is.
-fn end_of_finding(run: &JudgedRun) -> Option<Duration> {
-    let report = run.report();
-    let found = report.counterexample()?;
-    let events: &[Event] = &report.recording.events;
-    let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
-    let called = found
-        .operations
-        .operations()
-        .iter()
-        .map(|it| it.call.index)
-        .max();
-    // The counterexample of transactions names no operations: then all of the run counts.
-    let last = called.and_then(time).or(events.last()?.time)?;
-    let span = Duration::from_nanos(last - events.first()?.time?);
-    Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
 }

@@ -136,7 +136,7 @@ impl Answers {
         }
         let run = RunFolder::open(path).and_then(|folder| {
             let artifacts = folder.artifacts()?;
-            JudgedRun::of_checked(folder, artifacts, checked, None)
+            JudgedRun::of_checked(folder, artifacts, checked)
         });
         let (outcome, why) = match run {
             Ok(run) => (run.outcome, run.report().in_a_sentence()),

@@ -1,54 +1,88 @@
-//! What a run can find wrong beside its history.
+//! What a run found about its nodes, in the words that all formats share.
 
-/// A defect that the history need not show. It makes the run a violation.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Finding {
-    /// Its kind.
-    pub kind: FindingKind,
-    /// What was found, in full sentences.
-    pub sentence: String,
-    /// The same in a few words, for a list of many runs.
-    pub brief: String,
-}
+use testimony_engine::finding::{Finding, FindingKind, Severity};
 
-/// The kinds of [`Finding`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum FindingKind {
-    /// A simulation looked inside the nodes, and saw an invariant of their protocol broken.
-    Invariant,
-    /// The cluster did not serve again in time.
-    Unavailable,
-}
+use crate::blame::power;
+use crate::findings::property;
+use crate::findings::report::Report;
+use crate::words::phrase;
 
-impl Finding {
-    /// A finding whose sentence is short enough for a list.
-    pub fn new(kind: FindingKind, sentence: String) -> Self {
-        let brief = sentence.clone();
-        Finding {
-            kind,
-            sentence,
-            brief,
+impl Report<'_> {
+    /// What a violation has in common with every other violation of the same bug: the name of the
+    /// broken property, or the cause of the first finding.
+    pub fn signature(&self) -> Option<String> {
+        match self.counterexample() {
+            Some(_) => Some(property::name(self.property).to_owned()),
+            None => Some(self.finding()?.cause.clone()),
         }
     }
+
+    /// The first finding that makes the run a violation.
+    pub fn finding(&self) -> Option<&Finding> {
+        self.findings().find(|it| it.is_violation())
+    }
+
+    pub(crate) fn findings(&self) -> impl Iterator<Item = &Finding> {
+        self.run.iter().flat_map(|run| &run.findings)
+    }
+
+    /// The findings that a report begins with. A broken invariant has a row of its own.
+    pub(crate) fn leading_findings(&self) -> impl Iterator<Item = &Finding> {
+        self.findings()
+            .filter(|it| it.kind != FindingKind::Invariant)
+    }
+
+    /// Whether a leading finding has said this already.
+    pub(crate) fn has_said(&self, text: &str) -> bool {
+        let is_same = |said: &str| said == text || phrase::sentence(said) == text;
+        self.leading_findings().any(|it| is_same(&it.text))
+    }
 }
 
-impl FindingKind {
-    /// Its name in JSON and in lists of runs.
-    pub fn name(self) -> &'static str {
-        self.row().0
+/// What the system did, to follow its name in a title.
+pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
+    match finding.map(|it| (it.kind, it.cause.as_str())) {
+        Some((FindingKind::Crash, _)) => "crashed",
+        Some((FindingKind::Panic, _)) => "panicked",
+        Some((FindingKind::TwoLeaders, _)) => "had two leaders in one term",
+        Some((FindingKind::Divergence, _)) => "let its replicas diverge",
+        Some((FindingKind::Invariant, _)) => "broke an invariant of its own",
+        Some((FindingKind::Stall, cause)) if cause.ends_with("no progress") => "stalled",
+        // The facade lets a program call a run a violation without a finding.
+        _ => "did not recover",
     }
+}
 
-    /// What the system did, to follow its name in a title.
-    pub(crate) fn claim(self) -> &'static str {
-        self.row().1
+/// The finding in its sentences, marked if it is only a warning.
+pub(crate) fn in_words(finding: &Finding) -> String {
+    match finding.severity {
+        Severity::Warning => format!("Warning: {}", finding.text),
+        Severity::Violation | Severity::Broken => finding.text.clone(),
     }
+}
 
-    fn row(self) -> (&'static str, &'static str) {
-        match self {
-            FindingKind::Invariant => ("invariant", "broke an invariant of its own"),
-            FindingKind::Unavailable => ("unavailable", "did not recover"),
+/// The finding for a list of many runs. An invariant is named first.
+pub(crate) fn brief(finding: &Finding) -> String {
+    let name = finding.cause.strip_prefix("invariant: ");
+    match name.zip(finding.text.split_once(": ")) {
+        Some((name, (_, seen))) => format!("{name}: {}", seen.trim_end_matches('.')),
+        None => finding.text.clone(),
+    }
+}
+
+/// What to write in the scenario if the system does not promise what a violation assumes.
+pub(crate) fn way_out(finding: &Finding) -> Option<&'static str> {
+    let is_required = finding.cause.ends_with("no progress") || finding.cause.ends_with("slow");
+    match finding.kind {
+        _ if !finding.is_violation() || finding.text.starts_with(power::OPENING) => None,
+        FindingKind::Crash => Some("If it exits on purpose, see `findings.expected_exits`."),
+        FindingKind::Stall if !is_required && !finding.lines.is_empty() => Some(
+            "If it needs longer or an operator's help, see `findings.patience` and \
+             `findings.stall`.",
+        ),
+        FindingKind::TwoLeaders => {
+            Some("If its terms may have several leaders, set `findings.two_leaders = false`.")
         }
+        _ => None,
     }
 }

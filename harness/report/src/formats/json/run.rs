@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde_json::{Value as Json, json};
 use testimony_engine::RunSummary;
+use testimony_engine::finding::{Finding, FindingKind};
 
 use super::{Judged, isolation, judged, warnings};
 use crate::findings::errors::Errors;
@@ -12,7 +13,6 @@ use crate::findings::outcome::RunOutcome;
 use crate::findings::property;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::findings::run::finding::FindingKind;
 use crate::findings::run::logs::{LogFile, Step};
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
@@ -33,6 +33,8 @@ pub(super) struct Run<'a> {
     judged: Option<Judged<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     stopped_early: Option<&'a StoppedEarly>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    findings: &'a [Finding],
     shortcomings: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     invariant: Option<&'a str>,
@@ -63,7 +65,10 @@ impl<'a> Run<'a> {
         let (outcome, plan) = (report.outcome(), run.plan);
         let finding = match report.counterexample() {
             Some(_) => property::name(report.property),
-            None => report.finding_kind().name(),
+            None => report
+                .finding()
+                .map_or(FindingKind::Stall, |it| it.kind)
+                .word(),
         };
         let program = plan.server_program();
         Run {
@@ -76,12 +81,11 @@ impl<'a> Run<'a> {
             seed: plan.seed,
             judged: report.judgement.map(|it| judged(report, it)),
             stopped_early: run.stopped_early,
+            findings: &run.findings,
             shortcomings: report.shortcomings(),
             invariant: run.found(FindingKind::Invariant),
             // The files of a simulated run keep their bytes.
-            unavailable: run
-                .found(FindingKind::Unavailable)
-                .filter(|_| plan.lab != "sim"),
+            unavailable: run.found(FindingKind::Stall).filter(|_| plan.lab != "sim"),
             repetition: Repetition::of(plan),
             summary: run.summary,
             errors: report.errors(),

@@ -1,17 +1,30 @@
 //! The lines that only the report of a run has: its counts, and where its files are.
 
 use testimony_engine::RunSummary;
+use testimony_engine::finding::FindingKind;
 
 use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::findings::run::finding::FindingKind;
+use crate::findings::run::finding::{in_words, way_out};
 use crate::formats::text::blocks::Screen;
 use crate::words::{phrase, table};
 
 /// Columns of the table of errors at most.
 const ERRORS_WIDTH: usize = 100;
+
+/// What the run found about its nodes, each with its evidence.
+pub(super) fn findings(page: &mut Screen, report: &Report<'_>) {
+    for finding in report.leading_findings() {
+        page.sentences(&phrase::printable(&in_words(finding)));
+        for line in &finding.lines {
+            page.line(&format!("    | {}", phrase::printable(line)));
+        }
+        way_out(finding).inspect(|advice| page.sentences(advice));
+        page.gap();
+    }
+}
 
 pub(super) fn counts(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
     if run.summary.operations.is_empty() {

@@ -19,7 +19,7 @@ pub(super) fn why(page: &mut Screen, report: &Report<'_>, shortcomings: &[String
         page.sentences(&report.reason());
         page.sentences(advice::after_undecided(&exhausted.reason));
         page.gap();
-    } else if report.outcome() == RunOutcome::Violation {
+    } else if report.outcome() == RunOutcome::Violation && !report.has_said(&report.reason()) {
         page.sentences(&report.reason());
         page.gap();
     }
