@@ -271,7 +271,7 @@ impl Conductor {
             }
             Purpose::FinalRead(index) => {
                 if let Some(reads) = &mut self.final_reads {
-                    reads.end(index, ending, self.now);
+                    reads.end(index, ending, self.now, &self.workload);
                 }
                 if completed {
                     self.prolong_reading();
@@ -407,7 +407,7 @@ impl Conductor {
     fn read(&mut self, commands: &mut Vec<Command>) {
         while !self.is_late()
             && let Some(reads) = &self.final_reads
-            && let Some((index, call, node)) = reads.next(self.now)
+            && let Some((index, call, node)) = reads.next(self.now, &self.workload)
             && let Some(caller) = self.processes.pick_for(node)
         {
             self.final_reads

@@ -5,31 +5,17 @@
 
 use std::time::Duration;
 
-use testimony_history::{Call, Ending, Function, Value};
+use testimony_history::{Call, Ending, Value};
 
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::recording::summary::FinalReadCounts;
 use crate::units::nanos::Nanos;
-use crate::workload::{WorkloadKind, WorkloadParams, transactions};
+use crate::workload::{Workload, WorkloadParams};
 
 /// How long a read that was not completed waits before it is tried again, at first and at most.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_millis(800);
-
-/// How the keys of a run are looked at for the last time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-enum Look {
-    /// One read shows everything.
-    #[default]
-    Whole,
-    /// A value is taken out until there is none.
-    TakingOut,
-    /// One element is read after the other until there is none.
-    OneByOne,
-    /// One transaction of this workload shows everything.
-    Transaction(WorkloadKind),
-}
 
 /// One key to be read, asking one node first. A retry goes to the next node.
 #[derive(Clone, Debug)]
@@ -52,7 +38,6 @@ enum State {
 /// The reads that are still to be made.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FinalReads {
-    look: Look,
     /// How many calls were completed.
     calls: u64,
     nodes: Vec<NodeName>,
@@ -84,7 +69,6 @@ impl FinalReads {
             }));
         }
         FinalReads {
-            look: look(workload),
             calls: 0,
             nodes: nodes.to_vec(),
             reads,
@@ -102,7 +86,7 @@ impl FinalReads {
     }
 
     /// A read that may start at `now`: its number, what it calls, the node it asks.
-    pub(super) fn next(&self, now: Nanos) -> Option<(usize, Call, &NodeName)> {
+    pub(super) fn next(&self, now: Nanos, workload: &Workload) -> Option<(usize, Call, &NodeName)> {
         let ready = |(index, read): (usize, &FinalRead)| match read.state {
             State::Waiting(from) if from <= now => Some((from, index)),
             _ => None,
@@ -113,30 +97,16 @@ impl FinalReads {
             false => ready.next()?,
         };
         let read = &self.reads[index];
-        Some((index, self.call(read), &self.nodes[read.node]))
-    }
-
-    fn call(&self, read: &FinalRead) -> Call {
-        let offset = i64::try_from(read.shown).unwrap_or(i64::MAX);
-        Call {
-            f: match self.look {
-                Look::TakingOut => Function::Dequeue,
-                Look::Whole | Look::OneByOne => Function::Read,
-                Look::Transaction(kind) => {
-                    return transactions::read(kind, std::slice::from_ref(&read.key));
-                }
-            },
-            key: Some(read.key.clone()),
-            value: (self.look == Look::OneByOne).then_some(Value::Int(offset)),
-        }
+        let call = workload.final_read(&read.key, read.shown);
+        Some((index, call, &self.nodes[read.node]))
     }
 
     pub(super) fn begin(&mut self, index: usize) {
         self.reads[index].state = State::Open;
     }
 
-    pub(super) fn end(&mut self, index: usize, ending: &Ending, now: Nanos) {
-        let (nodes, look) = (self.nodes.len(), self.look);
+    pub(super) fn end(&mut self, index: usize, ending: &Ending, now: Nanos, workload: &Workload) {
+        let nodes = self.nodes.len();
         let Some(read) = self.reads.get_mut(index) else {
             return;
         };
@@ -147,12 +117,7 @@ impl FinalReads {
             return;
         };
         self.calls += 1;
-        let shown = match look {
-            Look::Whole | Look::Transaction(_) => None,
-            Look::TakingOut => answer.value.as_ref(),
-            Look::OneByOne => answer.result.as_ref(),
-        };
-        let goes_on = shown.is_some_and(|value| *value != Value::Null);
+        let goes_on = workload.reads_on(answer);
         read.shown += u64::from(goes_on);
         read.state = match goes_on {
             true => State::Waiting(now),
@@ -190,15 +155,6 @@ impl FinalReads {
             completed: self.calls,
             missing: missing.map(plain).collect(),
         }
-    }
-}
-
-fn look(workload: &WorkloadParams) -> Look {
-    match workload.name {
-        WorkloadKind::Queue => Look::TakingOut,
-        WorkloadKind::Log if workload.offsets == 100 => Look::OneByOne,
-        kind if kind.is_transactional() => Look::Transaction(kind),
-        _ => Look::Whole,
     }
 }
 

@@ -88,10 +88,6 @@ impl RunSpec {
             Property::Isolation(Some(level)) => header.set_level(level),
             _ => {}
         }
-        if self.workload.name == crate::workload::WorkloadKind::Bank {
-            // Accounts start absent, so no set-up can fail half-way.
-            header.set("total", testimony_history::Value::Int(0));
-            header.set("negative-balances", true.into());
-        }
+        (self.workload.name.row().describe)(header);
     }
 }

@@ -11,7 +11,7 @@ use testimony_history::Function;
 use crate::cluster::node::NodeName;
 use crate::fault::{Fault, Selector};
 use crate::units::span;
-use crate::workload::{WorkloadKind, WorkloadParams};
+use crate::workload::WorkloadParams;
 
 /// The most nodes: beyond it one machine is not the place.
 const NODES_MAX: u32 = 99;
@@ -146,10 +146,13 @@ fn check_workload(w: &WorkloadParams) -> Result<(), PlanError> {
     let back = "a key can be read back at most 100 times";
     let last = "each key must be read from 1 to 99 nodes";
     size("workload.keys", w.keys, 1..=KEYS_MAX, keys)?;
-    if matches!(w.name, WorkloadKind::Bank | WorkloadKind::LongFork) {
-        let keys = "this workload needs at least 2 keys";
-        size("workload.keys", w.keys, 2..=KEYS_MAX, keys)?;
-    }
+    let keys = "this workload needs at least 2 keys";
+    size(
+        "workload.keys",
+        w.keys,
+        w.name.row().keys_min..=KEYS_MAX,
+        keys,
+    )?;
     size(
         "workload.operations_per_key",
         w.operations_per_key,
@@ -172,12 +175,12 @@ fn check_workload(w: &WorkloadParams) -> Result<(), PlanError> {
 }
 
 fn check_mix(workload: &WorkloadParams) -> Result<(), PlanError> {
-    let able = workload.name.weighted();
+    let able = workload.name.row().weighted;
     let foreign = workload
         .mix
         .weights()
         .into_iter()
-        .find(|(f, w)| *w > 0 && !able.contains(f));
+        .find(|(f, w)| *w > 0 && !able.contains(&f.name()));
     if let Some((function, _)) = foreign {
         let function = function.name().to_owned();
         return Err(PlanError::Operation {

@@ -4,322 +4,220 @@
 use std::fmt;
 use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
 use testimony_history::Function::{
-    Acquire, Add, Append, Cas, Contains, Dequeue, Enqueue, Read, Release, Remove, Write,
+    Acquire, Add, Append, Cas, Contains, Dequeue, Enqueue, Read, Release, Remove, Transfer, Txn,
+    Write,
 };
-use testimony_history::{Function, Model};
+use testimony_history::{Function, Header, Model, Verb};
 
-use super::params::{Mix, WorkloadKind, WorkloadParams};
+use super::generator::Generator;
+use super::generators::bank::Bank;
+use super::generators::barrier::Barriers;
+use super::generators::objects::Objects;
+use super::generators::objects::key::KeyKind;
+use super::generators::objects::locks::Locks;
+use super::generators::transactions::Shape::{Mixed, UpdateOrRead};
+use super::generators::transactions::Transactions;
+use super::params::{Mix, WorkloadParams};
+use crate::chance::Chance;
 
-pub(super) struct Row {
+pub(crate) struct WorkloadRow {
     name: &'static str,
+    /// The fields of [`Mix`] that it uses.
+    pub(crate) weighted: &'static [&'static str],
+    /// Its own names for weights, each with the field of [`Mix`] that stores the weight.
+    pub(crate) weight_names: &'static [(&'static str, &'static str)],
+    default_mix: fn() -> Mix,
     model: Model,
+    /// The operations that it invokes.
     functions: &'static [Function],
-    watch: Function,
-    pub(super) keys: Keys,
-    /// Gives weights to an empty mix.
-    mix: fn(Mix) -> Mix,
+    /// The operation that reveals the effects of the others.
+    watch: &'static Function,
+    pub(crate) keys_min: u32,
+    /// Adds what the checker must know to the header of a history.
+    pub(crate) describe: fn(&mut Header),
     /// Changes the parameters that all workloads start from.
     defaults: fn(WorkloadParams) -> WorkloadParams,
+    pub(super) generator: fn(u64, &WorkloadParams) -> Box<dyn Generator>,
 }
 
-/// The keys that a workload draws from.
-pub(super) enum Keys {
-    All(KeyKind),
-    /// Plain values, and strings if the mix appends.
-    ByMix,
-    /// Barriers and transactions name their own keys.
-    None,
+/// A row states only what differs from this one.
+const USUAL: WorkloadRow = WorkloadRow {
+    name: "",
+    weighted: &[],
+    weight_names: &[],
+    default_mix: Mix::default,
+    model: Model::Kv,
+    functions: &[],
+    watch: &Read,
+    keys_min: 1,
+    describe: |_| (),
+    defaults: |usual| usual,
+    generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Plain)),
+};
+
+/// A row is `Kind = "name" [weights] { fields }`. The weight `write as "transfer": 60` is called
+/// `transfer`, is 60 by default, and is stored in [`Mix::write`], because `Mix` cannot gain fields.
+macro_rules! workloads {
+    ($(
+        $(#[$attribute:meta])*
+        $kind:ident = $name:literal [$($stored:ident $(as $own:literal)?: $weight:literal),*] {
+            $($field:ident: $value:expr,)*
+        }
+    )*) => {
+        /// The kind of workload, which fixes the operations and the model. Later versions may add
+        /// variants.
+        #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+        #[derive(Serialize, Deserialize)]
+        pub enum WorkloadKind {
+            $($(#[$attribute])* #[serde(rename = $name)] $kind,)*
+        }
+
+        impl WorkloadKind {
+            /// Every kind.
+            pub fn all() -> impl Iterator<Item = Self> {
+                [$(WorkloadKind::$kind),*].into_iter()
+            }
+
+            pub(crate) fn row(self) -> &'static WorkloadRow {
+                match self {
+                    $(WorkloadKind::$kind => const { &WorkloadRow {
+                        name: $name,
+                        weighted: &[$(stringify!($stored)),*],
+                        weight_names: &[$($(($own, stringify!($stored)),)?)*],
+                        default_mix: || Mix { $($stored: $weight,)* ..Mix::default() },
+                        $($field: $value,)*
+                        ..USUAL
+                    } },)*
+                }
+            }
+        }
+    };
 }
 
-/// What a key holds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum KeyKind {
-    /// A value that is replaced.
-    Plain,
-    /// A string that grows.
-    Text,
-    /// A number that is added to.
-    Counter,
-    /// Elements that come and go.
-    Set,
-    /// Values that are put in and taken out.
-    Queue,
-    /// Elements that stay where they were appended.
-    Log,
-    /// Held by one process at a time.
-    Lock,
+workloads! {
+    /// A map: read, write, cas, contains, remove; append on keys of its own.
+    #[default]
+    Kv = "kv" [read: 50, write: 18, cas: 17, append: 9, contains: 4, remove: 2] {
+        model: Model::Kv,
+        functions: &[Read, Write, Cas, Contains, Remove, Append],
+    }
+    /// Registers: read, write.
+    Register = "register" [read: 50, write: 50] {
+        model: Model::Register,
+        functions: &[Read, Write],
+    }
+    /// Registers: read, write, cas.
+    CasRegister = "cas-register" [read: 45, write: 25, cas: 30] {
+        model: Model::CasRegister,
+        functions: &[Read, Write, Cas],
+    }
+    /// Counters: read, add.
+    Counter = "counter" [read: 45, add: 55] {
+        model: Model::Counter,
+        functions: &[Read, Add],
+        generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Counter)),
+    }
+    /// A map of strings that are only appended to, read, looked for and removed.
+    Append = "append" [read: 45, append: 50, contains: 3, remove: 2] {
+        model: Model::Kv,
+        functions: &[Read, Append, Contains, Remove],
+        generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Text)),
+    }
+    /// Keys that are set once: cas from null, which proposes, read and contains.
+    Propose = "propose" [read: 45, cas: 50, contains: 5] {
+        model: Model::Kv,
+        functions: &[Read, Cas, Contains],
+        // A key that is set once is soon of no interest.
+        defaults: |usual| WorkloadParams { operations_per_key: 10, contention: 50, ..usual },
+        generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Plain).proposing()),
+    }
+    /// Sets: read, add, remove, contains.
+    Set = "set" [read: 35, add: 40, contains: 15, remove: 10] {
+        model: Model::Set,
+        functions: &[Read, Add, Remove, Contains],
+        generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Set)),
+    }
+    /// Queues: enqueue, dequeue. At the end they are emptied.
+    Queue = "queue" [enqueue: 50, dequeue: 50] {
+        model: Model::Queue,
+        functions: &[Enqueue, Dequeue],
+        watch: &Dequeue,
+        // Each open dequeue may have taken any value.
+        defaults: |usual| WorkloadParams { operations_per_key: 150, unknowns_per_key: 4, ..usual },
+        generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Queue)),
+    }
+    /// Logs: append, and read of the whole log or of the element at an offset.
+    Log = "log" [read: 50, append: 50] {
+        model: Model::Log,
+        functions: &[Append, Read],
+        defaults: |usual| WorkloadParams { offsets: 40, ..usual },
+        generator: |seed, params| Box::new(Objects::new(seed, params, KeyKind::Log)),
+    }
+    /// Locks: acquire and release. A process releases its lock before it acquires another.
+    Lock = "lock" [acquire: 50, release: 50] {
+        model: Model::Mutex,
+        functions: &[Acquire, Release],
+        watch: &Acquire,
+        // A process that may hold a lock without knowing it never releases it.
+        defaults: |usual| WorkloadParams { unknowns_per_key: 1, ..usual },
+        generator: |seed, params| Box::new(Locks::new(seed, params, 0)),
+    }
+    /// Offices: the elected process acquires one, and releases it when it resigns some time later.
+    Election = "election" [acquire: 50, release: 50] {
+        model: Model::Mutex,
+        functions: &[Acquire, Release],
+        watch: &Acquire,
+        // All processes want the same few offices.
+        defaults: |usual| WorkloadParams { keys: 2, unknowns_per_key: 1, ..usual },
+        generator: |seed, params| Box::new(Locks::new(seed, params, 80)),
+    }
+    /// Barriers: a process appends its name to a text, and reads it until enough have arrived.
+    Barrier = "barrier" [read: 50, append: 50] {
+        model: Model::Kv,
+        functions: &[Append, Read],
+        generator: |_, _| Box::new(Barriers::default()),
+    }
+    /// Transactions that read lists and append to them.
+    Txn = "txn" [read: 50, append: 50] {
+        model: Model::Txn,
+        functions: &[Txn],
+        defaults: |usual| colliding(&usual, 8, 24),
+        generator: |seed, params| Box::new(Transactions::new(seed, params, Verb::Append, Mixed)),
+    }
+    /// Transactions that read registers and write them.
+    RwRegister = "rw-register" [read: 60, cas as "read-then-write": 40, write: 0] {
+        model: Model::Txn,
+        functions: &[Txn],
+        defaults: |usual| colliding(&usual, 8, 24),
+        generator: |seed, params| Box::new(Transactions::new(seed, params, Verb::Write, Mixed)),
+    }
+    /// Transfers between accounts, and reads of all balances.
+    Bank = "bank" [read: 40, write as "transfer": 60] {
+        model: Model::Txn,
+        functions: &[Read, Transfer],
+        keys_min: 2,
+        describe: Bank::describe,
+        defaults: |usual| colliding(&usual, 8, 24),
+        generator: |seed, params| Box::new(Bank::new(seed, params)),
+    }
+    /// Single writes to fresh keys, and transactions that read several keys.
+    LongFork = "long-fork" [read: 55, write: 45] {
+        model: Model::Txn,
+        functions: &[Txn],
+        keys_min: 2,
+        defaults: |usual| colliding(&usual, 4, 1),
+        generator: |seed, it| Box::new(Transactions::new(seed, it, Verb::Write, UpdateOrRead)),
+    }
+    /// Transactions that select the rows with a value, then insert one.
+    Predicate = "predicate" [read as "select": 20, write as "insert": 80] {
+        model: Model::Txn,
+        functions: &[Txn],
+        defaults: |usual| colliding(&usual, 2, 2),
+        generator: |seed, it| Box::new(Transactions::new(seed, it, Verb::Insert, UpdateOrRead)),
+    }
 }
-
-static KV: Row = Row {
-    name: "kv",
-    model: Model::Kv,
-    functions: &[Read, Write, Cas, Contains, Remove, Append],
-    watch: Read,
-    keys: Keys::ByMix,
-    mix: |none| Mix {
-        read: 50,
-        write: 18,
-        cas: 17,
-        append: 9,
-        contains: 4,
-        remove: 2,
-        ..none
-    },
-    defaults: |usual| usual,
-};
-
-static REGISTER: Row = Row {
-    name: "register",
-    model: Model::Register,
-    functions: &[Read, Write],
-    watch: Read,
-    keys: Keys::ByMix,
-    mix: |none| Mix {
-        read: 50,
-        write: 50,
-        ..none
-    },
-    defaults: |usual| usual,
-};
-
-static CAS_REGISTER: Row = Row {
-    name: "cas-register",
-    model: Model::CasRegister,
-    functions: &[Read, Write, Cas],
-    watch: Read,
-    keys: Keys::ByMix,
-    mix: |none| Mix {
-        read: 45,
-        write: 25,
-        cas: 30,
-        ..none
-    },
-    defaults: |usual| usual,
-};
-
-static COUNTER: Row = Row {
-    name: "counter",
-    model: Model::Counter,
-    functions: &[Read, Add],
-    watch: Read,
-    keys: Keys::All(KeyKind::Counter),
-    mix: |none| Mix {
-        read: 45,
-        add: 55,
-        ..none
-    },
-    defaults: |usual| usual,
-};
-
-static APPEND: Row = Row {
-    name: "append",
-    model: Model::Kv,
-    functions: &[Read, Append, Contains, Remove],
-    watch: Read,
-    keys: Keys::All(KeyKind::Text),
-    mix: |none| Mix {
-        read: 45,
-        append: 50,
-        contains: 3,
-        remove: 2,
-        ..none
-    },
-    defaults: |usual| usual,
-};
-
-static PROPOSE: Row = Row {
-    name: "propose",
-    model: Model::Kv,
-    functions: &[Read, Cas, Contains],
-    watch: Read,
-    keys: Keys::ByMix,
-    mix: |none| Mix {
-        read: 45,
-        cas: 50,
-        contains: 5,
-        ..none
-    },
-    // A key that is set once is soon of no interest.
-    defaults: |usual| WorkloadParams {
-        operations_per_key: 10,
-        contention: 50,
-        ..usual
-    },
-};
-
-static SET: Row = Row {
-    name: "set",
-    model: Model::Set,
-    functions: &[Read, Add, Remove, Contains],
-    watch: Read,
-    keys: Keys::All(KeyKind::Set),
-    mix: |none| Mix {
-        read: 35,
-        add: 40,
-        contains: 15,
-        remove: 10,
-        ..none
-    },
-    defaults: |usual| usual,
-};
-
-static QUEUE: Row = Row {
-    name: "queue",
-    model: Model::Queue,
-    functions: &[Enqueue, Dequeue],
-    watch: Dequeue,
-    keys: Keys::All(KeyKind::Queue),
-    mix: |none| Mix {
-        enqueue: 50,
-        dequeue: 50,
-        ..none
-    },
-    // Each open dequeue may have taken any value.
-    defaults: |usual| WorkloadParams {
-        operations_per_key: 150,
-        unknowns_per_key: 4,
-        ..usual
-    },
-};
-
-static LOG: Row = Row {
-    name: "log",
-    model: Model::Log,
-    functions: &[Append, Read],
-    watch: Read,
-    keys: Keys::All(KeyKind::Log),
-    mix: |none| Mix {
-        read: 50,
-        append: 50,
-        ..none
-    },
-    defaults: |usual| WorkloadParams {
-        offsets: 40,
-        ..usual
-    },
-};
-
-static LOCK: Row = Row {
-    name: "lock",
-    model: Model::Mutex,
-    functions: &[Acquire, Release],
-    watch: Acquire,
-    keys: Keys::All(KeyKind::Lock),
-    mix: |none| Mix {
-        acquire: 50,
-        release: 50,
-        ..none
-    },
-    // A process that may hold a lock without knowing it never releases it.
-    defaults: |usual| WorkloadParams {
-        unknowns_per_key: 1,
-        ..usual
-    },
-};
-
-static ELECTION: Row = Row {
-    name: "election",
-    model: Model::Mutex,
-    functions: &[Acquire, Release],
-    watch: Acquire,
-    keys: Keys::All(KeyKind::Lock),
-    mix: |none| Mix {
-        acquire: 50,
-        release: 50,
-        ..none
-    },
-    // All processes want the same few offices.
-    defaults: |usual| WorkloadParams {
-        keys: 2,
-        unknowns_per_key: 1,
-        ..usual
-    },
-};
-
-static BARRIER: Row = Row {
-    name: "barrier",
-    model: Model::Kv,
-    functions: &[Append, Read],
-    watch: Read,
-    keys: Keys::None,
-    mix: |none| Mix {
-        read: 50,
-        append: 50,
-        ..none
-    },
-    defaults: |usual| usual,
-};
-
-static TXN: Row = Row {
-    name: "txn",
-    model: Model::Txn,
-    functions: &[Read, Append],
-    watch: Read,
-    keys: Keys::None,
-    mix: |none| Mix {
-        read: 50,
-        append: 50,
-        ..none
-    },
-    defaults: |usual| colliding(&usual, 8, 24),
-};
-
-static RW_REGISTER: Row = Row {
-    name: "rw-register",
-    model: Model::Txn,
-    functions: &[Read, Cas, Write],
-    watch: Read,
-    keys: Keys::None,
-    mix: |none| Mix {
-        read: 60,
-        cas: 40,
-        ..none
-    },
-    defaults: |usual| colliding(&usual, 8, 24),
-};
-
-static BANK: Row = Row {
-    name: "bank",
-    model: Model::Txn,
-    functions: &[Read, Write],
-    watch: Read,
-    keys: Keys::None,
-    mix: |none| Mix {
-        read: 40,
-        write: 60,
-        ..none
-    },
-    defaults: |usual| colliding(&usual, 8, 24),
-};
-
-static LONG_FORK: Row = Row {
-    name: "long-fork",
-    model: Model::Txn,
-    functions: &[Read, Write],
-    watch: Read,
-    keys: Keys::None,
-    mix: |none| Mix {
-        read: 55,
-        write: 45,
-        ..none
-    },
-    defaults: |usual| colliding(&usual, 4, 1),
-};
-
-static PREDICATE: Row = Row {
-    name: "predicate",
-    model: Model::Txn,
-    functions: &[Read, Write],
-    watch: Read,
-    keys: Keys::None,
-    mix: |none| Mix {
-        read: 20,
-        write: 80,
-        ..none
-    },
-    defaults: |usual| colliding(&usual, 2, 2),
-};
 
 /// Transactions on `keys` live keys, each retired after `updates`. Only concurrent transactions
 /// test isolation, so they start in large bursts.
@@ -349,39 +247,9 @@ impl WorkloadKind {
         WorkloadKind::Barrier,
     ];
 
-    /// Every kind.
-    pub fn all() -> impl Iterator<Item = Self> {
-        use WorkloadKind::{Bank, LongFork, Predicate, RwRegister, Txn};
-        Self::ALL
-            .into_iter()
-            .chain([Txn, RwRegister, Bank, LongFork, Predicate])
-    }
-
     /// Whether its calls are transactions, which are judged at an isolation level.
     pub fn is_transactional(self) -> bool {
         self.model() == Model::Txn
-    }
-
-    pub(super) fn row(self) -> &'static Row {
-        match self {
-            WorkloadKind::Kv => &KV,
-            WorkloadKind::Register => &REGISTER,
-            WorkloadKind::CasRegister => &CAS_REGISTER,
-            WorkloadKind::Counter => &COUNTER,
-            WorkloadKind::Append => &APPEND,
-            WorkloadKind::Propose => &PROPOSE,
-            WorkloadKind::Set => &SET,
-            WorkloadKind::Queue => &QUEUE,
-            WorkloadKind::Log => &LOG,
-            WorkloadKind::Lock => &LOCK,
-            WorkloadKind::Election => &ELECTION,
-            WorkloadKind::Barrier => &BARRIER,
-            WorkloadKind::Txn => &TXN,
-            WorkloadKind::RwRegister => &RW_REGISTER,
-            WorkloadKind::Bank => &BANK,
-            WorkloadKind::LongFork => &LONG_FORK,
-            WorkloadKind::Predicate => &PREDICATE,
-        }
     }
 
     /// The word in plans and on the command line.
@@ -401,15 +269,6 @@ impl WorkloadKind {
 
     /// The operations that it can invoke.
     pub fn functions(self) -> &'static [Function] {
-        match self {
-            WorkloadKind::Bank => &[Read, Function::Transfer],
-            _ if self.is_transactional() => &[Function::Txn],
-            _ => self.weighted(),
-        }
-    }
-
-    /// The operations that its mix can weight: in transactions, the accesses to keys.
-    pub(crate) fn weighted(self) -> &'static [Function] {
         self.row().functions
     }
 
@@ -421,7 +280,7 @@ impl WorkloadKind {
     /// The mix of a run that asks for no other. Close to half of it are reads: a lost write goes
     /// unnoticed unless a read comes before the next write.
     pub fn default_mix(self) -> Mix {
-        (self.row().mix)(Mix::default())
+        (self.row().default_mix)()
     }
 }
 
@@ -475,6 +334,14 @@ impl WorkloadParams {
             offsets: 0,
             mix: name.default_mix(),
         })
+    }
+
+    /// Draws one of the row's weights, and returns its name.
+    pub(super) fn draw(&self, chance: &mut Chance) -> &'static str {
+        let (row, drawn) = (self.name.row(), self.mix.draw(chance).unwrap_or(Read));
+        let own = row.weight_names.iter().find(|it| it.1 == drawn.name());
+        let plain = || row.weighted.iter().find(|field| **field == drawn.name());
+        own.map(|it| &it.0).or_else(plain).unwrap_or(&"read")
     }
 }
 

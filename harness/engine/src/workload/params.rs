@@ -1,54 +1,10 @@
-//! What a workload is made of: its kind, its mix of operations, its keys.
+//! The parameters of a workload: its mix of operations and its keys.
 
 use serde::{Deserialize, Serialize};
 use testimony_history::Function;
 
+use super::kinds::WorkloadKind;
 use crate::chance::Chance;
-
-/// The kind of object that is worked on, which fixes the operations and the model. Later versions
-/// may add variants.
-#[derive(
-    Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize,
-)]
-#[serde(rename_all = "kebab-case")]
-pub enum WorkloadKind {
-    /// A map: read, write, cas, contains, remove; append on keys of its own.
-    #[default]
-    Kv,
-    /// Registers: read, write.
-    Register,
-    /// Registers: read, write, cas.
-    CasRegister,
-    /// Counters: read, add.
-    Counter,
-    /// A map of strings that are only appended to, read, looked for and removed.
-    Append,
-    /// Keys that are set once: cas from null, which proposes, read and contains.
-    Propose,
-    /// Sets: read, add, remove, contains.
-    Set,
-    /// Queues: enqueue, dequeue. At the end they are emptied.
-    Queue,
-    /// Logs: append, and read of the whole log or of the element at an offset.
-    Log,
-    /// Locks: acquire and release. Whoever holds one releases it before it acquires another.
-    Lock,
-    /// Offices: acquired by whoever is elected, and released when it resigns, some time later.
-    Election,
-    /// Barriers: texts to which whoever arrives appends its name, and which it then reads until
-    /// enough have come.
-    Barrier,
-    /// Transactions that read lists and append to them.
-    Txn,
-    /// Transactions on registers. `cas` in the mix reads a key and then writes it.
-    RwRegister,
-    /// Transfers between accounts, and reads of all balances.
-    Bank,
-    /// Single writes to fresh keys, and transactions that read several keys.
-    LongFork,
-    /// Transactions that select the rows with a value, then insert one.
-    Predicate,
-}
 
 /// How often each operation is made, relative to the others. An operation of weight 0 is not made.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -361,3 +361,21 @@ fn sets_are_mostly_asked_for_what_was_added() {
         assert!(there > 100 && absent > 10, "{there}, {absent}");
     }
 }
+
+#[test]
+fn a_scenario_may_call_a_weight_by_the_name_that_its_workload_gives_it() {
+    let mix = |name: &str, weights: &str| {
+        let text = format!("workload = {{ name = '{name}', mix = {{ {weights} }} }}");
+        let draft = testimony_engine::Draft::from_toml(&text);
+        draft.map(|draft| draft.workload.unwrap().mix.unwrap())
+    };
+    for (name, own, stored) in [
+        ("bank", "read = 1, transfer = 9", "read = 1, write = 9"),
+        ("rw-register", "read-then-write = 2", "cas = 2"),
+        ("predicate", "select = 3, insert = 4", "read = 3, write = 4"),
+    ] {
+        assert_eq!(mix(name, own).unwrap(), mix(name, stored).unwrap());
+        assert!(mix("kv", own).is_err());
+    }
+    assert!(mix("bank", "transfer = 1, write = 2").is_err());
+}

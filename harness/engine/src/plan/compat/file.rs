@@ -15,6 +15,7 @@ use crate::plan::spec::keys::ScenarioKeys;
 use crate::plan::virtual_lab::Virtual;
 use crate::plan::{Plan, PlanError, VERSION};
 use crate::scenario::OwnSystem;
+use crate::workload::WorkloadKind;
 
 // TOML is half of this crate's machine code, and used once in a run. Inline, these functions are
 // compiled with the caller, and not for speed as the conductor is.
@@ -85,6 +86,7 @@ fn read<T: DeserializeOwned>(
 ) -> Result<T, Error> {
     let mut file = DeTable::parse(text)?;
     move_promise(file.get_mut());
+    rename_weights(file.get_mut());
     let mut description: BTreeMap<String, _> = take(&mut file, &[SYSTEM])?;
     let virtual_lab: BTreeMap<String, Virtual> = take(&mut file, &[VIRTUAL])?;
     let keys: ScenarioKeys = take(&mut file, ScenarioKeys::NAMES)?;
@@ -121,6 +123,25 @@ fn move_promise(file: &mut DeTable<'_>) {
     if let DeValue::Table(settings) = settings.get_mut() {
         settings.insert(name, promise);
     }
+}
+
+/// Gives the weights that the file's workload has its own names for the names of their fields.
+fn rename_weights(file: &mut DeTable<'_>) -> Option<()> {
+    let DeValue::Table(workload) = file.get_mut("workload")?.get_mut() else {
+        return None;
+    };
+    let kind = WorkloadKind::from_name(workload.get("name")?.get_ref().as_str()?)?;
+    let DeValue::Table(mix) = workload.get_mut("mix")?.get_mut() else {
+        return None;
+    };
+    for &(name, field) in kind.row().weight_names {
+        if !mix.contains_key(field)
+            && let Some((name, weight)) = mix.remove_entry(name)
+        {
+            mix.insert(Spanned::new(name.span(), field.into()), weight);
+        }
+    }
+    Some(())
 }
 
 /// Lets the error show its line of `text`, but for what may be a secret there.

@@ -14,7 +14,7 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
-    Plan, ProcessId, Recovery, Signal, Site, StatusSample,
+    Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
 };
 
 use super::SimOptions;
@@ -430,12 +430,13 @@ impl<'a> World<'a> {
 
 fn nodes<'a>(plan: &Plan, bug: Option<Bug>) -> Vec<Node<'a>> {
     let ids: Vec<NodeId> = (1..=u64::from(plan.nodes)).map(NodeId).collect();
+    let settings = RunSpec::of(plan).listed_settings();
     let setup = |id: NodeId| Setup {
         id,
         nodes: ids.iter().copied().collect(),
         seed: plan.seed,
         mode: plan.mode.clone(),
-        settings: plan.settings.clone(),
+        settings: settings.clone(),
         bug,
     };
     let names = plan.node_names().into_iter();

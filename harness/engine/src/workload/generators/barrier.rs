@@ -1,65 +1,61 @@
-//! Processes that wait for each other: nobody passes a barrier before enough have arrived.
+//! Draws the operations of `barrier`: no process passes a barrier before enough have arrived.
 //!
-//! A barrier is a key to whose text everyone who arrives appends its name. Then it reads the text
-//! until that names enough processes, passes, and goes to the next barrier. A name that is there
-//! twice counts once. So the history is one of texts that are appended to and read, and the model
-//! of those says all there is to say: who passed has read the names of those who had called their
-//! append by then, and after an arrival was answered nobody reads a text without it.
+//! A barrier is a key with a text. A process that arrives appends its name, reads the text until it
+//! names enough processes, and goes to the next barrier. A name that is there twice counts once.
+//! The history therefore has only appends and reads of texts, and the model of a map judges it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_history::{Answer, Call, Ending, Function, Value};
 
 use crate::cluster::node::ProcessId;
+use crate::units::nanos::Nanos;
+use crate::workload::generator::{Generator, keyed};
 
 /// So many processes must have arrived.
 const PARTIES: usize = 3;
 
-/// Where everyone is. The barriers are numbered from 1.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Barriers {
-    at: BTreeMap<ProcessId, Place>,
-    /// How many barriers somebody has come to.
-    reached: u32,
+pub(in crate::workload) struct Barriers {
+    at: BTreeMap<ProcessId, Position>,
+    /// The keys of the barriers that some process has reached.
+    reached: Vec<Value>,
     /// Counts the calls, so that no text is appended twice.
     called: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Place {
-    barrier: u32,
+struct Position {
+    /// An index into `reached`, or its length.
+    barrier: usize,
     arrived: bool,
 }
 
-impl Barriers {
-    /// What the process does next; whether it is the first to come to the barrier.
-    pub(super) fn next(&mut self, process: ProcessId) -> (Call, bool) {
+impl Generator for Barriers {
+    fn next(&mut self, process: ProcessId, _now: Nanos) -> Call {
         self.called += 1;
-        let newest = self.reached.max(1);
-        let place = self.at.entry(process).or_insert(Place {
-            barrier: newest,
+        let place = self.at.entry(process).or_insert(Position {
+            barrier: self.reached.len().saturating_sub(1),
             arrived: false,
         });
-        let is_first = place.barrier > self.reached;
-        self.reached = self.reached.max(place.barrier);
-        let key = format!("b{}", place.barrier);
-        let call = match place.arrived {
-            true => Call {
-                f: Function::Read,
-                key: Some(Value::str(&key)),
-                value: None,
-            },
-            false => Call {
-                f: Function::Append,
-                value: Some(Value::str(&format!("{process}.{},", self.called))),
-                key: Some(Value::str(&key)),
-            },
-        };
-        (call, is_first)
+        if place.barrier == self.reached.len() {
+            self.reached
+                .push(Value::str(&format!("b{}", place.barrier + 1)));
+        }
+        let key = &self.reached[place.barrier];
+        if place.arrived {
+            return keyed(Function::Read, key, None);
+        }
+        let name = Value::str(&format!("{process}.{},", self.called));
+        keyed(Function::Append, key, Some(name))
     }
 
-    /// What became of it. Who does not know is retired, and another process comes in its place.
-    pub(super) fn learnt(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
+    fn final_keys(&self) -> &[Value] {
+        &self.reached
+    }
+
+    /// After an unknown outcome the process is retired, and another takes its place.
+    fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
         let Some(place) = self.at.get_mut(&process) else {
             return;
         };
@@ -67,7 +63,7 @@ impl Barriers {
             (_, Ending::Info(_)) => drop(self.at.remove(&process)),
             (Function::Append, Ending::Ok(_)) => place.arrived = true,
             (Function::Read, Ending::Ok(answer)) if place.arrived && arrived(answer) >= PARTIES => {
-                *place = Place {
+                *place = Position {
                     barrier: place.barrier + 1,
                     arrived: false,
                 };
@@ -105,12 +101,12 @@ mod tests {
     }
 
     #[test]
-    fn nobody_passes_before_three_have_arrived() {
+    fn no_process_passes_before_three_have_arrived() {
         let (mut barriers, mut texts) = (Barriers::default(), BTreeMap::new());
         let mut step = |process| {
             let process = ProcessId(process);
-            let (call, _) = barriers.next(process);
-            barriers.learnt(process, &call, &make(&mut texts, &call));
+            let call = barriers.next(process, Nanos::ZERO);
+            barriers.observe(process, &call, &make(&mut texts, &call));
             call.key.unwrap()
         };
         for process in [1, 2, 1, 1, 2, 2] {
@@ -126,13 +122,12 @@ mod tests {
     }
 
     #[test]
-    fn who_does_not_know_whether_it_arrived_is_no_party_any_more() {
+    fn a_new_process_replaces_one_whose_arrival_is_unknown() {
         let mut barriers = Barriers::default();
-        let (call, is_first) = barriers.next(ProcessId(1));
-        assert!(is_first);
-        barriers.learnt(ProcessId(1), &call, &Ending::Info("timeout".into()));
-        let (again, is_first) = barriers.next(ProcessId(11));
-        assert!(!is_first);
+        let call = barriers.next(ProcessId(1), Nanos::ZERO);
+        barriers.observe(ProcessId(1), &call, &Ending::Info("timeout".into()));
+        let again = barriers.next(ProcessId(11), Nanos::ZERO);
+        assert_eq!(barriers.final_keys(), [Value::str("b1")]);
         assert_eq!(again.key, call.key);
         assert_eq!(again.value, Some(Value::str("p11.2,")));
     }

@@ -1,11 +1,11 @@
-//! One key in use: what it is for, what was lately seen in it, whether its updates were read.
+//! Tracks one key in use: what was lately seen in it, and whether its updates were read.
 
 use testimony_history::{Answer, Call, Ending, Function, Value};
 
-use super::kinds::{KeyKind, Keys};
-use super::params::WorkloadParams;
 use crate::chance::Chance;
 use crate::units::nanos::Nanos;
+use crate::workload::generator::is_update;
+use crate::workload::params::{Mix, WorkloadParams};
 
 /// How many of the values lately seen a compare-and-set chooses from.
 const SEEN_MAX: usize = 4;
@@ -18,6 +18,25 @@ const LATEST: u32 = 85;
 
 /// The reluctance to call what would hide an update that nobody has read.
 pub(super) const HIDES: u32 = 3;
+
+/// What a key holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::workload) enum KeyKind {
+    /// A value that is replaced.
+    Plain,
+    /// A string that grows.
+    Text,
+    /// A number that is added to.
+    Counter,
+    /// Elements that come and go.
+    Set,
+    /// Values that are put in and taken out.
+    Queue,
+    /// Elements that stay where they were appended.
+    Log,
+    /// Held by one process at a time.
+    Lock,
+}
 
 /// One key in use.
 #[derive(Clone, Debug)]
@@ -47,17 +66,13 @@ pub(super) struct Key {
     held_until: Nanos,
 }
 
-/// The kinds of the keys in use.
-pub(super) fn kinds(params: &WorkloadParams) -> Vec<KeyKind> {
-    let count = usize::try_from(params.keys).expect("a checked number of keys");
-    let mix = &params.mix;
+/// The kinds of the keys of a map: plain values, and strings if the mix appends.
+pub(super) fn kinds_by_mix(mix: &Mix, count: usize) -> Vec<KeyKind> {
     let plain = mix.write > 0 || mix.cas > 0;
-    let texts = match params.name.row().keys {
-        Keys::All(kind) => return vec![kind; count],
-        Keys::None => return Vec::new(),
-        Keys::ByMix if mix.append == 0 => 0,
-        Keys::ByMix if plain => (count / 5).max(1),
-        Keys::ByMix => count,
+    let texts = match (mix.append, plain) {
+        (0, _) => 0,
+        (_, true) => (count / 5).max(1),
+        (_, false) => count,
     };
     // A single key that is appended to and written would be no use: appends go to a key of their
     // own.
@@ -255,20 +270,4 @@ impl Key {
         };
         self.length = self.length.max(length.unwrap_or(0));
     }
-}
-
-/// Whether it is there to change something.
-pub(crate) fn is_update(f: &Function) -> bool {
-    matches!(
-        f,
-        Function::Write
-            | Function::Cas
-            | Function::Remove
-            | Function::Append
-            | Function::Add
-            | Function::Enqueue
-            | Function::Dequeue
-            | Function::Acquire
-            | Function::Release
-    )
 }

@@ -1,0 +1,69 @@
+//! The trait that every workload implements.
+
+use std::fmt::Debug;
+use std::panic::{RefUnwindSafe, UnwindSafe};
+
+use testimony_history::{Answer, Call, Ending, Function, Value};
+
+use crate::cluster::node::ProcessId;
+use crate::units::nanos::Nanos;
+
+/// Draws the operations of one run. The same seed and the same answers give the same calls.
+pub(super) trait Generator:
+    CloneGenerator + Debug + Send + Sync + UnwindSafe + RefUnwindSafe
+{
+    /// The next operation of `process`, which has none open.
+    fn next(&mut self, process: ProcessId, now: Nanos) -> Call;
+
+    /// Learns the outcome of the operation that `process` had open.
+    fn observe(&mut self, _process: ProcessId, _call: &Call, _ending: &Ending) {}
+
+    /// A fault has ended or the leader has changed, so recent updates should be read soon.
+    fn look_back(&mut self, _now: Nanos) {}
+
+    /// The keys that the final reads must read.
+    fn final_keys(&self) -> &[Value];
+
+    /// The next call of a key's final read, which has shown so many values already.
+    fn final_read(&self, key: &Value, _shown: u64) -> Call {
+        keyed(Function::Read, key, None)
+    }
+
+    /// Whether a final read needs another call after this answer.
+    fn reads_on(&self, _answer: &Answer) -> bool {
+        false
+    }
+}
+
+/// Lets a boxed generator be cloned.
+pub(super) trait CloneGenerator {
+    fn clone_generator(&self) -> Box<dyn Generator>;
+}
+
+impl<G: Generator + Clone + 'static> CloneGenerator for G {
+    fn clone_generator(&self) -> Box<dyn Generator> {
+        Box::new(self.clone())
+    }
+}
+
+/// A call on one key.
+pub(super) fn keyed(f: Function, key: &Value, value: Option<Value>) -> Call {
+    let key = Some(key.clone());
+    Call { f, key, value }
+}
+
+/// Whether the operation is meant to change its key.
+pub(crate) fn is_update(f: &Function) -> bool {
+    matches!(
+        f,
+        Function::Write
+            | Function::Cas
+            | Function::Remove
+            | Function::Append
+            | Function::Add
+            | Function::Enqueue
+            | Function::Dequeue
+            | Function::Acquire
+            | Function::Release
+    )
+}

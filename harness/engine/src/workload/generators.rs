@@ -1,0 +1,6 @@
+//! The generators that the rows of the table of workloads name.
+
+pub(super) mod bank;
+pub(super) mod barrier;
+pub(super) mod objects;
+pub(super) mod transactions;

@@ -1,0 +1,273 @@
+//! Draws operations on single objects: registers, maps, counters, sets, queues, logs and locks.
+//!
+//! Three rules make sure that a lost update is noticed:
+//! - Written values are unique, and compare-and-set expects what was lately read, so it often
+//!   matches.
+//! - Reads seek keys whose last update was not read yet, and updates seek the others: a write
+//!   that is not read before the next one hides its loss.
+//! - When a fault has ended or a leader has changed, every key updated since the last time is read
+//!   back from several nodes before it is updated again.
+//!
+//! A key is used for a few hundred operations, or until it has too many unknown updates, and then a
+//! fresh one takes its place, so that each key's history stays easy to judge.
+
+pub(in crate::workload) mod key;
+pub(in crate::workload) mod locks;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use testimony_history::{Answer, Call, Ending, Function, Value};
+
+use crate::chance::Chance;
+use crate::cluster::node::ProcessId;
+use crate::units::nanos::Nanos;
+use crate::workload::generator::{Generator, keyed};
+use crate::workload::params::WorkloadParams;
+use key::{Key, KeyKind};
+
+/// How long a key is spared from updates at most while it is read back.
+const HOLD: Duration = Duration::from_millis(300);
+/// How often, in percent, a read seeks an unread update, and an update a read key.
+const SEEK: u32 = 90;
+/// How often, in percent, a set is asked for what was never added.
+const STRANGE: u32 = 5;
+
+#[derive(Clone, Debug)]
+pub(in crate::workload) struct Objects {
+    params: WorkloadParams,
+    chance: Chance,
+    /// The keys in use; their kinds never change from generation to generation.
+    keys: Vec<Key>,
+    /// Every key that was ever called, in the order of its first call.
+    touched: Vec<Value>,
+    open: BTreeMap<ProcessId, OpenOperation>,
+    /// Whether every compare-and-set expects an absent key.
+    proposes: bool,
+    keys_made: u32,
+    values_made: i64,
+    /// Where in `keys` the last call went.
+    last: Option<usize>,
+}
+
+/// An operation under way.
+#[derive(Clone, Debug)]
+struct OpenOperation {
+    key: Value,
+    /// Whether it will show the updates completed before it was called.
+    shows: bool,
+}
+
+impl Generator for Objects {
+    /// Reads that look back come first.
+    fn next(&mut self, process: ProcessId, now: Nanos) -> Call {
+        if let Some(slot) = self.keys.iter().position(|key| key.wanted > 0) {
+            return self.call(process, (slot, Function::Read));
+        }
+        let f = self.params.mix.draw(&mut self.chance);
+        let choice = self.choose(f.unwrap_or_else(|| self.watch()), now);
+        self.call(process, choice)
+    }
+
+    fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
+        if let Some(open) = self.open.remove(&process)
+            && let Some(key) = self.keys.iter_mut().find(|key| key.name == open.key)
+        {
+            key.learnt(call, ending, open.shows);
+        }
+    }
+
+    fn look_back(&mut self, now: Nanos) {
+        for key in &mut self.keys {
+            key.look_back(self.params.read_back, now + HOLD);
+        }
+    }
+
+    fn final_keys(&self) -> &[Value] {
+        &self.touched
+    }
+
+    /// A queue is emptied, and a log that is only read by offset is read element by element.
+    fn final_read(&self, key: &Value, shown: u64) -> Call {
+        let offset = Value::Int(i64::try_from(shown).unwrap_or(i64::MAX));
+        keyed(self.watch(), key, self.reads_by_offset().then_some(offset))
+    }
+
+    fn reads_on(&self, answer: &Answer) -> bool {
+        let shown = match self.watch() {
+            Function::Dequeue => answer.value.as_ref(),
+            _ => answer.result.as_ref().filter(|_| self.reads_by_offset()),
+        };
+        shown.is_some_and(|value| *value != Value::Null)
+    }
+}
+
+impl Objects {
+    /// A generator whose keys are all of one kind. The mix of a map may add strings to plain keys.
+    pub(in crate::workload) fn new(seed: u64, params: &WorkloadParams, kind: KeyKind) -> Self {
+        let mut objects = Objects {
+            params: params.clone(),
+            chance: Chance::new(seed, "workload"),
+            keys: Vec::new(),
+            touched: Vec::new(),
+            open: BTreeMap::new(),
+            proposes: false,
+            keys_made: 0,
+            values_made: 0,
+            last: None,
+        };
+        let count = usize::try_from(params.keys).expect("a checked number of keys");
+        let kinds = match kind {
+            KeyKind::Plain => key::kinds_by_mix(&params.mix, count),
+            kind => vec![kind; count],
+        };
+        // The first generation gets lives of all lengths, so that keys retire one by one.
+        objects.keys = Vec::from_iter(kinds.into_iter().map(|kind| objects.fresh_key(kind, 25)));
+        objects
+    }
+
+    /// The same generator, with keys that are set only once.
+    pub(in crate::workload) fn proposing(mut self) -> Self {
+        self.proposes = true;
+        self
+    }
+
+    fn call(&mut self, process: ProcessId, (slot, f): (usize, Function)) -> Call {
+        if self.keys[slot].is_worn_out(&self.params) {
+            self.keys[slot] = self.fresh_key(self.keys[slot].kind, 75);
+        }
+        let value = self.argument(slot, &f);
+        if self.keys[slot].operations == 0 {
+            self.touched.push(self.keys[slot].name.clone());
+        }
+        self.last = Some(slot);
+        self.open(process, f, self.keys[slot].name.clone(), value)
+    }
+
+    /// Notes that the process calls this key, which may have retired.
+    fn open(&mut self, process: ProcessId, f: Function, key: Value, value: Option<Value>) -> Call {
+        // A read of one offset shows nothing of the others.
+        let shows = f == Function::Read && value.is_none();
+        if let Some(live) = self.keys.iter_mut().find(|live| live.name == key) {
+            live.called(&f, shows);
+        }
+        let call = keyed(f, &key, value);
+        self.open.insert(process, OpenOperation { key, shows });
+        call
+    }
+
+    fn reads_by_offset(&self) -> bool {
+        self.params.offsets == 100 && self.keys.iter().any(|key| key.kind == KeyKind::Log)
+    }
+
+    /// The operation that is called where no key may be updated.
+    fn watch(&self) -> Function {
+        self.params.name.watch()
+    }
+
+    /// Chooses a key for `f`, or a read in its place.
+    fn choose(&mut self, f: Function, now: Nanos) -> (usize, Function) {
+        let able: Vec<usize> = (0..self.keys.len())
+            .filter(|&slot| self.keys[slot].allows(&f, now))
+            .collect();
+        let again = self.chance.percent(self.params.contention);
+        let seeks = self.chance.percent(SEEK);
+        match self.last.filter(|last| again && able.contains(last)) {
+            Some(last) => (last, f),
+            None if seeks => self.seek(&able, f),
+            // If every key that could be updated is being read back, any is read.
+            None => self
+                .any(&able)
+                .map_or_else(|| (self.any_key(), self.watch()), |slot| (slot, f)),
+        }
+    }
+
+    /// The key where `f` is of most use. Where it would hide an unread update, that is read.
+    fn seek(&mut self, able: &[usize], f: Function) -> (usize, Function) {
+        let reluctance = |slot: &usize| self.keys[*slot].reluctance(&f);
+        let least = able.iter().map(reluctance).min();
+        let best: Vec<usize> = able
+            .iter()
+            .copied()
+            .filter(|slot| Some(reluctance(slot)) == least)
+            .collect();
+        match self.any(&best) {
+            Some(slot) if least < Some(key::HIDES) => (slot, f),
+            Some(slot) => (slot, self.watch()),
+            None => (self.any_key(), self.watch()),
+        }
+    }
+
+    fn any(&mut self, slots: &[usize]) -> Option<usize> {
+        let index = self.chance.index(slots.len());
+        slots.get(index).copied()
+    }
+
+    fn any_key(&mut self) -> usize {
+        self.chance.index(self.keys.len())
+    }
+
+    fn argument(&mut self, slot: usize, f: &Function) -> Option<Value> {
+        match f {
+            Function::Write | Function::Enqueue => Some(self.fresh_value()),
+            Function::Cas if self.proposes => Some(Value::list([Value::Null, self.fresh_value()])),
+            Function::Cas => {
+                let expected = self.keys[slot].expectation(&mut self.chance);
+                Some(Value::list([expected, self.fresh_value()]))
+            }
+            _ if self.keys[slot].kind == KeyKind::Set => self.element(slot, f),
+            Function::Append if self.keys[slot].kind == KeyKind::Log => Some(self.fresh_value()),
+            Function::Read if self.chance_of_offset(slot) => {
+                let offset = self.keys[slot].offset(&mut self.chance);
+                Some(Value::Int(i64::try_from(offset).unwrap_or(i64::MAX)))
+            }
+            Function::Append => {
+                self.values_made += 1;
+                Some(Value::str(&format!("{},", self.values_made)))
+            }
+            Function::Add => {
+                let amount = self.chance.between(1, 100);
+                Some(Value::Int(i64::try_from(amount).expect("at most 100")))
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether a read asks for one offset. Looking back, it does not.
+    fn chance_of_offset(&mut self, slot: usize) -> bool {
+        let key = &self.keys[slot];
+        let always = self.params.offsets == 100;
+        key.kind == KeyKind::Log
+            && (always || key.wanted == 0)
+            && self.chance.percent(self.params.offsets)
+    }
+
+    /// What an operation on a set is about: something new to add; else mostly what was lately
+    /// added, now and then what never was.
+    fn element(&mut self, slot: usize, f: &Function) -> Option<Value> {
+        match f {
+            Function::Read => None,
+            Function::Add => Some(self.fresh_value()),
+            _ if self.chance.percent(STRANGE) => Some(self.fresh_value()),
+            _ => {
+                let known = self.keys[slot].element(&mut self.chance);
+                Some(known.unwrap_or_else(|| self.fresh_value()))
+            }
+        }
+    }
+
+    /// A number that no other operation of the run writes.
+    fn fresh_value(&mut self) -> Value {
+        self.values_made += 1;
+        Value::Int(self.values_made)
+    }
+
+    /// A key that was never used. It lives for `shortest` to 125 percent of the usual time.
+    fn fresh_key(&mut self, kind: KeyKind, shortest: u64) -> Key {
+        self.keys_made += 1;
+        let percent = self.chance.between(shortest, 125);
+        let life = u64::from(self.params.operations_per_key) * percent / 100;
+        let life = u32::try_from(life).unwrap_or(u32::MAX).max(1);
+        Key::new(kind, self.keys_made, life)
+    }
+}
