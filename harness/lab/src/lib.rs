@@ -11,7 +11,7 @@
 //! Only the netns lab needs Linux; other systems report it as unsupported.
 
 mod lab;
-mod labs;
+pub mod labs;
 pub mod link;
 mod namespaces;
 mod os;

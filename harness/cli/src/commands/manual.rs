@@ -23,6 +23,7 @@ const PAGES: &[(&str, &str)] = pages![
     "start/install",
     "start/tutorial",
     "concepts/faults",
+    "concepts/labs",
     "concepts/workloads",
     "concepts/properties",
     "guides/your-system",
@@ -63,6 +64,8 @@ const PAGES: &[(&str, &str)] = pages![
     "internals/add-a-model",
     "internals/add-a-system",
     "internals/add-a-fault",
+    "internals/add-a-lab",
+    "internals/add-a-workload",
     "internals/building",
 ];
 
