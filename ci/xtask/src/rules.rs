@@ -2,6 +2,7 @@
 
 mod floors;
 mod imports;
+mod lab_names;
 pub(crate) mod layers;
 mod modules;
 pub(crate) mod tidy;

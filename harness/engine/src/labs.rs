@@ -85,9 +85,8 @@ const PLAIN: LabRow = LabRow {
 
 macro_rules! labs {
     ($($(#[$doc:meta])* $kind:ident = $name:literal { $($field:ident: $value:expr,)* })*) => {
-        /// Where a plan runs.
+        /// Where a plan runs. Later versions may add variants.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-        #[non_exhaustive]
         pub enum LabKind {
             $($(#[$doc])* $kind,)*
         }

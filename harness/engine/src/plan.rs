@@ -29,7 +29,7 @@ mod target_info;
 mod validate;
 
 pub use crate::fault::PlannedInjection;
-pub use compat::released::{boxed, is_carried, isolation, promise};
+pub use compat::released::{boxed, isolation, promise};
 pub use error::PlanError;
 pub use script::{PlannedCall, Script};
 pub use spec::RunSpec;

@@ -1,12 +1,15 @@
 //! The layers of the house: which crate may depend on which. An edge that is not listed is an
 //! error, since a recording that knew the checker could bend towards a verdict. Inside each
-//! crate, [`floors`] checks the modules.
+//! crate, [`floors`] checks the modules, and [`lab_names`] that no code branches on a lab.
 
-use anyhow::{Context, Result, bail};
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, bail, ensure};
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package};
 
-use super::floors;
 use super::modules::Modules;
+use super::{floors, lab_names};
 use crate::toolbox;
 
 /// Crate, and what it may depend on. `testimony`, the binary, may know everything.
@@ -76,11 +79,23 @@ fn wrong_imports(package: &Package, metadata: &Metadata) -> Result<Vec<String>> 
         .or_else(|| package.targets.iter().find(|target| target.is_bin()))
         .with_context(|| format!("{manifest}: found neither a library nor a binary"))?;
     let modules = Modules::read(target.src_path.strip_prefix(workspace)?.as_std_path())?;
-    Ok(floors::findings(
-        manifest.as_str(),
-        &declared.unwrap_or_default(),
-        &modules,
-    ))
+    let mut wrong = floors::findings(manifest.as_str(), &declared.unwrap_or_default(), &modules);
+    if manifest.starts_with("harness") || manifest.starts_with("targets/systems") {
+        wrong.extend(named_labs(&modules)?);
+    }
+    Ok(wrong)
+}
+
+fn named_labs(modules: &Modules) -> Result<Vec<String>> {
+    let read = |file: &Path| fs::read_to_string(toolbox::root().join(file));
+    let names = lab_names::names(&read(Path::new(lab_names::TABLE))?)?;
+    ensure!(!names.is_empty(), "{} lists no lab", lab_names::TABLE);
+    let mut wrong = Vec::new();
+    for module in modules.0.iter().filter(|module| !module.inline) {
+        let text = read(&module.file)?;
+        wrong.extend(lab_names::findings(&module.file, &text, &names)?);
+    }
+    Ok(wrong)
 }
 
 fn wrong_edges(metadata: &Metadata) -> Vec<String> {

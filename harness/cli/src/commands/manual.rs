@@ -22,8 +22,8 @@ macro_rules! pages {
 const PAGES: &[(&str, &str)] = pages![
     "start/install",
     "start/tutorial",
-    "concepts/faults",
     "concepts/labs",
+    "concepts/faults",
     "concepts/workloads",
     "concepts/properties",
     "guides/your-system",

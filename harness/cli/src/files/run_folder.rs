@@ -22,9 +22,6 @@ pub(crate) const PAGE: &str = "report.html";
 /// Says why the client program's answers cannot be trusted, if they cannot.
 pub(crate) const DISTRUST: &str = "client/distrust.txt";
 
-/// The lab's name in plans and on the command line.
-pub(crate) const SIMULATED_LAB: &str = "sim";
-
 /// How the name of a run's folder begins.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 

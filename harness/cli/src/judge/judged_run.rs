@@ -7,12 +7,13 @@ use std::path::Path;
 
 use testimony_checker::Verdict;
 use testimony_engine::finding::{Finding, FindingKind};
-use testimony_engine::plan::virtual_lab::VIRTUAL;
-use testimony_engine::{Moment, Plan, RunSummary, Stretch, TargetInfo, story};
+use testimony_engine::{
+    LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, TargetInfo, story,
+};
 use testimony_report::{LogFile, Report, RunOutcome, power, recap};
 
 use crate::files::history_file::HistoryFile;
-use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder, SIMULATED_LAB};
+use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder};
 use crate::judge::checked::Checked;
 use crate::judge::run_facts;
 use crate::shell::args::{Limits, Reading};
@@ -95,12 +96,12 @@ impl JudgedRun {
     /// The report for the run's files. That of a run in virtual time is the same wherever it lies.
     pub(crate) fn report(&self) -> Report<'_> {
         let (mut report, plan) = (self.report_here(), &self.artifacts.plan);
-        report.command = match plan.lab.as_str() {
-            SIMULATED_LAB => {
-                "testimony run plan.toml   (in this folder: the same bytes again)".to_owned()
-            }
-            VIRTUAL => self.replay(".", report.outcome()),
-            _ => return report,
+        if !plan.lab_kind().row().repeatable {
+            return report;
+        }
+        report.command = match is_simulated(plan) {
+            true => "testimony run plan.toml   (in this folder: the same bytes again)".to_owned(),
+            false => self.replay(".", report.outcome()),
         };
         report.name = format!("{}-{}", plan.target, plan.seed);
         report
@@ -181,11 +182,11 @@ impl JudgedRun {
     fn replay(&self, folder: &str, outcome: RunOutcome) -> String {
         let plan = &self.artifacts.plan;
         let needs_luck = outcome == RunOutcome::Violation && !is_simulated(plan);
-        let command = match plan.virtual_lab().ran {
+        let command = match RunSpec::of(plan).virtual_lab().ran.clone() {
             Some(stamp) if needs_luck && !stamp.is_repeatable() => {
                 format!("testimony replay {folder} --interleavings 0..200")
             }
-            _ if plan.lab == VIRTUAL => format!("testimony replay {folder}"),
+            _ if plan.lab_kind().row().has_interleavings => format!("testimony replay {folder}"),
             _ if needs_luck => format!("testimony replay {folder} --until-violation 5"),
             _ => format!("testimony run {}", quoted(&self.folder.file("plan.toml"))),
         };
@@ -196,10 +197,13 @@ impl JudgedRun {
     fn search(&self) -> Option<String> {
         let plan = &self.artifacts.plan;
         let has_it = |info: &TargetInfo| {
-            info.name == plan.target && info.labs.iter().any(|lab| lab == VIRTUAL)
+            let mut labs = info.labs.iter().map(|lab| LabKind::of(lab).row());
+            info.name == plan.target && labs.any(|lab| lab.has_interleavings)
         };
         // A system of the user's own is in the netns lab because it needs addresses of its own.
-        let fits = plan.lab == "process" || (plan.lab != VIRTUAL && plan.system.is_none());
+        let lab = plan.lab_kind().row();
+        let is_on_loopback = lab.nodes == NodeSource::Started && !lab.has_addresses;
+        let fits = !lab.has_interleavings && (is_on_loopback || plan.system.is_none());
         let loses_power = plan.injections.iter().any(|it| it.kind.is_of_power());
         let can = self.outcome == RunOutcome::Violation && fits && !loses_power;
         (can && testimony_systems::targets().iter().any(has_it)).then(|| {
@@ -234,11 +238,11 @@ pub(crate) fn as_recorded(plan: &Plan) -> Reading {
 }
 
 fn is_simulated(plan: &Plan) -> bool {
-    plan.lab == SIMULATED_LAB
+    plan.lab_kind().is_simulated()
 }
 
 fn has_fixed_bytes(plan: &Plan) -> bool {
-    is_simulated(plan) || plan.lab == VIRTUAL
+    plan.lab_kind().row().repeatable
 }
 
 fn quoted(path: &Path) -> String {

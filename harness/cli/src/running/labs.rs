@@ -46,7 +46,7 @@ pub(crate) fn launch(
             }))
         }
         Some(LabKind::Maelstrom) => Launch::Direct(Session::new(Threads::Many, maelstrom::run)),
-        _ => {
+        None => {
             let (lab, known) = (&spec.lab, LabKind::names(|_| true).join(", "));
             let why = anyhow!("this program cannot start the lab `{lab}`; it has {known}");
             return Err(Failure::usage(why));

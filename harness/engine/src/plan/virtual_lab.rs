@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-pub use super::boxed::VIRTUAL;
 use super::seed;
 
 /// The table `[virtual]`.

@@ -29,11 +29,13 @@ pub(crate) struct WorkloadRow {
     /// Its own names for weights, each with the field of [`Mix`] that stores the weight.
     pub(crate) weight_names: &'static [(&'static str, &'static str)],
     default_mix: fn() -> Mix,
+    /// What its histories are checked against.
     model: Model,
     /// The operations that it invokes.
     functions: &'static [Function],
     /// The operation that reveals the effects of the others.
     watch: &'static Function,
+    /// The fewest keys that it can work with.
     pub(crate) keys_min: u32,
     /// Adds what the checker must know to the header of a history.
     pub(crate) describe: fn(&mut Header),

@@ -6,10 +6,9 @@ pub(crate) mod logs;
 use std::collections::BTreeSet;
 
 use testimony_engine::finding::{Finding, FindingKind, Severity};
-use testimony_engine::plan::is_carried;
 use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
-    RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
+    RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
 };
 
 use crate::findings::errors::Errors;
@@ -32,6 +31,8 @@ const SCHEDULE_MAX: usize = 60;
 pub struct RunFacts<'a> {
     /// What was to be done.
     pub plan: &'a Plan,
+    /// The typed form of that plan.
+    pub(crate) spec: RunSpec,
     /// What was done.
     pub summary: &'a RunSummary,
     /// What it found about its nodes. The first violation among them leads the report.
@@ -118,7 +119,7 @@ impl Report<'_> {
 
     /// What a reader has to know of a run in the virtual lab, beside a word each.
     pub(crate) fn remarks(&self) -> Vec<(&'static str, String)> {
-        let repetition = self.run.as_ref().and_then(|run| Repetition::of(run.plan));
+        let repetition = self.run.as_ref().and_then(|run| Repetition::of(&run.spec));
         repetition.map_or_else(Vec::new, |it| it.remarks(self.outcome()))
     }
 
@@ -134,6 +135,7 @@ impl<'a> RunFacts<'a> {
     pub fn new(plan: &'a Plan, summary: &'a RunSummary) -> Self {
         RunFacts {
             plan,
+            spec: RunSpec::of(plan),
             summary,
             findings: Vec::new(),
             deaths: &[],
@@ -173,7 +175,7 @@ impl<'a> RunFacts<'a> {
 
     /// The seed, with the interleaving where there is one.
     fn seed(&self) -> String {
-        match Repetition::of(self.plan) {
+        match Repetition::of(&self.spec) {
             Some(it) => format!("{}, interleaving {}", self.plan.seed, it.interleaving),
             None => self.plan.seed.to_string(),
         }
@@ -197,23 +199,33 @@ impl<'a> RunFacts<'a> {
 
     /// What the user calls the system: the scenario's name, or else the target.
     fn system(&self) -> String {
-        self.plan.name().unwrap_or_else(|| self.target())
+        self.spec
+            .keys()
+            .name
+            .clone()
+            .unwrap_or_else(|| self.target())
     }
 
     /// Which variant of the system ran, beside a word each. Secrets have only their names.
     pub(crate) fn variant(&self) -> Vec<(&'static str, String)> {
-        let program = self.plan.server_program().map(|it| match &it.version {
-            Some(version) => format!("{} ({version})", it.path),
-            None => it.path.clone(),
-        });
-        let variables = self.plan.variables().into_iter();
+        let program = self
+            .spec
+            .keys()
+            .server
+            .ran
+            .as_ref()
+            .map(|it| match &it.version {
+                Some(version) => format!("{} ({version})", it.path),
+                None => it.path.clone(),
+            });
+        let variables = self.spec.variables().into_iter();
         let variables = Vec::from_iter(variables.map(|(name, value)| format!("{name}={value}")));
         let rows = [
             ("program", program.unwrap_or_default()),
             ("variables", variables.join(", ")),
             (
                 "secrets",
-                Vec::from_iter(self.plan.secret_names()).join(", "),
+                Vec::from_iter(self.spec.secret_names()).join(", "),
             ),
         ];
         let known = rows.into_iter().filter(|row| !row.1.is_empty());
@@ -404,11 +416,8 @@ impl<'a> RunFacts<'a> {
             ("Time under faults", span(plan.time)),
             ("Time-out of a call", span(plan.call_timeout)),
         ];
-        let settings = plan
-            .settings
-            .iter()
-            .filter(|(name, _)| !is_carried(name))
-            .map(|(name, value)| format!("{name}={value}"));
+        let settings = self.spec.listed_settings().into_iter();
+        let settings = settings.map(|(name, value)| format!("{name}={value}"));
         let settings: Vec<String> = settings.collect();
         if !settings.is_empty() {
             rows.push(("Settings", settings.join(", ")));

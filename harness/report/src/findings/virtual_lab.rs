@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use testimony_engine::Plan;
-use testimony_engine::plan::virtual_lab::{Fingerprint, VIRTUAL};
+use testimony_engine::RunSpec;
+use testimony_engine::plan::virtual_lab::Fingerprint;
 
 use crate::findings::outcome::RunOutcome;
 
@@ -27,9 +27,13 @@ pub(crate) struct Repetition {
 
 impl Repetition {
     /// None in other labs.
-    pub(crate) fn of(plan: &Plan) -> Option<Self> {
-        let virtual_lab = (plan.lab == VIRTUAL).then(|| plan.virtual_lab())?;
-        let fingerprint: Fingerprint = virtual_lab.ran.unwrap_or_default();
+    pub(crate) fn of(spec: &RunSpec) -> Option<Self> {
+        let virtual_lab = spec
+            .lab_kind()
+            .row()
+            .has_interleavings
+            .then(|| spec.virtual_lab())?;
+        let fingerprint: Fingerprint = virtual_lab.ran.clone().unwrap_or_default();
         Some(Repetition {
             interleaving: virtual_lab.interleaving,
             repeatable: fingerprint.is_repeatable(),

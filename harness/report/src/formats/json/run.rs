@@ -62,7 +62,7 @@ pub(super) struct Run<'a> {
 
 impl<'a> Run<'a> {
     pub(super) fn of(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
-        let (outcome, plan) = (report.outcome(), run.plan);
+        let (outcome, plan) = (report.outcome(), &run.spec);
         let finding = match report.counterexample() {
             Some(_) => property::name(report.property),
             None => report
@@ -70,7 +70,7 @@ impl<'a> Run<'a> {
                 .map_or(FindingKind::Stall, |it| it.kind)
                 .word(),
         };
-        let program = plan.server_program();
+        let program = plan.keys().server.ran.as_ref();
         Run {
             outcome,
             exit_code: outcome.exit_code(),
@@ -85,14 +85,16 @@ impl<'a> Run<'a> {
             shortcomings: report.shortcomings(),
             invariant: run.found(FindingKind::Invariant),
             // The files of a simulated run keep their bytes.
-            unavailable: run.found(FindingKind::Stall).filter(|_| plan.lab != "sim"),
+            unavailable: run
+                .found(FindingKind::Stall)
+                .filter(|_| !plan.lab_kind().is_simulated()),
             repetition: Repetition::of(plan),
             summary: run.summary,
             errors: report.errors(),
             warnings: warnings(report),
             folder: &report.name,
             command: &report.command,
-            name: plan.system_name(),
+            name: plan.system_name().to_owned(),
             variables: plan.variables(),
             secrets: plan.secret_names(),
             program: program.map(|it| json!({"path": it.path, "version": it.version})),

@@ -1,0 +1,157 @@
+//! Checks that code asks a lab's row and never its name, so that a new lab is one row and one
+//! folder.
+//!
+//! Outside the table and the lab's own folder, code may choose a lab (`LabKind::Sim`). It may not
+//! spell the name, use a constant for it, or compare with a variant. Test code is exempt.
+
+use std::path::Path;
+
+use anyhow::{Result, anyhow};
+use proc_macro2::{Delimiter, TokenStream, TokenTree};
+
+/// The table of labs, relative to the workspace.
+pub(super) const TABLE: &str = "harness/engine/src/labs.rs";
+
+/// The other places that may name every lab.
+const EXEMPT: [&str; 4] = [
+    // The one `match` that starts a lab.
+    "harness/cli/src/running/labs.rs",
+    // Tables of a plan's file and pages of the manual are named after labs.
+    "harness/engine/src/plan/compat",
+    "harness/engine/src/plan/spec/keys.rs",
+    "harness/cli/src/commands/manual",
+];
+
+/// How many tokens before a word are searched for its context.
+const CONTEXT: usize = 12;
+
+/// A token's text, and its line.
+type Word = (String, usize);
+
+/// The name of each lab, from the rows `Kind = "name"` of the table.
+pub(super) fn names(table: &str) -> Result<Vec<String>> {
+    let words = words(table)?;
+    let rows = words.windows(2).filter(|pair| pair[0].0 == "=");
+    let names = rows.filter_map(|pair| unquoted(&pair[1].0));
+    Ok(names.map(str::to_owned).collect())
+}
+
+/// Every place in one source file that breaks the rule.
+pub(super) fn findings(file: &Path, text: &str, names: &[String]) -> Result<Vec<String>> {
+    let module = file.with_extension("");
+    let is_in = |place: &str| module.starts_with(Path::new(place).with_extension(""));
+    if is_in(TABLE) || EXEMPT.into_iter().any(is_in) {
+        return Ok(Vec::new());
+    }
+    let is_home = |name: &str| is_in("harness/lab") && module.iter().any(|part| part == name);
+    let words = words(text)?;
+    let found = (0..words.len()).filter_map(|at| {
+        let name = named_at(&words, at).filter(|it| names.contains(it) && !is_home(it))?;
+        Some(format!(
+            "{}:{}: names the {name} lab; ask its row in {TABLE}",
+            file.display(),
+            words[at].1
+        ))
+    });
+    Ok(found.collect())
+}
+
+/// The word that the code at this place treats as the name of a lab.
+fn named_at(words: &[Word], at: usize) -> Option<String> {
+    let join = |words: &[Word]| String::from_iter(words.iter().map(|word| word.0.as_str()));
+    let word = words[at].0.as_str();
+    let before = join(&words[at.saturating_sub(CONTEXT)..at]);
+    if let Some(before) = before.strip_suffix("LabKind::") {
+        let before = before.trim_end_matches("Some");
+        let after = join(&words[at + 1..words.len().min(at + 3)]);
+        let is_compared = before.contains("matches!")
+            || ["==", "!="].iter().any(|it| before.ends_with(it))
+            || ["==", "!=", "=>", "|"]
+                .iter()
+                .any(|it| after.starts_with(it));
+        return is_compared.then(|| word.to_lowercase());
+    }
+    match word {
+        "VIRTUAL" => Some(word.to_lowercase()),
+        "LAB" if before.ends_with("::") => Some(words.get(at.checked_sub(3)?)?.0.clone()),
+        // Every event of a history has a `process` too.
+        "\"process\"" if !before.to_lowercase().replace("label", "").contains("lab") => None,
+        _ => unquoted(word).map(str::to_owned),
+    }
+}
+
+fn unquoted(word: &str) -> Option<&str> {
+    word.strip_prefix('"')?.strip_suffix('"')
+}
+
+/// The tokens of a file, without brackets, attributes, comments and test code.
+fn words(text: &str) -> Result<Vec<Word>> {
+    let mut words = Vec::new();
+    flatten(text.parse().map_err(|why| anyhow!("{why}"))?, &mut words);
+    Ok(words)
+}
+
+fn flatten(tokens: TokenStream, words: &mut Vec<Word>) {
+    let (mut in_attribute, mut in_test) = (false, false);
+    for token in tokens {
+        match token {
+            TokenTree::Punct(it) if it.as_char() == '#' => in_attribute = true,
+            TokenTree::Group(it) if std::mem::take(&mut in_attribute) => {
+                in_test |= it.stream().to_string().replace(' ', "") == "cfg(test)";
+            }
+            TokenTree::Group(it) if in_test => in_test = it.delimiter() != Delimiter::Brace,
+            TokenTree::Group(it) => flatten(it.stream(), words),
+            token if in_test => in_test = token.to_string() != ";",
+            token => words.push((token.to_string(), token.span().start().line)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn count(file: &str, code: &str) -> usize {
+        let table = r#"labs! { Process = "process" {} Netns = "netns" {} Sim = "sim" {} }"#;
+        let found = findings(Path::new(file), code, &names(table).unwrap());
+        found.unwrap().len()
+    }
+
+    #[test]
+    fn rejects_a_name_outside_the_table_and_the_folder_of_its_lab() {
+        for code in [
+            r#"fn f() { plan.lab == "sim" }"#,
+            r#"const NAME: &str = "sim";"#,
+            "fn f() { name == sim::LAB }",
+            "fn f() { kind != LabKind::Sim }",
+            "fn f() { kind == Some(LabKind::Sim) }",
+            "fn f() { matches!(kind, LabKind::Sim) }",
+            "fn f() { match kind { LabKind::Sim => 1, _ => 2 } }",
+            r#"#[cfg(test)] mod tests; fn f() { format!("{}", "sim") }"#,
+        ] {
+            assert_eq!(count("harness/report/src/json.rs", code), 1, "{code}");
+            assert_eq!(count("harness/lab/src/labs/local.rs", code), 1, "{code}");
+            assert_eq!(
+                count("harness/lab/src/labs/sim/world.rs", code),
+                0,
+                "{code}"
+            );
+            assert_eq!(count(TABLE, code), 0, "{code}");
+        }
+        let process = r#"fn f() { match plan.lab.as_str() { "process" => 1, _ => 2 } }"#;
+        assert_eq!(count("harness/cli/src/main.rs", process), 1);
+    }
+
+    #[test]
+    fn accepts_a_choice_a_row_a_comment_and_a_test() {
+        for code in [
+            "fn f() { Draft { lab: Some(LabKind::Sim.name().into()) } }",
+            "fn f() { plan.lab_kind().row().has_addresses }",
+            r#"fn f() { event["process"] }"#,
+            "/// \"sim\"\nfn f() {}",
+            r#"#[cfg(test)] mod tests { const LAB: &str = "sim"; }"#,
+        ] {
+            assert_eq!(count("harness/report/src/json.rs", code), 0, "{code}");
+        }
+    }
+}
