@@ -50,6 +50,34 @@ impl<S: Rng> Chance<S> {
         min + self.below(max.saturating_sub(min).saturating_add(1))
     }
 
+    /// From `min` to `max`, both included, where each doubling is as likely as any other. A range
+    /// that begins at 0 is drawn as if it began at 1. No floating point is involved, so the result is
+    /// the same on every machine.
+    pub fn log_uniform(&mut self, min: u64, max: u64) -> u64 {
+        let shift = u128::from(min == 0);
+        let (from, to) = (u128::from(min) + shift, u128::from(max) + shift + 1);
+        let drawn = log2(from) + self.below(log2(to).saturating_sub(log2(from)));
+        let (doublings, fraction) = (drawn >> FRACTION_BITS, drawn % (1 << FRACTION_BITS));
+        let value = u128::from((1 << FRACTION_BITS) + fraction) << doublings >> FRACTION_BITS;
+        u64::try_from(value - shift)
+            .unwrap_or(max)
+            .min(max)
+            .max(min)
+    }
+
+    /// The same as [`log_uniform`](Self::log_uniform), for smaller numbers.
+    pub fn log_uniform_u32(&mut self, min: u32, max: u32) -> u32 {
+        u32::try_from(self.log_uniform(min.into(), max.into())).unwrap_or(max)
+    }
+
+    /// One of the items.
+    ///
+    /// # Panics
+    /// If there is none.
+    pub fn one_of<T: Copy>(&mut self, items: &[T]) -> T {
+        items[self.index(items.len())]
+    }
+
     /// True `percent` times in a hundred.
     pub fn percent(&mut self, percent: u32) -> bool {
         self.below(100) < u64::from(percent)
@@ -82,6 +110,16 @@ impl<S: Rng> Chance<S> {
     }
 }
 
+/// The bits behind the point of a [`log2`].
+const FRACTION_BITS: u32 = 32;
+
+/// The binary logarithm of a number from 1 to 2^65, with straight lines between powers of two.
+fn log2(number: u128) -> u64 {
+    let doublings = number.ilog2();
+    let fraction = (number << FRACTION_BITS >> doublings) % (1 << FRACTION_BITS);
+    (u64::from(doublings) << FRACTION_BITS) + u64::try_from(fraction).expect("it has 32 bits")
+}
+
 /// FNV-1a, 64 bits: fixed for ever, unlike the standard library's hasher.
 fn fingerprint(name: &str) -> u64 {
     name.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
@@ -110,6 +148,22 @@ mod tests {
         }
         assert_eq!(chance.weighted(&[('a', 0)]), None);
         assert_eq!(chance.weighted::<char>(&[]), None);
+    }
+
+    #[test]
+    fn each_doubling_of_a_log_uniform_range_is_equally_likely() {
+        let mut chance = Chance::new(1, "test");
+        let mut counts = [0; 8];
+        for _ in 0..8_000 {
+            counts[chance.log_uniform(1, 255).ilog2() as usize] += 1;
+        }
+        assert!(
+            counts.iter().all(|it| (850..1_150).contains(it)),
+            "{counts:?}"
+        );
+        for (min, max) in [(0, 0), (7, 7), (0, u64::MAX), (u64::MAX - 1, u64::MAX)] {
+            assert!((0..100).all(|_| (min..=max).contains(&chance.log_uniform(min, max))));
+        }
     }
 
     #[test]

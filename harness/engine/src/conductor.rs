@@ -37,6 +37,7 @@ use crate::fault::action::Action;
 use crate::finding::Monitor;
 use crate::plan::{CALL_GRACE, Plan};
 use crate::recording::summary::RunSummary;
+use crate::trigger::StrikeLog;
 use crate::units::nanos::Nanos;
 use crate::workload::Workload;
 use calls::Calls;
@@ -131,6 +132,12 @@ impl Conductor {
         if self.phase == Phase::Done {
             return Vec::new();
         }
+        // A cluster has thousands of events in a second, and few of them change anything.
+        if let Signal::Observed { node, event } = &signal
+            && !self.injections.observe(self.now, *node, event)
+        {
+            return Vec::new();
+        }
         self.keep_time();
         self.monitor_signal(&signal);
         let mut commands = self.hear(signal);
@@ -165,6 +172,16 @@ impl Conductor {
     /// The injections that were asked for and are not known to be undone.
     pub fn in_effect(&self) -> impl Iterator<Item = (u64, FaultKind, &Action)> {
         self.injections.in_effect()
+    }
+
+    /// Whether the plan has triggers that may still strike, so that [`Signal::Observed`] is of use.
+    pub fn wants_events(&self) -> bool {
+        self.injections.wants_events()
+    }
+
+    /// What the plan's triggers have seen and done; `None` if it has none.
+    pub fn strike_log(&self) -> Option<StrikeLog> {
+        self.injections.strike_log()
     }
 
     /// Operations that were answered so far.
@@ -210,6 +227,7 @@ impl Conductor {
                 self.injections.heal_failed(injection, &reason);
             }
             Signal::Status(status) => self.look_at(status),
+            Signal::Observed { .. } => {}
             Signal::Interrupted => return self.interrupted(),
         }
         Vec::new()
@@ -236,6 +254,7 @@ impl Conductor {
             }
             self.leader = leader;
         }
+        self.injections.observe_status(self.now, &status);
         self.note_present(&status);
         self.status = Some(status);
     }

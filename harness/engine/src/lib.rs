@@ -14,12 +14,14 @@ mod cluster;
 pub mod conductor;
 pub mod fault;
 pub mod finding;
+pub mod hunt;
 pub mod labs;
 pub mod nemesis;
 pub mod plan;
 mod recording;
 pub mod scenario;
 pub mod target;
+pub mod trigger;
 mod units;
 pub mod workload;
 

@@ -33,6 +33,8 @@ pub use compat::released::{boxed, isolation, promise};
 pub use error::PlanError;
 pub use script::{PlannedCall, Script};
 pub use spec::RunSpec;
+pub(crate) use spec::hunt_keys::HuntKeys;
+pub use spec::hunt_keys::{Choices, SimKeys, Values};
 pub use spec::keys::{ScenarioKeys, Server, ServerProgram};
 pub use target_info::{BugInfo, RunProfile, TargetInfo};
 

@@ -1,6 +1,7 @@
 //! The life of every planned injection: waiting, asked for, in effect, being healed, over.
 
 mod lag;
+mod strikes;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -14,6 +15,7 @@ use crate::plan::Plan;
 use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
 use crate::units::nanos::Nanos;
 use lag::Lag;
+use strikes::{Strikes, Struck};
 
 /// Why an injection is skipped if the time of faults ends before it could begin.
 const TOO_LATE: &str = "the time of faults was over before it could begin";
@@ -33,6 +35,22 @@ struct Injection {
     action: Option<Action>,
     verified: bool,
     heals: u32,
+    /// Present if a trigger made it up, and the plan does not list it.
+    struck: Option<Struck>,
+}
+
+impl Injection {
+    fn waiting(planned: PlannedInjection, at: Nanos) -> Self {
+        Injection {
+            planned,
+            at,
+            state: State::Waiting,
+            action: None,
+            verified: false,
+            heals: 0,
+            struck: None,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,6 +89,7 @@ pub(super) struct Injections {
     closing: bool,
     /// Absent if the schedule keeps its times, as in a simulation.
     lag: Option<Lag>,
+    strikes: Strikes,
 }
 
 impl Injections {
@@ -90,19 +109,14 @@ impl Injections {
             cut_off: 0,
             closing: false,
             lag: None,
+            strikes: Strikes::new(plan),
         }
     }
 
     /// The time of faults has begun at `now`.
     pub(super) fn open(&mut self, plan: &Plan, now: Nanos) {
-        let waiting = |planned: &PlannedInjection| Injection {
-            planned: planned.clone(),
-            at: now + planned.at,
-            state: State::Waiting,
-            action: None,
-            verified: false,
-            heals: 0,
-        };
+        let waiting = |it: &PlannedInjection| Injection::waiting(it.clone(), now + it.at);
+        self.strikes.open(now);
         self.upcoming = Some(plan.injections.iter().map(waiting).collect());
         // A plan that was edited by hand may list them in any order.
         let is_sorted = plan.injections.is_sorted_by_key(|planned| planned.at);
@@ -112,7 +126,8 @@ impl Injections {
     /// Lists the injections up to the first that begins after `until`, or else all.
     fn admit(&mut self, until: Option<Nanos>) {
         let is_ahead = |last: &Injection| until.is_some_and(|until| last.at > until);
-        while !self.list.last().is_some_and(is_ahead)
+        let is_planned = |injection: &&Injection| injection.struck.is_none();
+        while !self.list.iter().rfind(is_planned).is_some_and(is_ahead)
             && let Some(next) = self.upcoming.as_mut().and_then(VecDeque::pop_front)
         {
             self.list.push(next);
@@ -124,6 +139,9 @@ impl Injections {
     pub(super) fn close(&mut self, plan: &Plan, interrupted: bool, now: Nanos) -> Vec<Command> {
         if self.upcoming.is_none() {
             self.open(plan, now);
+        }
+        if !self.closing && !interrupted {
+            self.skip_unfired_triggers();
         }
         self.closing = true;
         let reason = if interrupted { CUT_OFF } else { TOO_LATE };
@@ -140,6 +158,8 @@ impl Injections {
     /// Gives up all that have not begun, and counts them.
     fn skip_waiting(&mut self, trouble: Trouble, reason: &str) -> u64 {
         self.admit(None);
+        self.list
+            .retain(|it| it.struck.is_none() || it.state != State::Waiting);
         let mut skipped = 0;
         for index in 0..self.list.len() {
             if self.list[index].state == State::Waiting {
@@ -154,14 +174,19 @@ impl Injections {
     pub(super) fn advance(&mut self, now: Nanos, status: Option<&ClusterStatus>) -> Vec<Command> {
         self.list.retain(|injection| injection.state != State::Over);
         self.admit(Some(now));
+        self.move_strikes(now);
         let mut commands = Vec::new();
         for index in 0..self.list.len() {
             commands.extend(self.heal_due(index, now));
         }
         for index in 0..self.list.len() {
-            if self.list[index].state == State::Waiting && self.is_due(&self.list[index], now) {
-                commands.extend(self.begin(index, now, status));
-            }
+            let injection = &self.list[index];
+            commands.extend(match injection.struck {
+                _ if injection.state != State::Waiting => None,
+                Some(_) if injection.at <= now => self.begin_strike(index, now),
+                None if self.is_due(injection, now) => self.begin(index, now, status),
+                _ => None,
+            });
         }
         self.note_standstill();
         commands
@@ -251,6 +276,9 @@ impl Injections {
     /// When something is due next.
     pub(super) fn wake(&self, now: Nanos) -> Option<Nanos> {
         let due = |injection: &Injection| match injection.state {
+            State::Waiting if injection.struck.is_some() => {
+                Some(injection.at).filter(|at| *at > now)
+            }
             State::Waiting => self.wake_for(injection, now),
             State::Asked(until) | State::Active(until) | State::Healing(until) => Some(until),
             State::Unhealed | State::Lasting | State::Over => None,
@@ -290,6 +318,7 @@ impl Injections {
         match self.action(index, status) {
             Ok(action) => Some(self.ask(index, action, now)),
             Err(obstacle) => {
+                self.make_way(&obstacle, now);
                 self.wait_or_skip(index, &obstacle, now);
                 None
             }
@@ -365,6 +394,7 @@ impl Injections {
     }
 
     fn heal(&mut self, index: usize, now: Nanos) -> Command {
+        self.log_strike(index, now);
         let injection = &mut self.list[index];
         injection.state = State::Healing(now + self.verify_timeout + crate::plan::CALL_GRACE);
         injection.heals += 1;

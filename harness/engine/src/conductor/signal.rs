@@ -6,6 +6,7 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
+use crate::trigger::NodeEvent;
 use crate::units::nanos::Nanos;
 
 /// What the conductor asks of the lab. Carried out in order.
@@ -94,6 +95,13 @@ pub enum Signal {
     Status(ClusterStatus),
     /// The user wants it to end: the first time with heal and final reads, the second time at once.
     Interrupted,
+    /// A node has done something that a trigger may wait for.
+    Observed {
+        /// The node's place in the plan, from 0.
+        node: usize,
+        /// What it did.
+        event: NodeEvent,
+    },
 }
 
 /// Where a run stands.

@@ -66,6 +66,14 @@ pub enum PlanError {
         /// The operation.
         function: String,
     },
+    /// A trigger cannot work.
+    #[error("trigger {number} is invalid: {problem}")]
+    Trigger {
+        /// Its place in the list, from 1.
+        number: usize,
+        /// Why not.
+        problem: String,
+    },
     /// A listed operation cannot be called.
     #[error("call {number} of the script is invalid: {problem}")]
     Call {

@@ -66,7 +66,11 @@ impl Plan {
             None => spec.draw(draft.nemesis.as_ref(), &profile.nemesis, target)?,
         };
         spec.validate()?;
-        spec.check_kinds(target)?;
+        spec.check_events()?;
+        for kind in spec.fault_kinds() {
+            spec.supports(target, kind)?;
+            large_enough(kind, spec.nodes)?;
+        }
         Ok(spec.plan)
     }
 
@@ -157,13 +161,6 @@ impl Plan {
             lab: self.lab.clone(),
             kind,
             known_words: possible.iter().map(ToString::to_string).collect(),
-        })
-    }
-
-    fn check_kinds(&self, target: &TargetInfo) -> Result<(), PlanError> {
-        self.injections.iter().try_for_each(|injection| {
-            self.supports(target, injection.kind)?;
-            large_enough(injection.kind, self.nodes)
         })
     }
 }

@@ -1,6 +1,8 @@
 //! The typed form of a plan, which the harness works with.
 
+pub(super) mod hunt_keys;
 pub(super) mod keys;
+mod triggers;
 mod variables;
 
 use std::ops::Deref;

@@ -33,6 +33,7 @@ impl RunSpec {
         check_workload(&self.workload)?;
         self.check_numbers()?;
         self.check_script()?;
+        self.check_triggers()?;
         self.check_commands()?;
         self.injections
             .iter()

@@ -22,10 +22,10 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::machine::store::Store;
 use testimony_consensus::protocols::{self, Task};
 use testimony_consensus::replica::Servable;
-use testimony_engine::Plan;
+use testimony_engine::{Plan, RunSpec};
 
 use cores::{Cluster, Cores};
-pub use finding::{Costs, Finding, Latency, SimError, Simulated, Traffic};
+pub use finding::{Costs, Finding, Latency, SimError, SimRun, Simulated, Traffic};
 pub(crate) use network::{Network, Passage};
 use world::World;
 
@@ -43,6 +43,14 @@ pub struct SimOptions {
 /// # Errors
 /// If nothing of that name can be simulated, or a node cannot start with the plan's settings.
 pub fn simulate(plan: &Plan, options: SimOptions) -> Result<Simulated, SimError> {
+    run(plan, options).map(|run| run.simulated)
+}
+
+/// As [`simulate`], with all that later releases know about a run.
+///
+/// # Errors
+/// As [`simulate`].
+pub fn run(plan: &Plan, options: SimOptions) -> Result<SimRun, SimError> {
     let simulated = protocols::with(&plan.target, Simulation { plan, options });
     simulated.unwrap_or_else(|| Err(SimError::UnknownTarget(plan.target.clone())))
 }
@@ -54,10 +62,10 @@ struct Simulation<'a> {
 }
 
 impl Task for Simulation<'_> {
-    type Outcome = Result<Simulated, SimError>;
+    type Outcome = Result<SimRun, SimError>;
 
     fn carry_out<R: Servable>(self) -> Self::Outcome {
-        simulate_replica::<R>(self.plan, self.options)
+        run_replica::<R>(self.plan, self.options)
     }
 }
 
@@ -73,10 +81,18 @@ pub fn simulate_replica<R: Replica<Machine = Store>>(
     plan: &Plan,
     options: SimOptions,
 ) -> Result<Simulated, SimError> {
-    perform(plan, &Cluster::<R>::new(plan.nodes), options)
+    run_replica::<R>(plan, options).map(|run| run.simulated)
 }
 
-fn perform(plan: &Plan, cores: &dyn Cores, options: SimOptions) -> Result<Simulated, SimError> {
+fn run_replica<R: Replica<Machine = Store>>(
+    plan: &Plan,
+    options: SimOptions,
+) -> Result<SimRun, SimError> {
+    let audits = RunSpec::of(plan).keys().sim.audit;
+    perform(plan, &Cluster::<R>::new(plan.nodes, audits), options)
+}
+
+fn perform(plan: &Plan, cores: &dyn Cores, options: SimOptions) -> Result<SimRun, SimError> {
     let bug = plan.bug.as_deref().map(bug).transpose()?;
     World::new(plan, cores, bug, options)?.perform()
 }

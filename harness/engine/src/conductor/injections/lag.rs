@@ -36,6 +36,7 @@ impl Injection {
     /// The planned moment of the next step that the lab has to verify.
     fn next_step(&self) -> Option<Nanos> {
         match self.state {
+            _ if self.struck.is_some() => None,
             State::Waiting | State::Asked(_) => Some(self.at),
             State::Active(_) | State::Healing(_) => Some(self.at + self.planned.duration),
             State::Unhealed | State::Lasting | State::Over => None,
@@ -131,7 +132,7 @@ impl Injections {
         // A fault that is planned for the very moment at which another ends follows it.
         let ends_first = |other: &Injection| {
             matches!(other.state, State::Active(_) | State::Healing(_))
-                && other.next_step() <= Some(injection.at)
+                && other.next_step().is_some_and(|end| end <= injection.at)
         };
         injection.at <= lag.position && !self.list.iter().any(ends_first)
     }

@@ -10,7 +10,9 @@ use std::time::Duration;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::hunt_keys::{HuntKeys, SimKeys};
 use crate::finding::FindingRules;
+use crate::trigger::Trigger;
 use crate::units::span;
 
 /// A name is a part of headlines.
@@ -42,6 +44,15 @@ pub struct ScenarioKeys {
     /// The program of a third-party target.
     #[serde(skip_serializing_if = "is_default")]
     pub server: Server,
+    /// What the simulated lab checks, and when it gives up.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sim: SimKeys,
+    /// What `testimony hunt` may draw.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) hunt: HuntKeys,
+    /// Faults that strike at events, besides the planned ones.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub triggers: Vec<Trigger>,
 }
 
 impl ScenarioKeys {
@@ -54,6 +65,9 @@ impl ScenarioKeys {
         "require_progress",
         "findings",
         "server",
+        "sim",
+        "hunt",
+        "triggers",
     ];
 }
 

@@ -162,7 +162,7 @@ impl ScenarioKeys {
         variables.map(|(name, value)| (name.0, value.0)).collect()
     }
 
-    fn set(&mut self, name: &str, value: &str) {
+    pub(crate) fn set(&mut self, name: &str, value: &str) {
         let name = VariableName(name.to_owned());
         self.variables.insert(name, VariableValue(value.to_owned()));
     }

@@ -5,6 +5,7 @@
 
 use std::any::Any;
 use std::cell::{Ref, RefCell};
+use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
@@ -42,6 +43,8 @@ pub(super) struct Steps<'a> {
     pub(super) outputs: Vec<Output<'a>>,
     /// How many records it wants saved.
     pub(super) records: usize,
+    /// About how many bytes those are; `None` if that is of no use.
+    pub(super) bytes: Option<usize>,
     /// The first thing that did not hold.
     pub(super) breach: Option<Breach>,
     /// What the core panicked with: it is not to be used any more.
@@ -78,7 +81,8 @@ pub(super) struct Cluster<R: Replica>(RefCell<Inside<R>>);
 
 struct Inside<R: Replica> {
     members: Vec<Member<R>>,
-    audit: R::Audit,
+    /// Absent if the plan forbids a look inside the nodes.
+    audit: Option<R::Audit>,
     /// Of the present step; kept for its memory.
     outputs: Vec<replica::Output<R>>,
 }
@@ -96,7 +100,7 @@ struct Envelope<'a, R: Replica> {
 
 impl<R: Replica<Machine = Store>> Cluster<R> {
     /// So many nodes with empty disks, none of which runs.
-    pub(super) fn new(nodes: u32) -> Self {
+    pub(super) fn new(nodes: u32, audits: bool) -> Self {
         let member = |_| Member {
             core: None,
             disk: R::Disk::default(),
@@ -104,7 +108,7 @@ impl<R: Replica<Machine = Store>> Cluster<R> {
         };
         Cluster(RefCell::new(Inside {
             members: (0..nodes).map(member).collect(),
-            audit: R::Audit::default(),
+            audit: audits.then(R::Audit::default),
             outputs: Vec::new(),
         }))
     }
@@ -128,12 +132,13 @@ impl<R: Replica<Machine = Store>> Cluster<R> {
             steps.panic = Some(cause);
             return outputs.clear();
         }
-        if steps.breach.is_none() {
+        if let (None, Some(audit)) = (&steps.breach, audit) {
             steps.breach = audit.stepped(steps.id, core, outputs).err();
         }
         for output in outputs.drain(..) {
             steps.outputs.push(match output {
                 replica::Output::Save(record) => {
+                    steps.bytes = steps.bytes.map(|bytes| bytes + size_of_record(&record));
                     unsaved.push(record);
                     steps.records += 1;
                     continue;
@@ -156,6 +161,15 @@ impl<R: Replica<Machine = Store>> Cluster<R> {
     }
 }
 
+/// A simulated disk holds no bytes, so the length of a record's text stands for its size. Triggers
+/// tell only small records from large ones, and a snapshot's text is not worth its time.
+fn size_of_record(record: &dyn fmt::Debug) -> usize {
+    let mut room = [0_u8; 512];
+    let mut text = std::io::Cursor::new(&mut room[..]);
+    let _ = std::io::Write::write_fmt(&mut text, format_args!("{record:?}"));
+    usize::try_from(text.position()).unwrap_or(usize::MAX)
+}
+
 impl<R: Replica<Machine = Store>> Cores for Cluster<R> {
     fn has_sessions(&self) -> bool {
         R::SESSIONS
@@ -165,7 +179,9 @@ impl<R: Replica<Machine = Store>> Cores for Cluster<R> {
         let Inside { members, audit, .. } = &mut *self.0.borrow_mut();
         let member = &mut members[place];
         let core = member.core.insert(R::start(setup, &member.disk)?);
-        Ok(audit.started(setup.id, core).err())
+        Ok(audit
+            .as_mut()
+            .and_then(|it| it.started(setup.id, core).err()))
     }
 
     fn step<'a>(&'a self, input: Input<'a>, steps: &mut Steps<'a>) {

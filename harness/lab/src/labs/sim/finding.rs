@@ -4,8 +4,19 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use testimony_consensus::replica::StartError;
+use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{Nanos, RunSummary, Site};
 use thiserror::Error;
+
+/// A simulated run, with what [`Simulated`] has no field for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct SimRun {
+    /// Its summary and its files.
+    pub simulated: Simulated,
+    /// What its triggers saw and did, if the plan has any.
+    pub strikes: Option<StrikeLog>,
+}
 
 /// A simulated run that came to its end.
 #[derive(Clone, Debug)]

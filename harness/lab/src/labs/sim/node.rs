@@ -23,6 +23,8 @@ pub(super) struct Node<'a> {
     pub(super) held: Vec<Output<'a>>,
     /// How many records the disk is writing.
     pub(super) writing: usize,
+    /// About how many bytes those are, while triggers may ask.
+    pub(super) writing_bytes: usize,
     /// Records that were acknowledged and are not on the disk: only a planted bug does that.
     pub(super) unsynced: usize,
     /// Dies after so many more outputs.
@@ -60,6 +62,7 @@ impl Node<'_> {
             inbox: VecDeque::new(),
             held: Vec::new(),
             writing: 0,
+            writing_bytes: 0,
             unsynced: 0,
             fuse: None,
             owed: BTreeSet::new(),

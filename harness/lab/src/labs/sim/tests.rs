@@ -14,6 +14,7 @@ mod machines;
 mod majorities;
 mod protocols;
 mod stories;
+mod strikes;
 
 fn plan(seed: u64, change: impl FnOnce(&mut Draft)) -> Plan {
     let mut draft = Draft {

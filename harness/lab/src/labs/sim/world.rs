@@ -12,6 +12,7 @@ use std::time::Duration;
 use testimony_consensus::NodeId;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
+use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
     Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
@@ -21,7 +22,7 @@ use super::SimOptions;
 use super::agenda::Agenda;
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};
-use super::finding::{Costs, Finding, SimError, Simulated, Traffic as KindOfTraffic};
+use super::finding::{Costs, Finding, SimError, SimRun, Simulated, Traffic as KindOfTraffic};
 use super::network::{Network, Passage, Traffic};
 use super::node::Node;
 use super::recording::{self, Recording};
@@ -71,6 +72,8 @@ pub(super) struct World<'a> {
     started: bool,
     finished: bool,
     until_breach: bool,
+    /// After so many events the run is ended and judged.
+    events_max: Option<u64>,
 }
 
 /// Something that happens at its time.
@@ -162,6 +165,7 @@ impl<'a> World<'a> {
             started: false,
             finished: false,
             until_breach: options.until_breach,
+            events_max: RunSpec::of(plan).keys().sim.events,
         };
         for node in 0..world.nodes.len() {
             world.start(node)?;
@@ -171,13 +175,17 @@ impl<'a> World<'a> {
     }
 
     /// From the first tick to the conductor's `Finish`.
-    pub(super) fn perform(mut self) -> Result<Simulated, SimError> {
+    pub(super) fn perform(mut self) -> Result<SimRun, SimError> {
         while !self.is_over() {
             let Some((at, event)) = self.agenda.take() else {
                 break;
             };
             self.now = at;
             self.costs.events += 1;
+            if let Some(most) = self.events_max.filter(|most| self.costs.events > *most) {
+                self.deaths.push(SimError::Endless(most).to_string());
+                break;
+            }
             if self.costs.events > EVENTS_MAX {
                 return Err(SimError::Endless(EVENTS_MAX));
             }
@@ -376,7 +384,7 @@ impl<'a> World<'a> {
         self.breach = Some(finding);
     }
 
-    fn close(mut self) -> Result<Simulated, SimError> {
+    fn close(mut self) -> Result<SimRun, SimError> {
         let summary = self.conductor.summary();
         if let Recovery::NotRecovered { silent } = &summary.recovery {
             let nodes = || silent.clone();
@@ -398,7 +406,7 @@ impl<'a> World<'a> {
             status,
             story,
         } = files.map_err(|error| SimError::Recording(error.to_string()))?;
-        Ok(Simulated {
+        let simulated = Simulated {
             summary,
             history,
             injections,
@@ -407,7 +415,17 @@ impl<'a> World<'a> {
             breach: self.breach,
             deaths: self.deaths,
             costs: self.costs,
-        })
+        };
+        let strikes = self.conductor.strike_log();
+        Ok(SimRun { simulated, strikes })
+    }
+
+    /// Tells the triggers what a supervisor of a real server would see of a node.
+    pub(super) fn report(&mut self, node: usize, event: impl FnOnce() -> NodeEvent) {
+        if self.conductor.wants_events() {
+            let event = event();
+            self.signals.push_back(Signal::Observed { node, event });
+        }
     }
 
     /// The place of a node in the plan.

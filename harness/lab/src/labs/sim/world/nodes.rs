@@ -9,6 +9,7 @@ use std::time::Duration;
 use testimony_consensus::NodeId;
 use testimony_consensus::machine::store::Response;
 use testimony_consensus::replica::{Note, StartError, TICK};
+use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{Happening, Nanos, Turn};
 
 use super::{Asker, Event, World};
@@ -145,6 +146,7 @@ impl<'a> World<'a> {
             clock: node.clock.shows(self.now),
             outputs: std::mem::take(&mut node.held),
             records: 0,
+            bytes: self.conductor.wants_events().then_some(0),
             breach: None,
             panic: None,
         };
@@ -157,6 +159,7 @@ impl<'a> World<'a> {
             }
         }
         node.held = steps.outputs;
+        node.writing_bytes = steps.bytes.unwrap_or(0);
         if let Some(breach) = steps.breach {
             self.breached(breach);
         }
@@ -198,7 +201,9 @@ impl<'a> World<'a> {
         if node.disk_trouble.is_some() {
             return self.crash(place);
         }
+        let bytes = node.writing_bytes;
         self.cores.save(place, node.take_unsaved());
+        self.report(place, || NodeEvent::Sync { bytes });
         self.release(place);
         self.work(place);
     }
@@ -251,7 +256,9 @@ impl<'a> World<'a> {
         };
         let message = self.perhaps_false(from, message);
         let description = message.describe();
-        self.traffic.count(description.kind, description.bytes);
+        let (to, bytes) = (place, description.bytes);
+        self.traffic.count(description.kind, bytes);
+        self.report(from, || NodeEvent::Send { to, bytes });
         let (copies, passage) = self.network.send(self.now, from, place, description.bytes);
         if copies[0].is_none() && self.recording.is_told() {
             self.tell_of_message(from, place, self.now, &message, false);
@@ -297,6 +304,9 @@ impl<'a> World<'a> {
     }
 
     fn reply(&mut self, place: usize, ticket: u64, reply: Reply) {
+        if matches!(reply, Reply::Applied(_) | Reply::Answer(_)) {
+            self.report(place, || NodeEvent::Answer);
+        }
         let node = &mut self.nodes[place];
         node.owed.remove(&ticket);
         let lies = node.lies && self.lies.percent(LIES);
@@ -321,6 +331,7 @@ impl<'a> World<'a> {
     }
 
     fn note(&mut self, place: usize, note: &Note) {
+        self.report(place, || NodeEvent::Log(log_line(note)));
         match note {
             Note::Leads(_) => self.costs.leaders += 1,
             Note::Campaigns(_) => self.costs.elections += 1,
@@ -366,6 +377,17 @@ impl<'a> World<'a> {
             sent,
             arrived,
         });
+    }
+}
+
+/// The line that a real server of the same core logs.
+fn log_line(note: &Note) -> String {
+    match note {
+        Note::Leads(term) => format!("leads term={term}"),
+        Note::StepsDown => "leads no more".to_owned(),
+        Note::Votes(term) => format!("has voted term={term}"),
+        Note::Campaigns(term) => format!("campaigns term={term}"),
+        Note::Says(what) => what.clone(),
     }
 }
 

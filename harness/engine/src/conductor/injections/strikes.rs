@@ -1,0 +1,254 @@
+//! Carries the strikes of triggers out as injections.
+//!
+//! A strike differs from a planned injection in three ways. It is left out, and not counted, if
+//! something is in its way. It yields to planned injections and may end other strikes early. And it
+//! never holds the schedule up.
+
+use std::time::Duration;
+
+use super::{Injection, Injections, Obstacle, State};
+use crate::cluster::status::ClusterStatus;
+use crate::conductor::signal::Command;
+use crate::fault::action::Action;
+use crate::fault::{Fault, PlannedInjection};
+use crate::plan::{Plan, RunSpec};
+use crate::recording::summary::{InjectionTrouble, Trouble};
+use crate::trigger::{ArmedTriggers, Decision, NodeEvent, StrikeLog};
+use crate::units::nanos::Nanos;
+
+/// The shortest span. A simulated strike comes at least this long after its event, so that a plan
+/// which lists the strike at its time gives the same order.
+const INSTANT: Duration = Duration::from_nanos(1);
+/// A timer in real time cannot wait for less.
+const TIMER_STEP: Duration = Duration::from_millis(1);
+
+/// The triggers of a run, and the strikes that are over.
+#[derive(Clone, Debug)]
+pub(super) struct Strikes {
+    triggers: ArmedTriggers,
+    /// The highest number that an injection has.
+    last_id: u64,
+    /// When the time of faults began.
+    opened_at: Nanos,
+    /// When a strike was last waiting or in effect.
+    busy_at: Nanos,
+    over: Vec<PlannedInjection>,
+}
+
+/// What an injection that is a strike has besides.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Struck {
+    moves: bool,
+    max_down: Option<u32>,
+    ends_early: bool,
+}
+
+impl Strikes {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let triggers = RunSpec::of(plan).keys().triggers.clone();
+        Strikes {
+            triggers: ArmedTriggers::new(triggers, plan.node_names(), plan.seed),
+            last_id: plan.injections.iter().map(|it| it.id).max().unwrap_or(0),
+            opened_at: Nanos::ZERO,
+            busy_at: Nanos::ZERO,
+            over: Vec::new(),
+        }
+    }
+
+    pub(super) fn open(&mut self, now: Nanos) {
+        (self.opened_at, self.busy_at) = (now, now);
+    }
+
+    fn next_id(&mut self) -> u64 {
+        self.last_id = self.last_id.wrapping_add(1);
+        self.last_id
+    }
+}
+
+impl Injections {
+    /// Whether events can still lead to strikes.
+    pub(in crate::conductor) fn wants_events(&self) -> bool {
+        !self.closing && !self.strikes.triggers.is_empty()
+    }
+
+    /// Shows the triggers an event. Returns whether they have decided on a strike.
+    pub(in crate::conductor) fn observe(
+        &mut self,
+        now: Nanos,
+        node: usize,
+        event: &NodeEvent,
+    ) -> bool {
+        if !self.wants_events() {
+            return false;
+        }
+        if self.upcoming.is_none() {
+            self.strikes.triggers.learn(now, node, event);
+            return false;
+        }
+        self.note_strikes(now);
+        let calm = now.since(self.strikes.busy_at);
+        let decisions = self.strikes.triggers.decide(now, node, event, calm);
+        let has_decided = !decisions.is_empty();
+        for decision in decisions {
+            self.schedule_strike(decision, now);
+        }
+        has_decided
+    }
+
+    /// Shows the triggers the changes of role in a status.
+    pub(in crate::conductor) fn observe_status(&mut self, now: Nanos, status: &ClusterStatus) {
+        if self.wants_events() {
+            for (node, event) in self.strikes.triggers.changes_in(status) {
+                self.observe(now, node, &event);
+            }
+        }
+    }
+
+    /// What the triggers saw and did; `None` if the plan has none.
+    pub(in crate::conductor) fn strike_log(&self) -> Option<StrikeLog> {
+        let Strikes { triggers, over, .. } = &self.strikes;
+        let mut injections = over.clone();
+        injections.sort_by_key(|injection| (injection.at, injection.id));
+        let rare = triggers.coverage();
+        (!triggers.is_empty()).then_some(StrikeLog { injections, rare })
+    }
+
+    /// Counts each trigger that never fired as a skipped injection: what it was written for was not
+    /// tested.
+    pub(super) fn skip_unfired_triggers(&mut self) {
+        let unfired = self
+            .strikes
+            .triggers
+            .unfired()
+            .filter_map(|(number, trigger)| {
+                let reason = format!("trigger {number}, on {}, never fired", trigger.on);
+                Some((trigger.strike.first()?.kind(), reason))
+            });
+        for (kind, reason) in Vec::from_iter(unfired) {
+            let counts = self.counts.entry(kind).or_default();
+            counts.planned += 1;
+            counts.skipped += 1;
+            self.troubles.push(InjectionTrouble {
+                injection: self.strikes.next_id(),
+                kind,
+                trouble: Trouble::Skipped,
+                reason,
+            });
+        }
+    }
+
+    /// Notes whether a strike is under way, and ends the strikes that a due one replaces.
+    pub(super) fn move_strikes(&mut self, now: Nanos) {
+        self.note_strikes(now);
+        let mut moves = false;
+        for injection in self.list.iter_mut().filter(|it| it.at <= now) {
+            moves |= injection
+                .struck
+                .as_mut()
+                .is_some_and(|it| std::mem::take(&mut it.moves));
+        }
+        // A restart takes its time, wherever the cut moves.
+        let restarts = |it: &Injection| {
+            matches!(
+                it.planned.fault,
+                Fault::Kill { .. } | Fault::PowerLoss { .. }
+            )
+        };
+        for injection in self.list.iter_mut().filter(|it| moves && !restarts(it)) {
+            injection.end_early(now);
+        }
+    }
+
+    /// Begins a strike that is due. It waits only for a strike that is being ended.
+    pub(super) fn begin_strike(&mut self, index: usize, now: Nanos) -> Option<Command> {
+        match self.action(index, None) {
+            Ok(action) if self.spares_enough(index, &action) => {
+                self.count(index).planned += 1;
+                self.list[index].planned.at = now.since(self.strikes.opened_at);
+                return Some(self.ask(index, action, now));
+            }
+            Err(Obstacle::Fights { id, .. }) if self.is_ending(id) => {}
+            _ => self.list[index].state = State::Over,
+        }
+        None
+    }
+
+    /// Ends the strike that keeps a planned injection from beginning, if it is a strike.
+    pub(super) fn make_way(&mut self, obstacle: &Obstacle, now: Nanos) {
+        if let Obstacle::Fights { id, .. } = obstacle
+            && let Some(index) = self.find(*id, |_| true)
+        {
+            self.list[index].end_early(now + INSTANT);
+        }
+    }
+
+    /// Logs an injection whose heal is asked for now, if it is a strike that was in effect.
+    pub(super) fn log_strike(&mut self, index: usize, now: Nanos) {
+        let injection = &mut self.list[index];
+        injection.end_early(now);
+        if injection.struck.is_some() && matches!(injection.state, State::Active(_)) {
+            self.strikes.over.push(injection.planned.clone());
+        }
+    }
+
+    fn note_strikes(&mut self, now: Nanos) {
+        let is_under_way = |it: &Injection| it.struck.is_some() && it.state != State::Over;
+        if self.list.iter().any(is_under_way) {
+            self.strikes.busy_at = now;
+        }
+    }
+
+    fn schedule_strike(&mut self, decision: Decision, now: Nanos) {
+        let after = match self.lag {
+            Some(_) if decision.after < TIMER_STEP => Duration::ZERO,
+            _ => decision.after.max(INSTANT),
+        };
+        let planned = PlannedInjection {
+            id: self.strikes.next_id(),
+            at: Duration::ZERO,
+            duration: decision.duration,
+            kind: decision.kind,
+            fault: decision.fault,
+        };
+        let struck = Struck {
+            moves: decision.moves,
+            max_down: decision.max_down,
+            ends_early: false,
+        };
+        self.list.push(Injection {
+            struck: Some(struck),
+            ..Injection::waiting(planned, now + after)
+        });
+    }
+
+    fn spares_enough(&self, index: usize, action: &Action) -> bool {
+        let most = self.list[index].struck.and_then(|it| it.max_down);
+        let stopped = action.lives().len();
+        most.is_none_or(|most| stopped == 0 || self.down().len() + stopped <= most as usize)
+    }
+
+    fn is_ending(&self, id: u64) -> bool {
+        let index = self.find(id, |state| *state != State::Unhealed);
+        index.is_some_and(|index| self.list[index].struck.is_some_and(|it| it.ends_early))
+    }
+}
+
+impl Injection {
+    /// Shortens a strike that has begun, so that it ends as soon as it can.
+    fn end_early(&mut self, now: Nanos) {
+        let Some(struck) = self.struck.as_mut().filter(|_| self.action.is_some()) else {
+            return;
+        };
+        struck.ends_early = true;
+        let duration = &mut self.planned.duration;
+        match &mut self.state {
+            State::Asked(_) => *duration = INSTANT,
+            State::Active(until) => {
+                let began = *until - *duration;
+                *duration = now.since(began).clamp(INSTANT, *duration);
+                *until = began + *duration;
+            }
+            _ => {}
+        }
+    }
+}

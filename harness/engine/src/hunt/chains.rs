@@ -1,0 +1,114 @@
+//! Draws the triggers of one seed: one that opens episodes, and two that strike at rare events.
+//!
+//! Restarts and cuts are separate triggers. A bug of persistence needs a restart at one event and a
+//! cut at another, and a single list of strikes rarely gives both. Times are in thousandths of the
+//! time that the cluster takes to replace a leader.
+
+use std::time::Duration;
+
+use super::Style;
+use super::repertoire::Repertoire;
+use crate::chance::Chance;
+use crate::trigger::{Condition, Strike, Trigger};
+use crate::units::span::SpanRange;
+
+/// Each strike besides kills, with the weights that a seed may give it.
+const CUTS: [(Strike, &[usize]); 8] = [
+    (Strike::Isolate, &[4]),
+    (Strike::Pause, &[0, 2]),
+    (Strike::Mute, &[0, 2]),
+    (Strike::Deafen, &[0, 0, 0, 1]),
+    (Strike::CutPair, &[0, 0, 2]),
+    (Strike::CutOneWay, &[0, 0, 0, 1]),
+    (Strike::Split, &[0, 2]),
+    (Strike::Delay, &[0, 2, 4]),
+];
+
+/// The triggers of a run; none if it can have no strike at all.
+pub(super) fn draw(
+    repertoire: &Repertoire,
+    nodes: u32,
+    style: Style,
+    failover: Duration,
+    chance: &mut Chance,
+) -> Vec<Trigger> {
+    let allows = |strike: &Strike| repertoire.allows(*strike, nodes);
+    let (cuts, kills) = (cuts(allows, chance), kills(allows, chance));
+    let Some(opening) = [&cuts, &kills].into_iter().find(|it| !it.is_empty()) else {
+        return Vec::new();
+    };
+    let span = |thousandths| scaled(failover, thousandths);
+    let range = |min: u64, max: u64| SpanRange {
+        min: span(min),
+        max: span(max),
+    };
+    let opening = Trigger {
+        percent: 25,
+        duration: range(1_000, 4_000),
+        max_down: repertoire.max_down(),
+        ..Trigger::new(
+            Condition::Calm(span(chance.log_uniform(100, 1_200))),
+            opening.clone(),
+        )
+    };
+    let chained = Trigger {
+        times: Some(chance.log_uniform_u32(12, 192)),
+        max_down: repertoire.max_down(),
+        ..Trigger::new(Condition::Rare(failover), Vec::new())
+    };
+    let (down, cut) = (chance.log_uniform(80, 600), chance.log_uniform(800, 3_000));
+    let restart = Trigger {
+        strike: kills,
+        percent: chance.one_of(match style {
+            Style::Sharp => &[10, 20],
+            Style::Wide | Style::Usual => &[0, 10, 10, 20],
+        }),
+        duration: range(down, 4 * down),
+        ..chained.clone()
+    };
+    let moving_cut = Trigger {
+        strike: cuts,
+        percent: chance.log_uniform_u32(12, 40),
+        after: range(0, chance.one_of(&[0, 8, 64])),
+        duration: range(cut, 4 * cut),
+        peer: chance.one_of(&[0, 25, 50]),
+        defer: chance.one_of(&[0, 30, 60]),
+        moves: chance.one_of(&[70, 100]),
+        ..chained
+    };
+    let mut triggers = vec![opening, restart, moving_cut];
+    triggers.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
+    triggers
+}
+
+/// So many thousandths of a failover, in whole milliseconds.
+pub(super) fn scaled(failover: Duration, thousandths: u64) -> Duration {
+    let millis = (failover.as_millis() * u128::from(thousandths)).div_ceil(1_000);
+    Duration::from_millis(u64::try_from(millis).unwrap_or(u64::MAX))
+}
+
+fn cuts(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
+    let weighted = CUTS.map(|(strike, weights)| vec![strike; chance.one_of(weights)]);
+    let drawn = Vec::from_iter(weighted.concat().into_iter().filter(&allows));
+    match drawn.is_empty() {
+        true => CUTS
+            .map(|(strike, _)| strike)
+            .into_iter()
+            .filter(allows)
+            .collect(),
+        false => drawn,
+    }
+}
+
+fn kills(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
+    let (one, all) = match chance.percent(50) && allows(&Strike::PowerLoss) {
+        true => (Strike::PowerLoss, Strike::PowerLossAll),
+        false => (Strike::Kill, Strike::KillAll),
+    };
+    let mut kills = match chance.percent(33) || !allows(&one) {
+        true => vec![one, one, all],
+        false => vec![one],
+    };
+    kills.retain(allows);
+    kills
+}

@@ -1,0 +1,107 @@
+//! The tables `[hunt]` and `[sim]` of a scenario.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::chance::Chance;
+use crate::units::span;
+
+/// The values that a hunt may give to settings or variables, by their names.
+pub type Choices = BTreeMap<String, Values>;
+
+/// What a scenario tells `testimony hunt`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub(crate) struct HuntKeys {
+    /// The time that the cluster takes to replace a leader; measured if absent.
+    #[serde(skip_serializing_if = "Option::is_none", with = "span::text_option")]
+    pub(crate) failover: Option<Duration>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) settings: Choices,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) variables: Choices,
+}
+
+/// What a plan tells the simulated lab.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct SimKeys {
+    /// Whether the simulator looks inside the nodes for broken invariants.
+    pub audit: bool,
+    /// After so many events the run is ended, and what was recorded until then is judged.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub events: Option<u64>,
+}
+
+impl Default for SimKeys {
+    fn default() -> Self {
+        SimKeys {
+            audit: true,
+            events: None,
+        }
+    }
+}
+
+/// The values of one setting. Each is a text, or a range of whole numbers with an optional unit,
+/// such as `60..400ms`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "Vec<String>")]
+pub struct Values(Vec<String>);
+
+impl TryFrom<Vec<String>> for Values {
+    type Error = String;
+
+    fn try_from(values: Vec<String>) -> Result<Self, String> {
+        let is_backwards = |text: &&String| range(text).is_some_and(|(min, max, _)| max < min);
+        match values.iter().find(is_backwards) {
+            Some(text) => Err(format!("`{text}` ends before it begins")),
+            None if values.is_empty() => Err("list at least one value".to_owned()),
+            None => Ok(Values(values)),
+        }
+    }
+}
+
+impl Values {
+    /// One of the values. Within a range, each doubling is as likely as any other.
+    pub(crate) fn draw(&self, chance: &mut Chance) -> String {
+        let text = &self.0[chance.index(self.0.len())];
+        let draw = |(min, max, unit)| format!("{}{unit}", chance.log_uniform(min, max));
+        range(text).map_or_else(|| text.clone(), draw)
+    }
+}
+
+fn range(text: &str) -> Option<(u64, u64, &str)> {
+    let (min, rest) = text.split_once("..")?;
+    let (max, unit) = rest.split_at(rest.trim_end_matches(char::is_alphabetic).len());
+    Some((min.parse().ok()?, max.parse().ok()?, unit))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn values(texts: &[&str]) -> Result<Values, String> {
+        Vec::from_iter(texts.iter().map(ToString::to_string)).try_into()
+    }
+
+    #[test]
+    fn every_text_and_every_number_of_a_range_is_drawn_and_nothing_else() {
+        let (values, mut chance) = (values(&["0..2ms", "../x"]).unwrap(), Chance::new(1, "test"));
+        let drawn = BTreeSet::from_iter((0..200).map(|_| values.draw(&mut chance)));
+        assert_eq!(Vec::from_iter(drawn), ["../x", "0ms", "1ms", "2ms"]);
+    }
+
+    #[test]
+    fn no_value_and_a_backwards_range_are_refused() {
+        assert_eq!(values(&[]).unwrap_err(), "list at least one value");
+        assert_eq!(
+            values(&["9..1"]).unwrap_err(),
+            "`9..1` ends before it begins"
+        );
+    }
+}

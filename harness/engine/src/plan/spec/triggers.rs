@@ -1,0 +1,77 @@
+//! What a plan's triggers need of its lab, and the plan that lists their strikes instead.
+
+use std::time::Duration;
+
+use super::RunSpec;
+use crate::fault::{FaultKind, PlannedInjection};
+use crate::labs::{Capability, NodeSource};
+use crate::plan::PlanError;
+use crate::trigger::{Condition, StrikeLog};
+
+impl RunSpec {
+    /// The kinds of the planned injections, and of the strikes that triggers may make.
+    pub fn fault_kinds(&self) -> impl Iterator<Item = FaultKind> {
+        let planned = self.injections.iter().map(|injection| injection.kind);
+        let strikes = self.keys.triggers.iter().flat_map(|it| &it.strike);
+        planned.chain(strikes.map(|strike| strike.kind()))
+    }
+
+    /// How long the longest injection or strike lasts.
+    pub fn longest_fault(&self) -> Duration {
+        let planned = self.injections.iter().map(|injection| injection.duration);
+        let strikes = self.keys.triggers.iter().map(|it| it.duration.max);
+        planned.chain(strikes).max().unwrap_or_default()
+    }
+
+    /// The plan without triggers, which lists the strikes of one of its runs at their times. Each can
+    /// then be left out by itself. If the [calls are listed](crate::Plan::scripted) too, the simulated
+    /// lab makes the same run again.
+    #[must_use]
+    pub fn pinned(&self, log: &StrikeLog) -> RunSpec {
+        let mut spec = self.clone();
+        spec.change_keys(|keys| keys.triggers.clear());
+        let within_time = |strike: &PlannedInjection| PlannedInjection {
+            duration: strike.duration.min(self.time - strike.at),
+            ..strike.clone()
+        };
+        // An ambush that has struck is in the log under its own number.
+        spec.plan
+            .injections
+            .retain(|it| log.injections.iter().all(|strike| strike.id != it.id));
+        let strikes = log.injections.iter().filter(|it| it.at < self.time);
+        spec.plan.injections.extend(strikes.map(within_time));
+        spec.plan.injections.sort_by_key(|injection| injection.at);
+        spec
+    }
+
+    pub(in crate::plan) fn check_triggers(&self) -> Result<(), PlanError> {
+        for (number, trigger) in (1..).zip(&self.keys.triggers) {
+            if let Some(problem) = trigger.problem(self.nodes) {
+                return Err(PlanError::Trigger { number, problem });
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a trigger that waits for events which the lab cannot see.
+    pub(in crate::plan) fn check_events(&self) -> Result<(), PlanError> {
+        let lab = self.lab_kind();
+        for (number, trigger) in (1..).zip(&self.keys.triggers) {
+            let is_seen = match trigger.on {
+                Condition::Sync => lab.can(Capability::Disks),
+                Condition::Send => lab.is_simulated() || lab.row().nodes == NodeSource::Started,
+                Condition::Log(_) => lab.row().nodes != NodeSource::Running,
+                _ => true,
+            };
+            if !is_seen {
+                let problem = format!(
+                    "the {lab} lab does not see `{}`; `testimony manual hunt` lists the events of \
+                     each lab",
+                    trigger.on
+                );
+                return Err(PlanError::Trigger { number, problem });
+            }
+        }
+        Ok(())
+    }
+}

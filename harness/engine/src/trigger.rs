@@ -1,0 +1,158 @@
+//! Faults that strike when a node does something, and not at a planned time.
+//!
+//! A lab reports each [`NodeEvent`] that it can see. A [`Trigger`] names the events that it waits
+//! for and the [`Strike`]s that it answers them with. The conductor carries a strike out as an
+//! ordinary injection. Nothing here knows a protocol or a type of message.
+
+mod armed;
+mod event;
+mod log;
+mod rarity;
+mod strike;
+
+use std::fmt;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cluster::status::Role;
+use crate::units::span::{self, SpanRange};
+
+pub(crate) use armed::{ArmedTriggers, Decision};
+pub use event::NodeEvent;
+pub use log::{RareCounts, StrikeLog};
+pub use strike::Strike;
+
+/// A rule that answers events with strikes: one `[[triggers]]` table of a scenario.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Trigger {
+    /// The strikes, of which one is drawn each time. One that is listed twice is twice as likely.
+    #[serde(with = "strike::words")]
+    pub strike: Vec<Strike>,
+    /// How many of a hundred matching events are struck.
+    #[serde(default = "always")]
+    pub percent: u32,
+    /// How long after its event a strike begins.
+    #[serde(default = "at_once")]
+    pub after: SpanRange,
+    /// How long a strike lasts.
+    #[serde(default = "usual_duration")]
+    pub duration: SpanRange,
+    /// The most strikes in a run. Each strike of a [`Condition::Calm`] begins a new episode, for
+    /// which a new limit is drawn, from 1 to this number.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub times: Option<u32>,
+    /// How many of a hundred strikes at a send hit its receiver, and not its sender.
+    #[serde(default, skip_serializing_if = "is_never")]
+    pub peer: u32,
+    /// How many of a hundred strikes wait for one of the next events.
+    #[serde(default, skip_serializing_if = "is_never")]
+    pub defer: u32,
+    /// How many of a hundred strikes end the earlier ones that cut, delay or pause.
+    #[serde(default, skip_serializing_if = "is_never")]
+    pub moves: u32,
+    /// A strike is left out if more nodes than this would be dead or paused.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_down: Option<u32>,
+    /// The events that it waits for.
+    pub on: Condition,
+}
+
+/// The events that a trigger waits for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Condition {
+    /// A node has synced its disk.
+    Sync,
+    /// A node has sent something to another.
+    Send,
+    /// A node has answered a client's call with success.
+    Answer,
+    /// A follower has entered a new term.
+    Vote,
+    /// A node has logged a line that contains this text.
+    Log(String),
+    /// A node has taken this role.
+    Role(Role),
+    /// A node has done what it rarely does. The span is the time that the cluster takes to replace
+    /// a leader, by which silence and frequency are measured.
+    Rare(#[serde(with = "span::text")] Duration),
+    /// No strike was in effect for this long. It prefers the events of the leader.
+    Calm(#[serde(with = "span::text")] Duration),
+}
+
+impl Trigger {
+    /// A trigger that strikes at once at every matching event.
+    pub fn new(on: Condition, strike: Vec<Strike>) -> Self {
+        Trigger {
+            strike,
+            percent: always(),
+            after: at_once(),
+            duration: usual_duration(),
+            times: None,
+            peer: 0,
+            defer: 0,
+            moves: 0,
+            max_down: None,
+            on,
+        }
+    }
+
+    /// What is wrong with it in a cluster of so many nodes, and what to do about that.
+    pub(crate) fn problem(&self, nodes: u32) -> Option<String> {
+        if let Some(strike) = self.strike.iter().find(|it| it.kind().nodes_min() > nodes) {
+            let needed = strike.kind().nodes_min();
+            return Some(format!("`{strike}` needs at least {needed} nodes"));
+        }
+        let percentages = [self.percent, self.peer, self.defer, self.moves];
+        let problem = match &self.on {
+            _ if self.strike.is_empty() => "name at least one strike",
+            _ if percentages.iter().any(|it| *it > 100) => "a percentage is 0 to 100",
+            _ if [Some(self.percent), self.times, self.max_down].contains(&Some(0)) => {
+                "it would never strike: `percent`, `times` and `max_down` are at least 1"
+            }
+            _ if self.duration.min.is_zero() => "give a duration above zero, for example 1s",
+            Condition::Log(text) if text.is_empty() => "give the text to look for in the log",
+            Condition::Rare(failover) if failover.is_zero() => {
+                "`rare` is the time that the cluster takes to replace a leader, for example 250ms"
+            }
+            _ => return None,
+        };
+        Some(problem.to_owned())
+    }
+}
+
+/// As in a scenario: `sync`, `log "installing snapshot"`.
+impl fmt::Display for Condition {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Condition::Sync => f.write_str("sync"),
+            Condition::Send => f.write_str("send"),
+            Condition::Answer => f.write_str("answer"),
+            Condition::Vote => f.write_str("vote"),
+            Condition::Log(text) => write!(f, "log {text:?}"),
+            Condition::Role(role) => write!(f, "role {}", event::role_name(*role)),
+            Condition::Rare(_) => f.write_str("rare events"),
+            Condition::Calm(calm) => write!(f, "{} of calm", span::format(*calm)),
+        }
+    }
+}
+
+fn always() -> u32 {
+    100
+}
+
+fn at_once() -> SpanRange {
+    SpanRange::millis(0, 0)
+}
+
+fn usual_duration() -> SpanRange {
+    SpanRange::millis(500, 3_000)
+}
+
+fn is_never(percent: &u32) -> bool {
+    *percent == 0
+}

@@ -1,0 +1,284 @@
+//! The triggers of one run: events in, decisions to strike out.
+//!
+//! A trigger on `calm` opens an *episode*, mostly with a strike at the leader. The cluster then does
+//! what it rarely does, and the triggers on rare events strike at exactly that, which makes a chain.
+
+use std::collections::BTreeMap;
+use std::mem::discriminant;
+use std::time::Duration;
+
+use super::event::NodeEvent;
+use super::log::RareCounts;
+use super::rarity::Rarity;
+use super::{Condition, Trigger};
+use crate::chance::Chance;
+use crate::cluster::node::NodeName;
+use crate::cluster::status::{ClusterStatus, NodeStatus};
+use crate::fault::{Fault, FaultKind};
+use crate::units::nanos::Nanos;
+use crate::units::span::SpanRange;
+
+/// The weight, in percent, with which an event of a node that does not lead opens an episode.
+const FOLLOWER_WEIGHT: u32 = 8;
+/// A deferred strike lets up to so many of the events that it waits for pass.
+const PASSED_MAX: u64 = 2;
+/// A range that begins at zero is drawn from here on, since doublings have no beginning.
+const SPAN_MIN: Duration = Duration::from_micros(10);
+
+/// A strike of which everything is drawn.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Decision {
+    pub(crate) kind: FaultKind,
+    pub(crate) fault: Fault,
+    pub(crate) after: Duration,
+    pub(crate) duration: Duration,
+    /// Whether it ends the earlier strikes that cut, delay or pause.
+    pub(crate) moves: bool,
+    pub(crate) max_down: Option<u32>,
+}
+
+/// The triggers of a plan, and what they have seen.
+#[derive(Clone, Debug)]
+pub(crate) struct ArmedTriggers {
+    triggers: Vec<Armed>,
+    nodes: Vec<NodeName>,
+    chance: Chance,
+    rarity: Option<Rarity>,
+    /// How many episodes were opened; `None` if no trigger opens any.
+    episodes: Option<u64>,
+    /// The strike that waits for a later event, by the node whose event that is.
+    deferred: Vec<Option<Deferred>>,
+    /// One event of each kind that a strike may wait for, as far as the lab has reported any.
+    awaitable: Vec<NodeEvent>,
+    /// The last status in which each node told a role.
+    told: Vec<NodeStatus>,
+    leader: Option<usize>,
+}
+
+#[derive(Clone, Debug)]
+struct Armed {
+    trigger: Trigger,
+    /// How many strikes it has left; `None` if there is no limit.
+    left: Option<u64>,
+    has_fired: bool,
+}
+
+#[derive(Clone, Debug)]
+struct Deferred {
+    decision: Decision,
+    /// An event of the kind that it waits for; `None` for any.
+    like: Option<NodeEvent>,
+    to_pass: u64,
+    until: Nanos,
+}
+
+impl ArmedTriggers {
+    pub(crate) fn new(triggers: Vec<Trigger>, nodes: Vec<NodeName>, seed: u64) -> Self {
+        let is_calm = |trigger: &Trigger| matches!(trigger.on, Condition::Calm(_));
+        let has_episodes = triggers.iter().any(is_calm);
+        let failover = triggers.iter().find_map(|trigger| match trigger.on {
+            Condition::Rare(failover) => Some(failover),
+            _ => None,
+        });
+        let arm = |trigger: Trigger| Armed {
+            left: match has_episodes && !is_calm(&trigger) {
+                true => trigger.times.map(|_| 0),
+                false => trigger.times.map(u64::from),
+            },
+            has_fired: false,
+            trigger,
+        };
+        ArmedTriggers {
+            triggers: triggers.into_iter().map(arm).collect(),
+            chance: Chance::new(seed, "triggers"),
+            rarity: failover.map(|failover| Rarity::new(failover, nodes.len())),
+            episodes: has_episodes.then_some(0),
+            deferred: vec![None; nodes.len()],
+            awaitable: Vec::new(),
+            told: vec![NodeStatus::default(); nodes.len()],
+            leader: None,
+            nodes,
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.triggers.is_empty()
+    }
+
+    /// Takes a status in, and returns the changes of role and term that it shows.
+    pub(crate) fn changes_in(&mut self, status: &ClusterStatus) -> Vec<(usize, NodeEvent)> {
+        let leader = status.leader();
+        self.leader = self.nodes.iter().position(|name| Some(name) == leader);
+        let mut changes = Vec::new();
+        for (place, (name, told)) in self.nodes.iter().zip(&mut self.told).enumerate() {
+            if let Some(now) = status.nodes.get(name).filter(|it| it.role.is_some()) {
+                changes.extend(NodeEvent::between(told, now).map(|event| (place, event)));
+                told.clone_from(now);
+            }
+        }
+        changes
+    }
+
+    /// Counts an event that must not be struck, such as one of the warm-up.
+    pub(crate) fn learn(&mut self, now: Nanos, node: usize, event: &NodeEvent) {
+        if let Some(rarity) = self.rarity.as_mut().filter(|_| node < self.nodes.len()) {
+            rarity.count(now, node, event, self.episodes);
+        }
+    }
+
+    /// The strikes that answer an event, when no strike has been in effect for `calm`.
+    pub(crate) fn decide(
+        &mut self,
+        now: Nanos,
+        node: usize,
+        event: &NodeEvent,
+        calm: Duration,
+    ) -> Vec<Decision> {
+        if node >= self.nodes.len() {
+            return Vec::new();
+        }
+        let mut decisions = Vec::from_iter(self.due(now, node, event));
+        let rarity = self.rarity.as_mut();
+        let rare = rarity.and_then(|rarity| rarity.count(now, node, event, self.episodes));
+        let mut is_struck = false;
+        for index in 0..self.triggers.len() {
+            let Armed { trigger, left, .. } = &self.triggers[index];
+            let weight = match &trigger.on {
+                _ if *left == Some(0) => 0,
+                Condition::Rare(_) => rare.as_ref().map_or(0, |(_, weight)| *weight),
+                Condition::Calm(needed) if calm < *needed => 0,
+                Condition::Calm(_) if self.leader == Some(node) => 100,
+                Condition::Calm(_) => FOLLOWER_WEIGHT,
+                condition => 100 * u32::from(is_met(condition, event)),
+            };
+            if weight > 0 && self.chance.below(10_000) < u64::from(weight * trigger.percent) {
+                is_struck = true;
+                decisions.extend(self.fire(index, now, node, event));
+            }
+        }
+        if let Some((rarity, (signature, _))) = self.rarity.as_mut().zip(rare) {
+            rarity.note(signature, is_struck);
+        }
+        decisions
+    }
+
+    /// The triggers that have never fired, with their numbers from 1.
+    pub(crate) fn unfired(&self) -> impl Iterator<Item = (usize, &Trigger)> {
+        let numbered = (1..).zip(&self.triggers);
+        numbered.filter_map(|(number, it)| (!it.has_fired).then_some((number, &it.trigger)))
+    }
+
+    pub(crate) fn coverage(&self) -> BTreeMap<String, RareCounts> {
+        self.rarity.iter().flat_map(Rarity::coverage).collect()
+    }
+
+    /// The deferred strike that has waited for this event.
+    fn due(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Option<Decision> {
+        let is_alike = |other: &NodeEvent| discriminant(other) == discriminant(event);
+        let is_output = matches!(
+            event,
+            NodeEvent::Send { .. } | NodeEvent::Sync { .. } | NodeEvent::Answer
+        );
+        if is_output && !self.awaitable.iter().any(is_alike) {
+            self.awaitable.push(event.clone());
+        }
+        let slot = &mut self.deferred[node];
+        slot.take_if(|deferred| deferred.until < now);
+        let deferred = slot.as_mut();
+        let deferred = deferred.filter(|it| it.like.as_ref().is_none_or(is_alike))?;
+        if deferred.to_pass > 0 {
+            deferred.to_pass -= 1;
+            return None;
+        }
+        slot.take().map(|deferred| deferred.decision)
+    }
+
+    /// Draws the strike of a trigger. Returns it unless it is deferred.
+    fn fire(
+        &mut self,
+        index: usize,
+        now: Nanos,
+        node: usize,
+        event: &NodeEvent,
+    ) -> Option<Decision> {
+        let armed = &mut self.triggers[index];
+        armed.has_fired = true;
+        armed.left = armed.left.map(|left| left - 1);
+        if matches!(armed.trigger.on, Condition::Calm(_)) {
+            self.open_episode();
+        }
+        let receiver = match event {
+            NodeEvent::Send { to, .. } if *to < self.nodes.len() && *to != node => Some(*to),
+            _ => None,
+        };
+        let decision = self.draw(index, node, receiver);
+        let trigger = &self.triggers[index].trigger;
+        if !self.chance.percent(trigger.defer) {
+            return Some(decision);
+        }
+        // The receiver's next event shows that the message has arrived.
+        let choices = self.awaitable.len() + usize::from(receiver.is_some());
+        let like = self.awaitable.get(self.chance.index(choices)).cloned();
+        let watched = receiver.filter(|_| like.is_none()).unwrap_or(node);
+        self.deferred[watched] = Some(Deferred {
+            decision,
+            like,
+            to_pass: self.chance.log_uniform(1, PASSED_MAX + 1) - 1,
+            until: now + trigger.duration.min,
+        });
+        None
+    }
+
+    fn open_episode(&mut self) {
+        self.episodes = self.episodes.map(|episodes| episodes + 1);
+        for Armed { trigger, left, .. } in &mut self.triggers {
+            if !matches!(trigger.on, Condition::Calm(_)) {
+                *left = trigger
+                    .times
+                    .map(|times| self.chance.between(1, times.into()));
+            }
+        }
+    }
+
+    fn draw(&mut self, index: usize, node: usize, receiver: Option<usize>) -> Decision {
+        let (trigger, chance) = (&self.triggers[index].trigger, &mut self.chance);
+        let strike = trigger.strike[chance.index(trigger.strike.len())];
+        let hits_receiver = chance.percent(trigger.peer);
+        let victim = receiver.filter(|_| hits_receiver).unwrap_or(node);
+        let count = self.nodes.len();
+        let any_other = (victim + 1 + chance.index(count - 1)) % count;
+        let peer = receiver.filter(|_| !hits_receiver && chance.percent(50));
+        let aim = (victim, peer.unwrap_or(any_other));
+        let duration = span(chance, trigger.duration);
+        Decision {
+            kind: strike.kind(),
+            fault: strike.fault(&self.nodes, aim, duration, chance),
+            after: span(chance, trigger.after),
+            duration,
+            moves: chance.percent(trigger.moves),
+            max_down: trigger.max_down,
+        }
+    }
+}
+
+fn is_met(condition: &Condition, event: &NodeEvent) -> bool {
+    match (condition, event) {
+        (Condition::Log(text), NodeEvent::Log(line)) => line.contains(text),
+        (Condition::Role(wanted), NodeEvent::Role(role)) => wanted == role,
+        (Condition::Sync, NodeEvent::Sync { .. })
+        | (Condition::Send, NodeEvent::Send { .. })
+        | (Condition::Answer, NodeEvent::Answer)
+        | (Condition::Vote, NodeEvent::Vote) => true,
+        _ => false,
+    }
+}
+
+/// A span of the range, in which each doubling is as likely as any other.
+fn span(chance: &mut Chance, range: SpanRange) -> Duration {
+    let micros = |span: Duration| u64::try_from(span.as_micros()).unwrap_or(u64::MAX);
+    let drawn = chance.log_uniform(micros(range.min.max(SPAN_MIN)), micros(range.max));
+    Duration::from_micros(drawn).clamp(range.min, range.max)
+}
+
+#[cfg(test)]
+mod tests;

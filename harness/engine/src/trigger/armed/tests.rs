@@ -1,0 +1,134 @@
+//! Triggers that are shown made-up events.
+
+use super::*;
+use crate::cluster::status::Role;
+use crate::fault::Selector;
+use crate::trigger::Strike;
+
+const NOT_CALM: Duration = Duration::ZERO;
+
+fn armed(triggers: &[Trigger], seed: u64) -> ArmedTriggers {
+    let nodes = (1..=3).map(NodeName::numbered).collect();
+    ArmedTriggers::new(triggers.to_vec(), nodes, seed)
+}
+
+fn kill_on(condition: Condition) -> Trigger {
+    Trigger::new(condition, vec![Strike::Kill])
+}
+
+fn kill(node: &str) -> Fault {
+    Fault::Kill {
+        nodes: vec![Selector::from(node)],
+    }
+}
+
+fn status(roles: [(Role, u64); 3]) -> ClusterStatus {
+    let node = |(role, term)| NodeStatus {
+        alive: true,
+        role: Some(role),
+        term: Some(term),
+        ..NodeStatus::default()
+    };
+    let nodes = (1..).map(NodeName::numbered).zip(roles.map(node)).collect();
+    ClusterStatus { nodes }
+}
+
+#[test]
+fn a_trigger_strikes_the_node_of_a_matching_event_as_often_as_it_may() {
+    let trigger = Trigger {
+        times: Some(2),
+        ..kill_on(Condition::Log("installing snapshot".to_owned()))
+    };
+    let mut triggers = armed(&[trigger], 1);
+    assert_eq!(triggers.unfired().count(), 1);
+    let mut faults = |node, line: &str| {
+        let event = NodeEvent::Log(line.to_owned());
+        let decisions = triggers.decide(Nanos::ZERO, node, &event, NOT_CALM);
+        Vec::from_iter(decisions.into_iter().map(|decision| decision.fault))
+    };
+    assert_eq!(faults(0, "taking a snapshot"), []);
+    assert_eq!(faults(1, "INFO installing snapshot 7"), [kill("n2")]);
+    assert_eq!(faults(2, "installing snapshot"), [kill("n3")]);
+    assert_eq!(faults(2, "installing snapshot"), []);
+    assert_eq!(triggers.unfired().count(), 0);
+}
+
+#[test]
+fn a_status_shows_new_leaders_and_votes_once() {
+    use Role::{Follower, Leader};
+    let mut triggers = armed(&[kill_on(Condition::Vote)], 1);
+    triggers.changes_in(&status([(Leader, 1), (Follower, 1), (Follower, 1)]));
+    let elected = status([(Leader, 1), (Leader, 2), (Follower, 2)]);
+    let changes = [(1, NodeEvent::Role(Leader)), (2, NodeEvent::Vote)];
+    assert_eq!(triggers.changes_in(&elected), changes);
+    assert_eq!(triggers.changes_in(&elected), []);
+}
+
+#[test]
+fn a_chain_begins_only_after_calm_and_keeps_its_limit() {
+    let second = Duration::from_secs(1);
+    let chain = Trigger {
+        times: Some(5),
+        ..kill_on(Condition::Answer)
+    };
+    let opening = Trigger::new(Condition::Calm(second), vec![Strike::Isolate]);
+    for seed in 0..50 {
+        let mut triggers = armed(&[chain.clone(), opening.clone()], seed);
+        triggers.changes_in(&status([(Role::Leader, 1); 3]));
+        let mut strikes = |calm| triggers.decide(Nanos::ZERO, 2, &NodeEvent::Answer, calm);
+        assert_eq!(strikes(second / 2), []);
+        assert_eq!(strikes(second)[0].kind, FaultKind::Halves);
+        let chained: usize = (0..20).map(|_| strikes(NOT_CALM).len()).sum();
+        assert!((1..=5).contains(&chained), "{chained}");
+    }
+}
+
+#[test]
+fn a_deferred_strike_comes_at_a_later_event_and_not_after_its_time() {
+    let trigger = Trigger {
+        defer: 100,
+        times: Some(1),
+        ..kill_on(Condition::Answer)
+    };
+    for (later, expected) in [(Nanos::from_millis(1), 1), (Nanos::from_secs(9), 0)] {
+        let mut triggers = armed(std::slice::from_ref(&trigger), 3);
+        let mut strikes = |now| triggers.decide(now, 0, &NodeEvent::Answer, NOT_CALM).len();
+        assert_eq!(strikes(Nanos::ZERO), 0);
+        assert_eq!((0..9).map(|_| strikes(later)).sum::<usize>(), expected);
+    }
+}
+
+#[test]
+fn any_events_give_strikes_within_the_ranges_and_the_same_for_the_same_seed() {
+    let trigger = Trigger {
+        after: SpanRange::millis(0, 16),
+        percent: 50,
+        peer: 50,
+        defer: 30,
+        ..Trigger::new(
+            Condition::Rare(Duration::from_millis(250)),
+            vec![Strike::CutPair, Strike::Split, Strike::Delay],
+        )
+    };
+    let decisions = |seed| {
+        let mut triggers = armed(std::slice::from_ref(&trigger), seed);
+        let mut chance = Chance::new(seed, "events");
+        let mut decide = |millis: u64| {
+            // A lab may name a node that does not exist.
+            let (node, to, bytes) = (chance.index(4), chance.index(4), chance.index(999));
+            let event = NodeEvent::Send { to, bytes };
+            triggers.decide(Nanos::from_millis(50 * millis), node, &event, NOT_CALM)
+        };
+        Vec::from_iter((0..300).flat_map(&mut decide))
+    };
+    let nodes = Vec::from_iter((1..=3).map(NodeName::numbered));
+    for seed in 0..10 {
+        let drawn = decisions(seed);
+        assert!(!drawn.is_empty() && drawn == decisions(seed));
+        for decision in drawn {
+            assert!(decision.after <= trigger.after.max);
+            assert!((trigger.duration.min..=trigger.duration.max).contains(&decision.duration));
+            assert!(decision.fault.resolve(&nodes, None).is_ok(), "{decision:?}");
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! What a supervisor can see any server do.
+
+use crate::cluster::status::{NodeStatus, Role};
+
+/// Something that a node did. Later releases may add events.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum NodeEvent {
+    /// It has synced its disk.
+    Sync {
+        /// About how much it had written; 0 if the lab cannot tell.
+        bytes: usize,
+    },
+    /// It has sent something to another node.
+    Send {
+        /// The receiver's place in the plan, from 0.
+        to: usize,
+        /// How much.
+        bytes: usize,
+    },
+    /// It has answered a client's call with success.
+    Answer,
+    /// It has logged this line.
+    Log(String),
+    /// It has taken this role.
+    Role(Role),
+    /// It has entered a new term as a follower, as a node does when it votes.
+    Vote,
+}
+
+impl NodeEvent {
+    /// The change between two answers of one node to the question for its status.
+    pub(crate) fn between(before: &NodeStatus, now: &NodeStatus) -> Option<NodeEvent> {
+        let role = now.role?;
+        let is_new_term = before.term.is_some() && now.term > before.term;
+        match role {
+            Role::Follower if is_new_term => Some(NodeEvent::Vote),
+            _ if is_new_term || before.role != now.role => Some(NodeEvent::Role(role)),
+            _ => None,
+        }
+    }
+}
+
+pub(super) fn role_name(role: Role) -> &'static str {
+    match role {
+        Role::Leader => "leader",
+        Role::Follower => "follower",
+        Role::Candidate => "candidate",
+        Role::PreCandidate => "pre-candidate",
+    }
+}

@@ -1,0 +1,38 @@
+//! What the triggers of a run saw and did: the file `strikes.json`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::fault::PlannedInjection;
+
+/// What the triggers of a run saw and did.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct StrikeLog {
+    /// The strikes that took effect, with their real times, as a plan would list them.
+    pub injections: Vec<PlannedInjection>,
+    /// The kinds of events that were rare, by their descriptions.
+    pub rare: BTreeMap<String, RareCounts>,
+}
+
+/// How often one kind of event came while it was rare, and how often a trigger chose it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RareCounts {
+    /// How often it came.
+    pub seen: u64,
+    /// How often a trigger chose it for a strike.
+    pub struck: u64,
+}
+
+impl StrikeLog {
+    /// Its name in a run's folder.
+    pub const FILE: &str = "strikes.json";
+
+    /// The text of the file.
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("it is words and numbers") + "\n"
+    }
+}

@@ -1,0 +1,265 @@
+//! Tells the events that a cluster rarely has from those of its daily work.
+//!
+//! Events are counted by a coarse signature. Finer ones, such as pairs of events, mostly tell
+//! accidents of interleaving apart, and then everything is rare.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use super::event::{NodeEvent, role_name};
+use super::log::RareCounts;
+use crate::cluster::status::Role;
+use crate::units::nanos::Nanos;
+
+/// A signature is rare while it has come at most so often for each episode.
+const PER_EPISODE: u64 = 8;
+/// The weight of an event, in percent, is 100 if it comes once in so many failovers.
+const USUAL_FAILOVERS: u128 = 2;
+const WEIGHT_MAX: u32 = 200;
+/// A log with random words would give signatures without end.
+const SIGNATURES_MAX: usize = 1_000;
+/// So many words of a log line count.
+const WORDS_MAX: usize = 12;
+
+/// What is compared of an event.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Signature {
+    Output {
+        output: Output,
+        /// The node has not done the like for half a failover.
+        follows_silence: bool,
+        /// It breaks its silence towards the peer that it last dealt with.
+        is_reply: bool,
+        /// It has just done the same.
+        repeats: bool,
+    },
+    /// The words of the line, without those that hold a digit.
+    Log(String),
+    Role(Role),
+    Vote,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Output {
+    Send(SizeClass),
+    Sync(SizeClass),
+    Answer,
+}
+
+/// A size, compared with the smallest of its kind: mostly a heartbeat, or a record without data.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum SizeClass {
+    Small,
+    Medium,
+    Large,
+}
+
+/// The counts of all signatures of one run.
+#[derive(Clone, Debug)]
+pub(super) struct Rarity {
+    failover: Duration,
+    /// When the first event came.
+    since: Option<Nanos>,
+    nodes: Vec<RecentOutput>,
+    smallest_send: usize,
+    smallest_sync: usize,
+    counts: BTreeMap<Signature, u64>,
+    rare: BTreeMap<Signature, RareCounts>,
+}
+
+/// What one node has done lately.
+#[derive(Clone, Debug, Default)]
+struct RecentOutput {
+    /// Its last output and whether that followed silence, unless it was sent something since.
+    last: Option<(Output, bool)>,
+    /// The node that it last sent to, or that last sent to it.
+    peer: Option<usize>,
+    sent_at: BTreeMap<usize, Nanos>,
+    other_output_at: BTreeMap<Output, Nanos>,
+}
+
+impl Rarity {
+    pub(super) fn new(failover: Duration, nodes: usize) -> Self {
+        Rarity {
+            failover,
+            since: None,
+            nodes: vec![RecentOutput::default(); nodes],
+            smallest_send: usize::MAX,
+            smallest_sync: usize::MAX,
+            counts: BTreeMap::new(),
+            rare: BTreeMap::new(),
+        }
+    }
+
+    /// Counts an event. If it is rare after so many `episodes`, returns its signature and its
+    /// weight in percent. The weight falls as the count rises, so each signature is struck about
+    /// equally often. Where no episodes are counted, the weight alone decides.
+    pub(super) fn count(
+        &mut self,
+        now: Nanos,
+        node: usize,
+        event: &NodeEvent,
+        episodes: Option<u64>,
+    ) -> Option<(Signature, u32)> {
+        let elapsed = now.since(*self.since.get_or_insert(now));
+        let signature = self.signature(now, node, event);
+        if !self.counts.contains_key(&signature) && self.counts.len() < SIGNATURES_MAX {
+            self.counts.insert(signature.clone(), 0);
+        }
+        let count = self.counts.get_mut(&signature)?;
+        *count += 1;
+        if episodes.is_some_and(|episodes| *count > PER_EPISODE * (episodes + 1)) {
+            return None;
+        }
+        let expected = self.failover.as_nanos() * USUAL_FAILOVERS * u128::from(*count);
+        let weight = u32::try_from(100 * elapsed.as_nanos() / expected.max(1));
+        Some((signature, weight.unwrap_or(u32::MAX).min(WEIGHT_MAX)))
+    }
+
+    /// Notes a rare event that the triggers were free to strike.
+    pub(super) fn note(&mut self, signature: Signature, is_struck: bool) {
+        let counts = self.rare.entry(signature).or_default();
+        counts.seen += 1;
+        counts.struck += u64::from(is_struck);
+    }
+
+    pub(super) fn coverage(&self) -> BTreeMap<String, RareCounts> {
+        let rare = self.rare.iter();
+        rare.map(|(it, counts)| (it.to_string(), *counts)).collect()
+    }
+
+    fn signature(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> Signature {
+        let (output, to) = match event {
+            NodeEvent::Log(line) => return Signature::Log(words(line)),
+            NodeEvent::Role(role) => return Signature::Role(*role),
+            NodeEvent::Vote => return Signature::Vote,
+            NodeEvent::Answer => (Output::Answer, None),
+            NodeEvent::Sync { bytes } => {
+                (Output::Sync(class(*bytes, &mut self.smallest_sync)), None)
+            }
+            NodeEvent::Send { to, bytes } => (
+                Output::Send(class(*bytes, &mut self.smallest_send)),
+                Some(*to),
+            ),
+        };
+        if let Some(receiver) = to.and_then(|to| self.nodes.get_mut(to)) {
+            (receiver.last, receiver.peer) = (None, Some(node));
+        }
+        let recent = &mut self.nodes[node];
+        let before = match to {
+            Some(to) => recent.sent_at.insert(to, now),
+            None => recent.other_output_at.insert(output, now),
+        };
+        let follows_silence = before.is_none_or(|before| now.since(before) > self.failover / 2);
+        let is_reply = follows_silence && to.is_some() && to == recent.peer;
+        recent.peer = to.or(recent.peer);
+        let this = (output, follows_silence);
+        Signature::Output {
+            output,
+            follows_silence,
+            is_reply,
+            repeats: recent.last.replace(this) == Some(this),
+        }
+    }
+}
+
+fn class(bytes: usize, smallest: &mut usize) -> SizeClass {
+    *smallest = bytes.min(*smallest);
+    if bytes <= smallest.saturating_mul(2) {
+        SizeClass::Small
+    } else if bytes <= smallest.saturating_mul(8) {
+        SizeClass::Medium
+    } else {
+        SizeClass::Large
+    }
+}
+
+fn words(line: &str) -> String {
+    let words = line.split(|c: char| !c.is_alphanumeric());
+    let words = words.filter(|word| !word.is_empty() && word.chars().all(char::is_alphabetic));
+    Vec::from_iter(words.take(WORDS_MAX)).join(" ")
+}
+
+impl fmt::Display for Signature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Signature::Log(words) => write!(f, "log line \"{words}\""),
+            Signature::Role(role) => write!(f, "change to {}", role_name(*role)),
+            Signature::Vote => f.write_str("new term at a follower"),
+            Signature::Output {
+                output,
+                follows_silence,
+                is_reply,
+                repeats,
+            } => {
+                let size = |size| ["small", "medium", "large"][size as usize];
+                let send = if *is_reply { "reply" } else { "send" };
+                f.write_str(if *repeats { "repeated " } else { "" })?;
+                match output {
+                    Output::Send(class) => write!(f, "{} {send}", size(*class))?,
+                    Output::Sync(class) => write!(f, "{} sync", size(*class))?,
+                    Output::Answer => f.write_str("answer")?,
+                }
+                f.write_str(if *follows_silence {
+                    " after silence"
+                } else {
+                    ""
+                })
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn send(to: usize) -> NodeEvent {
+        NodeEvent::Send { to, bytes: 40 }
+    }
+
+    /// Node 0 has sent to node 1, and heard its answer, every 10 ms for two seconds.
+    fn after_heartbeats() -> Rarity {
+        let mut rarity = Rarity::new(Duration::from_millis(250), 3);
+        for beat in 0..200 {
+            rarity.count(Nanos::from_millis(10 * beat), 0, &send(1), Some(0));
+            rarity.count(Nanos::from_millis(10 * beat + 1), 1, &send(0), Some(0));
+        }
+        rarity
+    }
+
+    #[test]
+    fn a_heartbeat_is_not_rare_and_a_reply_on_a_silent_link_is() {
+        let (mut rarity, now) = (after_heartbeats(), Nanos::from_secs(2));
+        assert_eq!(rarity.count(now, 0, &send(1), Some(0)), None);
+        rarity.count(now, 2, &send(1), Some(0));
+        let (signature, weight) = rarity.count(now, 1, &send(2), Some(0)).unwrap();
+        assert_eq!(signature.to_string(), "small reply after silence");
+        assert_eq!(weight, WEIGHT_MAX);
+    }
+
+    #[test]
+    fn log_lines_that_differ_in_numbers_only_are_one_kind_of_event() {
+        let (mut rarity, now) = (after_heartbeats(), Nanos::from_secs(2));
+        let line = |n| NodeEvent::Log(format!("12:00:0{n} n{n} became leader, term={n}"));
+        let mut rare = (0..20).filter_map(|n| rarity.count(now, 0, &line(n), Some(0)));
+        let first = rare.next().unwrap().0;
+        assert_eq!(first.to_string(), "log line \"became leader term\"");
+        assert_eq!(rare.count() as u64, PER_EPISODE - 1);
+    }
+
+    #[test]
+    fn a_log_of_random_words_does_not_grow_the_counts_without_end() {
+        let mut rarity = after_heartbeats();
+        for length in 1..2 * SIGNATURES_MAX {
+            rarity.count(
+                Nanos::from_secs(2),
+                0,
+                &NodeEvent::Log("a".repeat(length)),
+                None,
+            );
+        }
+        assert_eq!(rarity.counts.len(), SIGNATURES_MAX);
+    }
+}

@@ -1,0 +1,167 @@
+//! Triggers in the simulated lab, and the runs of a hunt.
+
+use testimony_engine::hunt::{Hunt, Style, failover_in};
+use testimony_engine::plan::Choices;
+use testimony_engine::{InjectionRecord, RunSpec, Shortcoming};
+
+use super::*;
+use crate::labs::sim;
+
+fn scenario(text: &str) -> Plan {
+    let head = "lab = 'sim'\nnodes = 3\nrate = 30\ntime = '4s'\nseed = 1\n";
+    let draft = Draft::from_toml(&format!("{head}{text}")).unwrap();
+    Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap()
+}
+
+fn hunt(bug: Option<&str>) -> Hunt {
+    let scenario = Draft {
+        lab: Some("sim".to_owned()),
+        time: Some(Duration::from_secs(6)),
+        rate: Some(30),
+        bug: bug.map(str::to_owned),
+        ..Draft::default()
+    };
+    let raft = testimony_systems::bundled::raft::info();
+    Hunt::new(scenario, raft, Choices::new()).unwrap()
+}
+
+fn plan_of(hunt: &Hunt, seed: u64) -> Plan {
+    Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap()
+}
+
+fn lines<T: serde::de::DeserializeOwned>(file: &[u8]) -> Vec<T> {
+    let objects = serde_json::Deserializer::from_slice(file).into_iter();
+    objects.map(Result::unwrap).collect()
+}
+
+#[test]
+fn a_trigger_kills_the_node_that_logs_its_line_at_that_moment() {
+    let plan = scenario(
+        "nemesis = 'isolate-leader'\n[[triggers]]\non = { log = 'has voted' }\nstrike = 'kill'\n\
+         duration = '50ms'\ntimes = 1",
+    );
+    assert_eq!(Plan::from_toml(&plan.to_toml()).unwrap(), plan);
+    let run = run(&plan);
+    let records: Vec<InjectionRecord> = lines(&run.injections);
+    let kills = Vec::from_iter(records.iter().filter(|it| it.kind == FaultKind::KillOne));
+    let [kill] = kills[..] else {
+        panic!("{kills:?}")
+    };
+    assert!(kill.verified && kill.healed);
+    let voter = kill.action.to_string().replace("kill ", "");
+    let story: Vec<serde_json::Value> = lines(&run.story);
+    let is_vote = |moment: &serde_json::Value| {
+        let says = moment["says"].as_str().unwrap_or_default();
+        moment["time"] == kill.requested_at.0 - 1
+            && moment["node"] == voter.as_str()
+            && says.starts_with("helps another to lead")
+    };
+    assert!(story.iter().any(is_vote), "{kill:?}");
+}
+
+#[test]
+fn a_run_whose_only_trigger_never_fires_has_tested_nothing() {
+    let plan = scenario("nemesis = 'none'\n[[triggers]]\non = { log = 'never' }\nstrike = 'pause'");
+    let summary = run(&plan).summary;
+    assert_eq!(
+        summary.shortcomings(),
+        [Shortcoming::NoFaultTookEffect { planned: 1 }]
+    );
+    assert_eq!(
+        summary.troubles[0].reason,
+        "trigger 1, on log \"never\", never fired"
+    );
+}
+
+#[test]
+fn the_plan_that_lists_the_strikes_and_calls_of_a_run_gives_the_same_history() {
+    let (hunt, mut strikes) = (hunt(None), 0);
+    for seed in (0..12).filter(|seed| Style::of(*seed) != Style::Usual) {
+        let plan = plan_of(&hunt, seed);
+        let struck = sim::run(&plan, SimOptions::default()).unwrap();
+        let log = struck.strikes.unwrap();
+        strikes += log.injections.len();
+        let pinned = RunSpec::of(&plan).pinned(&log);
+        let events = work(&plan, &struck.simulated);
+        let pinned = Plan::from_toml(&pinned.scripted(&events).to_toml()).unwrap();
+        let again = simulate(&pinned, SimOptions::default()).unwrap();
+        let timeline = |run: &Simulated| {
+            let records: Vec<InjectionRecord> = lines(&run.injections);
+            let mut times =
+                Vec::from_iter(records.iter().map(|it| (it.requested_at, it.injection)));
+            times.sort_unstable();
+            times
+        };
+        assert_eq!(timeline(&again), timeline(&struck.simulated), "{seed}");
+        let answers = |run| {
+            let answer = |it: Event| (it.process, it.kind, it.key, it.value);
+            Vec::from_iter(work(&plan, run).into_iter().map(answer))
+        };
+        let (listed, aimed) = (answers(&again), answers(&struck.simulated));
+        assert_eq!(
+            listed.iter().zip(&aimed).find(|it| it.0 != it.1),
+            None,
+            "{seed}"
+        );
+        assert_eq!(listed.len(), aimed.len(), "{seed}");
+        assert_eq!(again.breach, None, "{seed}");
+        assert!(
+            !matches!(judge(&plan, &again), Verdict::Illegal(_)),
+            "{seed}"
+        );
+    }
+    assert!(strikes > 50, "{strikes}");
+}
+
+#[test]
+fn a_planted_bug_changes_nothing_else_in_the_plans_of_a_hunt() {
+    let correct = hunt(None);
+    for bug in &testimony_systems::bundled::raft::info().bugs {
+        let planted = hunt(Some(&bug.name));
+        for seed in 0..4 {
+            let mut plan = plan_of(&planted, seed);
+            assert_eq!(plan.bug.take().as_ref(), Some(&bug.name));
+            assert_eq!(plan, plan_of(&correct, seed));
+        }
+    }
+}
+
+#[test]
+fn the_first_run_of_a_hunt_measures_the_election_timeout() {
+    for (election, least, most) in [("150-300", 100, 400), ("3000-3300", 2_900, 7_000)] {
+        let mut scenario = Draft::from_toml("lab = 'sim'\nnodes = 3\nrate = 5").unwrap();
+        scenario
+            .settings
+            .insert("election".to_owned(), election.to_owned());
+        let raft = testimony_systems::bundled::raft::info();
+        let hunt = Hunt::new(scenario, raft, Choices::new()).unwrap();
+        let failover = hunt.first_runs(0).into_iter().find_map(|draft| {
+            let plan = Plan::resolve(draft, hunt.target()).unwrap();
+            let run = simulate(&plan, SimOptions::default()).unwrap();
+            failover_in(&lines(&run.injections), &lines(&run.status))
+        });
+        let millis = failover.unwrap().as_millis();
+        assert!((least..most).contains(&millis), "{election}: {millis}");
+    }
+}
+
+#[test]
+fn without_the_audit_no_invariant_is_looked_at() {
+    let breach = |audit: bool| {
+        let text = format!("bug = 'half-quorum'\nnemesis = 'isolate-leader'\nsim.audit = {audit}");
+        run(&scenario(&text)).breach.map(|it| it.invariant)
+    };
+    let (audited, unaudited) = (breach(true), breach(false));
+    assert!(audited.is_some() && audited != unaudited, "{audited:?}");
+}
+
+#[test]
+fn a_run_that_reaches_its_limit_of_events_keeps_its_history_and_is_broken() {
+    let run = run(&scenario("sim.events = 2000"));
+    assert!(
+        run.deaths[0].contains("after 2000 events"),
+        "{:?}",
+        run.deaths
+    );
+    assert!(!run.summary.finished && run.summary.completed() > 0);
+}
