@@ -2,6 +2,7 @@
 
 pub(crate) mod death;
 pub(crate) mod error;
+pub(crate) mod events;
 pub(crate) mod injection;
 pub(crate) mod verification;
 
@@ -18,6 +19,7 @@ use crate::namespaces::netns::ClientThread;
 use crate::os::clock::Clock;
 use death::Death;
 use error::LabError;
+use events::EventSink;
 use injection::Prepared;
 
 /// The nodes, whatever they are, and what can be done to them.
@@ -64,6 +66,9 @@ pub(crate) trait Lab: Send + Sync {
     fn restart<'a>(&'a self, _node: &'a NodeName) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async { Err("this lab starts no nodes".to_owned()) })
     }
+
+    /// From now on reports the nodes' sends and syncs, as far as this lab sees them.
+    fn report_events(&self, _sink: &EventSink) {}
 
     /// What the lab has seen that may be why the cluster does not serve, or completes nothing.
     fn clue(&self) -> Option<&'static str> {

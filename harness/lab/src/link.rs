@@ -113,6 +113,18 @@ impl Links {
         }
     }
 
+    /// From now on tells the size of every piece that a node sends, also into a cut link.
+    pub(crate) fn watch_sends(
+        &self,
+        watcher: impl Fn(&Link, usize) + Clone + Send + Sync + 'static,
+    ) {
+        for (link, proxy) in &self.proxies {
+            let (link, watcher) = (link.clone(), watcher.clone());
+            let counters = &proxy.forward.counters;
+            counters.watch_arrivals(move |bytes| watcher(&link, bytes));
+        }
+    }
+
     /// What a link does at present.
     ///
     /// # Errors

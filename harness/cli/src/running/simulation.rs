@@ -1,7 +1,8 @@
 //! One run in the simulated lab, and the files that it leaves.
 
 use testimony_engine::Plan;
-use testimony_lab::sim::{SimOptions, Simulated, simulate};
+use testimony_engine::trigger::StrikeLog;
+use testimony_lab::sim::{self, SimOptions, Simulated};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::simulated::{self, Assessed};
@@ -12,15 +13,19 @@ use crate::shell::terminal;
 /// Carries the plan out in virtual time, and leaves in `folder` what any run leaves, and the story
 /// of what went on inside.
 pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<RunEnd, Failure> {
-    let ended = simulate(
+    let run = sim::run(
         plan,
         SimOptions {
             story: true,
             ..SimOptions::default()
         },
     );
-    let ended = ended.map_err(|error| Failure::Broken(error.into()))?;
+    let run = run.map_err(|error| Failure::Broken(error.into()))?;
+    let ended = run.simulated;
     folder.write("history.jsonl", &ended.history)?;
+    if let Some(strikes) = run.strikes {
+        terminal::survive(folder.write(StrikeLog::FILE, strikes.to_json().as_bytes()));
+    }
     terminal::survive(folder.write("injections.jsonl", &ended.injections));
     terminal::survive(folder.write("status.jsonl", &ended.status));
     terminal::survive(folder.write("story.jsonl", &ended.story));

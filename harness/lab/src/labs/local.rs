@@ -7,7 +7,7 @@ mod faults;
 pub(crate) mod network;
 pub(crate) mod nodes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use testimony_engine::{
@@ -17,7 +17,9 @@ use testimony_engine::{
 
 use crate::lab::Lab;
 use crate::lab::error::LabError;
+use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
+use crate::link::LinkFault;
 use crate::namespaces::netns::ClientThread;
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
@@ -53,7 +55,18 @@ pub async fn run(
                     .get_or_init(|| local.nodes.names().map(space).collect());
             }
             let lab = LocalLab::new(Arc::new(local), plan, folder, clock);
-            Ok(Arc::new(LocalLab { host, ..lab }) as _)
+            let planned = || {
+                plan.injections
+                    .iter()
+                    .map(|injection| injection.id)
+                    .collect()
+            };
+            let planned = (!plan.keys().triggers.is_empty()).then(planned);
+            Ok(Arc::new(LocalLab {
+                host,
+                planned,
+                ..lab
+            }) as _)
         })
     });
     perform(plan, build, options).await
@@ -64,6 +77,8 @@ pub(crate) struct LocalLab {
     local: Arc<LocalCluster>,
     power: Arc<Power>,
     host: Option<Arc<LabHost>>,
+    /// The numbers of the plan's injections, if it has triggers. Any other is a strike.
+    planned: Option<BTreeSet<u64>>,
 }
 
 impl LocalLab {
@@ -77,6 +92,7 @@ impl LocalLab {
             power: Arc::new(Power::new(Arc::clone(&local), plan, folder, clock)),
             local,
             host: None,
+            planned: None,
         }
     }
 }
@@ -137,7 +153,16 @@ impl Lab for LocalLab {
     }
 
     fn prepare(self: Arc<Self>, id: u64, action: &Action) -> Result<Prepared, String> {
+        let is_strike = self.planned.as_ref().is_some_and(|it| !it.contains(&id));
+        if is_strike && matches!(action, Action::Cut { .. }) {
+            return Ok(Arc::clone(&self.local.network).cut_at_once(LinkFault::of(action)));
+        }
         faults::prepare(&self.local, &self.power, id, action)
+    }
+
+    fn report_events(&self, sink: &EventSink) {
+        self.local.network.report_sends(sink.clone());
+        self.local.equipment.report_syncs(sink);
     }
 
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {

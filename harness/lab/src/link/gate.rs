@@ -66,13 +66,15 @@ pub(crate) struct Counters {
     passed_bytes: AtomicU64,
     passed_messages: AtomicU64,
     connections: AtomicU64,
-    watcher: OnceLock<Watcher>,
+    /// Hears of bytes that have crossed, and when they were sent.
+    watcher: OnceLock<Watcher<Instant>>,
+    /// Hears how many bytes have reached the link, whether they will cross or not.
+    arrival_watcher: OnceLock<Watcher<usize>>,
 }
 
-/// Hears of bytes that have crossed, and when they were sent.
-struct Watcher(Box<dyn Fn(Instant) + Send + Sync>);
+struct Watcher<T>(Box<dyn Fn(T) + Send + Sync>);
 
-impl std::fmt::Debug for Watcher {
+impl<T> std::fmt::Debug for Watcher<T> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Watcher")
     }
@@ -93,6 +95,9 @@ pub struct Traffic {
 
 impl Counters {
     pub(crate) fn arrived(&self, bytes: usize) {
+        if let Some(watcher) = self.arrival_watcher.get() {
+            watcher.0(bytes);
+        }
         self.arrived_bytes.fetch_add(bytes as u64, Ordering::SeqCst);
     }
 
@@ -102,6 +107,11 @@ impl Counters {
 
     pub(crate) fn watch(&self, watcher: impl Fn(Instant) + Send + Sync + 'static) {
         self.watcher.get_or_init(|| Watcher(Box::new(watcher)));
+    }
+
+    pub(crate) fn watch_arrivals(&self, watcher: impl Fn(usize) + Send + Sync + 'static) {
+        self.arrival_watcher
+            .get_or_init(|| Watcher(Box::new(watcher)));
     }
 
     fn passed(&self, bytes: usize, sent: Instant) {

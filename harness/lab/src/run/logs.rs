@@ -3,14 +3,19 @@
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use testimony_engine::finding::Stream;
+use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{NodeName, OutputSizes};
 
+use crate::lab::events::EventSink;
 use crate::recording::folder::Folder;
 
 /// The most that is read of a file at a time. Of a node that writes faster, lines are skipped.
 const CHUNK_MAX: u64 = 256 * 1024;
+/// How often the files are read for triggers, and so how late a strike at a log line may be.
+const TRIGGER_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Both output files of every node.
 pub(super) struct LogFollower {
@@ -41,6 +46,16 @@ impl LogFollower {
             }));
         }
         LogFollower { files }
+    }
+
+    /// Reports each line to the triggers, until the future is dropped.
+    pub(super) async fn report_to(mut self, sink: EventSink) {
+        loop {
+            self.read(None, |node, _, line| {
+                sink.report(node.as_str(), NodeEvent::Log(line.to_owned()));
+            });
+            tokio::time::sleep(TRIGGER_INTERVAL).await;
+        }
     }
 
     /// Hands on the complete lines since the last call, and also the incomplete line of a node that

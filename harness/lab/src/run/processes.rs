@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::scenario::secrets::Secrets;
+use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec, Signal};
 use testimony_history::{Call, Ending, Recorder, Reply};
 use tokio::sync::mpsc;
@@ -14,6 +15,7 @@ use tokio::time::timeout;
 
 use crate::lab::Lab;
 use crate::lab::error::LabError;
+use crate::lab::events::EventSink;
 use crate::namespaces::netns::ClientThread;
 use crate::os::process::secrets_of;
 
@@ -29,6 +31,8 @@ pub(crate) struct Processes {
     signals: mpsc::UnboundedSender<Signal>,
     open: BTreeMap<ProcessId, mpsc::UnboundedSender<(NodeName, Call)>>,
     tasks: JoinSet<()>,
+    /// Where answers are reported, if triggers wait for events.
+    events: Option<EventSink>,
     plan: RunSpec,
     secrets: Arc<Secrets>,
     /// Where the clients of each node are, if not all in one place. Dropped when all tasks have
@@ -42,6 +46,7 @@ impl Processes {
         plan: &RunSpec,
         recorder: Arc<Recorder<File>>,
         signals: mpsc::UnboundedSender<Signal>,
+        events: Option<EventSink>,
     ) -> Result<Self, LabError> {
         let (open, tasks) = (BTreeMap::new(), JoinSet::new());
         let client_threads = lab.client_threads(plan)?;
@@ -58,6 +63,7 @@ impl Processes {
             signals,
             open,
             tasks,
+            events,
             plan: plan.clone(),
             secrets: Arc::new(secrets),
             client_threads,
@@ -75,6 +81,7 @@ impl Processes {
                 options: self.options.clone(),
                 recorder: Arc::clone(&self.recorder),
                 signals: self.signals.clone(),
+                events: self.events.clone(),
             };
             match self.client_threads.get(&self.plan.home(process)) {
                 Some(client_thread) => self
@@ -109,6 +116,7 @@ struct Task {
     options: ClientOptions,
     recorder: Arc<Recorder<File>>,
     signals: mpsc::UnboundedSender<Signal>,
+    events: Option<EventSink>,
 }
 
 impl Task {
@@ -123,6 +131,10 @@ impl Task {
             let mut reply = answered.unwrap_or_else(|_| silent());
             self.secrets.redact_reply(&mut reply);
             self.recorder.complete(process.0, &call, &reply);
+            if let (Some(events), Ending::Ok(_)) = (&self.events, &reply.ending) {
+                let answering = reply.node.as_deref().unwrap_or(node.as_str());
+                events.report(answering, NodeEvent::Answer);
+            }
             // The loop that listens is gone only when the run is over.
             let _ = self.signals.send(Signal::Replied {
                 process,

@@ -8,14 +8,17 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use testimony_engine::finding::printable;
+use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeStatus,
     Role, RunSpec, Signal, Stretch, span,
 };
 use tokio::sync::mpsc;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep_until};
 
 use super::injections::Injections;
+use super::logs::LogFollower;
 use super::node_watch::NodeWatch;
 use super::observer::{self, Observer};
 use super::options::{BuildLab, Ended, LabOptions};
@@ -23,6 +26,7 @@ use super::processes::Processes;
 use super::progress::{Progress, Tally};
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
+use crate::lab::events::EventSink;
 use crate::lab::verification::Seen;
 use crate::lab::{Lab, Notes};
 use crate::os::clock::Clock;
@@ -36,6 +40,7 @@ const START_NOTICE: Duration = Duration::from_secs(15);
 /// Everything of a run.
 pub(super) struct RunLoop {
     _guard: Guard,
+    _log_reporter: JoinSet<()>,
     clock: Clock,
     conductor: Conductor,
     node_names: Vec<NodeName>,
@@ -115,12 +120,23 @@ impl RunLoop {
         }
         let (sender, signals) = mpsc::unbounded_channel();
         let recorder = Arc::clone(recording.recorder());
+        let (conductor, sink) = (
+            Conductor::new(plan),
+            EventSink::new(&node_names, sender.clone()),
+        );
+        let sink = conductor.wants_events().then_some(sink);
+        let mut log_reporter = JoinSet::new();
+        if let Some(sink) = &sink {
+            lab.report_events(sink);
+            log_reporter.spawn(LogFollower::new(&folder, &node_names).report_to(sink.clone()));
+        }
         let mut ticks = interval(observer::INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Ok(RunLoop {
             _guard: guard,
+            _log_reporter: log_reporter,
             clock,
-            conductor: Conductor::new(plan),
+            conductor,
             options,
             injections: Injections::new(Arc::clone(&lab), plan.verify_timeout),
             works: FuturesUnordered::new(),
@@ -129,7 +145,7 @@ impl RunLoop {
             journal_path,
             observer: Observer::create(&folder, &node_names, &lab)?,
             watch: NodeWatch::new(&lab, &folder, &node_names, plan.lab_kind().row().repeatable),
-            processes: Processes::new(Arc::clone(&lab), plan, recorder, sender)?,
+            processes: Processes::new(Arc::clone(&lab), plan, recorder, sender, sink)?,
             node_names,
             folder,
             lab,
@@ -184,7 +200,7 @@ impl RunLoop {
         let written = self.journal.finish().and_then(|out| out.sync_all());
         let written = written.map_err(LabError::write(&self.journal_path));
         let written = written.and(self.recording.finish()).and(watched);
-        let written = written.and(record(&self.folder, self.conductor.stretch()));
+        let written = written.and(record(&self.folder, &self.conductor));
         performed.map_err(|error| match error {
             // A client often dies because its node did.
             LabError::Client(why) => LabError::Client(
@@ -442,8 +458,12 @@ impl RunLoop {
     }
 }
 
-fn record(folder: &Folder, stretch: Option<Stretch>) -> Result<(), LabError> {
-    let Some(stretch) = stretch else {
+fn record(folder: &Folder, conductor: &Conductor) -> Result<(), LabError> {
+    if let Some(strikes) = conductor.strike_log() {
+        let path = folder.file(StrikeLog::FILE);
+        std::fs::write(&path, strikes.to_json()).map_err(LabError::write(&path))?;
+    }
+    let Some(stretch) = conductor.stretch() else {
         return Ok(());
     };
     let path = folder.file(Stretch::FILE);

@@ -7,8 +7,10 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use testimony_engine::{FaultKind, NodeName, Plan};
+use testimony_engine::trigger::{Condition, NodeEvent};
+use testimony_engine::{FaultKind, NodeName, RunSpec};
 
+use crate::lab::events::EventSink;
 use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
 use crate::recording::folder::Folder;
 
@@ -24,7 +26,7 @@ pub(crate) struct Equipment {
 }
 
 /// What decides on which packets are treated how, if any are to be.
-pub(crate) fn switch_seed(plan: &Plan) -> Option<u64> {
+pub(crate) fn switch_seed(plan: &RunSpec) -> Option<u64> {
     let treats = |kind| {
         matches!(
             kind,
@@ -34,18 +36,17 @@ pub(crate) fn switch_seed(plan: &Plan) -> Option<u64> {
                 | FaultKind::CorruptLinks
         )
     };
-    plans(plan, treats).then_some(plan.seed)
+    // Only the switch sees what nodes send.
+    (plans(plan, treats) || !plan.keys().triggers.is_empty()).then_some(plan.seed)
 }
 
-fn plans(plan: &Plan, which: impl Fn(FaultKind) -> bool) -> bool {
-    plan.injections
-        .iter()
-        .any(|injection| which(injection.kind))
+fn plans(plan: &RunSpec, which: impl Fn(FaultKind) -> bool) -> bool {
+    plan.fault_kinds().any(which)
 }
 
 impl Equipment {
     /// Makes ready what the plan's faults need, in the lab that can do them.
-    pub(crate) fn of(plan: &Plan, folder: &Folder) -> io::Result<Self> {
+    pub(crate) fn of(plan: &RunSpec, folder: &Folder) -> io::Result<Self> {
         let mut equipment = Equipment::default();
         if !plan.lab_kind().row().has_addresses {
             return Ok(equipment);
@@ -60,7 +61,12 @@ impl Equipment {
         }
         let loses_power = plans(plan, FaultKind::is_of_power);
         let hinders_saves = |kind| matches!(kind, FaultKind::SlowDisk | FaultKind::DiskFailure);
-        if loses_power || plans(plan, hinders_saves) {
+        let awaits_syncs = plan
+            .keys()
+            .triggers
+            .iter()
+            .any(|it| it.on == Condition::Sync);
+        if loses_power || awaits_syncs || plans(plan, hinders_saves) {
             for node in plan.node_names() {
                 let supervisor = match loses_power {
                     true => Supervisor::of_disk(VolatileDisk::of(&folder.data(&node))?)?,
@@ -76,6 +82,14 @@ impl Equipment {
     pub(crate) fn supervisor(&self, node: &NodeName) -> Option<(Arc<Supervisor>, NodeName)> {
         let supervisor = self.supervisors.get(node)?;
         Some((Arc::clone(supervisor), node.clone()))
+    }
+
+    /// From now on reports the syncs of the nodes that have a supervisor.
+    pub(crate) fn report_syncs(&self, sink: &EventSink) {
+        for supervisor in self.supervisors.values() {
+            let sink = sink.clone();
+            supervisor.watch(move |node| sink.report(node.as_str(), NodeEvent::Sync { bytes: 0 }));
+        }
     }
 
     /// Counts a node's folder as synced, if the node can lose power.

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use testimony_engine::NodeName;
 
+use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
 use crate::link::LinkFault;
 use crate::namespaces::netns::ClientThread;
@@ -20,6 +21,14 @@ use crate::os::process::ReservedPort;
 pub(crate) trait Network: Any + Send + Sync {
     /// Lets nothing pass the fault's links.
     fn cut(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared;
+
+    /// The same cut for a strike, which must not wait for probes to be opened.
+    fn cut_at_once(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
+        self.cut(fault)
+    }
+
+    /// From now on reports what the nodes send to each other.
+    fn report_sends(&self, sink: EventSink);
 
     /// Delays, throttles, loses or damages what passes the fault's links.
     fn shape(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared;

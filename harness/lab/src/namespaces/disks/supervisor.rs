@@ -50,6 +50,16 @@ struct Orders {
     /// Whether the power is going, so that no call is answered.
     stalled: bool,
     ended: bool,
+    watcher: Option<SaveWatcher>,
+}
+
+/// Hears of each save before it goes on.
+struct SaveWatcher(Box<dyn Fn(&NodeName) + Send>);
+
+impl std::fmt::Debug for SaveWatcher {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("SaveWatcher")
+    }
 }
 
 /// A process of a node. Its children are heard of in the same place.
@@ -145,6 +155,11 @@ impl Supervisor {
     /// The disk that it reports to.
     pub fn disk(&self) -> Option<&VolatileDisk> {
         self.shared.disk.as_ref()
+    }
+
+    /// From now on tells of each save of a node, before the save goes on.
+    pub(crate) fn watch(&self, watcher: impl Fn(&NodeName) + Send + 'static) {
+        self.shared.orders().watcher = Some(SaveWatcher(Box::new(watcher)));
     }
 
     /// Stops or resumes the answers to all calls. Nothing becomes durable in between.
@@ -312,6 +327,9 @@ impl Work {
         } else {
             Saves::AsUsual
         };
+        if let Some(watcher) = orders.watcher.as_ref().filter(|_| is_save(&call)) {
+            watcher.0(node);
+        }
         let stalled = orders.stalled;
         let counts = orders.counts.entry(node.clone()).or_default();
         counts.asked += u64::from(is_save(&call));

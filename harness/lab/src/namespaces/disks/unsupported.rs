@@ -80,6 +80,8 @@ impl Supervisor {
         match self.0 {}
     }
 
+    pub(crate) fn watch(&self, _: impl Fn(&NodeName)) {}
+
     pub(crate) fn stall(&self, _: bool) {
         match self.0 {}
     }

@@ -199,6 +199,21 @@ impl Network {
         }
     }
 
+    /// From now on tells the size of each payload between two nodes, if there is a switch.
+    pub(crate) fn watch_sends(&self, watcher: impl Fn(&Link, usize) + Send + Sync + 'static) {
+        let Some(switch) = &self.switch else { return };
+        let names = self
+            .spaces
+            .iter()
+            .map(|(name, space)| (space.address, name.clone()));
+        let names = BTreeMap::from_iter(names);
+        switch.watch(move |(from, to), bytes| {
+            if let (Some(from), Some(to)) = (names.get(&from), names.get(&to)) {
+                watcher(&Link::new(from, to), bytes);
+            }
+        });
+    }
+
     fn switched(&self, link: &Link) -> io::Result<(&Switch, Ipv4Addr, Ipv4Addr)> {
         let unknown = || io::Error::other(format!("there is no link {link} in this cluster"));
         let from = self.spaces.get(&link.from).ok_or_else(unknown)?;

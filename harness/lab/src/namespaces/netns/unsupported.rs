@@ -116,6 +116,8 @@ impl Network {
         match self.0 {}
     }
 
+    pub(crate) fn watch_sends(&self, _: impl Fn(&Link, usize)) {}
+
     pub(crate) fn reset(&self, _: &Link) -> io::Result<usize> {
         match self.0 {}
     }

@@ -21,6 +21,21 @@ pub(super) fn ends(frame: &[u8]) -> Option<(Ipv4Addr, Ipv4Addr)> {
     Some((address(12)?, address(16)?))
 }
 
+/// How many bytes of TCP or UDP payload the IPv4 packet of a frame holds (RFC 791, 9293 and 768).
+pub(super) fn payload_bytes(frame: &[u8]) -> Option<usize> {
+    const TCP: u8 = 6;
+    const UDP: u8 = 17;
+    let packet = frame.get(NETWORK..)?;
+    let ip_header = 4 * usize::from(packet.first()? & 0x0f);
+    let length = u16::from_be_bytes([*packet.get(2)?, *packet.get(3)?]);
+    let header = match *packet.get(9)? {
+        TCP => 4 * usize::from(packet.get(ip_header + 12)? >> 4),
+        UDP => 8,
+        _ => return None,
+    };
+    usize::from(length).checked_sub(ip_header + header)
+}
+
 /// Turns one bit over, anywhere behind the Ethernet header. The checksums of IP, TCP and UDP notice
 /// every single bit, so the receiver's kernel drops such a frame and no program ever sees it.
 pub(super) fn damage(frame: &mut [u8], chance: &mut Chance) {
@@ -43,6 +58,17 @@ mod tests {
         frame[26..30].copy_from_slice(&[10, 0, 0, 1]);
         frame[30..34].copy_from_slice(&[10, 0, 0, 2]);
         frame
+    }
+
+    #[test]
+    fn a_bare_acknowledgement_has_no_payload_and_a_torn_frame_no_size() {
+        let mut segment = frame(IPV4);
+        // 20 bytes of IP header, and 32 of TCP header.
+        (segment[14], segment[17], segment[23], segment[46]) = (0x45, 52, 6, 0x80);
+        assert_eq!(payload_bytes(&segment), Some(0));
+        segment[17] = 152;
+        assert_eq!(payload_bytes(&segment), Some(100));
+        assert!((0..47).all(|length| payload_bytes(&segment[..length]).is_none()));
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::OwnedFd;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
@@ -39,6 +39,16 @@ struct Shared {
     lines: Mutex<Lines>,
     /// Rings when something has changed.
     bell: OwnedFd,
+    watcher: OnceLock<PayloadWatcher>,
+}
+
+/// Hears the ends and the size of each payload that a node sends.
+struct PayloadWatcher(Box<dyn Fn(Pair, usize) + Send + Sync>);
+
+impl std::fmt::Debug for PayloadWatcher {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("PayloadWatcher")
+    }
 }
 
 #[derive(Debug, Default)]
@@ -85,6 +95,7 @@ impl Switch {
         let shared = Arc::new(Shared {
             lines: Mutex::default(),
             bell: eventfd(0, flags)?,
+            watcher: OnceLock::new(),
         });
         let work = Work {
             cables,
@@ -117,6 +128,13 @@ impl Switch {
             .get(&(from, to))
             .map(|line| line.counts)
             .unwrap_or_default()
+    }
+
+    /// From now on tells the ends and the size of each TCP or UDP payload that a node sends.
+    pub(crate) fn watch(&self, watcher: impl Fn(Pair, usize) + Send + Sync + 'static) {
+        self.shared
+            .watcher
+            .get_or_init(|| PayloadWatcher(Box::new(watcher)));
     }
 
     /// Why it carries no frames any more, if it does not.
@@ -229,6 +247,11 @@ impl Work {
     fn treat(&mut self, cable: usize, length: usize) {
         let frame = &self.buffer[..length];
         let ends = frame::ends(frame);
+        if let (Some(watcher), Some(ends)) = (self.shared.watcher.get(), ends)
+            && let Some(bytes @ 1..) = frame::payload_bytes(frame)
+        {
+            watcher.0(ends, bytes);
+        }
         let mut lines = self.shared.lines();
         let line = ends.and_then(|pair| Some((pair, lines.lines.get_mut(&pair)?)));
         // Whatever is not between two nodes passes: requests for addresses, clients.

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use testimony_engine::finding::ReplicaState;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::target::host::{Conversation, Host};
-use testimony_engine::{NodeName, NodeStatus, Plan, ProcessId, WorkloadKind, span};
+use testimony_engine::{NodeName, NodeStatus, Plan, ProcessId, RunSpec, WorkloadKind, span};
 use testimony_history::Call;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -63,14 +63,13 @@ impl Session {
         prefix: Arc<str>,
         secrets: Secrets,
     ) -> Result<Arc<Self>, String> {
-        let longest = plan.injections.iter().map(|it| it.duration).max();
         let session = Arc::new(Session {
             conversation,
             host,
             workload: plan.workload.name,
             prefix,
             secrets,
-            patience: SILENCE + plan.call_timeout + longest.unwrap_or_default(),
+            patience: SILENCE + plan.call_timeout + RunSpec::of(plan).longest_fault(),
             offers: OnceLock::new(),
             breach: OnceLock::new(),
             calls: Mutex::default(),

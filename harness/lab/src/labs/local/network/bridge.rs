@@ -12,6 +12,7 @@ use tokio::time::sleep;
 
 use super::Network;
 use super::packets::PacketShape;
+use crate::lab::events::EventSink;
 use crate::lab::injection::{Injection, Prepared};
 use crate::lab::verification::{Seen, at, text};
 use crate::link::{LinkFault, LinkFaults};
@@ -43,6 +44,11 @@ impl Network for Bridge {
             fault,
             since: None,
         })
+    }
+
+    fn report_sends(&self, sink: EventSink) {
+        self.net
+            .watch_sends(move |link, bytes| sink.report_send(link, bytes));
     }
 
     fn shape(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {

@@ -10,6 +10,7 @@ use testimony_engine::{BoxFuture, Link};
 use tokio::time::{Instant, sleep};
 
 use super::Network;
+use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::{Seen, text};
 use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, RESEND, Shape, Traffic};
@@ -44,6 +45,15 @@ impl Network for Proxies {
             fault,
             evidence: None,
         })
+    }
+
+    fn cut_at_once(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
+        Prepared::lasting(CountedCut(self, fault, BTreeMap::new()))
+    }
+
+    fn report_sends(&self, sink: EventSink) {
+        self.links
+            .watch_sends(move |link, bytes| sink.report_send(link, bytes));
     }
 
     fn shape(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
@@ -87,10 +97,7 @@ impl Injection for ProxyCut {
         Box::pin(async {
             let (proxies, links) = (&self.proxies, &self.fault.links);
             let mut probes = proxies.apply_under_probes(&self.fault).await?;
-            let mut traffic = BTreeMap::new();
-            for link in links {
-                traffic.insert(link.clone(), proxies.links.traffic(link).map_err(text)?);
-            }
+            let traffic = proxies.traffic(&self.fault)?;
             let watches = probes.iter_mut().map(|(link, probe)| crosses(link, probe));
             let crossed = join_all(watches).await.into_iter().flatten().next();
             proxies.check_silence(&traffic)?;
@@ -109,6 +116,33 @@ impl Injection for ProxyCut {
             let (traffic, probes) = self.evidence.take().unwrap_or_default();
             let waited = self.proxies.check_silence(&traffic);
             self.proxies.heal(&self.fault, probes).await?;
+            Ok(Some(format!("{} bytes had waited", waited?)))
+        })
+    }
+}
+
+/// A cut without probes. A gate that is set passes no further byte, and the heal checks that
+/// against the nodes' traffic at the start.
+struct CountedCut(Arc<Proxies>, Arc<LinkFault>, BTreeMap<Link, Traffic>);
+
+impl Injection for CountedCut {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        let CountedCut(proxies, fault, traffic) = self;
+        Box::pin(async move {
+            if proxies.is_unused() {
+                return Err(UNUSED.to_owned());
+            }
+            proxies.set(proxies.faults.add(fault))?;
+            *traffic = proxies.traffic(fault)?;
+            Ok(None)
+        })
+    }
+
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        let CountedCut(proxies, fault, traffic) = self;
+        Box::pin(async move {
+            let waited = proxies.check_silence(&std::mem::take(traffic));
+            proxies.set(proxies.faults.remove(fault))?;
             Ok(Some(format!("{} bytes had waited", waited?)))
         })
     }
@@ -166,6 +200,11 @@ impl Proxies {
         let open = self.faults.open(fault).into_iter();
         let passes = Vec::from_iter(open.map(|link| self.passes(link, waiting.remove(link))));
         try_join_all(passes).await.map(|_| None)
+    }
+
+    fn traffic(&self, fault: &LinkFault) -> Result<BTreeMap<Link, Traffic>, String> {
+        let of = |link: &Link| Ok((link.clone(), self.links.traffic(link).map_err(text)?));
+        fault.links.iter().map(of).collect()
     }
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {

@@ -1,0 +1,39 @@
+//! Carries what nodes do from the parts of a lab that see it to the plan's triggers.
+
+use std::sync::Arc;
+
+use testimony_engine::trigger::NodeEvent;
+use testimony_engine::{Link, NodeName, Signal};
+use tokio::sync::mpsc::UnboundedSender;
+
+/// Reports events to the loop of a run. It never blocks, and any thread may use a clone.
+#[derive(Clone, Debug)]
+pub(crate) struct EventSink {
+    nodes: Arc<[NodeName]>,
+    signals: UnboundedSender<Signal>,
+}
+
+impl EventSink {
+    pub(crate) fn new(nodes: &[NodeName], signals: UnboundedSender<Signal>) -> Self {
+        let nodes = nodes.into();
+        EventSink { nodes, signals }
+    }
+
+    /// An event of a name that is no node's is dropped.
+    pub(crate) fn report(&self, node: &str, event: NodeEvent) {
+        if let Some(node) = self.place(node) {
+            // The loop is gone only when the run is over.
+            let _ = self.signals.send(Signal::Observed { node, event });
+        }
+    }
+
+    pub(crate) fn report_send(&self, link: &Link, bytes: usize) {
+        if let Some(to) = self.place(link.to.as_str()) {
+            self.report(link.from.as_str(), NodeEvent::Send { to, bytes });
+        }
+    }
+
+    fn place(&self, node: &str) -> Option<usize> {
+        self.nodes.iter().position(|name| name.as_str() == node)
+    }
+}
