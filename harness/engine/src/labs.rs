@@ -5,8 +5,8 @@
 use std::fmt;
 
 use Capability::{
-    Admin, Clocks, Commands, CorruptMessages, Cpu, Disks, Internals, Links, LoseMessages, Mounts,
-    Power, Processes, Programs,
+    Admin, Clocks, Commands, CorruptMessages, Cpu, Disks, Elections, Internals, Links,
+    LoseMessages, Mounts, Power, Processes, Programs,
 };
 
 /// What a lab can do to a cluster. Each kind of fault needs one capability.
@@ -37,6 +37,8 @@ pub enum Capability {
     Power,
     /// See and change what happens inside a node.
     Internals,
+    /// Kill a node when it votes or begins to lead.
+    Elections,
     /// Run the user's own commands.
     Commands,
 }
@@ -108,19 +110,19 @@ macro_rules! labs {
 labs! {
     /// Local processes on loopback, with a proxy for each link.
     Process = "process" {
-        capabilities: &[Links, Processes, Admin, Programs],
+        capabilities: &[Links, Processes, Admin, Programs, Elections],
     }
     /// Local processes in network namespaces, joined by a bridge.
     Netns = "netns" {
         capabilities: &[
             Links, Processes, Admin, Programs, LoseMessages, CorruptMessages, Clocks, Disks, Mounts,
-            Cpu, Power,
+            Cpu, Power, Elections,
         ],
         has_addresses: true,
     }
     /// A simulation of the bundled protocols. Nodes have no processor, and messages no bytes.
     Sim = "sim" {
-        capabilities: &[Links, Processes, Admin, LoseMessages, Clocks, Disks, Internals],
+        capabilities: &[Links, Processes, Admin, LoseMessages, Clocks, Disks, Internals, Elections],
         nodes: NodeSource::Simulated,
         repeatable: true,
     }
@@ -132,7 +134,7 @@ labs! {
     /// The process lab under a supervisor that decides time, chance and the order of threads. A
     /// lost packet delays its stream.
     Virtual = "virtual" {
-        capabilities: &[Links, Processes, Admin, Programs, LoseMessages, Clocks],
+        capabilities: &[Links, Processes, Admin, Programs, LoseMessages, Clocks, Elections],
         repeatable: true,
         has_interleavings: true,
     }

@@ -330,6 +330,10 @@ impl Injections {
         let down = self.down();
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
         let action = self.list[index].planned.resolve(&self.nodes, leader)?;
+        if matches!(action, Action::Ambush { .. }) && self.lag.is_some() {
+            // It begins at its event; see `spring_ambush`. An election may take its time.
+            return Err(leader.map_or(Unresolved::NoLeader.into(), |_| Obstacle::NoElection));
+        }
         for (id, kind, other) in self.in_effect() {
             if action.fights(other) || takes_turns(self.list[index].planned.kind, kind) {
                 return Err(Obstacle::Fights { id, kind });
@@ -459,6 +463,8 @@ enum Obstacle {
     Fights { id: u64, kind: FaultKind },
     #[error("{0} was down")]
     Down(NodeName),
+    #[error("no node's status showed the vote or the new leader that it waited for")]
+    NoElection,
 }
 
 impl Obstacle {

@@ -254,12 +254,12 @@ faults! {
     }
     /// An election is provoked, and the first node that votes is killed right after its vote.
     KillVoter = "kill-voter" {
-        needs: Internals, lane: Life, nodes_min: 3, weight: 2,
+        needs: Elections, lane: Life, nodes_min: 3, weight: 2,
         group: Consensus, draw: Series(AMBUSH_ROOM, |d| d.kill_voter()),
     }
     /// Three to six times in a row, a new leader is killed within its first messages.
     KillNewLeader = "kill-new-leader" {
-        needs: Internals, lane: Life, nodes_min: 3, weight: 2,
+        needs: Elections, lane: Life, nodes_min: 3, weight: 2,
         group: Consensus, draw: Series(AMBUSH_ROOM, |d| d.kill_new_leaders()),
     }
     /// The leader is killed and never restarted, at most once in a run.

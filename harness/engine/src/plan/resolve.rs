@@ -8,6 +8,7 @@ use super::spec::RunSpec;
 use super::{Plan, PlanError, PlannedInjection, RunProfile, TargetInfo, VERSION, compat};
 use crate::cluster::place::ClientPlace;
 use crate::fault::FaultKind;
+use crate::labs::Capability;
 use crate::labs::{LabKind, NodeSource};
 use crate::nemesis::{self, NemesisParams};
 use crate::units::span;
@@ -99,7 +100,14 @@ impl Plan {
             self.supports(target, *kind)?;
         }
         let draft = &chosen.map_or_else(|| profile.clone(), |chosen| profile.overlay(chosen));
-        let params = self.nemesis(draft, target)?;
+        let mut params = self.nemesis(draft, target)?;
+        // Seeds had their schedules on real servers before these kinds worked there.
+        let is_named_only = |kind: &FaultKind| {
+            kind.needs() == Capability::Elections && !self.lab_kind().is_simulated()
+        };
+        params
+            .weights
+            .retain(|kind, _| named.contains(kind) || !is_named_only(kind));
         let most = nemesis::INJECTIONS_MAX;
         let drawn = nemesis::schedule_up_to(most, self.seed, &params, self.nodes, self.time);
         let mut drawn = drawn.ok_or_else(|| too_many_faults(self.time))?;
@@ -153,7 +161,11 @@ impl Plan {
             .filter(|kind| kind.is_possible_in(&self.lab))
             .copied()
             .collect();
-        if possible.contains(&kind) {
+        // Where a leader can be killed, so can a voter or the next leader.
+        let is_at_election =
+            kind.needs() == Capability::Elections && kind.is_possible_in(&self.lab);
+        if possible.contains(&kind) || (is_at_election && possible.contains(&FaultKind::KillLeader))
+        {
             return Ok(());
         }
         Err(PlanError::Unsupported {

@@ -69,7 +69,7 @@ fn faults(
         FaultKind::Membership => system.members.is_some(),
         kind if kind.asks_an_operator() => false,
         IsolateLeader => led && connected,
-        KillLeader | PauseLeader => led,
+        KillLeader | PauseLeader | FaultKind::KillVoter | FaultKind::KillNewLeader => led,
         kind => connected || !kind.is_of_links(),
     };
     let upgrade = system.upgrade.as_ref().map(|_| FaultKind::RollingUpgrade);

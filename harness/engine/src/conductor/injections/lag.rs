@@ -91,6 +91,11 @@ impl Injections {
         }
     }
 
+    /// The moment of the schedule that has been reached; `None` if it keeps its times.
+    pub(super) fn schedule_position(&self) -> Option<Nanos> {
+        self.lag.as_ref().map(|lag| lag.position)
+    }
+
     /// How far the schedule is behind.
     pub(in crate::conductor) fn behind(&self) -> Duration {
         self.lag.as_ref().map_or(Duration::ZERO, |lag| lag.behind)

@@ -7,10 +7,10 @@
 use std::time::Duration;
 
 use super::{Injection, Injections, Obstacle, State};
-use crate::cluster::status::ClusterStatus;
+use crate::cluster::status::{ClusterStatus, Role};
 use crate::conductor::signal::Command;
 use crate::fault::action::Action;
-use crate::fault::{Fault, PlannedInjection};
+use crate::fault::{Fault, PlannedInjection, Selector, Turn};
 use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::{InjectionTrouble, Trouble};
 use crate::trigger::{ArmedTriggers, Decision, NodeEvent, StrikeLog};
@@ -21,6 +21,9 @@ use crate::units::nanos::Nanos;
 const INSTANT: Duration = Duration::from_nanos(1);
 /// A timer in real time cannot wait for less.
 const TIMER_STEP: Duration = Duration::from_millis(1);
+/// An ambush is planned just after the kill that provokes an election. That election may be over
+/// before the killed node is back, so the ambush watches from the kill on.
+const ARMED_EARLY: Duration = Duration::from_millis(100);
 
 /// The triggers of a run, and the strikes that are over.
 #[derive(Clone, Debug)]
@@ -36,7 +39,7 @@ pub(super) struct Strikes {
 }
 
 /// What an injection that is a strike has besides.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Struck {
     moves: bool,
     max_down: Option<u32>,
@@ -97,10 +100,39 @@ impl Injections {
 
     /// Shows the triggers the changes of role in a status.
     pub(in crate::conductor) fn observe_status(&mut self, now: Nanos, status: &ClusterStatus) {
-        if self.wants_events() {
+        if self.wants_events() || self.lag.is_some() {
             for (node, event) in self.strikes.triggers.changes_in(status) {
+                self.spring_ambush(now, node, &event);
                 self.observe(now, node, &event);
             }
+        }
+    }
+
+    /// On real servers an ambush is a trigger that fires once: it becomes a strike that kills the
+    /// node of its event. The simulator sees inside its nodes and carries an ambush out itself.
+    fn spring_ambush(&mut self, now: Nanos, node: usize, event: &NodeEvent) {
+        let (Some(position), name) = (self.schedule_position(), &self.nodes[node]) else {
+            return;
+        };
+        let victim = Selector::Node(name.clone());
+        let awaits = |injection: &Injection| match &injection.planned.fault {
+            _ if injection.state != State::Waiting || injection.at > position + ARMED_EARLY => {
+                false
+            }
+            Fault::Ambush { nodes, turn } if nodes.contains(&victim) => match turn {
+                Turn::Votes => *event == NodeEvent::Vote,
+                Turn::Leads => *event == NodeEvent::Role(Role::Leader),
+            },
+            _ => false,
+        };
+        let is_up = !self.down().contains(name);
+        if let Some(index) = self.list.iter().position(awaits).filter(|_| is_up) {
+            // It is counted again when it begins.
+            self.count(index).planned -= 1;
+            let ambush = &mut self.list[index];
+            let nodes = vec![victim];
+            (ambush.planned.fault, ambush.at) = (Fault::Kill { nodes }, now);
+            ambush.struck = Some(Struck::default());
         }
     }
 
