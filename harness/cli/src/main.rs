@@ -15,7 +15,9 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::fmt;
 use tracing_subscriber::prelude::*;
 
-use crate::commands::clusters::{client, dry_run, merge, node, replay, report, run, simulate};
+use crate::commands::clusters::{
+    client, dry_run, hunt, merge, node, replay, report, run, simulate,
+};
 use crate::commands::histories::{check, convert, explain, follow, shrink};
 use crate::commands::{doctor, init, manual, targets};
 use crate::files::browser;
@@ -58,6 +60,7 @@ fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
         }
         Command::Virtual => runner::run_in_the_box().map(|()| 0),
         Command::Try if arguments.inside => doctor::try_out(),
+        Command::Hunt(hunt) => hunt::run(hunt, arguments.inside),
         command if !arguments.inside && namespaces::is_elsewhere(command) => namespaces::enter(),
         command => carry_out(command).map(RunOutcome::exit_code),
     }
@@ -84,7 +87,8 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         Command::Completions(arguments) => manual::completions(arguments),
         Command::Man(arguments) => manual::man(arguments),
         Command::Node(arguments) => node::run(arguments),
-        Command::Exec(_)
+        Command::Hunt(_)
+        | Command::Exec(_)
         | Command::Enter(_)
         | Command::First(_)
         | Command::Try

@@ -33,6 +33,7 @@ use settings::BundledSettings;
 
 pub(crate) use protocols::tikv_raft::NAME as TIKV_RAFT;
 pub use protocols::{openraft, raft};
+pub use settings::setting_choices;
 
 /// A cluster of one of the bundled protocols.
 #[derive(Debug)]

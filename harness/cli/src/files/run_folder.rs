@@ -8,6 +8,7 @@ use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage};
+use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{InjectionRecord, Moment, Plan, RunSummary, StatusSample};
 use testimony_lab::sim::{self, Costs};
 use testimony_report::StoppedEarly;
@@ -165,6 +166,11 @@ impl RunFolder {
         let name = "plan.toml";
         let text = fs::read_to_string(self.file(name)).context(name)?;
         Plan::from_toml(&text).map_err(|error| placed(error, name, &text))
+    }
+
+    /// What the run's triggers saw and did, if it had any and came to its end.
+    pub(crate) fn strikes(&self) -> Option<StrikeLog> {
+        serde_json::from_slice(&fs::read(self.file(StrikeLog::FILE)).ok()?).ok()
     }
 
     /// Reads back what the run left. A harness that was killed left no summary.

@@ -8,7 +8,7 @@ use std::path::Path;
 use testimony_checker::Verdict;
 use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{
-    LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, TargetInfo, story,
+    FaultKind, LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, TargetInfo, story,
 };
 use testimony_report::{LogFile, Report, RunOutcome, power, recap};
 
@@ -204,7 +204,7 @@ impl JudgedRun {
         let lab = plan.lab_kind().row();
         let is_on_loopback = lab.nodes == NodeSource::Started && !lab.has_addresses;
         let fits = !lab.has_interleavings && (is_on_loopback || plan.system.is_none());
-        let loses_power = plan.injections.iter().any(|it| it.kind.is_of_power());
+        let loses_power = RunSpec::of(plan).fault_kinds().any(FaultKind::is_of_power);
         let can = self.outcome == RunOutcome::Violation && fits && !loses_power;
         (can && testimony_systems::targets().iter().any(has_it)).then(|| {
             self.with_limits(format!(

@@ -117,6 +117,10 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
         .as_ref()
         .map(|bug| format!(", planted bug {bug}"))
         .unwrap_or_default();
+    let triggers = match RunSpec::of(plan).keys().triggers.len() as u64 {
+        0 => String::new(),
+        count => format!(" and {}", counted(count, "trigger")),
+    };
     let place = plan.clients_at.map(|place| format!(" {place}"));
     format!(
         "seed {}: {}{bug}, {}, {}{}, {}/s, {} in {}",
@@ -126,7 +130,7 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
         counted(plan.clients.into(), "client"),
         place.unwrap_or_default(),
         counted(plan.rate.into(), "operation"),
-        counted(plan.injections.len() as u64, "fault"),
+        counted(plan.injections.len() as u64, "fault") + &triggers,
         testimony_engine::span::format(plan.time),
     )
 }

@@ -9,11 +9,13 @@ use testimony_history::Model;
 mod elle;
 mod examples;
 mod heading;
+mod hunt;
 mod internal;
 mod running;
 mod values;
 
 pub(crate) use elle::ElleOutput;
+pub(crate) use hunt::HuntArguments;
 pub(crate) use internal::{EnterArguments, ExecArguments, FirstArguments, NodeArguments};
 pub(crate) use running::{
     ClientArguments, MergeArguments, OutputArgs, Overrides, ReplayArguments, RunArguments, Shard,
@@ -59,6 +61,9 @@ pub(crate) enum Command {
     /// Run a cluster under faults and check its history.
     #[command(after_help = examples::RUN)]
     Run(RunArguments),
+    /// Search for bugs with many different runs, whose faults strike at rare events.
+    #[command(after_help = examples::HUNT)]
+    Hunt(HuntArguments),
     /// Simulate many seeds in virtual time, and keep the runs that fail.
     #[command(after_help = examples::SIMULATE)]
     Simulate(SimulateArguments),
@@ -308,6 +313,9 @@ pub(crate) struct CheckArguments {
     pub(crate) limits: Limits,
 }
 
+/// How many smaller plans are tried at most, unless another number is typed.
+pub(crate) const SHRINK_TRIES: u64 = 20_000;
+
 #[derive(Debug, Args)]
 pub(crate) struct ShrinkArguments {
     /// A run's folder, or a history.
@@ -319,7 +327,7 @@ pub(crate) struct ShrinkArguments {
     #[arg(long, short)]
     pub(crate) output: Option<PathBuf>,
     /// For a run in the sim or virtual lab: try at most this many smaller plans.
-    #[arg(long, value_name = "N", default_value_t = 20_000)]
+    #[arg(long, value_name = "N", default_value_t = SHRINK_TRIES)]
     pub(crate) tries: u64,
     /// For such a run: stop after this time. [default: 2m; virtual lab: 10m]
     #[arg(long, value_parser = humantime::parse_duration)]

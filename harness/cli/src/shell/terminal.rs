@@ -4,6 +4,7 @@
 
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 use clap::ColorChoice;
@@ -17,6 +18,7 @@ use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 
 static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
+static HAS_SOLE_BAR: AtomicBool = AtomicBool::new(false);
 
 /// From now on the program talks as was typed.
 pub(crate) fn adopt(global_args: GlobalArgs) {
@@ -111,8 +113,21 @@ pub(crate) fn bar(length: u64, words: &str) -> Option<ProgressBar> {
         ""
     };
     let style = ProgressStyle::with_template(&format!("{{bar:24{colours}}} {words}")).ok()?;
-    let is_watched = io::stderr().is_terminal() && !global_args().quiet;
+    let is_free = !HAS_SOLE_BAR.load(Ordering::Relaxed);
+    let is_watched = io::stderr().is_terminal() && !global_args().quiet && is_free;
     is_watched.then(|| ProgressBar::new(length).with_style(style.progress_chars("━╸─")))
+}
+
+/// The same, and no other bar is shown while it lives: those of runs that go on side by side would
+/// overwrite each other.
+pub(crate) fn sole_bar(length: u64, words: &str) -> Option<ProgressBar> {
+    bar(length, words).inspect(|_| HAS_SOLE_BAR.store(true, Ordering::Relaxed))
+}
+
+/// Removes a [`sole_bar`], so that others can be shown again.
+pub(crate) fn end_sole_bar(bar: &ProgressBar) {
+    bar.finish_and_clear();
+    HAS_SOLE_BAR.store(false, Ordering::Relaxed);
 }
 
 /// One line on stderr about how it goes, unless `--quiet`.

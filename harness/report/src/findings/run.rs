@@ -6,6 +6,7 @@ pub(crate) mod logs;
 use std::collections::BTreeSet;
 
 use testimony_engine::finding::{Finding, FindingKind, Severity};
+use testimony_engine::trigger::Trigger;
 use testimony_engine::{
     ClientPlace, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan, Recovery,
     RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, Trouble,
@@ -439,6 +440,9 @@ impl<'a> RunFacts<'a> {
         if more > 0 {
             words.push(format!("and {}", phrase::counted(more, "more fault")));
         }
+        let triggers = RunSpec::of(self.plan).keys().triggers.clone();
+        let trigger = |it: &Trigger| phrase::printable(&format!("strikes on {}", it.on));
+        words.extend(triggers.iter().map(trigger).collect::<BTreeSet<String>>());
         if words.is_empty() {
             "no faults".to_owned()
         } else {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use testimony_consensus::NodeId;
 use testimony_consensus::protocols;
 use testimony_consensus::replica::{Setup, StartError};
+use testimony_engine::plan::Choices;
 use testimony_engine::{TargetInfo, span};
 
 use crate::error::{NO_SUCH_SETTING, TargetError};
@@ -30,6 +31,30 @@ pub(super) fn with(own: &[(&str, &str)]) -> BTreeMap<String, String> {
     let all = own.iter().chain(&[(ATTEMPT_TIMEOUT, "400ms")]);
     all.map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
         .collect()
+}
+
+/// The values that a hunt may give to the settings of a target. Those of third-party targets are
+/// not varied, and neither are the timeouts of protocols that others wrote.
+pub fn setting_choices(info: &TargetInfo) -> Choices {
+    let declared: [(&str, &[&str]); 5] = [
+        (ATTEMPT_TIMEOUT, &["60..400ms"]),
+        ("snapshot-every", &["5..1000"]),
+        ("batch", &["1..256"]),
+        ("heartbeat", &["20..80"]),
+        ("election", &["170-280", "200-250", "210-240"]),
+    ];
+    let count = match info.name.as_str() {
+        "raft" | "multi-paxos" => declared.len(),
+        _ if info.settings.contains_key(ATTEMPT_TIMEOUT) => 2,
+        _ => 0,
+    };
+    let declared = declared.into_iter().take(count);
+    let known = declared.filter(|(name, _)| info.settings.contains_key(*name));
+    let choices = known.filter_map(|(name, values)| {
+        let values = Vec::from_iter(values.iter().map(ToString::to_string));
+        Some((name.to_owned(), values.try_into().ok()?))
+    });
+    choices.collect()
 }
 
 impl BundledSettings {

@@ -8,9 +8,8 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_engine::shrink::ddmin;
 use testimony_engine::{Plan, PlannedInjection, RunSpec};
-use testimony_report::RunOutcome;
 
-use super::shrink_run::{Allowance, Size, end_of_finding, told};
+use super::shrink_run::{Allowance, Shrunk, Size, end_of_finding, told};
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
@@ -25,7 +24,7 @@ const REST: Duration = Duration::from_secs(1);
 /// How often the smallest plan is run to record its finding.
 const RECORDINGS: usize = 3;
 
-pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<RunOutcome, Failure> {
+pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let nothing = || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
     let mut trials = Trials {
@@ -38,6 +37,9 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Ru
     terminal::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
     if let Some(end) = end_of_finding(&judged) {
         trials.shows(trials.best.until(end))?;
+    }
+    if let Some(strikes) = earlier.strikes() {
+        trials.shows(RunSpec::of(&trials.best).pinned(&strikes).into_plan())?;
     }
     let (whole, mut failure) = (trials.best.clone(), None);
     ddmin(whole.injections.clone(), |injections| {
@@ -92,7 +94,7 @@ impl Trials<'_> {
     }
 
     /// Records the smallest plan as a run of its own.
-    fn record(&self, before: &Plan) -> Result<RunOutcome, Failure> {
+    fn record(&self, before: &Plan) -> Result<Shrunk, Failure> {
         let sizes = [before, &self.best].map(Size::of);
         let summary = self
             .allowance
@@ -101,8 +103,7 @@ impl Trials<'_> {
         for _ in 0..RECORDINGS {
             let again = runner.repeat(&self.best, self.earlier)?;
             if self.is_shown_by(&again) {
-                terminal::verdict(&told(summary, &again));
-                return Ok(again.outcome);
+                return Ok(told(summary, &again));
             }
             if again.is_interrupted() {
                 break;

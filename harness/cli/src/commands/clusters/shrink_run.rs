@@ -5,14 +5,16 @@
 //! plan that does not show what was found is tried with a few more seeds.
 
 use std::fmt::Write as _;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_checker::Counterexample;
 use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::Shrinker;
+use testimony_engine::trigger::StrikeLog;
 use testimony_engine::workload::steps;
-use testimony_engine::{LabKind, Plan, Script};
+use testimony_engine::{LabKind, Plan, RunSpec, Script};
 use testimony_history::{Event, Kind, Process};
 use testimony_lab::sim::{SimOptions, simulate};
 use testimony_report::{RunOutcome, counted};
@@ -55,6 +57,18 @@ fn lab(arguments: &ShrinkArguments) -> Option<LabKind> {
 
 /// Makes the plan smaller, carries the result out, and says what is left and what happens in it.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
+    terminal::verdict(&shrink(arguments)?.text);
+    Ok(RunOutcome::Violation)
+}
+
+/// The run of the smallest plan that was found.
+pub(super) struct Shrunk {
+    pub(super) folder: PathBuf,
+    /// How much smaller it is, and its story.
+    pub(super) text: String,
+}
+
+pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
     let earlier = RunFolder::open(&arguments.input)?;
     if lab(arguments).is_some_and(|lab| lab.row().has_interleavings) {
         return super::shrink_virtual::run(arguments, &earlier);
@@ -66,7 +80,7 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let report = judged.report();
     let (plan, events) = (judged.plan(), report.recording.events.as_slice());
     let mut trials = Trials::new(arguments, plan)?;
-    let start = trials.start(plan, events);
+    let start = trials.start(plan, earlier.strikes().as_ref(), events);
     let guesses = guesses(report.counterexample(), events);
     let before = Size::of(&start);
     let shrunk = Shrinker::new(start, &mut |plan, what| trials.shows(plan, what)).shrink(&guesses);
@@ -82,7 +96,7 @@ pub(super) fn conclude(
     earlier: &RunFolder,
     shrunk: &Plan,
     text: String,
-) -> Result<RunOutcome, Failure> {
+) -> Result<Shrunk, Failure> {
     let again =
         Runner::new(Runs::usual(&arguments.out), &arguments.limits).repeat(shrunk, earlier)?;
     if again.outcome != RunOutcome::Violation {
@@ -92,12 +106,11 @@ pub(super) fn conclude(
         );
         return Err(Failure::Broken(why));
     }
-    terminal::verdict(&told(text, &again));
-    Ok(again.outcome)
+    Ok(told(text, &again))
 }
 
 /// The `text`, and then the folder, the story and the finding of the smallest plan's run.
-pub(super) fn told(mut text: String, again: &JudgedRun) -> String {
+pub(super) fn told(mut text: String, again: &JudgedRun) -> Shrunk {
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
     let report = again.report();
     let finding = report
@@ -110,7 +123,8 @@ pub(super) fn told(mut text: String, again: &JudgedRun) -> String {
     if let Some(page) = again.page() {
         let _ = writeln!(text, "\nreport: {page}");
     }
-    text
+    let folder = again.folder().to_owned();
+    Shrunk { folder, text }
 }
 
 /// How long after the first call the history has become illegal, or a finding was complete.
@@ -156,9 +170,11 @@ impl<'a> Trials<'a> {
         Ok(trials)
     }
 
-    /// The plan with its operations listed, if it still shows what was found; else as it was.
-    fn start(&mut self, plan: &Plan, events: &[Event]) -> Plan {
-        let mut listed = plan.scripted(events);
+    /// The plan with its strikes and operations listed, if it still shows what was found; else as it
+    /// was.
+    fn start(&mut self, plan: &Plan, strikes: Option<&StrikeLog>, events: &[Event]) -> Plan {
+        let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(strikes));
+        let mut listed = pinned.as_deref().unwrap_or(plan).scripted(events);
         if let Some(script) = &mut listed.script {
             script.probes = self.finding.starts_with(FindingKind::Stall.name());
         }

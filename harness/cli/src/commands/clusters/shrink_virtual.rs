@@ -10,9 +10,9 @@ use anyhow::anyhow;
 use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::{Plan, RunSpec};
-use testimony_report::{Report, RunOutcome};
+use testimony_report::Report;
 
-use super::shrink_run::{Allowance, Size, conclude, end_of_finding, guesses};
+use super::shrink_run::{Allowance, Shrunk, Size, conclude, end_of_finding, guesses};
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::virtual_lab::VirtualRun;
@@ -25,9 +25,11 @@ const HITS: u64 = 3;
 const SAMPLES: u64 = 20;
 /// A plan is tried often enough to show the finding twice, if it keeps the rate.
 const EXPECTED_HITS: u64 = 2;
+/// A plan that lists the strikes of a run is tried with so many interleavings.
+const PINNED_TRIES: u64 = 4;
 const WITHIN: Duration = Duration::from_secs(600);
 
-pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<RunOutcome, Failure> {
+pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let nothing = || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
     let end = end_of_finding(&judged).ok_or_else(nothing)?;
@@ -49,6 +51,12 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Ru
             "the finding did not come back; `testimony replay` on the folder says what differs"
         ))
     })?;
+    // Strikes can be left out one by one only if the plan lists them.
+    if let Some(strikes) = earlier.strikes() {
+        let pinned = RunSpec::of(&best).pinned(&strikes);
+        trials.interleavings = PINNED_TRIES;
+        best = trials.shows(&pinned, "list of strikes").unwrap_or(best);
+    }
     let (hits, samples) = trials.rate(&best);
     let mut remark = format!("  {hits} of {samples} other interleavings showed it");
     if hits > 0 {

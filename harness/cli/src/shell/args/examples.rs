@@ -19,6 +19,13 @@ pub(super) const RUN: &str = "Examples:
 
 More: testimony manual runs, labs, faults, workloads or scenario-keys";
 
+pub(super) const HUNT: &str = "Examples:
+  testimony hunt scenario.toml --for 10m
+  testimony hunt --bug commit-earlier-term --no-audit
+  testimony hunt --target multi-paxos --runs 1000 --keep-going
+
+More: testimony manual hunt";
+
 pub(super) const SIMULATE: &str = "Examples:
   testimony simulate --seeds 200
   testimony simulate --target multi-paxos --seeds 0..1000 --shard 1/4 --json

@@ -1,0 +1,158 @@
+//! What is hunted, and in which lab.
+
+use std::path::PathBuf;
+
+use testimony_engine::hunt::Hunt;
+use testimony_engine::labs::{LabKind, NodeSource};
+use testimony_engine::{Draft, Plan, RunSpec};
+use testimony_lab::netns;
+use testimony_systems::bundled::setting_choices;
+use testimony_systems::targets;
+
+use crate::running::{planning, scenario_file, virtual_lab};
+use crate::shell::args::HuntArguments;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// A scenario in the lab that was chosen for it.
+pub(super) struct Ground<'a> {
+    pub(super) arguments: &'a HuntArguments,
+    pub(super) lab: LabKind,
+    pub(super) hunt: Hunt,
+    /// The plan of a usual run, for what is the same in all.
+    pub(super) usual: RunSpec,
+    scenario: Option<PathBuf>,
+    names_a_system: bool,
+}
+
+impl<'a> Ground<'a> {
+    /// The scenario in the lab that it names, or else in the strongest that can have it. Also
+    /// returns the lab to try if the system turns out not to run there.
+    pub(super) fn choose(
+        arguments: &'a HuntArguments,
+        inside: bool,
+    ) -> Result<(Self, Option<LabKind>), Failure> {
+        let is_typed = arguments.target.is_some() || arguments.bug.is_some();
+        let scenario = match is_typed {
+            true => arguments.scenario.clone(),
+            false => scenario_file::or_usual(arguments.scenario.as_deref()),
+        };
+        let mut draft = scenario_file::over(scenario.as_deref(), typed(arguments)?)?;
+        if let (None, None, Some(bug)) = (&draft.target, &draft.system, &draft.bug) {
+            let owner = targets().into_iter().find(|info| info.bug(bug).is_some());
+            draft.target = owner.map(|info| info.name);
+        }
+        if draft.lab.is_some() || inside {
+            return Ok((Ground::of(arguments, scenario, draft)?, None));
+        }
+        let in_lab = |lab: LabKind| {
+            let mut draft = draft.clone();
+            draft.lab = Some(lab.name().to_owned());
+            let ground = Ground::of(arguments, scenario.clone(), draft).ok()?;
+            is_available(lab).then_some(ground)
+        };
+        let mut grounds = strongest_first().into_iter().filter_map(in_lab);
+        match grounds.next() {
+            Some(ground) if ground.lab.is_simulated() => Ok((ground, None)),
+            Some(ground) => Ok((ground, grounds.next().map(|next| next.lab))),
+            // The target's usual lab says best what is wrong.
+            None => Ok((
+                Ground::of(arguments, scenario.clone(), draft.clone())?,
+                None,
+            )),
+        }
+    }
+
+    fn of(
+        arguments: &'a HuntArguments,
+        scenario: Option<PathBuf>,
+        mut draft: Draft,
+    ) -> Result<Self, Failure> {
+        let mut info = planning::info(&draft)?;
+        Hunt::blind(&mut info);
+        draft.seed = Some(0);
+        // This tells a mistake of the scenario with its line.
+        let usual = planning::resolved(draft.clone(), &info, scenario.as_deref())?;
+        let usual = RunSpec::of(&planning::overridden(usual, &arguments.overrides)?);
+        let (names_a_system, choices) = (
+            scenario_file::names_a_system(&draft),
+            setting_choices(&info),
+        );
+        draft.lab = Some(usual.lab.clone());
+        Ok(Ground {
+            arguments,
+            lab: usual.lab_kind(),
+            hunt: Hunt::new(draft, info, choices).map_err(Failure::usage)?,
+            usual,
+            scenario,
+            names_a_system,
+        })
+    }
+
+    pub(super) fn names_a_system(&self) -> bool {
+        self.names_a_system
+    }
+
+    pub(super) fn announce(&self) {
+        if !self.names_a_system {
+            terminal::tell(scenario_file::BUNDLED);
+        }
+        let file = self.scenario.as_ref();
+        let file = file.map_or_else(String::new, |it| format!(" of {}", it.display()));
+        let (name, lab) = (self.usual.system_name(), self.lab);
+        terminal::progress(&format!("hunting {name}{file} in the {lab} lab"));
+    }
+
+    /// The plan of one of the hunt's drafts.
+    pub(super) fn plan(&self, draft: Draft) -> Result<Plan, Failure> {
+        let plan = planning::resolved(draft, self.hunt.target(), self.scenario.as_deref())?;
+        let mut spec = RunSpec::of(&planning::overridden(plan, &self.arguments.overrides)?);
+        if self.lab.is_simulated() {
+            let events = Hunt::events_max(&spec);
+            spec.change_keys(|keys| {
+                keys.sim.audit &= !self.arguments.no_audit;
+                keys.sim.events.get_or_insert(events);
+            });
+        }
+        Ok(spec.into_plan())
+    }
+}
+
+/// The labs that a hunt chooses from. One that repeats a run is stronger, since it can shrink a
+/// finding and use all cores; of two others the one with more kinds of faults is.
+fn strongest_first() -> Vec<LabKind> {
+    let starts_nodes = |lab: &LabKind| lab.is_simulated() || lab.row().nodes == NodeSource::Started;
+    let mut labs = Vec::from_iter(LabKind::ALL.iter().copied().filter(starts_nodes));
+    labs.sort_by_key(|lab| {
+        (
+            lab.is_simulated(),
+            lab.row().repeatable,
+            lab.row().capabilities.len(),
+        )
+    });
+    labs.reverse();
+    labs
+}
+
+fn is_available(lab: LabKind) -> bool {
+    let has_network =
+        |supports: Vec<netns::Support>| supports.first().is_some_and(|it| it.missing.is_none());
+    let row = lab.row();
+    (!row.has_interleavings || virtual_lab::obstacle().is_none())
+        && (!row.has_addresses || netns::try_from_outside().is_ok_and(has_network))
+}
+
+fn typed(arguments: &HuntArguments) -> Result<Draft, Failure> {
+    let workload = arguments.workload.as_deref().map(planning::workload);
+    Ok(Draft {
+        target: arguments.target.clone(),
+        bug: arguments.bug.clone(),
+        lab: arguments.lab.clone(),
+        nodes: arguments.nodes,
+        time: arguments.time,
+        settings: arguments.property.settings(),
+        workload: workload.transpose()?,
+        nemesis: planning::nemesis(arguments.nemesis.as_ref())?,
+        ..Draft::default()
+    })
+}
