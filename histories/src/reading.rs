@@ -7,7 +7,6 @@ pub(crate) mod entries;
 pub(crate) mod errors;
 pub(crate) mod fields;
 pub(crate) mod gather;
-pub(crate) mod mismatch;
 pub(crate) mod options;
 pub(crate) mod outcomes;
 pub(crate) mod strings;

@@ -26,7 +26,7 @@ pub(crate) use reader::{event_of_line, forms, own_header, read};
 pub(crate) use syntax::{Form, SyntaxError, What};
 pub(crate) use writer::write;
 
-pub use crate::reading::mismatch::{MISMATCHES, NAMES_THE_VALUE};
+pub use crate::reading::outcomes::{MISMATCHES, NAMES_THE_VALUE};
 
 /// What comes before the header in our own EDN: the beginning of a comment.
 const HEADER: &str = ";; testimony ";

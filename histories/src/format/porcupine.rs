@@ -12,8 +12,8 @@ use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::gather::Gather;
-use crate::reading::mismatch;
 use crate::reading::options::ReadOptions;
+use crate::reading::outcomes;
 use crate::value::Value;
 
 /// Reads a log. O(n) in its length.
@@ -153,7 +153,7 @@ fn from_forms(
     if event.f == Function::Cas && event.is_of_client() {
         match kind {
             Kind::Ok => event.swapped = Some(true),
-            Kind::Fail => mismatch::refuse(&mut event),
+            Kind::Fail => outcomes::refuse(&mut event),
             Kind::Invoke | Kind::Info => {}
         }
     }

@@ -6,8 +6,8 @@
 //! where the value that was found is told.
 
 use crate::events::event::{Event, Kind};
-use crate::reading::mismatch;
 use crate::reading::options::FailedCas;
+use crate::reading::outcomes;
 use crate::value::Value;
 
 /// Makes an answer of a failed comparison, if it is one. Returns whether it was read as silent
@@ -48,7 +48,7 @@ fn says_mismatch(event: &Event, expected: &Value, failed_cas: FailedCas) -> bool
         FailedCas::Detect => match found(event) {
             // The value was right, so something else was compared.
             Some(found) => found.canonical() != *expected,
-            None => word(event).is_some_and(|word| mismatch::NAMES_THE_VALUE.contains(&word)),
+            None => word(event).is_some_and(|word| outcomes::NAMES_THE_VALUE.contains(&word)),
         },
     }
 }
@@ -70,7 +70,7 @@ fn found(event: &Event) -> Option<Value> {
 
 /// Whether an error has the look of a comparison that did not match.
 fn names_comparison(event: &Event) -> bool {
-    word(event).is_some_and(|word| mismatch::MISMATCHES.contains(&word))
+    word(event).is_some_and(|word| outcomes::MISMATCHES.contains(&word))
 }
 
 /// The word of an error: the error itself, or the keyword before what is said about it.
@@ -88,10 +88,10 @@ fn word(event: &Event) -> Option<&str> {
 /// A comparison that did not match is an answer.
 fn refuse(event: &mut Event) {
     event.actual = found(event);
-    mismatch::refuse(event);
+    outcomes::refuse(event);
     event.value = None;
     // Our own format says that with a field.
     event
         .error
-        .take_if(|error| *error == Value::str(mismatch::NO_MATCH));
+        .take_if(|error| *error == Value::str(outcomes::NO_MATCH));
 }

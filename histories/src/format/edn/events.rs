@@ -12,8 +12,7 @@ use crate::reading::definition::{Entry, Reading};
 use crate::reading::entries::Entries;
 use crate::reading::errors::ReadProblem;
 use crate::reading::fields::Part;
-use crate::reading::mismatch::NO_MATCH;
-use crate::reading::outcomes::Meaning;
+use crate::reading::outcomes::{Meaning, NO_MATCH};
 use crate::reading::strings::Strings;
 use crate::value::Value;
 

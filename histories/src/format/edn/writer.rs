@@ -11,7 +11,7 @@ use crate::events::recording::{Order, Recording};
 use crate::format::jsonl;
 use crate::models::function::Function;
 use crate::models::micro::Micro;
-use crate::reading::mismatch::NO_MATCH;
+use crate::reading::outcomes::NO_MATCH;
 use crate::value::{Value, json};
 
 /// Writes a recording.
