@@ -17,6 +17,7 @@ mod raw;
 mod rules;
 mod settled;
 mod transactions;
+mod unpacking;
 
 use std::sync::Arc;
 
@@ -30,6 +31,7 @@ pub(crate) use rules::keys::Pairs;
 pub(crate) use rules::synonyms::{finds, is_read, known};
 pub(crate) use settled::Settled;
 pub(crate) use transactions::{is_transaction, unnamed_process};
+pub(crate) use unpacking::{Events, Silent, Unpacker};
 
 /// What a person says about a recording of somebody else's format, beyond [`ReadOptions`].
 ///
@@ -54,6 +56,10 @@ pub struct Conventions {
     pub(crate) memory_limit: Option<u64>,
     /// Whether the fields that nothing reads are dropped from the events of clients.
     pub(crate) drops_extras: bool,
+    /// How many threads read, the calling one included. 0 means 1.
+    pub(crate) threads: usize,
+    /// How many bytes a thread reads at a time, if that is to be less than usual.
+    pub(crate) block: Option<usize>,
 }
 
 impl Conventions {
@@ -112,6 +118,12 @@ impl Conventions {
             memory_limit: Some(bytes),
             ..self
         }
+    }
+
+    /// So many threads may read a long file, the calling one included. The result is the same.
+    #[must_use]
+    pub fn threads(self, threads: usize) -> Self {
+        Conventions { threads, ..self }
     }
 
     /// All that a person said as one reading. Columns are short forms of its entries.

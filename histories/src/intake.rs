@@ -13,7 +13,6 @@ mod repeats;
 mod row;
 mod rules;
 mod scanner;
-mod threads;
 mod transactions;
 
 use std::io::{self, Read};
@@ -31,6 +30,7 @@ use crate::pairing::errors::HistoryError;
 use crate::reading::encoding::{BYTE_ORDER_MARK, LOOKED_AT, Saved};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::{Format, ReadOptions};
+use crate::reading::relay;
 use crate::reading::strings::Strings;
 use blocks::Blocks;
 pub use foreign::{read_account, read_events};
@@ -226,6 +226,7 @@ fn read_once<'a>(
     let mut conventions = conventions.clone();
     conventions.model = conventions.model.or(options.model);
     conventions.drops_extras = true;
+    (conventions.threads, conventions.block) = (options.threads, Some(options.block));
     let told = foreign::read(start, source, open, &options.read, &conventions)?;
     foreign::pair(told, options).map(|intake| Attempt::Read(Box::new(intake)))
 }
@@ -305,8 +306,20 @@ impl<R: Read + Send> JsonLines<R> {
         let model = model.unwrap_or(Model::Register);
         let mut pairing = Pairing::new(model, self.header.initial.clone(), self.line)
             .with_clock_error(self.header.clock_error());
-        pairing.take(first)?;
-        let closed = threads::take_all(self.blocks, pairing, options.threads)?.close();
+        pairing.take_lines(first)?;
+        // Starting a thread takes longer than reading a short history.
+        let threads = if self.blocks.has_ended {
+            1
+        } else {
+            options.threads
+        };
+        relay::run(
+            &mut relay::scanners(threads, Scanner::default),
+            self.blocks.all(),
+            |scanner, block| block.map(|text| scanner.scan(text)),
+            |_, batch| Ok::<(), CompactError>(pairing.take_lines(batch?)?),
+        )?;
+        let closed = pairing.close();
         let model_from = match told {
             Some((_, from)) => from,
             None => match closed.called.suggested_model() {

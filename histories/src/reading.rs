@@ -9,5 +9,6 @@ pub(crate) mod fields;
 pub(crate) mod gather;
 pub(crate) mod options;
 pub(crate) mod outcomes;
+pub(crate) mod relay;
 pub(crate) mod strings;
 pub(crate) mod window;

@@ -64,7 +64,8 @@ fn both_ways(value: &Value) -> [&Value; 2] {
 
 impl Glance {
     pub(super) fn see(&mut self, number: u32, pair: &Pair, is_of_client: bool) {
-        for placed in pair.events() {
+        for placed in [&pair.call, &pair.end] {
+            let Some(placed) = placed else { continue };
             if transactions::is_one(&placed.event) {
                 let place = placed.place(|columns| columns.f);
                 self.transaction = Some(self.transaction.map_or(place, |it| it.min(place)));
@@ -83,18 +84,16 @@ impl Glance {
             self.named.insert(Arc::clone(name), number);
         }
         let end = end.filter(|end| end.event.kind == Kind::Ok);
-        if !self.functions.contains_key(&call.f) {
-            let calls = Calls {
+        let calls = match self.functions.get_mut(&call.f) {
+            Some(calls) => calls,
+            None => self.functions.entry(call.f.clone()).or_insert(Calls {
                 place: placed.place(|columns| columns.f),
                 has_completed: false,
                 lacks_argument: false,
-            };
-            self.functions.insert(call.f.clone(), calls);
-        }
-        if let Some(calls) = self.functions.get_mut(&call.f) {
-            calls.has_completed |= end.is_some();
-            calls.lacks_argument |= lacks_argument(call.value.as_ref());
-        }
+            }),
+        };
+        calls.has_completed |= end.is_some();
+        calls.lacks_argument |= lacks_argument(call.value.as_ref());
         self.calls += 1;
         self.keyed_calls += u64::from(!matches!(call.key, None | Some(Value::Null)));
         self.completed += u64::from(end.is_some());

@@ -19,6 +19,7 @@ use crate::packed::{Packed, Pair, Placed, Step};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::options::{Format, ReadOptions};
+use crate::reading::window::PART;
 
 /// What an operation takes in columns, beside what it takes while it is packed.
 const COLUMNS_BYTES: u64 = 80;
@@ -53,7 +54,13 @@ pub(crate) struct Raw<'a> {
     pub(super) extras: Extras,
     pub(super) outcomes: Outcomes,
     /// By the code of its process: the call that waits for its completion, and its pair.
-    open: Vec<Option<(u32, Box<Placed>)>>,
+    open: Vec<Option<(u32, Box<Pair>)>>,
+    /// Empty pairs, kept for their memory.
+    #[expect(
+        clippy::vec_box,
+        reason = "a pair is too large to be moved for each call"
+    )]
+    spare: Vec<Box<Pair>>,
     /// Events that wait to be sorted by time.
     unsorted: Vec<(Placed, Said)>,
     /// The latest index, and whether each was above the one before.
@@ -89,6 +96,7 @@ impl<'a> Raw<'a> {
             extras,
             outcomes: Outcomes::default(),
             open: Vec::new(),
+            spare: Vec::new(),
             unsorted: Vec::new(),
             indices: (None, true),
         })
@@ -119,10 +127,16 @@ impl<'a> Raw<'a> {
         self.conventions.clock_error
     }
 
+    /// How many threads may read the text, and how many bytes each at a time.
+    pub(crate) fn threads(&self) -> (usize, usize) {
+        let block = self.conventions.block.unwrap_or(PART);
+        (self.conventions.threads, block.clamp(1, PART))
+    }
+
     /// Takes `zero` off every time so far.
     pub(crate) fn count_time_from(&mut self, zero: u64) {
         self.packed.count_time_from(zero);
-        let open = self.open.iter_mut().flatten().map(|(_, call)| &mut **call);
+        let open = self.open.iter_mut().flatten().flat_map(|it| &mut it.1.call);
         for placed in open.chain(self.unsorted.iter_mut().map(|it| &mut it.0)) {
             placed.event.time = placed.event.time.map(|time| time.saturating_sub(zero));
         }
@@ -134,36 +148,44 @@ impl<'a> Raw<'a> {
     }
 
     /// Takes the next event.
-    pub(crate) fn event(&mut self, mut placed: Placed, said: Said) -> Result<(), ReadError> {
+    pub(crate) fn event(&mut self, placed: Placed, said: Said) -> Result<(), ReadError> {
+        self.take_event(&mut Some(placed), said)
+    }
+
+    /// Takes the next event out of a slot, which saves moving it twice.
+    pub(crate) fn take_event(
+        &mut self,
+        slot: &mut Option<Placed>,
+        said: Said,
+    ) -> Result<(), ReadError> {
+        let Some(placed) = slot else { return Ok(()) };
         self.ledger.account.records += 1;
         if !self.renames(&mut placed.event, placed.line) {
             return Ok(());
         }
         if !self.options.sort_by_time {
-            return self.pair(placed, said);
+            return self.pair(slot, said);
         }
         if !placed.is_indexed {
             (placed.event.index, placed.is_indexed) = (self.unsorted.len() as u64, true);
         }
-        self.unsorted.push((placed, said));
+        self.unsorted
+            .extend(slot.take().map(|placed| (placed, said)));
         Ok(())
     }
 
     /// Takes the next whole operation. Its further fields stand on the completion.
-    pub(crate) fn operation(
-        &mut self,
-        mut call: Placed,
-        mut end: Placed,
-        said: Said,
-    ) -> Result<(), ReadError> {
+    pub(crate) fn operation(&mut self, pair: &mut Pair, said: Said) -> Result<(), ReadError> {
         self.ledger.account.records += 1;
-        if self.renames(&mut call.event, call.line) {
-            end.event.f.clone_from(&call.event.f);
-            let code = self.packed.code(&call.event.process);
-            let number = self.packed.reserve(code);
-            return self.store(number, Some(call), Some(end), said);
+        let Some(call) = &mut pair.call else {
+            return Ok(());
+        };
+        if !self.renames(&mut call.event, call.line) {
+            return Ok(());
         }
-        Ok(())
+        let code = self.packed.code(&call.event.process);
+        let number = self.packed.reserve(code);
+        self.store(number, pair, said)
     }
 
     /// Calls an event by the name that the models know. Returns whether it is kept.
@@ -202,7 +224,8 @@ impl<'a> Raw<'a> {
         self.conventions.model.or(self.header.model)
     }
 
-    fn pair(&mut self, placed: Placed, said: Said) -> Result<(), ReadError> {
+    fn pair(&mut self, slot: &mut Option<Placed>, said: Said) -> Result<(), ReadError> {
+        let Some(placed) = slot else { return Ok(()) };
         let index = match placed.is_indexed {
             true => placed.event.index,
             false => self.packed.steps.len() as u64,
@@ -214,19 +237,29 @@ impl<'a> Raw<'a> {
         }
         let open = self.open[code as usize].take();
         if placed.event.kind != Kind::Invoke {
-            let (number, call) = open.unzip();
-            let number = number.unwrap_or_else(|| self.packed.reserve(code));
+            let (number, mut pair) =
+                open.unwrap_or_else(|| (self.packed.reserve(code), self.blank()));
+            std::mem::swap(&mut pair.end, slot);
             self.packed.steps.push(Step::new(number, true));
-            return self.store(number, call.map(|call| *call), Some(placed), said);
+            let stored = self.store(number, &mut pair, said);
+            (pair.call, pair.end) = (None, None);
+            self.spare.push(pair);
+            return stored;
         }
         // Two open calls of one process are an error where events are paired into operations.
-        if let Some((number, call)) = open {
-            self.store(number, Some(*call), None, None)?;
+        if let Some((number, mut pair)) = open {
+            self.store(number, &mut pair, None)?;
         }
         let number = self.packed.reserve(code);
         self.packed.steps.push(Step::new(number, false));
-        self.open[code as usize] = Some((number, Box::new(placed)));
+        let mut pair = self.blank();
+        std::mem::swap(&mut pair.call, slot);
+        self.open[code as usize] = Some((number, pair));
         Ok(())
+    }
+
+    fn blank(&mut self) -> Box<Pair> {
+        self.spare.pop().unwrap_or_default()
     }
 
     /// Stores what still waits when the file has ended.
@@ -240,22 +273,15 @@ impl<'a> Raw<'a> {
         let mut sorted: Vec<_> = timed.collect();
         sorted.sort_by_key(|(time, _)| *time);
         for (_, (placed, said)) in sorted {
-            self.pair(placed, said)?;
+            self.pair(&mut Some(placed), said)?;
         }
-        for (number, call) in std::mem::take(&mut self.open).into_iter().flatten() {
-            self.store(number, Some(*call), None, None)?;
+        for (number, mut pair) in std::mem::take(&mut self.open).into_iter().flatten() {
+            self.store(number, &mut pair, None)?;
         }
         Ok(())
     }
 
-    fn store(
-        &mut self,
-        number: u32,
-        call: Option<Placed>,
-        end: Option<Placed>,
-        said: Said,
-    ) -> Result<(), ReadError> {
-        let mut pair = Pair { call, end };
+    fn store(&mut self, number: u32, pair: &mut Pair, said: Said) -> Result<(), ReadError> {
         let not_clients = &self.conventions.not_clients;
         let is_of_client = pair.events().next().is_some_and(|first| {
             let may_call = self.shape != Shape::Settled && first.event.kind == Kind::Invoke;
@@ -263,10 +289,10 @@ impl<'a> Raw<'a> {
             event.is_of_client() || (may_call && is_client(event, self.model(), not_clients))
         });
         if is_of_client || said.is_some() {
-            self.conclude(&mut pair, said);
+            self.conclude(pair, said);
         }
-        self.glance.see(number, &pair, is_of_client);
-        self.packed.store(number, &pair);
+        self.glance.see(number, pair, is_of_client);
+        self.packed.store(number, pair);
         if number.is_multiple_of(1 << 12) {
             self.reserve(COLUMNS_BYTES)?;
         }
@@ -280,10 +306,13 @@ impl<'a> Raw<'a> {
         if let Some(end) = &mut pair.end {
             let is_marked = self.shape != Shape::Settled;
             let mark = is_marked.then(|| self.extras.mark(&end.event, end.line, ledger));
-            let uncalled = pair.call.is_none().then(|| end.event.clone());
-            if let Some(call) = pair.call.as_ref().map(|it| &it.event).or(uncalled.as_ref()) {
+            let conclude = |call: &Event, end: &mut Placed| {
                 let events = (call, &mut end.event, end.line);
                 self.outcomes.conclude(events, said, mark.flatten(), ledger);
+            };
+            match &pair.call {
+                Some(call) => conclude(&call.event, end),
+                None => conclude(&end.event.clone(), end),
             }
         }
         for placed in pair.events().filter(|it| it.event.extra.is_some()) {

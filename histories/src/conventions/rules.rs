@@ -33,6 +33,8 @@ use wrappers::Shapes;
 #[derive(Default)]
 pub(super) struct Rules {
     pub(super) numbers: Numbers,
+    /// Whether events lose the names of their clients when they get numbers.
+    pub(super) drops_names: bool,
     split: Split,
     /// The fields that form the key.
     pub(super) key: Vec<Arc<str>>,
@@ -153,7 +155,9 @@ impl Rules {
     /// as silent, and may be a mismatch.
     pub(super) fn apply(&self, number: u32, pair: &mut Pair) -> Result<bool, ReadError> {
         for event in pair.events_mut() {
-            self.numbers.apply(event);
+            if let Process::Named(_) = event.process {
+                self.numbers.apply(event, !self.drops_names);
+            }
             if let (Some(threads), Process::Client(process)) = (self.threads, &mut event.process) {
                 *process %= threads;
             }

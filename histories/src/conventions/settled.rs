@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 
 use super::raw::{Raw, Shape};
-use super::rules::Rules;
 use super::rules::clients::{Numbers, is_known};
 use super::transactions::{self, rows};
+use super::unpacking::Events;
 use crate::account::unread::{self, Surroundings};
 use crate::account::{Account, Concern, Doubt};
 use crate::events::event::Process;
@@ -40,104 +40,13 @@ pub(crate) struct Settled {
     pub(crate) tells_initial: bool,
     /// Whether its events are in the order of clocks.
     pub(crate) is_by_clocks: bool,
-    events: Events,
-}
-
-#[derive(Default)]
-struct Events {
-    packed: Packed,
-    rules: Rules,
-    /// Whether indices repeat, so that every event gets its position instead.
-    renumbers: bool,
-}
-
-impl Events {
-    /// Hands on each event in order. Returns the warning about silent comparisons.
-    fn each(
-        &self,
-        mut take: impl FnMut(Placed) -> Result<(), ReadError>,
-    ) -> Result<Option<Warning>, ReadError> {
-        let mut silent: Option<(u32, u64)> = None;
-        let mut ends: FxHashMap<u32, Placed> = FxHashMap::default();
-        let mut steps = (0..).zip(&self.packed.steps).peekable();
-        let mut give = |mut placed: Placed, position: u64| {
-            if self.renumbers || !placed.is_indexed {
-                placed.event.index = position;
-            }
-            take(placed)
-        };
-        while let Some((position, step)) = steps.next() {
-            if let Some(end) = step.is_end().then(|| ends.remove(&step.pair())).flatten() {
-                give(end, position)?;
-                continue;
-            }
-            let mut pair = self.packed.pair(step.pair());
-            if self.rules.apply(step.pair(), &mut pair)? {
-                let line = pair.end.as_ref().map_or(0, |end| end.line);
-                let (first, times) = silent.get_or_insert((line, 0));
-                (*first, *times) = (line.min(*first), *times + 1);
-            }
-            match (pair.call, pair.end) {
-                (Some(call), Some(end)) => {
-                    give(call, position)?;
-                    match steps.next_if(|(_, next)| next.pair() == step.pair()) {
-                        Some((position, _)) => give(end, position)?,
-                        None => drop(ends.insert(step.pair(), end)),
-                    }
-                }
-                (Some(only), None) | (None, Some(only)) => give(only, position)?,
-                (None, None) => {}
-            }
-        }
-        Ok(silent.map(|(line, times)| Warning::SilentCas { line, times }))
-    }
-
-    fn unpack(
-        self,
-        into: &mut Recording,
-        keeps: &dyn Fn(&Placed) -> bool,
-    ) -> Result<(), ReadError> {
-        let silent = self.each(|placed| {
-            if keeps(&placed) {
-                into.events.push(placed.event);
-                into.lines.push(placed.line);
-                into.columns.push(placed.columns);
-            }
-            Ok(())
-        })?;
-        into.warnings.extend(silent);
-        Ok(())
-    }
-
-    /// The index and the line of each event, in order.
-    fn indices(&self) -> impl Iterator<Item = (u64, u32)> {
-        (0..)
-            .zip(&self.packed.steps)
-            .filter_map(|(position, step)| {
-                let placed = self.packed.event(*step)?;
-                let is_own = placed.is_indexed && !self.renumbers;
-                Some((
-                    if is_own { placed.event.index } else { position },
-                    placed.line,
-                ))
-            })
-    }
+    pub(crate) events: Events,
 }
 
 impl Settled {
     /// Whether its events are in [`Settled::recording`] already.
     pub(crate) fn is_unpacked(&self) -> bool {
         self.events.packed.len() == 0
-    }
-
-    /// Hands on each event in order, and lets go of them.
-    pub(crate) fn each(
-        &mut self,
-        take: impl FnMut(Placed) -> Result<(), ReadError>,
-    ) -> Result<(), ReadError> {
-        let silent = std::mem::take(&mut self.events).each(take)?;
-        self.recording.warnings.extend(silent);
-        Ok(())
     }
 
     /// Puts those events into [`Settled::recording`] that `keeps` asks for.
@@ -343,7 +252,7 @@ impl Raw<'_> {
         names.sort_by_key(|(_, first)| **first);
         let names = self.with_further_processes(names.into_iter().map(|it| it.0), packed);
         let (numbers, warning) = Numbers::of(names, packed.processes.iter());
-        rules.numbers = numbers;
+        (rules.numbers, rules.drops_names) = (numbers, self.conventions.drops_extras);
         self.warnings.extend(warning);
         let keyed = match self.options.keyed {
             Keyed::Detect if !guesses => Keyed::No,

@@ -96,7 +96,7 @@ fn number_named(recording: &mut Recording, not_clients: &[Arc<str>]) {
     let processes = recording.events.iter().map(|event| &event.process);
     let (numbers, warning) = Numbers::of(names.collect(), processes);
     for event in &mut recording.events {
-        numbers.apply(event);
+        numbers.apply(event, true);
     }
     recording.warnings.extend(warning);
 }

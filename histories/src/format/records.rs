@@ -13,19 +13,17 @@ mod json;
 mod layout;
 mod operation;
 mod outcome;
+mod part;
 mod record;
 pub(crate) mod table;
 
 use std::sync::Arc;
-
-use rustc_hash::FxHashMap;
 
 use crate::account::ledger::Why;
 use crate::account::{Concern, Doubt};
 use crate::conventions::{Raw, Shape};
 use crate::events::place::Place;
 use crate::events::recording::{Counted, Order, Warning};
-use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::reading::definition::Entry;
 use crate::reading::errors::{ReadError, ReadProblem};
@@ -64,17 +62,12 @@ struct Collector<'a, 'r> {
     first: Option<Place>,
     /// The first line of other records before it, and how many those are.
     skipped: Option<(u32, u64)>,
-    /// The function that each name of an operation means.
-    functions: FxHashMap<Arc<str>, Function>,
     clock: Clock,
-    unit: Option<Unit>,
     outcomes: Outcomes,
     /// How many fields a person named as the key.
     key_fields: usize,
     /// Whether a person said that each operation has a client of its own.
     separates_clients: bool,
-    /// Whether a person said what the numbers of operations mean.
-    renames_numbers: bool,
     /// Whether functions are numbers, as in Porcupine's map, in which each key starts as the empty
     /// string.
     are_numbered: bool,
@@ -96,13 +89,10 @@ impl<'a, 'r> Collector<'a, 'r> {
             sample: Some(Vec::new()),
             first: None,
             skipped: None,
-            functions: FxHashMap::default(),
             clock: Clock::default(),
-            unit: told.unit(),
             outcomes: Outcomes::default(),
             key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
             separates_clients: told.fields(Part::Process).is_some_and(<[_]>::is_empty),
-            renames_numbers: ["0", "1"].iter().any(|word| told.function(word).is_some()),
             are_numbered: false,
             are_invoked: false,
             has_ends: false,
@@ -123,31 +113,6 @@ impl<'a, 'r> Collector<'a, 'r> {
         }
     }
 
-    /// Gives a record its parts and its function.
-    fn arrange(&mut self, record: &mut Record) {
-        self.layout.arrange(record);
-        record.f = match record.called() {
-            Some(Value::Str(word)) if let Some(f) = self.functions.get(word) => Some(f.clone()),
-            Some(Value::Str(word)) => Some(self.function(word)),
-            Some(Value::Int(number)) if self.renames_numbers => {
-                Some(self.function(&number.to_string().into()))
-            }
-            None if record.has_micros() => Some(Function::Txn),
-            _ => record.numbered().map(Function::from_name),
-        };
-    }
-
-    fn function(&mut self, word: &Arc<str>) -> Function {
-        let f = match self.raw.ledger.told.function(word) {
-            Some(Some(f)) => f.clone(),
-            // It keeps its name, by which it is then skipped.
-            Some(None) => Function::Other(Arc::clone(word)),
-            None => record::function(word),
-        };
-        self.functions.insert(Arc::clone(word), f.clone());
-        f
-    }
-
     /// Infers what the first records show, and then reads them.
     fn take_sample(&mut self) -> Result<(), ReadError> {
         let Some(mut rows) = self.sample.take() else {
@@ -155,7 +120,9 @@ impl<'a, 'r> Collector<'a, 'r> {
         };
         let arranged = |collector: &mut Self| {
             let mut records = rows.clone();
-            records.iter_mut().for_each(|it| collector.arrange(it));
+            records
+                .iter_mut()
+                .for_each(|it| collector.layout.arrange(it));
             records
         };
         let mut records = arranged(self);
@@ -181,7 +148,7 @@ impl<'a, 'r> Collector<'a, 'r> {
         if !are_events || event::returns(record) {
             self.outcomes.foresee(record, f, &mut self.raw.ledger);
         }
-        let Ok((start, end)) = self.moments(record) else {
+        let Ok((start, end)) = self.layout.moments(record) else {
             return;
         };
         if !start.is_negative() {
@@ -202,17 +169,9 @@ impl<'a, 'r> Collector<'a, 'r> {
         }
     }
 
-    fn moment(&self, record: &Record, part: Part) -> Result<Option<Moment>, ReadError> {
-        let Some(cell) = record.cell(part) else {
-            return Ok(None);
-        };
-        let unit = cell.named.and_then(|named| named.unit).or(self.unit);
-        Moment::of(&cell.value, unit).map_err(|problem| record.error(part, problem))
-    }
-
     /// Reads a record. What stands before the first event or operation tells of the run.
     fn apply(&mut self, record: &mut Record) -> Result<(), ReadError> {
-        self.arrange(record);
+        self.layout.arrange(record);
         if self.first.is_none() {
             let Some(shape) = shape_of(record)? else {
                 self.skipped.get_or_insert((record.line, 0)).1 += 1;
@@ -229,6 +188,11 @@ impl<'a, 'r> Collector<'a, 'r> {
                 .map(|(line, times)| Warning::LinesSkipped { line, times });
             self.raw.warnings.extend(skipped);
         }
+        self.read(record)
+    }
+
+    /// Reads an event or an operation that has its parts.
+    fn read(&mut self, record: &mut Record) -> Result<(), ReadError> {
         self.layout.note_read(record);
         match self.raw.shape {
             Shape::Operations => self.take_operation(record),

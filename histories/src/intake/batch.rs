@@ -2,18 +2,21 @@
 
 use crate::compact::{ValueId, Values};
 use crate::events::place::Place;
-use crate::format::jsonl::{EventLine, event};
+use crate::format::jsonl::EventLine;
 use crate::intake::row::{Batch, Datum, Row};
 use crate::models::row::Shape;
 use crate::pairing::errors::HistoryError;
 use crate::pairing::vocabulary::Complaint;
-use crate::reading::strings::Strings;
 
 /// A batch and the numbers of the values that it holds, as far as they are known.
 pub(super) struct NumberedBatch<'a> {
     pub(super) scanned: &'a Batch,
     pub(super) ids: Vec<ValueId>,
+    pub(super) recall: Recall<'a>,
 }
+
+/// Reads the whole event of a row again.
+pub(super) type Recall<'a> = &'a dyn Fn(&Batch, &Row) -> EventLine;
 
 impl NumberedBatch<'_> {
     /// The number of a value, a new one if it has none yet.
@@ -62,16 +65,7 @@ impl NumberedBatch<'_> {
 
     /// The whole event of a row, read again.
     pub(super) fn event(&self, row: &Row) -> EventLine {
-        if let Some(placed) = self.scanned.events.get(row.start) {
-            return EventLine {
-                event: placed.event.clone(),
-                columns: placed.columns,
-                indexed: true,
-                time: placed.columns.event,
-            };
-        }
-        let known = event(self.scanned.line(row), &mut Strings::default());
-        known.expect("a line that made a row is an event")
+        (self.recall)(self.scanned, row)
     }
 
     /// What is wrong with a row, and where.

@@ -43,6 +43,11 @@ impl<R: Read> Blocks<R> {
         }
     }
 
+    /// All further blocks.
+    pub(crate) fn all(mut self) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+        std::iter::from_fn(move || self.next().transpose())
+    }
+
     fn read_more(&mut self, block: &mut Vec<u8>) -> io::Result<usize> {
         let size = u64::try_from(self.size).unwrap_or(u64::MAX);
         let read = self.source.by_ref().take(size).read_to_end(block)?;

@@ -9,20 +9,22 @@ use super::{
 };
 use crate::account::Account;
 use crate::compact::CompactHistory;
-use crate::conventions::{Conventions, Settled};
+use crate::conventions::{Conventions, Events, Settled, Silent, Unpacker};
 use crate::events::event::{Event, Process};
 use crate::events::place::excerpt;
 use crate::events::recording::Recording;
 use crate::events::words::Words;
+use crate::format::jsonl::EventLine;
 use crate::format::{self, Told, detection};
 use crate::models::table::Model;
 use crate::reading::encoding::Saved;
-use crate::reading::errors::ReadProblem;
+use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::ReadOptions;
+use crate::reading::relay;
 use crate::reading::window::{AHEAD, Window};
 
-/// So many events are paired at a time. They still fit a processor's own cache.
-const BATCH: usize = 512;
+/// So many events are paired at a time. Their rows still fit a processor's own cache.
+const BATCH: usize = 4096;
 
 type Source<'a> = Box<dyn Read + Send + 'a>;
 
@@ -140,7 +142,7 @@ pub(super) fn pair(told: Told, options: &CompactOptions) -> Result<Intake, Compa
         settled.unpack(&|_| true)?;
         of_recording(std::mem::take(&mut settled.recording), model)?
     } else {
-        in_batches(&mut settled, model)?
+        in_batches(&mut settled, model, options.threads)?
     };
     Ok(Intake {
         recording,
@@ -162,23 +164,16 @@ fn model_of(
 fn in_batches(
     settled: &mut Settled,
     (model, model_from): (Model, ModelFrom),
+    threads: usize,
 ) -> Result<CompactRecording, CompactError> {
     let Recording { header, order, .. } = &settled.recording;
     let mut pairing = Pairing::new(model, header.initial.clone(), 0)
         .with_order(*order)
         .with_clock_error(header.clock_error());
-    let (mut scanner, mut events) = (Scanner::default(), Vec::new());
-    settled.each(|placed| {
-        events.push(placed);
-        match events.len() {
-            BATCH => pairing
-                .take(scanner.take(std::mem::replace(&mut events, Vec::with_capacity(BATCH)))),
-            _ => Ok(()),
-        }
-    })?;
-    pairing.take(scanner.take(events))?;
+    let silent = take_all(&std::mem::take(&mut settled.events), &mut pairing, threads)?;
     let closed = pairing.close();
     let mut recording = std::mem::take(&mut settled.recording);
+    recording.warnings.extend(silent.warning());
     recording.warnings.extend(closed.warnings);
     Ok(CompactRecording {
         header: recording.header,
@@ -189,6 +184,35 @@ fn in_batches(
         completed: closed.completed,
         warnings: recording.warnings,
     })
+}
+
+fn take_all(events: &Events, pairing: &mut Pairing, threads: usize) -> Result<Silent, ReadError> {
+    let threads = threads.min(events.len() / BATCH);
+    let mut all = Silent::default();
+    relay::run(
+        &mut relay::scanners(threads, || (Scanner::default(), events.unpacker())),
+        events.ranges(BATCH),
+        |(scanner, unpacker), positions| scanner.unpack(unpacker, positions),
+        |(_, unpacker), (batch, silent)| {
+            all.add(silent?);
+            pairing.take(batch, &|_, row| recall(unpacker, row.start))
+        },
+    )?;
+    Ok(all)
+}
+
+/// The event at a position, which has been unpacked before.
+fn recall(events: &Unpacker<'_>, position: usize) -> EventLine {
+    let mut found = None;
+    let _ = events.each(position..position + 1, |_, placed| {
+        found = Some(EventLine {
+            event: placed.event.clone(),
+            columns: placed.columns,
+            indexed: true,
+            time: placed.columns.event,
+        });
+    });
+    found.expect("it was unpacked without an error")
 }
 
 fn of_recording(

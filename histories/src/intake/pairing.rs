@@ -8,7 +8,7 @@ mod certain;
 
 use rustc_hash::FxHashMap;
 
-use super::batch::NumberedBatch;
+use super::batch::{NumberedBatch, Recall};
 use super::rules::Rules;
 use crate::compact::{self, CompactHistory, Fate, NEVER};
 use crate::events::event::{Event, Kind, Process};
@@ -28,7 +28,7 @@ use crate::pairing::ranks::{Ranked, Ranks, Step};
 use crate::pairing::vocabulary::{self, Complaint, Invocation};
 use crate::pairing::{Oddities, return_without_call, same_call, two_open_calls};
 use crate::reading::errors::ReadError;
-use crate::reading::gather::{Backwards, Latest};
+use crate::reading::gather::Latest;
 use crate::reading::strings::Strings;
 use crate::value::Value;
 use compact::ValueId;
@@ -123,12 +123,21 @@ impl Pairing {
         row.time.filter(|_| self.order == Order::Time)
     }
 
+    /// Takes the next batch of JSON lines.
+    pub(super) fn take_lines(&mut self, batch: Batch) -> Result<(), ReadError> {
+        self.take(batch, &|batch, row| {
+            let known = event(batch.line(row), &mut Strings::default());
+            known.expect("a line that made a row is an event")
+        })
+    }
+
     /// Takes the next batch of the file. O(n) in the number of its events.
-    pub(crate) fn take(&mut self, mut batch: Batch) -> Result<(), ReadError> {
+    pub(super) fn take(&mut self, mut batch: Batch, recall: Recall<'_>) -> Result<(), ReadError> {
         let mut named = std::mem::take(&mut batch.named).into_iter();
         let mut numbered = NumberedBatch {
             scanned: &batch,
             ids: vec![ValueId::ABSENT; batch.held.len()],
+            recall,
         };
         for row in &batch.rows {
             self.row(row, &mut numbered, &mut named)?;
@@ -196,7 +205,10 @@ impl Pairing {
         let line = self.lines.saturating_add(row.line).saturating_add(1);
         if let Some(time) = self.ordering_time(row) {
             let watched = self.latest.watch(time, line);
-            watched.map_err(|backwards| backwards_error(backwards, row, batch.scanned, line))?;
+            watched.map_err(|backwards| {
+                let column = batch.event(row).time;
+                backwards.at(Place { line, column })
+            })?;
             self.ranks.time(time, &mut self.history);
         }
         let number = self.events;
@@ -408,12 +420,6 @@ impl Pairing {
             event.index = u64::from(*number);
         }
     }
-}
-
-fn backwards_error(backwards: Backwards, row: &Row, batch: &Batch, line: u32) -> ReadError {
-    let known = event(batch.line(row), &mut Strings::default());
-    let column = known.map_or(1, |known| known.time);
-    backwards.at(Place { line, column })
 }
 
 impl Ranked for CompactHistory {

@@ -4,7 +4,6 @@ use crate::events::event::{Event, Kind};
 use crate::events::words::Words;
 use crate::format::jsonl::LineError;
 use crate::models::word::Word;
-use crate::packed::Placed;
 use crate::value::Value;
 
 /// The lines of a block, scanned.
@@ -20,9 +19,6 @@ pub(crate) struct Batch {
     pub(crate) pairs: Vec<[Datum; 2]>,
     /// The events of processes with names, in order.
     pub(crate) named: Vec<Event>,
-    /// The events of a foreign file, which has no text here. A row's `start` is its place among
-    /// them.
-    pub(crate) events: Vec<Placed>,
     /// How many lines it has, blank ones included.
     pub(crate) lines: u32,
     pub(crate) end: BatchEnd,
@@ -58,7 +54,7 @@ pub(crate) enum BatchEnd {
 pub(crate) struct Row {
     /// The line, counted from 0 within the block.
     pub(crate) line: u32,
-    /// Where the line starts in the block's text.
+    /// Where the line starts in the block's text; in a foreign file, the position of the event.
     pub(crate) start: usize,
     pub(crate) who: Who,
     pub(crate) kind: Kind,

@@ -5,18 +5,20 @@
 //! reader of single lines, which knows the whole format and every error; so nothing is said twice
 //! about what a line means.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use std::hash::BuildHasher;
 
+use crate::conventions::{Silent, Unpacker};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::index32;
 use crate::format::jsonl::{event, is_blank, is_torn};
 use crate::intake::row::{Batch, BatchEnd, Datum, Row, Who};
 use crate::models::word::Word;
-use crate::packed::Placed;
+use crate::reading::errors::ReadError;
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
@@ -79,10 +81,14 @@ impl Scanner {
     }
 
     /// Makes rows of the events of a foreign file, whose lines count from the file's first.
-    pub(crate) fn take(&mut self, events: Vec<Placed>) -> Batch {
+    pub(crate) fn unpack(
+        &mut self,
+        events: &Unpacker<'_>,
+        positions: Range<usize>,
+    ) -> (Batch, Result<Silent, ReadError>) {
         self.places.clear();
-        self.batch.rows.reserve(events.len());
-        for (start, placed) in events.iter().enumerate() {
+        self.batch.rows.reserve(positions.len());
+        let silent = events.each(positions, |start, placed| {
             let line = placed.line.saturating_sub(1);
             self.known(
                 &placed.event,
@@ -93,9 +99,8 @@ impl Scanner {
                     ..EMPTY
                 },
             );
-        }
-        self.batch.events = events;
-        std::mem::take(&mut self.batch)
+        });
+        (std::mem::take(&mut self.batch), silent)
     }
 
     /// Makes a row of an event that was read otherwise.

@@ -15,6 +15,7 @@ use crate::events::recording::Columns;
 use crate::reading::errors::ReadError;
 use crate::reading::gather::Latest;
 pub(crate) use sequences::NAMELESS;
+pub(crate) use tape::Names;
 use tape::Tape;
 
 /// An event, and where it stands.
@@ -152,23 +153,38 @@ impl Packed {
             slot.kinds[half] = Some(placed.event.kind);
             slot.is_timed[half] = placed.event.time.is_some();
             slot.times[half] = placed.event.time.unwrap_or(0);
-            self.tape.write(placed, slot.line);
+            let call = pair.call.as_ref().filter(|_| half == 1);
+            self.tape.write(placed, call, slot.line);
         }
     }
 
     /// The pair of that number.
     pub(crate) fn pair(&self, number: u32) -> Pair {
+        self.pair_with(number, self.tape.names())
+    }
+
+    /// Copies of the texts that many events share, for one thread.
+    pub(crate) fn copy_names(&self) -> Names {
+        self.tape.names().copy(&self.processes)
+    }
+
+    /// The pair of that number, made of these copies.
+    pub(crate) fn pair_with(&self, number: u32, names: &Names) -> Pair {
         let slot = &self.slots[number as usize];
-        let mut cursor = self.tape.cursor(slot.at as usize);
-        let process = &self.processes[slot.process as usize];
-        let mut half = |is_end: bool| {
+        let mut cursor = self.tape.cursor(slot.at as usize, names);
+        let code = slot.process as usize;
+        let process = names.processes.get(code).unwrap_or(&self.processes[code]);
+        let mut half = |is_end: bool, call: Option<&Placed>| {
             let kind = slot.kinds[usize::from(is_end)]?;
-            Some(cursor.read(process.clone(), kind, slot.time(is_end), slot.line))
+            let known = (process.clone(), kind, slot.time(is_end));
+            Some(cursor.read(known, call, slot.line))
         };
-        Pair {
-            call: half(false),
-            end: half(true),
-        }
+        let mut pair = Pair {
+            call: half(false, None),
+            end: None,
+        };
+        pair.end = half(true, pair.call.as_ref());
+        pair
     }
 
     pub(crate) fn event(&self, step: Step) -> Option<Placed> {

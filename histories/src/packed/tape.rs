@@ -29,14 +29,45 @@ const EXTRA: u64 = 1 << 6;
 const INDEX: u64 = 1 << 7;
 const COMPARED: u64 = 1 << 8;
 const SWAPPED: u64 = 1 << 9;
+/// A completion stands in the record of its call, and has its function, key and columns. Only the
+/// column of its value is its own.
+const IN_CALL: u64 = 1 << 10;
 
 #[derive(Default)]
 pub(super) struct Tape {
     bytes: Vec<u8>,
-    texts: Vec<Arc<str>>,
+    names: Names,
     numbers_of_texts: FxHashMap<Arc<str>, u64>,
-    functions: Vec<Function>,
     numbers_of_functions: FxHashMap<Function, u64>,
+}
+
+/// What a tape names by number.
+#[derive(Default)]
+pub(crate) struct Names {
+    texts: Vec<Arc<str>>,
+    functions: Vec<Function>,
+    /// Only in a copy: the first processes.
+    pub(super) processes: Vec<Process>,
+}
+
+impl Names {
+    /// Copies that share no memory. Threads that count references to the same text take its cache
+    /// line from each other at every event.
+    pub(super) fn copy(&self, processes: &[Process]) -> Self {
+        let function = |f: &Function| match f {
+            Function::Other(word) => Function::Other(Arc::from(&**word)),
+            known => known.clone(),
+        };
+        let process = |process: &Process| match process {
+            Process::Named(name) => Process::Named(Arc::from(&**name)),
+            client => client.clone(),
+        };
+        Names {
+            texts: self.texts.iter().map(|it| Arc::from(&**it)).collect(),
+            functions: self.functions.iter().map(function).collect(),
+            processes: processes.iter().take(SHARED_MAX).map(process).collect(),
+        }
+    }
 }
 
 impl Tape {
@@ -44,30 +75,47 @@ impl Tape {
         self.bytes.len()
     }
 
-    /// Appends all of an event but its process, kind and time. Its pair begins on `first_line`.
-    pub(super) fn write(&mut self, placed: &Placed, first_line: u32) {
+    pub(super) fn names(&self) -> &Names {
+        &self.names
+    }
+
+    /// Appends all of an event but its process, kind and time. Its pair begins on `first_line`, and
+    /// with `call` if the event completes one.
+    pub(super) fn write(&mut self, placed: &Placed, call: Option<&Placed>, first_line: u32) {
         let (event, at) = (&placed.event, &placed.columns);
+        let is_in_call = call.is_some_and(|call| {
+            let value = at.value;
+            (
+                call.line,
+                Columns {
+                    value,
+                    ..call.columns
+                },
+            ) == (placed.line, *at)
+                && (&call.event.f, &call.event.key) == (&event.f, &event.key)
+        });
+        let key = event.key.as_ref().filter(|_| !is_in_call);
         let values = [
-            &event.key,
-            &event.value,
-            &event.actual,
-            &event.result,
-            &event.error,
+            key,
+            event.value.as_ref(),
+            event.actual.as_ref(),
+            event.result.as_ref(),
+            event.error.as_ref(),
         ];
-        let flags = values.iter().map(|value| value.is_some()).chain([
-            event.node.is_some(),
-            event.extra.is_some(),
-            placed.is_indexed,
-            event.swapped.is_some(),
-            event.swapped == Some(true),
-        ]);
-        self.number(flags.rev().fold(0, |bits, is| bits << 1 | u64::from(is)));
-        self.function(&event.f);
-        let line = placed.line.wrapping_sub(first_line);
-        for number in [
-            line, at.event, at.process, at.f, at.key, at.value, at.result,
-        ] {
-            self.number(number.into());
+        let bit = |is: bool, bit: u64| if is { bit } else { 0 };
+        let flags = (0..5).fold(0, |bits, at| bits | bit(values[at].is_some(), 1 << at))
+            | bit(event.node.is_some(), NODE)
+            | bit(event.extra.is_some(), EXTRA)
+            | bit(placed.is_indexed, INDEX)
+            | bit(event.swapped.is_some(), COMPARED)
+            | bit(event.swapped == Some(true), SWAPPED)
+            | bit(is_in_call, IN_CALL);
+        self.number(flags);
+        self.number(at.value.into());
+        if !is_in_call {
+            self.function(&event.f);
+            let line = placed.line.wrapping_sub(first_line);
+            self.numbers([line, at.event, at.process, at.f, at.key, at.result]);
         }
         for value in values.into_iter().flatten() {
             self.value(value);
@@ -83,11 +131,23 @@ impl Tape {
         }
     }
 
+    /// The same bytes as each number alone gives.
+    #[inline]
+    fn numbers(&mut self, numbers: [u32; 6]) {
+        match numbers.iter().fold(0, |bits, number| bits | number) {
+            ..0x80 => self.bytes.extend(numbers.map(|it| it.to_le_bytes()[0])),
+            _ => numbers.iter().for_each(|it| self.number((*it).into())),
+        }
+    }
+
     fn function(&mut self, f: &Function) {
-        let number = self.numbers_of_functions.get(f).copied();
+        // A model has few functions, and comparing with those is faster than hashing.
+        let mut first = (0..8).zip(&self.names.functions);
+        let number = first.find(|it| it.1 == f).map(|it| it.0);
+        let number = number.or_else(|| self.numbers_of_functions.get(f).copied());
         let number = number.unwrap_or_else(|| {
-            let number = self.functions.len() as u64;
-            self.functions.push(f.clone());
+            let number = self.names.functions.len() as u64;
+            self.names.functions.push(f.clone());
             self.numbers_of_functions.insert(f.clone(), number);
             number
         });
@@ -109,9 +169,9 @@ impl Tape {
             if let Some(number) = self.numbers_of_texts.get(text) {
                 return self.number(number << 1);
             }
-            if self.texts.len() < SHARED_MAX {
-                let number = self.texts.len() as u64;
-                self.texts.push(Arc::clone(text));
+            if self.names.texts.len() < SHARED_MAX {
+                let number = self.names.texts.len() as u64;
+                self.names.texts.push(Arc::clone(text));
                 self.numbers_of_texts.insert(Arc::clone(text), number);
                 return self.number(number << 1);
             }
@@ -160,41 +220,57 @@ impl Tape {
         }
     }
 
-    pub(super) fn cursor(&self, at: usize) -> Cursor<'_> {
-        Cursor { tape: self, at }
+    pub(super) fn cursor<'a>(&'a self, at: usize, names: &'a Names) -> Cursor<'a> {
+        let bytes = &self.bytes;
+        Cursor { bytes, names, at }
     }
 }
 
 /// A place on a tape.
 pub(super) struct Cursor<'a> {
-    tape: &'a Tape,
+    bytes: &'a [u8],
+    names: &'a Names,
     at: usize,
 }
 
 impl Cursor<'_> {
     /// Reads what [`Tape::write`] wrote.
+    #[inline(always)]
     pub(super) fn read(
         &mut self,
-        process: Process,
-        kind: Kind,
-        time: Option<u64>,
+        (process, kind, time): (Process, Kind, Option<u64>),
+        call: Option<&Placed>,
         first_line: u32,
     ) -> Placed {
         let flags = self.number();
         let has = |bit: u64| flags & bit != 0;
-        let f = self.tape.functions[self.count()].clone();
-        let mut small = || u32::try_from(self.number()).unwrap_or(u32::MAX);
-        let line = small().wrapping_add(first_line);
-        let columns = Columns {
-            event: small(),
-            process: small(),
-            f: small(),
-            key: small(),
-            value: small(),
-            result: small(),
+        let value = self.small();
+        let (f, line, columns, key) = match call.filter(|_| has(IN_CALL)) {
+            Some(Placed {
+                event,
+                line,
+                columns,
+                ..
+            }) => {
+                let columns = Columns { value, ..*columns };
+                (event.f.clone(), *line, columns, event.key.clone())
+            }
+            None => (
+                self.names.functions[self.count()].clone(),
+                self.small().wrapping_add(first_line),
+                Columns {
+                    event: self.small(),
+                    process: self.small(),
+                    f: self.small(),
+                    key: self.small(),
+                    value,
+                    result: self.small(),
+                },
+                has(1).then(|| self.value()),
+            ),
         };
         let event = Event {
-            key: has(1).then(|| self.value()),
+            key,
             value: has(2).then(|| self.value()),
             actual: has(4).then(|| self.value()),
             result: has(8).then(|| self.value()),
@@ -219,7 +295,7 @@ impl Cursor<'_> {
     #[inline]
     fn byte(&mut self) -> u8 {
         self.at += 1;
-        self.tape.bytes[self.at - 1]
+        self.bytes[self.at - 1]
     }
 
     #[inline]
@@ -235,6 +311,11 @@ impl Cursor<'_> {
         }
     }
 
+    #[inline]
+    fn small(&mut self) -> u32 {
+        u32::try_from(self.number()).unwrap_or(u32::MAX)
+    }
+
     fn count(&mut self) -> usize {
         usize::try_from(self.number()).expect("it was a length")
     }
@@ -242,9 +323,9 @@ impl Cursor<'_> {
     fn text(&mut self) -> Arc<str> {
         let number = self.count();
         if number & 1 == 0 {
-            return Arc::clone(&self.tape.texts[number >> 1]);
+            return Arc::clone(&self.names.texts[number >> 1]);
         }
-        let bytes = &self.tape.bytes[self.at..][..number >> 1];
+        let bytes = &self.bytes[self.at..][..number >> 1];
         self.at += bytes.len();
         str::from_utf8(bytes).expect("it was a text").into()
     }
@@ -254,15 +335,26 @@ impl Cursor<'_> {
         entries.map(|_| (self.text(), self.value())).collect()
     }
 
+    /// Most values are integers, which need no call.
+    #[inline(always)]
     fn value(&mut self) -> Value {
         match self.byte() {
+            INT => Value::Int(self.number().cast_signed()),
             NULL => Value::Null,
+            STR => Value::Str(self.text()),
+            tag => self.rarer_value(tag),
+        }
+    }
+
+    fn rarer_value(&mut self, tag: u8) -> Value {
+        match tag {
             FALSE => Value::Bool(false),
             TRUE => Value::Bool(true),
-            INT => Value::Int(self.number().cast_signed()),
             NUMBER => Value::Number(self.text()),
-            STR => Value::Str(self.text()),
-            LIST => Value::List((0..self.count()).map(|_| self.value()).collect()),
+            LIST => Value::List(match self.count() {
+                2 => Arc::new([self.value(), self.value()]),
+                count => (0..count).map(|_| self.value()).collect::<Arc<[Value]>>(),
+            }),
             _ => Value::Map(self.entries()),
         }
     }

@@ -6,9 +6,13 @@ use std::io::Read;
 use crate::events::place::{Place, ordinal};
 use crate::reading::encoding::BYTE_ORDER_MARK;
 use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::relay;
 
 /// How many bytes at least lie ahead when a record begins.
 pub(crate) const AHEAD: usize = 1 << 20;
+
+/// How many bytes a thread scans at a time. Their records still fit a processor's own cache.
+pub(crate) const PART: usize = 1 << 17;
 
 /// A text from some byte on.
 ///
@@ -21,13 +25,37 @@ pub(crate) struct Window<'a> {
     source: Option<&'a mut dyn Read>,
     /// Bytes that were read, and are the beginning of a character.
     begun: Vec<u8>,
+    lines: Lines,
+    /// Up to which byte of the whole text [`Window::read_in_parts`] reads nothing.
+    is_unusual_until: usize,
+}
+
+/// Counts the lines of a window.
+#[derive(Clone, Copy, Default)]
+struct Lines {
     /// How many bytes lie before the window.
     dropped: usize,
     /// Up to which byte of the window lines are counted, and how many have ended there.
     counted: usize,
-    lines: usize,
+    ended: usize,
     /// Where the latest line starts, from the beginning of the whole text.
     line_start: usize,
+}
+
+/// How to guess where a record starts, without reading those before it.
+#[derive(Clone, Copy)]
+pub(crate) enum Starts {
+    /// At the start of a line.
+    Line,
+    /// With the bytes that the first record has up to the end of its first key.
+    FirstKey,
+}
+
+/// Reads a part of a text on any thread.
+pub(crate) trait PartScanner: Send {
+    /// Reads the record at `at` in a text, and returns where the next starts. `None` leaves the
+    /// record to the reader that knows the whole format, and must keep nothing of it.
+    fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize>;
 }
 
 impl<'a> Window<'a> {
@@ -37,10 +65,8 @@ impl<'a> Window<'a> {
             text: Cow::Borrowed(text),
             source: None,
             begun: Vec::new(),
-            dropped: 0,
-            counted: 0,
-            lines: 0,
-            line_start: 0,
+            lines: Lines::default(),
+            is_unusual_until: 0,
         }
     }
 
@@ -71,8 +97,8 @@ impl<'a> Window<'a> {
         }
         self.place(at);
         self.text.to_mut().drain(..at);
-        (self.dropped, self.counted) = (self.dropped + at, 0);
-        let wanted = 2 * AHEAD;
+        (self.lines.dropped, self.lines.counted) = (self.lines.dropped + at, 0);
+        let wanted = 4 * AHEAD;
         if let Some(source) = &mut self.source {
             let read = source.take(wanted as u64).read_to_end(&mut self.begun);
             if read.map_err(|_| gives_up())? < wanted {
@@ -105,20 +131,59 @@ impl<'a> Window<'a> {
 
     /// The place of a byte. O(1), amortised, if the bytes asked for rise.
     pub(crate) fn place(&mut self, at: usize) -> Place {
-        let text = self.text.as_bytes();
-        let at = at.min(text.len());
-        if at < self.counted {
-            (self.counted, self.lines, self.line_start) = (0, 0, self.dropped);
-        }
-        for end in memchr::memchr_iter(b'\n', &text[self.counted..at]) {
-            self.lines += 1;
-            self.line_start = self.dropped + self.counted + end + 1;
-        }
-        self.counted = at;
-        Place {
-            line: ordinal(self.lines),
-            column: ordinal(self.dropped + at - self.line_start),
-        }
+        self.lines.place(self.text.as_bytes(), at)
+    }
+
+    /// Whether [`Window::read_in_parts`] may read anything from `at` on.
+    pub(crate) fn has_parts(&self, at: usize, size: usize) -> bool {
+        self.lines.dropped + at >= self.is_unusual_until && self.text.len() - at > 2 * size
+    }
+
+    /// Reads records from the one at `at` on, in parts of about `size` bytes that are scanned side
+    /// by side, and returns the start of the first record that it left.
+    ///
+    /// A part counts only if the one before it ended where it starts. So a wrong guess of a start,
+    /// as inside a quoted text, costs time and changes nothing.
+    pub(crate) fn read_in_parts<S: PartScanner>(
+        &mut self,
+        (at, size, starts): (usize, usize, Starts),
+        scanners: &mut [S],
+        mut take: impl FnMut(&mut S) -> Result<(), ReadError> + Send,
+    ) -> Result<usize, ReadError> {
+        let (text, mut lines, mut start) = (&*self.text, self.lines, at);
+        let (mark, skipped) = starts.mark(&text.as_bytes()[at..]);
+        let finder = memchr::memmem::Finder::new(mark);
+        let parts = std::iter::from_fn(|| {
+            let rest = text.as_bytes().get(start + size..)?;
+            let end = start + size + finder.find(&rest[..rest.len().min(PART)])? + skipped;
+            lines.place(text.as_bytes(), start);
+            Some((std::mem::replace(&mut start, end), end, lines))
+        });
+        let scan = |scanner: &mut S, (mut at, end, lines)| {
+            let mut window = Window {
+                lines,
+                ..Window::whole(text)
+            };
+            while at < end
+                && let Some(next) = scanner.record(&mut window, at)
+            {
+                at = next;
+            }
+            (at, end, window.lines)
+        };
+        let (mut reached, mut unusual_until, mut counted) = (at, at + size, self.lines);
+        let stop = relay::run(scanners, parts, scan, |scanner, (at, end, lines)| {
+            take(scanner).map_err(Some)?;
+            (reached, unusual_until) = (at, end);
+            // A scanner that stopped may have counted lines behind the start of its last record.
+            if lines.counted <= at {
+                counted = lines;
+            }
+            if at == end { Ok(()) } else { Err(None) }
+        });
+        // Starting again after each unusual record would scan the following parts many times.
+        (self.lines, self.is_unusual_until) = (counted, counted.dropped + unusual_until);
+        stop.err().flatten().map_or(Ok(reached), Err)
     }
 
     /// Gives the column of each byte of a record that stands at `start..end` and at `place`. A byte
@@ -135,6 +200,43 @@ impl<'a> Window<'a> {
             true => (place.column - 1).saturating_add(ordinal(at - start)),
             false => 0,
         }
+    }
+}
+
+impl Lines {
+    fn place(&mut self, text: &[u8], at: usize) -> Place {
+        let at = at.min(text.len());
+        if at < self.counted {
+            (self.counted, self.ended, self.line_start) = (0, 0, self.dropped);
+        }
+        let passed = &text[self.counted..at];
+        if let Some(last) = memchr::memrchr(b'\n', passed) {
+            // Counting is slow on a single line, and most records are one.
+            let earlier = memchr::memchr(b'\n', &passed[..last]);
+            let count = |first| memchr::memchr_iter(b'\n', &passed[first..last]).count();
+            self.ended += 1 + earlier.map_or(0, count);
+            self.line_start = self.dropped + self.counted + last + 1;
+        }
+        self.counted = at;
+        Place {
+            line: ordinal(self.ended),
+            column: ordinal(self.dropped + at - self.line_start),
+        }
+    }
+}
+
+impl Starts {
+    /// The bytes to look for, and how far behind their start a record starts.
+    fn mark(self, first: &[u8]) -> (&[u8], usize) {
+        let Starts::FirstKey = self else {
+            return (b"\n", 1);
+        };
+        let first = &first[..first.len().min(64)];
+        let key = first.iter().position(u8::is_ascii_alphabetic).unwrap_or(0);
+        let letters = first[key..]
+            .iter()
+            .take_while(|it| it.is_ascii_alphabetic());
+        (&first[..key + letters.count()], 0)
     }
 }
 

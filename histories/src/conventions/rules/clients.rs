@@ -47,9 +47,11 @@ impl Numbers {
         }
     }
 
-    pub(crate) fn apply(&self, event: &mut Event) {
+    pub(crate) fn apply(&self, event: &mut Event, keeps_name: bool) {
         if let (Process::Named(_), Some(number)) = (&event.process, self.get(&event.process)) {
-            keep_name(event);
+            if keeps_name {
+                keep_name(event);
+            }
             event.process = Process::Client(number);
         }
     }

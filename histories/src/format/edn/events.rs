@@ -115,6 +115,15 @@ impl Keys {
         })
     }
 
+    /// The same keys with strings of their own, for another thread.
+    pub(super) fn fresh(&self) -> Self {
+        Keys {
+            told: self.told.clone(),
+            outcomes: self.outcomes.clone(),
+            strings: Strings::default(),
+        }
+    }
+
     /// Whether every key has its usual meaning.
     pub(super) fn are_usual(&self) -> bool {
         self.told.is_empty()

@@ -1,66 +1,62 @@
 //! Reads the events that nearly all lines are, in one pass over their bytes: the usual keys, with
-//! whole numbers, plain strings and pairs of those. Any other map goes to the general parser.
+//! whole numbers, keywords, plain strings and pairs of those. Any other map goes to the general
+//! parser.
 
-use super::events::{Draft, Offsets};
-use crate::conventions::Pairs;
-use crate::events::event::{Event, Kind, Process};
+use crate::events::event::{Kind, Process};
+use crate::events::place::index32;
 use crate::models::function::Function;
+use crate::packed::Placed;
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
-/// The event whose map starts at `at`, and where that ends; `None` unless it is certainly plain.
-pub(super) fn event(text: &str, at: usize, strings: &mut Strings) -> Option<(Draft, usize)> {
-    let mut cursor = Cursor { text, at };
-    let mut event = Event::new(Process::Client(0), Kind::Info, Function::Read);
-    let (mut offsets, mut seen) = (Offsets::default(), 0_u8);
-    offsets.event = at;
+/// A longer map is no plain event. This also keeps its columns within 32 bits.
+const LENGTH_MAX: usize = 1 << 16;
+
+/// Reads the map at the start of a text into an event that has its line and first column, and
+/// returns the length of the map. `None`, with the event half filled, unless it is certainly plain.
+pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> Option<usize> {
+    let text = &text[..text.floor_char_boundary(LENGTH_MAX)];
+    let (mut cursor, mut seen) = (Cursor(text.as_bytes()), 0_u8);
+    let Placed { event, columns, .. } = placed;
+    let first = columns.event;
+    let column = |cursor: &Cursor<'_>| first.saturating_add(index32(text.len() - cursor.0.len()));
     cursor.take(b'{')?;
     while cursor.take(b'}').is_none() {
-        let key = cursor.keyword()?;
-        cursor.peek()?;
-        let at = cursor.at;
-        let bit = match key {
-            "process" => {
-                (event.process, offsets.process) = (Process::Client(cursor.natural()?), at);
-                PROCESS
-            }
-            "type" => {
-                event.kind = Kind::from_name(cursor.keyword()?)?;
-                TYPE
-            }
-            "f" => {
-                (event.f, offsets.f) = (Function::from_name(cursor.keyword()?), at);
-                F
-            }
-            "index" => {
-                event.index = cursor.natural()?;
-                INDEX
-            }
-            "time" => {
-                event.time = Some(cursor.natural()?);
-                16
-            }
-            "value" => {
-                (event.value, offsets.value) = (Some(cursor.value(strings, 2)?), at);
-                32
-            }
-            "key" => {
-                (event.key, offsets.key) = (Some(cursor.value(strings, 0)?), at);
-                64
-            }
-            _ => return None,
+        let bit = if cursor.key(b":type ") {
+            event.kind = cursor.kind()?;
+            TYPE
+        } else if cursor.key(b":f ") {
+            columns.f = column(&cursor);
+            event.f = Function::from_name(&cursor.keyword(text)?[1..]);
+            F
+        } else if cursor.key(b":value ") {
+            columns.value = column(&cursor);
+            event.value = Some(cursor.value(text, strings)?);
+            16
+        } else if cursor.key(b":process ") {
+            columns.process = column(&cursor);
+            event.process = Process::Client(cursor.natural()?);
+            PROCESS
+        } else if cursor.key(b":time ") {
+            event.time = Some(cursor.natural()?);
+            32
+        } else if cursor.key(b":index ") {
+            event.index = cursor.natural()?;
+            INDEX
+        } else if cursor.key(b":key ") {
+            columns.key = column(&cursor);
+            event.key = Some(cursor.atom(text, strings)?);
+            64
+        } else if cursor.key(b":node ") {
+            event.node = Some(strings.shared(cursor.string(text)?));
+            128
+        } else {
+            return None;
         };
         seen = (seen & bit == 0).then_some(seen | bit)?;
     }
-    let draft = Draft {
-        event,
-        indexed: seen & INDEX != 0,
-        pairs: Pairs::Possible,
-        told_swapped: false,
-        no_match: false,
-        offsets,
-    };
-    (seen & (PROCESS | TYPE | F) == PROCESS | TYPE | F).then_some((draft, cursor.at))
+    placed.is_indexed = seen & INDEX != 0;
+    (seen & (PROCESS | TYPE | F) == PROCESS | TYPE | F).then_some(text.len() - cursor.0.len())
 }
 
 const PROCESS: u8 = 1;
@@ -68,72 +64,118 @@ const TYPE: u8 = 2;
 const F: u8 = 4;
 const INDEX: u8 = 8;
 
-struct Cursor<'a> {
-    text: &'a str,
-    at: usize,
-}
+/// The rest of a text. Methods that return a part of the text are given all of it, which saves
+/// checking their bytes for UTF-8.
+struct Cursor<'a>(&'a [u8]);
 
 impl<'a> Cursor<'a> {
     /// The next byte that is no space or comma.
-    #[inline]
+    #[inline(always)]
     fn peek(&mut self) -> Option<u8> {
-        loop {
-            match *self.text.as_bytes().get(self.at)? {
-                b' ' | b',' => self.at += 1,
-                next => return Some(next),
-            }
+        while let [b' ' | b',', rest @ ..] = self.0 {
+            self.0 = rest;
         }
+        self.0.first().copied()
     }
 
-    #[inline]
+    #[inline(always)]
     fn take(&mut self, byte: u8) -> Option<()> {
-        (self.peek()? == byte).then(|| self.at += 1)
+        (self.peek()? == byte).then(|| self.0 = &self.0[1..])
     }
 
-    /// Small letters, digits and hyphens, if a token ends behind them.
-    #[inline]
-    fn token(&mut self) -> Option<&'a str> {
-        let rest = &self.text[self.at..];
-        let ends = |next: u8| !matches!(next, b'a'..=b'z' | b'0'..=b'9' | b'-');
-        let length = rest.bytes().position(ends).filter(|length| *length > 0)?;
-        self.at += length;
-        matches!(rest.as_bytes()[length], b' ' | b',' | b']' | b'}').then(|| &rest[..length])
+    /// Passes over a key, if it is next. No method takes a further space for a value.
+    #[inline(always)]
+    fn key(&mut self, key: &[u8]) -> bool {
+        self.0.strip_prefix(key).map(|rest| self.0 = rest).is_some()
     }
 
-    #[inline]
-    fn keyword(&mut self) -> Option<&'a str> {
-        self.take(b':')?;
-        self.token()
+    /// Passes over so many bytes, if a token ends behind them.
+    #[inline(always)]
+    fn pass(&mut self, length: usize) -> Option<()> {
+        self.0 = self.0.get(length..)?;
+        matches!(self.0.first()?, b' ' | b',' | b']' | b'}').then_some(())
     }
 
-    /// A number without a leading zero.
-    #[inline]
-    fn natural(&mut self) -> Option<u64> {
-        let token = self
-            .token()
-            .filter(|it| it.len() == 1 || !it.starts_with('0'))?;
-        token.parse().ok()
+    #[inline(always)]
+    fn word(&mut self, word: &[u8]) -> Option<()> {
+        self.0.starts_with(word).then(|| self.pass(word.len()))?
     }
 
-    /// A value in which vectors nest at most so deep.
-    fn value(&mut self, strings: &mut Strings, depth: u8) -> Option<Value> {
-        match self.peek()? {
-            b'0'..=b'9' => i64::try_from(self.natural()?).ok().map(Value::Int),
-            b'n' => (self.token()? == "nil").then_some(Value::Null),
-            b'"' => {
-                let rest = &self.text[self.at + 1..];
-                let length = memchr::memchr2(b'"', b'\\', rest.as_bytes())?;
-                self.at += length + 2;
-                (rest.as_bytes()[length] == b'"')
-                    .then(|| Value::Str(strings.shared(&rest[..length])))
-            }
-            b'[' => {
-                self.at += 1;
-                let depth = depth.checked_sub(1)?;
-                let pair = [self.value(strings, depth)?, self.value(strings, depth)?];
-                self.take(b']').map(|()| Value::List(pair.into()))
-            }
-            _ => None,
+    #[inline(always)]
+    fn kind(&mut self) -> Option<Kind> {
+        match self.0.get(1..4)? {
+            b"inv" => self.word(b":invoke").map(|()| Kind::Invoke),
+            b"inf" => self.word(b":info").map(|()| Kind::Info),
+            b"fai" => self.word(b":fail").map(|()| Kind::Fail),
+            _ => self.word(b":ok").map(|()| Kind::Ok),
         }
+    }
+
+    /// A keyword of small letters, digits and hyphens, with its colon.
+    #[inline(always)]
+    fn keyword(&mut self, text: &'a str) -> Option<&'a str> {
+        let (start, [b':', b'a'..=b'z', rest @ ..]) = (text.len() - self.0.len(), self.0) else {
+            return None;
+        };
+        let ends = |next: &u8| !matches!(next, b'a'..=b'z' | b'0'..=b'9' | b'-');
+        let length = 2 + rest.iter().position(ends)?;
+        self.pass(length)?;
+        text.get(start..start + length)
+    }
+
+    /// A string on one line and without escapes.
+    fn string(&mut self, text: &'a str) -> Option<&'a str> {
+        let rest = self.0.strip_prefix(b"\"")?;
+        let length = memchr::memchr3(b'"', b'\\', b'\n', rest)?;
+        self.0 = rest[length..].strip_prefix(b"\"")?;
+        text.get(text.len() - rest.len()..)?.get(..length)
+    }
+
+    /// A number of at most 19 digits, without a leading zero.
+    #[inline(always)]
+    fn natural(&mut self) -> Option<u64> {
+        let (first, mut number, mut digits) = (*self.0.first()?, 0_u64, 0);
+        while let Some(digit @ b'0'..=b'9') = self.0.get(digits) {
+            number = number
+                .wrapping_mul(10)
+                .wrapping_add(u64::from(digit - b'0'));
+            digits += 1;
+        }
+        self.pass(digits)?;
+        (digits == 1 || (first != b'0' && (2..20).contains(&digits))).then_some(number)
+    }
+
+    #[inline(always)]
+    fn atom(&mut self, text: &'a str, strings: &mut Strings) -> Option<Value> {
+        match self.0.first()? {
+            b'0'..=b'9' => i64::try_from(self.natural()?).ok().map(Value::Int),
+            b'"' => Some(Value::Str(strings.shared(self.string(text)?))),
+            b':' => Some(Value::Str(strings.shared(self.keyword(text)?))),
+            _ => self.word(b"nil").map(|()| Value::Null),
+        }
+    }
+
+    /// An atom, or a pair of an atom and a further value, such as `[k [old new]]`.
+    #[inline(always)]
+    fn value(&mut self, text: &'a str, strings: &mut Strings) -> Option<Value> {
+        self.pair_or_atom(text, strings, |cursor, strings| {
+            cursor.pair_or_atom(text, strings, |cursor, strings| cursor.atom(text, strings))
+        })
+    }
+
+    #[inline(always)]
+    fn pair_or_atom(
+        &mut self,
+        text: &'a str,
+        strings: &mut Strings,
+        second: impl FnOnce(&mut Self, &mut Strings) -> Option<Value>,
+    ) -> Option<Value> {
+        if !self.key(b"[") {
+            return self.atom(text, strings);
+        }
+        let first = self.atom(text, strings)?;
+        self.peek()?;
+        let pair = [first, second(self, strings)?];
+        self.take(b']').map(|()| Value::List(pair.into()))
     }
 }

@@ -1,11 +1,11 @@
 //! A whole file of EDN: maps, bare or in a vector or list.
 
-use super::events::{self, Draft, Keys};
+use super::events::{self, Keys};
 use super::plain;
 use super::syntax::{Form, Parsed, Syntax, SyntaxError};
 use super::{EQUAL_TIMES, HEADER};
 use crate::conventions::{Pairs, Raw, Shape};
-use crate::events::event::{Event, Kind};
+use crate::events::event::{Event, Kind, Process};
 use crate::events::place::{Place, ordinal};
 use crate::events::recording::{Columns, Header, Order};
 use crate::format::jsonl;
@@ -14,8 +14,9 @@ use crate::packed::Placed;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::{Keyed, ReadOptions};
 use crate::reading::outcomes::refuse;
+use crate::reading::relay;
 use crate::reading::strings::Strings;
-use crate::reading::window::Window;
+use crate::reading::window::{PartScanner, Starts, Window};
 use crate::value::Value;
 
 /// Reads a history. O(n) in its length.
@@ -37,7 +38,19 @@ pub(crate) fn read(
         let why = format!("events of EDN have no field for the part {:?}", part.name());
         ReadError::of_file(ReadProblem::CannotObey(why.into()))
     })?;
-    let mut maps = Maps { text, at: 0, keys };
+    let is_ours = raw.shape == Shape::Settled;
+    let scanners = relay::scanners(raw.threads().0, || Scanner {
+        keys: keys.fresh(),
+        is_ours,
+        events: Vec::new(),
+        pairs: Pairs::Possible,
+    });
+    let mut maps = Maps {
+        text,
+        at: 0,
+        keys,
+        scanners,
+    };
     while let Some(byte) = maps.next()? {
         match byte {
             b'#' if maps.parse(|syntax, _| passes_tag_of_container(syntax))? => {}
@@ -94,6 +107,7 @@ struct Maps<'a, 'w> {
     text: &'a mut Window<'w>,
     at: usize,
     keys: Keys,
+    scanners: Vec<Scanner>,
 }
 
 impl Maps<'_, '_> {
@@ -141,66 +155,145 @@ impl Maps<'_, '_> {
         }
     }
 
+    /// Reads the event at `at`, and as many behind it as can be read in parts.
     fn event(&mut self, raw: &mut Raw<'_>) -> Result<(), ReadError> {
-        let are_usual = self.keys.are_usual();
-        let read_plain = || plain::event(self.text.text(), self.at, &mut self.keys.strings);
-        let draft = match are_usual.then(read_plain).flatten() {
-            Some((draft, end)) => {
-                self.at = end;
-                draft
+        let (start, size) = (self.at, raw.threads().1);
+        // Scanners do not report which of the keys that a person named they have met.
+        if self.text.has_parts(start, size) && self.keys.missing().is_none() {
+            self.scanners.iter_mut().for_each(Scanner::clear);
+            let parts = (start, size, Starts::FirstKey);
+            self.at = self
+                .text
+                .read_in_parts(parts, &mut self.scanners, |scanner| {
+                    raw.note_pairs(scanner.pairs);
+                    let taken = scanner
+                        .events
+                        .iter_mut()
+                        .try_for_each(|it| raw.take_event(it, None));
+                    scanner.clear();
+                    taken
+                })?;
+            if self.at > start {
+                return Ok(());
             }
-            None => self.parse(events::event)?,
-        };
-        let at = draft.offsets;
-        let place = self.text.place(at.event);
-        let column = self.text.columns(place, at.event, self.at);
-        let column = |offset| if offset == 0 { 0 } else { column(offset) };
-        if draft.pairs == Pairs::Tagged || draft.event.is_call() {
-            raw.note_pairs(draft.pairs);
         }
-        let placed = Placed {
-            line: place.line,
-            columns: Columns {
-                event: place.column,
-                process: column(at.process),
-                f: column(at.f),
-                key: column(at.key),
-                value: column(at.value),
-                result: column(at.result),
-            },
-            is_indexed: draft.indexed,
-            event: match raw.shape {
-                Shape::Settled => settled(draft),
-                _ => draft.event,
-            },
-        };
-        raw.event(placed, None)
+        let (mut placed, is_ours) = (None, raw.shape == Shape::Settled);
+        let read = map(self.text, start, &mut self.keys, is_ours, &mut placed);
+        let (end, pairs) = read.map_err(|SyntaxError { at, problem }| {
+            let place = self.text.place(at);
+            ReadError { place, problem }
+        })?;
+        self.at = end;
+        raw.note_pairs(pairs);
+        raw.take_event(&mut placed, None)
     }
 }
 
-/// The event that a draft of our own EDN means.
-fn settled(draft: Draft) -> Event {
-    let Draft {
-        mut event,
-        told_swapped,
-        no_match,
-        ..
-    } = draft;
-    if event.f == Function::Cas && event.is_of_client() {
-        match event.kind {
-            Kind::Ok if !told_swapped => event.swapped = Some(true),
-            Kind::Fail if no_match => {
-                refuse(&mut event);
-                event.error = match event.error.take() {
-                    // `[:no-match error]` has an error all the same.
-                    Some(Value::List(parts)) => parts.get(1).cloned(),
-                    _ => None,
-                };
-            }
-            _ => {}
-        }
+/// Reads the maps of a part.
+struct Scanner {
+    keys: Keys,
+    is_ours: bool,
+    events: Vec<Option<Placed>>,
+    pairs: Pairs,
+}
+
+impl Scanner {
+    fn clear(&mut self) {
+        self.events.clear();
+        self.pairs = Pairs::Possible;
     }
-    event
+}
+
+impl PartScanner for Scanner {
+    fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
+        let slot = self.events.push_mut(None);
+        let read = map(text, at, &mut self.keys, self.is_ours, slot).ok();
+        let read = read.and_then(|(end, pairs)| Some((next_map(text.text(), end)?, pairs)));
+        let Some((next, pairs)) = read else {
+            self.events.pop();
+            return None;
+        };
+        self.pairs = self.pairs.max(pairs);
+        Some(next)
+    }
+}
+
+/// Where the next form starts, unless it is a container or the end of one.
+fn next_map(text: &str, at: usize) -> Option<usize> {
+    let mut syntax = Syntax::new(text);
+    syntax.at = at;
+    match syntax.next().ok()?? {
+        b'{' => Some(syntax.at),
+        b'#' => (!passes_tag_of_container(&mut syntax).ok()?).then_some(syntax.at),
+        _ => None,
+    }
+}
+
+/// Reads the map at `at` into `slot`, since an event is too large to be moved often. Returns where
+/// it ends, and what it shows of whether the values of its file are pairs.
+fn map(
+    text: &mut Window<'_>,
+    at: usize,
+    keys: &mut Keys,
+    is_ours: bool,
+    slot: &mut Option<Placed>,
+) -> Parsed<(usize, Pairs)> {
+    let place = text.place(at);
+    let placed = slot.insert(Placed {
+        event: Event::new(Process::Client(0), Kind::Info, Function::Read),
+        line: place.line,
+        columns: Columns {
+            event: place.column,
+            ..Columns::default()
+        },
+        is_indexed: false,
+    });
+    if keys.are_usual()
+        && let Some(length) = plain::event(&text.text()[at..], &mut keys.strings, placed)
+    {
+        if is_ours {
+            settle(&mut placed.event, false, false);
+        }
+        return Ok((at + length, Pairs::Possible));
+    }
+    let mut syntax = Syntax::new(text.text());
+    syntax.at = at;
+    let draft = events::event(&mut syntax, keys)?;
+    let (offsets, column) = (draft.offsets, text.columns(place, at, syntax.at));
+    let column = |offset| if offset == 0 { 0 } else { column(offset) };
+    placed.columns = Columns {
+        event: place.column,
+        process: column(offsets.process),
+        f: column(offsets.f),
+        key: column(offsets.key),
+        value: column(offsets.value),
+        result: column(offsets.result),
+    };
+    (placed.event, placed.is_indexed) = (draft.event, draft.indexed);
+    if is_ours {
+        settle(&mut placed.event, draft.told_swapped, draft.no_match);
+    }
+    let shows = draft.pairs == Pairs::Tagged || placed.event.is_call();
+    Ok((syntax.at, if shows { draft.pairs } else { Pairs::Possible }))
+}
+
+/// Says whether a compare-and-set in our own EDN matched.
+fn settle(event: &mut Event, told_swapped: bool, no_match: bool) {
+    if event.f != Function::Cas || !event.is_of_client() {
+        return;
+    }
+    match event.kind {
+        Kind::Ok if !told_swapped => event.swapped = Some(true),
+        Kind::Fail if no_match => {
+            refuse(event);
+            event.error = match event.error.take() {
+                // `[:no-match error]` has an error all the same.
+                Some(Value::List(parts)) => parts.get(1).cloned(),
+                _ => None,
+            };
+        }
+        _ => {}
+    }
 }
 
 /// Reads all the forms of a text.

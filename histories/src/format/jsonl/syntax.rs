@@ -41,16 +41,47 @@ impl<'a, 's> Syntax<'a, 's> {
         &mut self,
         mut field: impl FnMut(&mut Self, usize, &str) -> Parsed<()>,
     ) -> Parsed<()> {
+        self.members(|syntax| {
+            let at = syntax.at;
+            let key = syntax.key()?;
+            field(syntax, at, &key)
+        })
+    }
+
+    /// Reads a key, and stops just before its value.
+    pub(crate) fn key(&mut self) -> Parsed<Cow<'a, str>> {
+        let key = self.string("a key")?;
+        self.expect(b':', "a colon")?;
+        self.at_next();
+        Ok(key)
+    }
+
+    /// Does the same if the key is this one, which must need no escape. Returns whether it is.
+    #[inline]
+    pub(crate) fn has_key(&mut self, key: &str) -> bool {
+        let rest = self.text.as_bytes()[self.at..].strip_prefix(b"\"");
+        let rest = rest.and_then(|rest| rest.strip_prefix(key.as_bytes()));
+        let has_key = rest.is_some_and(|rest| rest.starts_with(b"\":"));
+        if has_key {
+            self.at += key.len() + 3;
+            self.at_next();
+        }
+        has_key
+    }
+
+    /// Reads an object: calls `member` at the start of each key.
+    #[inline]
+    pub(crate) fn members(
+        &mut self,
+        mut member: impl FnMut(&mut Self) -> Parsed<()>,
+    ) -> Parsed<()> {
         self.enter()?;
         if self.next() == Some(b'}') {
             return self.leave();
         }
         loop {
-            let at = self.at_next();
-            let key = self.string("a key")?;
-            self.expect(b':', "a colon")?;
             self.at_next();
-            field(self, at, &key)?;
+            member(self)?;
             match self.next() {
                 Some(b',') => self.at += 1,
                 Some(b'}') => return self.leave(),
@@ -63,6 +94,7 @@ impl<'a, 's> Syntax<'a, 's> {
     pub(crate) fn value(&mut self) -> Parsed<Value> {
         match self.next() {
             Some(b'"') => Ok(Value::Str(Arc::from(self.string("a value")?))),
+            Some(b'1'..=b'9') if let Some(number) = self.short_number() => Ok(number),
             Some(b'-' | b'0'..=b'9') => self.number(),
             Some(b'[') => self.list(),
             Some(b'{') => self.map(),
@@ -74,9 +106,12 @@ impl<'a, 's> Syntax<'a, 's> {
     }
 
     /// Reads a value of which the same text is likely to recur.
+    #[inline]
     pub(crate) fn recurring(&mut self) -> Parsed<Value> {
-        if self.next() != Some(b'"') {
-            return self.value();
+        match self.next() {
+            Some(b'"') => {}
+            Some(b'1'..=b'9') if let Some(number) = self.short_number() => return Ok(number),
+            _ => return self.value(),
         }
         let text = self.string("a value")?;
         Ok(Value::Str(self.strings.shared(&text)))
@@ -103,6 +138,7 @@ impl<'a, 's> Syntax<'a, 's> {
     }
 
     /// Reads a string of an object; `what` names it where it is missing.
+    #[inline(always)]
     pub(crate) fn string(&mut self, what: &'static str) -> Parsed<Cow<'a, str>> {
         self.expect(b'"', what)?;
         let start = self.at;
@@ -128,6 +164,7 @@ impl<'a, 's> Syntax<'a, 's> {
     }
 
     /// The rest of a string, from its first escape on.
+    #[inline(never)]
     fn escaped(&mut self, mut text: String) -> Parsed<String> {
         loop {
             match self.peek() {
@@ -206,6 +243,22 @@ impl<'a, 's> Syntax<'a, 's> {
             self.at += 1;
         }
         Ok(unit)
+    }
+
+    /// A whole number from 1 on with at most 18 digits, as nearly all are.
+    #[inline]
+    fn short_number(&mut self) -> Option<Value> {
+        let rest = &self.text.as_bytes()[self.at..];
+        let (mut number, mut digits) = (0_i64, 0);
+        while let Some(digit @ b'0'..=b'9') = rest.get(digits) {
+            number = number
+                .wrapping_mul(10)
+                .wrapping_add(i64::from(digit - b'0'));
+            digits += 1;
+        }
+        let is_whole = !matches!(rest.get(digits), Some(b'.' | b'e' | b'E'));
+        (is_whole && digits <= 18).then(|| self.at += digits)?;
+        Some(Value::Int(number))
     }
 
     fn number(&mut self) -> Parsed<Value> {
@@ -318,6 +371,7 @@ impl<'a, 's> Syntax<'a, 's> {
         Ok(())
     }
 
+    #[inline]
     pub(crate) fn expect(&mut self, byte: u8, what: &'static str) -> Parsed<()> {
         if self.next() != Some(byte) {
             return Err(self.unexpected("an object", what));
@@ -348,6 +402,7 @@ impl<'a, 's> Syntax<'a, 's> {
     }
 
     /// The next character is none of those expected, or there is none and `what` breaks off.
+    #[cold]
     pub(crate) fn unexpected(&self, what: &'static str, expected: &'static str) -> LineError {
         let problem = match self.text[self.at..].chars().next() {
             None => ReadProblem::Unfinished(what),

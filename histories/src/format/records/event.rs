@@ -79,9 +79,9 @@ pub(super) fn returns(record: &Record) -> bool {
 impl Collector<'_, '_> {
     pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
         let is_txn = record.has_micros();
-        let time = match record.cell(Part::Time) {
-            Some(_) => self.moment(record, Part::Time)?,
-            None => self.moment(record, Part::Start)?,
+        let time = match record.span {
+            Some((time, _)) => Some(time),
+            None => self.layout.time(record)?,
         };
         // Jepsen's word for "unknown" is -1.
         let time = time.filter(|time| !time.is_negative());

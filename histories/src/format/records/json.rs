@@ -2,6 +2,8 @@
 //! other.
 
 use super::Collector;
+use super::layout::Layout;
+use super::part::{Parser, Scanner};
 use super::record::{Cell, Record};
 use crate::events::place::excerpt;
 use crate::events::recording::Warning;
@@ -9,7 +11,7 @@ use crate::format::jsonl::{LineError, Syntax, duplicate};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::strings::Strings;
-use crate::reading::window::Window;
+use crate::reading::window::{Starts, Window};
 
 /// Under which names an object keeps the records of a run.
 const LISTS: [&str; 8] = [
@@ -30,18 +32,18 @@ pub(super) fn read(
 ) -> Result<(), ReadError> {
     let mut objects = Objects {
         text,
+        scanners: collector.scanners(Fields::default),
         collector,
-        strings: Strings::default(),
+        fields: Fields::default(),
         at: 0,
         record: Record::default(),
-        expected: Vec::new(),
-        has_records: false,
     };
     while let Some(next) = objects.next()? {
         if next == b'[' {
             objects.list()?;
             continue;
         }
+        objects.read_in_parts(false)?;
         // The recorder may have been killed while it wrote the last of several lines.
         let (before, rest) = objects.text.text().split_at(objects.at);
         let is_last_line =
@@ -70,12 +72,21 @@ pub(super) fn read(
 struct Objects<'a, 'w, 'c, 'r> {
     text: &'a mut Window<'w>,
     collector: &'a mut Collector<'c, 'r>,
-    strings: Strings,
+    fields: Fields,
+    scanners: Vec<Scanner<Fields>>,
     at: usize,
     record: Record,
+}
+
+/// Reads the fields of objects.
+#[derive(Default)]
+struct Fields {
+    strings: Strings,
     /// The fields of the record before, in order. Most records have the same.
     expected: Vec<u32>,
     has_records: bool,
+    /// Whether commas stand between the objects.
+    is_in_list: bool,
 }
 
 impl Objects<'_, '_, '_, '_> {
@@ -90,7 +101,7 @@ impl Objects<'_, '_, '_, '_> {
         &mut self,
         parse: impl FnOnce(&mut Syntax<'_, '_>) -> Result<T, LineError>,
     ) -> Result<T, ReadError> {
-        let mut syntax = Syntax::new(self.text.text(), &mut self.strings);
+        let mut syntax = Syntax::new(self.text.text(), &mut self.fields.strings);
         syntax.at = self.at;
         let parsed = parse(&mut syntax);
         self.at = syntax.at;
@@ -126,11 +137,28 @@ impl Objects<'_, '_, '_, '_> {
         }
         loop {
             self.next()?;
+            self.read_in_parts(true)?;
             self.object()?;
             if !self.goes_on(b']', "a list", "a comma or ]")? {
                 return Ok(());
             }
         }
+    }
+
+    /// Reads as many objects as can be read in parts. Another object follows them.
+    fn read_in_parts(&mut self, is_in_list: bool) -> Result<(), ReadError> {
+        if !self.fields.has_records {
+            return Ok(());
+        }
+        for Scanner { parser, .. } in &mut self.scanners {
+            (parser.has_records, parser.is_in_list) = (true, is_in_list);
+        }
+        let start = (self.at, Starts::FirstKey);
+        let at = self
+            .collector
+            .read_in_parts(self.text, start, &mut self.scanners)?;
+        self.at = self.text.advance(at)?;
+        Ok(())
     }
 
     /// An object is a record, or has a list of them.
@@ -142,63 +170,17 @@ impl Objects<'_, '_, '_, '_> {
             let problem = ReadProblem::Expected { expected, found };
             return Err(self.placed(LineError { at: start, problem }));
         }
-        let place = self.text.place(start);
-        self.record.begin(place);
-        if self.fields().map_err(|error| self.placed(error))? {
+        let layout = &mut self.collector.layout;
+        let read = self.fields.read(self.text, start, layout, &mut self.record);
+        let has_list;
+        (self.at, has_list) = read.map_err(|error| self.placed(error))?;
+        if has_list {
             self.collector.tell(&self.record);
-            self.has_records = true;
+            self.fields.has_records = true;
             self.list()?;
             return self.rest_of_the_run();
         }
-        let column = self.text.columns(place, start, self.at);
-        for cell in &mut self.record.cells {
-            cell.column = column(start + cell.column as usize);
-        }
         self.collector.take(&mut self.record)
-    }
-
-    /// Reads the fields of an object, each with its distance from the start in place of its
-    /// column. Returns whether it stopped at a list of records.
-    fn fields(&mut self) -> Result<bool, LineError> {
-        let (record, layout) = (&mut self.record, &mut self.collector.layout);
-        let (start, may_list) = (self.at, !self.has_records);
-        let mut syntax = Syntax::new(self.text.text(), &mut self.strings);
-        syntax.at = start;
-        let mut has_list = false;
-        let read = syntax.object(|syntax, at, key| {
-            let names_list = || LISTS.iter().any(|list| list.eq_ignore_ascii_case(key));
-            if may_list && names_list() && syntax.next() == Some(b'[') {
-                has_list = true;
-                return Err(syntax.error(ReadProblem::NoRecord));
-            }
-            let position = record.cells.len();
-            let expected = self.expected.get(position).copied();
-            let expected = expected.filter(|it| *layout.fields[*it as usize].name == *key);
-            let field = expected.unwrap_or_else(|| {
-                self.expected.truncate(position);
-                self.expected.push(layout.field(key));
-                self.expected[position]
-            });
-            let distance = u32::try_from(syntax.at - start).unwrap_or(u32::MAX);
-            let value = match layout.fields[field as usize].part() {
-                None | Some(Part::Value | Part::Output) => syntax.value()?,
-                Some(part) => {
-                    self.has_records |= matches!(part, Part::F | Part::Type | Part::Process);
-                    syntax.recurring()?
-                }
-            };
-            if layout.meet(field, (record.line, record.column)) {
-                return Err(duplicate(at, key));
-            }
-            record.cells.push(Cell::new(field, value, distance));
-            Ok(())
-        });
-        self.at = syntax.at;
-        if has_list {
-            Ok(true)
-        } else {
-            read.map(|()| false)
-        }
     }
 
     /// Reads the fields behind the list of records.
@@ -214,5 +196,86 @@ impl Objects<'_, '_, '_, '_> {
             self.collector.tell(&self.record);
         }
         Ok(())
+    }
+}
+
+impl Fields {
+    /// Reads the object at `start` into a record. Returns where it stopped, and whether that is at
+    /// a list of records.
+    fn read(
+        &mut self,
+        text: &mut Window<'_>,
+        start: usize,
+        layout: &mut Layout,
+        record: &mut Record,
+    ) -> Result<(usize, bool), LineError> {
+        let place = text.place(start);
+        record.begin(place);
+        let (may_list, mut has_list) = (!self.has_records, false);
+        let mut syntax = Syntax::new(text.text(), &mut self.strings);
+        syntax.at = start;
+        let read = syntax.members(|syntax| {
+            let (at, position) = (syntax.at, record.cells.len());
+            let is_next = |field: &u32| {
+                let field = layout.fields.get(*field as usize);
+                field.is_some_and(|field| field.is_plain && syntax.has_key(&field.name))
+            };
+            let expected = self.expected.get(position).filter(|_| !may_list);
+            let field = match expected.copied().filter(is_next) {
+                Some(field) => field,
+                None => {
+                    let key = syntax.key()?;
+                    let names_list = || LISTS.iter().any(|list| list.eq_ignore_ascii_case(&key));
+                    if may_list && names_list() && syntax.next() == Some(b'[') {
+                        has_list = true;
+                        return Err(syntax.error(ReadProblem::NoRecord));
+                    }
+                    self.expected.truncate(position);
+                    *self.expected.push_mut(layout.field(&key))
+                }
+            };
+            // Until the end of the object is known, a cell has its distance in place of its column.
+            let distance = u32::try_from(syntax.at - start).unwrap_or(u32::MAX);
+            let value = match layout.fields[field as usize].part() {
+                None | Some(Part::Value | Part::Output) => syntax.value()?,
+                Some(part) => {
+                    self.has_records |= matches!(part, Part::F | Part::Type | Part::Process);
+                    syntax.recurring()?
+                }
+            };
+            if layout.meet(field, (place.line, place.column)) {
+                return Err(duplicate(at, &layout.fields[field as usize].name));
+            }
+            record.cells.push(Cell::new(field, value, distance));
+            Ok(())
+        });
+        let end = syntax.at;
+        if !has_list {
+            read?;
+            let column = text.columns(place, start, end);
+            for cell in &mut record.cells {
+                cell.column = column(start + cell.column as usize);
+            }
+        }
+        Ok((end, has_list))
+    }
+}
+
+impl Parser for Fields {
+    fn parse(
+        &mut self,
+        text: &mut Window<'_>,
+        at: usize,
+        layout: &mut Layout,
+        record: &mut Record,
+    ) -> Option<usize> {
+        text.text().as_bytes().get(at).filter(|it| **it == b'{')?;
+        let (end, _) = self.read(text, at, layout, record).ok()?;
+        let mut syntax = Syntax::new(text.text(), &mut self.strings);
+        syntax.at = end;
+        if self.is_in_list {
+            syntax.expect(b',', "a comma").ok()?;
+        }
+        (syntax.next()? == b'{').then_some(syntax.at)
     }
 }

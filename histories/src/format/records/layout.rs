@@ -4,19 +4,23 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
-use super::record::{Cell, Record};
+use super::record::{self, Cell, Record};
 use crate::events::place::index32;
+use crate::models::function::Function;
 use crate::reading::definition::{Entry, Reading};
-use crate::reading::fields::{Named, Part};
+use crate::reading::fields::{Named, Part, Unit};
 use crate::value::Value;
 
 /// A field of a file. `a.b` is the member `b` of the field `a`.
+#[derive(Clone)]
 pub(super) struct Field {
     pub(super) name: Arc<str>,
     pub(super) named: Option<Named>,
     /// Whether a person named it or one of its members, and whether its members are named.
     pub(super) is_told: bool,
     is_opened: bool,
+    /// Whether JSON writes its name without an escape.
+    pub(super) is_plain: bool,
     /// Whether any record has it, and whether any was read from it.
     is_met: bool,
     is_read: bool,
@@ -33,6 +37,12 @@ pub(super) struct Layout {
     writes_maps: bool,
     /// Whether one of them has the look of an answer.
     writes_answers: bool,
+    /// The function that each name of an operation means.
+    functions: FxHashMap<Arc<str>, Function>,
+    /// Whether a person said what the numbers of operations mean.
+    pub(super) renames_numbers: bool,
+    /// The unit that a person gave for times whose fields name none.
+    pub(super) unit: Option<Unit>,
 }
 
 /// What a name means in `{"op":"put","key":"x","value":1}`.
@@ -71,6 +81,9 @@ impl Field {
 impl Layout {
     pub(super) fn new(told: Reading) -> Self {
         Layout {
+            functions: FxHashMap::default(),
+            renames_numbers: ["0", "1"].iter().any(|word| told.function(word).is_some()),
+            unit: told.unit(),
             told,
             fields: Vec::new(),
             numbers: FxHashMap::default(),
@@ -78,6 +91,27 @@ impl Layout {
             writes_maps: false,
             writes_answers: false,
         }
+    }
+
+    /// A copy for another thread. It shares no name that either thread counts references to.
+    pub(super) fn copy(&self) -> Self {
+        let field = |field: &Field| Field {
+            name: Arc::from(&*field.name),
+            ..field.clone()
+        };
+        Layout {
+            told: self.told.clone(),
+            fields: self.fields.iter().map(field).collect(),
+            numbers: self.numbers.clone(),
+            members: self.members.clone(),
+            functions: FxHashMap::default(),
+            ..*self
+        }
+    }
+
+    /// A number that grows whenever a record shows something that later records are read by.
+    pub(super) fn version(&self) -> usize {
+        self.fields.len() + usize::from(self.writes_maps) + usize::from(self.writes_answers)
     }
 
     /// The part of a field: what a person said, or else what `usual` says unless a person ruled
@@ -111,6 +145,7 @@ impl Layout {
             named: self.part_of(&name, usual),
             is_told: self.told.part_of(&name).is_some(),
             is_opened,
+            is_plain: !name.contains(|next| matches!(next, '"' | '\\' | ..' ')),
             is_met: false,
             is_read: false,
             latest: (0, 0),
@@ -144,8 +179,33 @@ impl Layout {
         number
     }
 
-    /// Gives each cell of a row its part, and takes apart the maps that are no values.
+    /// Gives a record its parts and its function.
     pub(super) fn arrange(&mut self, record: &mut Record) {
+        self.place_cells(record);
+        record.f = match record.called() {
+            Some(Value::Str(word)) if let Some(f) = self.functions.get(word) => Some(f.clone()),
+            Some(Value::Str(word)) => Some(self.function(word)),
+            Some(Value::Int(number)) if self.renames_numbers => {
+                Some(self.function(&number.to_string().into()))
+            }
+            None if record.has_micros() => Some(Function::Txn),
+            _ => record.numbered().map(Function::from_name),
+        };
+    }
+
+    fn function(&mut self, word: &Arc<str>) -> Function {
+        let f = match self.told.function(word) {
+            Some(Some(f)) => f.clone(),
+            // It keeps its name, by which it is then skipped.
+            Some(None) => Function::Other(Arc::clone(word)),
+            None => record::function(word),
+        };
+        self.functions.insert(Arc::clone(word), f.clone());
+        f
+    }
+
+    /// Gives each cell of a row its part, and takes apart the maps that are no values.
+    fn place_cells(&mut self, record: &mut Record) {
         let mut has_maps = false;
         for at in 0..record.cells.len() {
             has_maps |= matches!(record.cells[at].value, Value::Map(_));
@@ -213,8 +273,9 @@ impl Layout {
 
     /// Notes the fields that a record is read from.
     pub(super) fn note_read(&mut self, record: &Record) {
-        for cell in record.placed() {
-            self.fields[cell.field as usize].is_read = true;
+        for (at, cell) in record.cells.iter().enumerate() {
+            let field = &mut self.fields[cell.field as usize];
+            field.is_read = field.is_read || record.is_placed(at);
         }
     }
 

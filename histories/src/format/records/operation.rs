@@ -2,12 +2,14 @@
 
 use super::Collector;
 use super::clock::Moment;
+use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
+use crate::conventions::Said;
 use crate::events::event::{Event, Kind, Process};
 use crate::events::recording::Columns;
 use crate::models::function::Function;
-use crate::packed::{NAMELESS, Placed};
+use crate::packed::{NAMELESS, Pair, Placed};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::outcomes::Meaning;
@@ -19,7 +21,7 @@ impl Collector<'_, '_> {
         let columns = record.columns();
         let f = record.function()?;
         self.are_numbered |=
-            matches!(record.called(), Some(Value::Int(_))) && !self.renames_numbers;
+            matches!(record.called(), Some(Value::Int(_))) && !self.layout.renames_numbers;
         let mut said = Some(match returned {
             Some(_) => self
                 .outcomes
@@ -35,9 +37,35 @@ impl Collector<'_, '_> {
             false => NAMELESS,
         };
         let process = process.unwrap_or(Process::Client(nameless));
-        let mut call = Event::new(process.clone(), Kind::Invoke, f.clone());
-        let mut end = Event::new(process, Kind::Info, f);
-        (call.time, end.time) = (Some(start), returned);
+        let placed = |event, value| {
+            Some(Placed {
+                event,
+                line: record.line,
+                columns: Columns { value, ..columns },
+                is_indexed: false,
+            })
+        };
+        let mut pair = Pair {
+            call: placed(
+                Event::new(process.clone(), Kind::Invoke, f.clone()),
+                columns.value,
+            ),
+            end: placed(Event::new(process, Kind::Info, f), columns.result),
+        };
+        if let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
+            (call.event.time, end.event.time) = (Some(start), returned);
+            self.fill(record, (&mut call.event, &mut end.event), &mut said);
+        }
+        self.raw.operation(&mut pair, said)
+    }
+
+    /// Moves the parts of a record into its two events, which are too large to be moved often.
+    fn fill(
+        &mut self,
+        record: &mut Record,
+        (call, end): (&mut Event, &mut Event),
+        said: &mut Said,
+    ) {
         call.key = record
             .key(self.key_fields)
             .filter(|key| *key != Value::Null);
@@ -48,21 +76,52 @@ impl Collector<'_, '_> {
         (call.value, end.value) = argument_and_answer(record, &call.f);
         if call.f == Function::Cas {
             let answer = end.value.take();
-            self.compare(record, &mut end, answer.as_ref(), &mut said);
+            self.compare(record, end, answer.as_ref(), said);
         } else if let (Some(Value::Bool(got)), Function::Acquire) =
             (record.told(Part::Swapped), &call.f)
         {
             end.value = Some(Value::Bool(got));
         }
         end.extra = record.rest(&self.layout, false);
-        let placed = |event, value| Placed {
-            event,
-            line: record.line,
-            columns: Columns { value, ..columns },
-            is_indexed: false,
+    }
+
+    /// When an operation started and ended, in nanoseconds.
+    fn times(&mut self, record: &Record) -> Result<(u64, Option<u64>), ReadError> {
+        let (start, end) = record
+            .span
+            .map_or_else(|| self.layout.moments(record), Ok)?;
+        self.has_ends |= record
+            .cell(Part::End)
+            .or(record.cell(Part::Duration))
+            .is_some();
+        let start = self.clock.nanoseconds(start, record.place(Part::Start));
+        let end = end.map(|end| self.clock.nanoseconds(end, record.place(Part::End)));
+        if end.is_some_and(|end| end < start) {
+            // Times of two units are the likelier cause.
+            self.clock.zero()?;
+            let place = record.start();
+            let problem = ReadProblem::EndsBeforeItStarts;
+            return Err(ReadError { place, problem });
+        }
+        Ok((start, end))
+    }
+}
+
+impl Layout {
+    fn moment(&self, record: &Record, part: Part) -> Result<Option<Moment>, ReadError> {
+        let Some(cell) = record.cell(part) else {
+            return Ok(None);
         };
-        let (call, end) = (placed(call, columns.value), placed(end, columns.result));
-        self.raw.operation(call, end, said)
+        let unit = cell.named.and_then(|named| named.unit).or(self.unit);
+        Moment::of(&cell.value, unit).map_err(|problem| record.error(part, problem))
+    }
+
+    /// When an event happened.
+    pub(super) fn time(&self, record: &Record) -> Result<Option<Moment>, ReadError> {
+        match record.cell(Part::Time) {
+            Some(_) => self.moment(record, Part::Time),
+            None => self.moment(record, Part::Start),
+        }
     }
 
     /// When an operation started, and when it ended if it did.
@@ -87,25 +146,6 @@ impl Collector<'_, '_> {
             end => end,
         };
         Ok((start, end.filter(|end| !end.is_never(start))))
-    }
-
-    /// The same in nanoseconds.
-    fn times(&mut self, record: &Record) -> Result<(u64, Option<u64>), ReadError> {
-        let (start, end) = self.moments(record)?;
-        self.has_ends |= record
-            .cell(Part::End)
-            .or(record.cell(Part::Duration))
-            .is_some();
-        let start = self.clock.nanoseconds(start, record.place(Part::Start));
-        let end = end.map(|end| self.clock.nanoseconds(end, record.place(Part::End)));
-        if end.is_some_and(|end| end < start) {
-            // Times of two units are the likelier cause.
-            self.clock.zero()?;
-            let place = record.start();
-            let problem = ReadProblem::EndsBeforeItStarts;
-            return Err(ReadError { place, problem });
-        }
-        Ok((start, end))
     }
 }
 

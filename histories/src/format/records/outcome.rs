@@ -32,6 +32,8 @@ pub(super) struct Outcomes {
     ended: Option<u32>,
     /// The first read with neither an outcome nor an answer other than null.
     null_read: Option<u32>,
+    /// The latest status that meant success, as it stands in the file.
+    success: Option<Value>,
 }
 
 impl Outcomes {
@@ -56,7 +58,7 @@ impl Outcomes {
             };
             return (meaning.unwrap_or(Meaning::Unknown), Why::Stated);
         }
-        let said = self.words(record, f, ledger);
+        let said = self.words_remembering_success(record, f, ledger);
         self.has_failures |= matches!(said, Some((Meaning::Unknown | Meaning::Failed, _)));
         let said = said.unwrap_or_else(|| self.of_silence(record, f, ledger));
         // Where one struct serves all operations, a write also says that it did not swap.
@@ -73,6 +75,29 @@ impl Outcomes {
             }
             _ => said,
         }
+    }
+
+    /// Nearly all records have the same status of success and nothing beside it.
+    #[inline]
+    fn words_remembering_success(
+        &mut self,
+        record: &Record,
+        f: &Function,
+        ledger: &mut Ledger,
+    ) -> Option<(Meaning, Why)> {
+        let is_alone = record.value(Part::Error).is_none_or(is_no_error)
+            && record.outranked(Part::Status).next().is_none();
+        let status = record.value(Part::Status).filter(|_| is_alone);
+        if status.is_some() && status == self.success.as_ref() {
+            return Some((Meaning::Completed, Why::Stated));
+        }
+        let said = self.words(record, f, ledger);
+        if let (Some(status), Some((Meaning::Completed, Why::Word(word)))) = (status, &said)
+            && !word.is_empty()
+        {
+            self.success = Some(status.clone());
+        }
+        said
     }
 
     /// What it means that a record says nothing of its outcome.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::clock::Moment;
 use super::layout::Layout;
 use crate::conventions::{is_read, is_transaction, known};
 use crate::events::event::{Extra, Process};
@@ -43,6 +44,8 @@ pub(super) struct Record {
     places: [Option<u32>; PARTS],
     /// The function that it calls, once that is known.
     pub(super) f: Option<Function>,
+    /// Its start and its end, if a scanner has read them already.
+    pub(super) span: Option<(Moment, Option<Moment>)>,
     pub(super) line: u32,
     /// Where it starts in its line.
     pub(super) column: u32,
@@ -52,12 +55,13 @@ impl Record {
     /// Makes it the empty record at a place.
     pub(super) fn begin(&mut self, place: Place) {
         self.cells.clear();
-        (self.places, self.f) = ([None; PARTS], None);
+        (self.places, self.f, self.span) = ([None; PARTS], None, None);
         (self.line, self.column) = (place.line, place.column);
     }
 
     /// Gives a cell its part. Of two cells for one part that counts which has a value, or else
     /// whose name says more.
+    #[inline]
     pub(super) fn place_cell(&mut self, at: usize, named: Option<Named>) {
         self.cells[at].named = named;
         let Some(named) = named else { return };
@@ -79,12 +83,10 @@ impl Record {
         self.places[part as usize].map(|at| &self.cells[at as usize])
     }
 
-    /// The cells that have a part.
-    pub(super) fn placed(&self) -> impl Iterator<Item = &Cell> {
-        self.places
-            .iter()
-            .flatten()
-            .map(|at| &self.cells[*at as usize])
+    /// Whether the cell at this position is the one that counts for its part.
+    pub(super) fn is_placed(&self, at: usize) -> bool {
+        let named = self.cells[at].named;
+        named.is_some_and(|named| self.places[named.part as usize] == u32::try_from(at).ok())
     }
 
     /// The value of a part, unless that is null.
@@ -140,7 +142,7 @@ impl Record {
 
     /// The fields that no part was read from, and the one that names a transaction.
     pub(super) fn rest(&mut self, layout: &Layout, are_events: bool) -> Option<Extra> {
-        let places = self.places;
+        let places = &self.places;
         let cells = (0..)
             .zip(&mut self.cells)
             .filter(|(at, cell)| match cell.named {
@@ -310,6 +312,9 @@ impl Record {
     /// The client that called: a number, also if it is written as a text, or a name.
     pub(super) fn process(&mut self) -> Option<Process> {
         let client = self.told(Part::Process)?;
+        if let Value::Int(number @ 0..) = client {
+            return Some(Process::Client(number.cast_unsigned()));
+        }
         let number = client.to_u64().or_else(|| match &client {
             Value::Str(text) => text.trim().parse().ok(),
             _ => None,

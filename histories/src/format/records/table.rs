@@ -10,6 +10,7 @@ use std::borrow::Cow;
 
 use super::Collector;
 use super::layout::Layout;
+use super::part::Parser;
 use super::record::{self, Record};
 use crate::conventions::Conventions;
 use crate::events::place::{Place, excerpt, ordinal};
@@ -18,7 +19,7 @@ use crate::format::records::table::writer::{COLUMNS, unmarked};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::{Named, Part};
 use crate::reading::strings::Strings;
-use crate::reading::window::Window;
+use crate::reading::window::{Starts, Window};
 use crate::value::Value;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
@@ -53,32 +54,104 @@ pub(super) fn read(
     };
     collector.outcomes.are_ours = heading.is_ours;
     let fields = heading.fields(&mut collector.layout);
-    let (mut record, mut strings) = (Record::default(), Strings::default());
-    let (mut at, mut line) = (heading.end, heading.lines);
+    let rows = || Rows {
+        heading: &heading,
+        fields: &fields,
+        strings: Strings::default(),
+    };
+    let (mut scanners, mut rows) = (collector.scanners(rows), rows());
+    let (mut record, mut at) = (Record::default(), heading.end);
     loop {
+        at = collector.read_in_parts(window, (at, Starts::Line), &mut scanners)?;
         at = window.advance(at)?;
-        let text = window.text();
-        let (mut cells, mut row) = (Cells::of(text, heading.separator, at, line), Vec::new());
-        // The window is moved after some rows, before little of it is left.
-        while cells.at < at + (1 << 16) {
-            let has_row = cells.row(&mut row)?;
-            window.confirm(cells.at)?;
-            if !has_row {
-                return Ok(());
-            }
-            if row.iter().all(|cell| cell.text.trim().is_empty()) {
-                continue;
-            }
-            let is_torn = cells.at == text.len() && !text.ends_with('\n');
-            if is_torn && row.len() < fields.len() {
-                let line = ordinal(cells.line);
-                collector.raw.warnings.push(Warning::TornLastLine { line });
-                return Ok(());
-            }
-            heading.fill(&mut record, &row, &fields, &mut strings)?;
-            collector.take(&mut record)?;
+        if at == window.text().len() {
+            return window.confirm(at);
         }
-        (at, line) = (cells.at, cells.line);
+        let row = rows.read(window, at, &mut record)?;
+        at = row.end;
+        window.confirm(at)?;
+        if row.is_blank {
+            continue;
+        }
+        if !row.has_newline && row.cells < fields.len() {
+            let line = window.place(at).line;
+            collector.raw.warnings.push(Warning::TornLastLine { line });
+            return Ok(());
+        }
+        if let Some(place) = row.surplus {
+            let (cells, columns) = (row.cells, fields.len());
+            let problem = ReadProblem::RowTooLong { cells, columns };
+            return Err(ReadError { place, problem });
+        }
+        collector.take(&mut record)?;
+    }
+}
+
+/// Reads the rows under a heading.
+struct Rows<'a> {
+    heading: &'a Heading,
+    /// The field of each column that is read.
+    fields: &'a [Option<u32>],
+    strings: Strings,
+}
+
+/// What a row is like, beside the values of its cells.
+struct Row {
+    cells: usize,
+    is_blank: bool,
+    /// The first cell with a value behind the last column.
+    surplus: Option<Place>,
+    has_newline: bool,
+    end: usize,
+}
+
+impl Rows<'_> {
+    /// Reads the row at `at` into a record.
+    fn read(
+        &mut self,
+        text: &mut Window<'_>,
+        at: usize,
+        record: &mut Record,
+    ) -> Result<Row, ReadError> {
+        let place = text.place(at);
+        record.begin(place);
+        let line = place.line as usize - 1;
+        let mut cells = Cells::of(text.text(), self.heading.separator, at, line);
+        let (mut count, mut is_blank, mut surplus) = (0, true, None);
+        let has_newline = cells.row(|cell| {
+            let is_empty = || cell.text.trim().is_empty();
+            is_blank = is_blank && is_empty();
+            match self.fields.get(count) {
+                Some(Some(field)) => {
+                    let value = self.heading.value(&cell, &mut self.strings);
+                    let cell = record::Cell::new(*field, value, cell.place.column);
+                    record.cells.push(cell);
+                }
+                None if surplus.is_none() && !is_empty() => surplus = Some(cell.place),
+                _ => {}
+            }
+            count += 1;
+        })?;
+        Ok(Row {
+            cells: count,
+            is_blank,
+            surplus,
+            has_newline,
+            end: cells.at,
+        })
+    }
+}
+
+impl Parser for Rows<'_> {
+    fn parse(
+        &mut self,
+        text: &mut Window<'_>,
+        at: usize,
+        _: &mut Layout,
+        record: &mut Record,
+    ) -> Option<usize> {
+        let row = self.read(text, at, record).ok()?;
+        (row.has_newline && !row.is_blank && row.surplus.is_none()).then_some(row.end)
     }
 }
 
@@ -88,9 +161,8 @@ struct Heading {
     /// How many of them have a part.
     known: usize,
     separator: u8,
-    /// Where the rows begin, and after how many lines.
+    /// Where the rows begin.
     end: usize,
-    lines: usize,
     is_ours: bool,
 }
 
@@ -98,11 +170,13 @@ impl Heading {
     /// The first line that names the parts of an event or an operation.
     fn find(text: &str, layout: &Layout) -> Option<Self> {
         let mut end = 0;
-        for (index, line) in text.split_inclusive('\n').take(TITLES_MAX).enumerate() {
+        for line in text.split_inclusive('\n').take(TITLES_MAX) {
             end += line.len();
             let headings = SEPARATORS.map(|separator| {
                 let mut cells = Vec::new();
-                Cells::of(line, separator, 0, 0).row(&mut cells).ok()?;
+                Cells::of(line, separator, 0, 0)
+                    .row(|cell| cells.push(cell))
+                    .ok()?;
                 let titles = cells.iter().map(|cell| cell.text.trim());
                 let named = titles.clone().map(|it| layout.part_of(it, Named::of(it)));
                 let columns: Vec<Option<Named>> = named.collect();
@@ -111,7 +185,6 @@ impl Heading {
                     known: columns.iter().flatten().count(),
                     separator,
                     end,
-                    lines: index + 1,
                     is_ours: line.trim_end() == COLUMNS.trim_end(),
                 })
             });
@@ -132,38 +205,9 @@ impl Heading {
         self.titles.iter().map(field).collect()
     }
 
-    fn fill(
-        &self,
-        record: &mut Record,
-        row: &[Cell<'_>],
-        fields: &[Option<u32>],
-        strings: &mut Strings,
-    ) -> Result<(), ReadError> {
-        record.begin(row.first().map_or(Place::default(), |cell| cell.place));
-        for (number, cell) in row.iter().enumerate() {
-            let Some(field) = fields.get(number) else {
-                if cell.text.trim().is_empty() {
-                    continue;
-                }
-                let (cells, columns) = (row.len(), fields.len());
-                let problem = ReadProblem::RowTooLong { cells, columns };
-                return Err(ReadError {
-                    place: cell.place,
-                    problem,
-                });
-            };
-            if let Some(field) = field {
-                let value = self.value(cell, strings);
-                record
-                    .cells
-                    .push(record::Cell::new(*field, value, cell.place.column));
-            }
-        }
-        Ok(())
-    }
-
+    #[inline]
     fn value(&self, cell: &Cell<'_>, strings: &mut Strings) -> Value {
-        // Nearly all cells are a whole number, or a word that begins like no other value.
+        // Nearly all cells are a whole number, or a word.
         match cell.text.as_bytes() {
             [b'1'..=b'9', ..] | [b'0']
                 if !cell.is_quoted
@@ -171,11 +215,9 @@ impl Heading {
             {
                 return Value::Int(number);
             }
-            [
-                b'a'..=b'e' | b'g'..=b'm' | b'o'..=b's' | b'u'..=b'z',
-                ..,
-                b'!'..=b'~',
-            ] => {
+            b"false" | b"nil" | b"null" | b"true" | b"False" | b"FALSE" | b"None" | b"NULL"
+            | b"True" | b"TRUE" => {}
+            [b'a'..=b'z' | b'A'..=b'Z', .., b'!'..=b'~'] => {
                 return Value::Str(strings.shared(&cell.text));
             }
             _ => {}
@@ -279,28 +321,23 @@ impl<'a> Cells<'a> {
         }
     }
 
-    /// Reads the next row, which may be empty. Returns whether there is one.
-    fn row(&mut self, row: &mut Vec<Cell<'a>>) -> Result<bool, ReadError> {
-        row.clear();
-        if self.at == self.text.len() {
-            return Ok(false);
-        }
+    /// Hands on the cells of the next row, at least one. Returns whether a newline ends it.
+    #[inline]
+    fn row(&mut self, mut take: impl FnMut(Cell<'a>)) -> Result<bool, ReadError> {
         loop {
-            row.push(self.cell()?);
-            match self.text.as_bytes().get(self.at) {
-                Some(next) if *next == self.separator => self.at += 1,
-                Some(_) => {
-                    self.at += 1;
-                    self.line += 1;
-                    self.start = self.at;
-                    return Ok(true);
-                }
-                None => return Ok(true),
+            take(self.cell()?);
+            let Some(next) = self.text.as_bytes().get(self.at) else {
+                return Ok(false);
+            };
+            self.at += 1;
+            if *next != self.separator {
+                return Ok(true);
             }
         }
     }
 
     /// The next cell, up to what ends it.
+    #[inline(always)]
     fn cell(&mut self) -> Result<Cell<'a>, ReadError> {
         let place = Place {
             line: ordinal(self.line),

@@ -1,8 +1,6 @@
 //! Reads a long history of transactions in blocks and on several threads, straight into columns.
 
-use std::io::Read;
-use std::sync::{Condvar, Mutex, PoisonError};
-use std::thread;
+use std::io::{self, Read};
 
 use super::builder::Builder;
 use super::lines::{ClientLine, Line, Scanned};
@@ -19,11 +17,10 @@ use crate::operations::history::{Origin, Position};
 use crate::operations::processes::Processes;
 use crate::pairing::ranks::{Ranked, Ranks, Step};
 use crate::reading::options::Format;
+use crate::reading::relay;
 use crate::reading::strings::Strings;
+use crate::reading::window::PART;
 use crate::value::Value;
-
-/// What is scanned of such a block still fits a processor's own cache.
-const BLOCK: usize = 1 << 17;
 
 /// Reads JSON lines or EDN with one event of a transaction on each line, many times faster than
 /// [`Transactions::of_recording`] and with the same result. The recording has no operations.
@@ -60,68 +57,21 @@ pub fn scan_transactions(
         return None;
     }
     let is_edn = format == Format::Edn;
-    let relay = Relay {
-        blocks: Mutex::new((
-            Blocks::of(start[rest..].chain(source), options.block.min(BLOCK)),
-            0,
-        )),
-        pairing: Mutex::new(Some(Pairing {
-            is_edn,
-            is_timed: order == Order::Time,
-            processes: Processes::of(Model::Txn),
-            ranks: Ranks::with_clock_error(header.clock_error()),
-            line: u32::from(!is_edn),
-            ..Pairing::default()
-        })),
-        turn: Condvar::new(),
+    let mut pairing = Pairing::new(&header, order);
+    (pairing.is_edn, pairing.line) = (is_edn, u32::from(!is_edn));
+    let blocks = Blocks::of(start[rest..].chain(source), options.block.min(PART));
+    let scan = |scanned: &mut Scanned, block: io::Result<Vec<u8>>| {
+        let block = block.ok()?;
+        scanned
+            .scan(&block, is_edn)
+            .map(|()| block.ends_with(b"\n"))
     };
-    thread::scope(|scope| {
-        // Pairing is a third of the work and takes turns, so more threads would only wait.
-        for _ in 1..options.threads.min(4) {
-            scope.spawn(|| relay.work(is_edn));
-        }
-        relay.work(is_edn);
-    });
-    relay.pairing.into_inner().ok()??.finish(header, model_from)
-}
-
-/// Threads scan blocks side by side, and take turns to pair them.
-struct Relay<R> {
-    /// The source, and how many blocks it gave.
-    blocks: Mutex<(Blocks<R>, u64)>,
-    /// `None` once the file has proved to be unusual.
-    pairing: Mutex<Option<Pairing>>,
-    turn: Condvar,
-}
-
-impl<R: Read> Relay<R> {
-    fn work(&self, is_edn: bool) {
-        if self.take_blocks(is_edn).is_none() {
-            *self.pairing.lock().unwrap_or_else(PoisonError::into_inner) = None;
-            self.turn.notify_all();
-        }
-    }
-
-    fn take_blocks(&self, is_edn: bool) -> Option<()> {
-        let mut scanned = Scanned::default();
-        loop {
-            let mut blocks = self.blocks.lock().ok()?;
-            let (Some(block), number) = (blocks.0.next().ok()?, blocks.1) else {
-                return Some(());
-            };
-            blocks.1 += 1;
-            drop(blocks);
-            scanned.scan(&block, is_edn)?;
-            let is_early =
-                |it: &mut Option<Pairing>| it.as_ref().is_some_and(|it| it.blocks < number);
-            let mut pairing = self
-                .turn
-                .wait_while(self.pairing.lock().ok()?, is_early)
-                .ok()?;
-            pairing.as_mut()?.take(&scanned, block.ends_with(b"\n"))?;
-            self.turn.notify_all();
-        }
-    }
+    let take = |scanned: &mut Scanned, has_newline: Option<bool>| {
+        pairing.take(scanned, has_newline.ok_or(())?).ok_or(())
+    };
+    let scanners = &mut relay::scanners(options.threads, Scanned::default);
+    relay::run(scanners, blocks.all(), scan, take).ok()?;
+    pairing.finish(header, model_from)
 }
 
 #[derive(Default)]
@@ -136,7 +86,6 @@ struct Pairing {
     ranks: Ranks,
     warnings: Vec<Warning>,
     nemesis: Vec<(u32, Event)>,
-    blocks: u64,
     line: u32,
     events: u32,
     index: Option<u64>,
@@ -144,6 +93,15 @@ struct Pairing {
 }
 
 impl Pairing {
+    fn new(header: &Header, order: Order) -> Self {
+        Pairing {
+            is_timed: order == Order::Time,
+            processes: Processes::of(Model::Txn),
+            ranks: Ranks::with_clock_error(header.clock_error()),
+            ..Pairing::default()
+        }
+    }
+
     fn take(&mut self, scanned: &Scanned, has_newline: bool) -> Option<()> {
         for line in &scanned.lines {
             self.line = self.line.checked_add(1)?;
@@ -173,7 +131,6 @@ impl Pairing {
             self.warnings
                 .push(Warning::NoFinalNewline { line: self.line });
         }
-        self.blocks += 1;
         Some(())
     }
 

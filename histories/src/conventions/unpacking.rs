@@ -1,0 +1,142 @@
+//! The packed events of a foreign file, unpacked as our format has them.
+
+use std::ops::Range;
+
+use rustc_hash::FxHashMap;
+
+use super::rules::Rules;
+use crate::events::recording::{Recording, Warning};
+use crate::packed::{Names, Packed, Placed};
+use crate::reading::errors::ReadError;
+
+/// Packed events, and the rules that are applied to each pair of them.
+#[derive(Default)]
+pub(crate) struct Events {
+    pub(super) packed: Packed,
+    pub(super) rules: Rules,
+    /// Whether indices repeat, so that every event gets its position instead.
+    pub(super) renumbers: bool,
+}
+
+/// The failed comparisons that were read as saying nothing: the first line, and their number.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Silent(Option<(u32, u64)>);
+
+impl Silent {
+    pub(crate) fn add(&mut self, more: Silent) {
+        if let Some((line, times)) = more.0 {
+            let (first, all) = self.0.get_or_insert((line, 0));
+            (*first, *all) = (line.min(*first), *all + times);
+        }
+    }
+
+    pub(crate) fn warning(self) -> Option<Warning> {
+        self.0
+            .map(|(line, times)| Warning::SilentCas { line, times })
+    }
+}
+
+/// Unpacks events on one thread.
+pub(crate) struct Unpacker<'a> {
+    events: &'a Events,
+    names: Names,
+}
+
+impl Events {
+    /// How many events there are.
+    pub(crate) fn len(&self) -> usize {
+        self.packed.steps.len()
+    }
+
+    /// The positions of all events, in ranges of so many.
+    pub(crate) fn ranges(&self, size: usize) -> impl Iterator<Item = Range<usize>> + Send {
+        let starts = (0..self.len()).step_by(size);
+        starts.map(move |start| start..self.len().min(start + size))
+    }
+
+    pub(crate) fn unpacker(&self) -> Unpacker<'_> {
+        let names = self.packed.copy_names();
+        Unpacker {
+            events: self,
+            names,
+        }
+    }
+
+    /// Adds the events that `keeps` asks for to a recording.
+    pub(super) fn unpack(
+        self,
+        into: &mut Recording,
+        keeps: &dyn Fn(&Placed) -> bool,
+    ) -> Result<(), ReadError> {
+        let silent = self.unpacker().each(0..self.len(), |_, placed| {
+            if keeps(placed) {
+                into.events.push(placed.event.clone());
+                into.lines.push(placed.line);
+                into.columns.push(placed.columns);
+            }
+        })?;
+        into.warnings.extend(silent.warning());
+        Ok(())
+    }
+
+    /// The index and the line of each event, in order.
+    pub(super) fn indices(&self) -> impl Iterator<Item = (u64, u32)> {
+        (0..)
+            .zip(&self.packed.steps)
+            .filter_map(|(position, step)| {
+                let placed = self.packed.event(*step)?;
+                let is_own = placed.is_indexed && !self.renumbers;
+                Some((
+                    if is_own { placed.event.index } else { position },
+                    placed.line,
+                ))
+            })
+    }
+}
+
+impl Unpacker<'_> {
+    /// Shows each event at these positions to `see`, in order and with its position.
+    pub(crate) fn each(
+        &self,
+        positions: Range<usize>,
+        mut see: impl FnMut(usize, &Placed),
+    ) -> Result<Silent, ReadError> {
+        let Events { packed, rules, .. } = self.events;
+        let (mut silent, mut ends) = (Silent::default(), FxHashMap::default());
+        let mut show = |position: usize, placed: &mut Placed| {
+            if self.events.renumbers || !placed.is_indexed {
+                placed.event.index = position as u64;
+            }
+            see(position, placed);
+        };
+        let mut steps = positions.clone().zip(&packed.steps[positions]).peekable();
+        while let Some((position, step)) = steps.next() {
+            let number = step.pair();
+            if step.is_end()
+                && let Some(end) = &mut ends.remove(&number)
+            {
+                show(position, end);
+                continue;
+            }
+            let mut pair = packed.pair_with(number, &self.names);
+            // A pair is unpacked twice if its call lies in an earlier range, and counted once.
+            if rules.apply(number, &mut pair)? && !step.is_end() {
+                silent.add(Silent(pair.end.as_ref().map(|end| (end.line, 1))));
+            }
+            let half = match step.is_end() {
+                true => &mut pair.end,
+                false => &mut pair.call,
+            };
+            if let Some(placed) = half {
+                show(position, placed);
+            }
+            if let (false, Some(end)) = (step.is_end(), &mut pair.end) {
+                match steps.next_if(|(_, next)| next.pair() == number) {
+                    Some((position, _)) => show(position, end),
+                    None => ends.extend(pair.end.map(|end| (number, end))),
+                }
+            }
+        }
+        Ok(silent)
+    }
+}
