@@ -28,7 +28,7 @@ use crate::reading::fields::Named;
 pub(crate) use outcomes::Said;
 pub(crate) use raw::{Raw, Shape};
 pub(crate) use rules::keys::Pairs;
-pub(crate) use rules::synonyms::{finds, is_read, known};
+pub(crate) use rules::synonyms::{is_read, known, looks_up};
 pub(crate) use settled::Settled;
 pub(crate) use transactions::{is_transaction, unnamed_process};
 pub(crate) use unpacking::{Events, Silent, Unpacker};
@@ -56,6 +56,10 @@ pub struct Conventions {
     pub(crate) memory_limit: Option<u64>,
     /// Whether the fields that nothing reads are dropped from the events of clients.
     pub(crate) drops_extras: bool,
+    /// Whether objects start with a value other than null.
+    pub(crate) starts_filled: bool,
+    /// Whether transactions may be read into columns of their own.
+    pub(crate) takes_transactions: bool,
     /// How many threads read, the calling one included. 0 means 1.
     pub(crate) threads: usize,
     /// How many bytes a thread reads at a time, if that is to be less than usual.
@@ -116,6 +120,27 @@ impl Conventions {
     pub fn memory_limit(self, bytes: u64) -> Self {
         Conventions {
             memory_limit: Some(bytes),
+            ..self
+        }
+    }
+
+    /// Objects start with a value other than null. That may be how clients show a missing key, so a
+    /// compare-and-set that fails with "no such key" is not taken to have found null.
+    #[must_use]
+    pub fn starts_filled(self) -> Self {
+        Conventions {
+            starts_filled: true,
+            ..self
+        }
+    }
+
+    /// Lets [`read_compact_by`](crate::read_compact_by) return the usual histories of transactions
+    /// as [`Transactions`](crate::Transactions) and without operations, which takes far less
+    /// memory.
+    #[must_use]
+    pub fn transactions_in_columns(self) -> Self {
+        Conventions {
+            takes_transactions: true,
             ..self
         }
     }

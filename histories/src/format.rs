@@ -11,6 +11,7 @@ mod sessions;
 use std::borrow::Cow;
 use std::io;
 
+use crate::account::Account;
 use crate::conventions::{Conventions, Raw, Settled};
 use crate::events::recording::{Recording, Warning};
 use crate::reading::definition::Entry;
@@ -54,11 +55,23 @@ pub fn read_by(
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<Recording, ReadError> {
+    read_accounted(bytes, options, conventions).map(|(recording, _)| recording)
+}
+
+/// The same as [`read_by`], with how the file was read unless its format states that.
+///
+/// # Errors
+/// Says the line, the column and what is wrong there.
+pub fn read_accounted(
+    bytes: &[u8],
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Result<(Recording, Option<Account>), ReadError> {
     match read_told(bytes, options, conventions)? {
-        Told::Stated(recording) => Ok(*recording),
+        Told::Stated(recording) => Ok((*recording, None)),
         Told::Settled(mut settled) => {
-            settled.unpack(&|_| true)?;
-            Ok(settled.recording)
+            settled.unpack_all()?;
+            Ok((settled.recording, Some(settled.account)))
         }
     }
 }
@@ -79,8 +92,9 @@ impl Told {
     }
 }
 
-/// Whether a person said something that a format which states each part has to obey too.
-pub(crate) fn rereads(options: &ReadOptions, conventions: &Conventions) -> bool {
+/// Whether the options or conventions change the events even of a format that states each part, so
+/// that a line cannot be read by itself.
+pub fn rereads(options: &ReadOptions, conventions: &Conventions) -> bool {
     conventions.rereads() || options.failed_cas != FailedCas::Detect || options.keyed == Keyed::Yes
 }
 

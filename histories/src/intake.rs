@@ -19,6 +19,7 @@ use std::io::{self, Read};
 
 use crate::account::Account;
 use crate::compact::CompactHistory;
+use crate::compact::transactions::Transactions;
 use crate::conventions::Conventions;
 use crate::events::event::Event;
 use crate::events::place::Place;
@@ -94,6 +95,25 @@ pub struct Intake {
     pub is_by_clocks: bool,
     /// How it was read, unless its format states that and nothing was added.
     pub account: Option<Account>,
+    /// Its transactions, if [`Conventions::transactions_in_columns`] allowed and the file is a
+    /// usual one. The recording then has no operations.
+    pub transactions: Option<Transactions>,
+    /// Whether each event is known to have a line to itself, and to need no other line.
+    pub is_by_lines: bool,
+}
+
+impl Intake {
+    /// A recording whose format states each part.
+    pub fn stated(recording: CompactRecording) -> Self {
+        Intake {
+            recording,
+            tells_initial: true,
+            is_by_clocks: false,
+            account: None,
+            transactions: None,
+            is_by_lines: false,
+        }
+    }
 }
 
 /// Who says what a history is a history of.
@@ -137,6 +157,7 @@ pub enum CompactError {
 /// `open` gives the file from its beginning. It is called once, and again only if the functions
 /// called late in a file without a model suggest another one than those called early, or its
 /// header names [`Model::Own`], or a long file of a foreign format has an error or a code page.
+/// [`Conventions::transactions_in_columns`] adds one call.
 ///
 /// JSON lines are read in blocks, without an allocation for each event. Other JSON, CSV and EDN are
 /// read in parts and wait packed. Files in further formats are read as a whole first.
@@ -174,6 +195,13 @@ pub fn read_compact_by<R: Read + Send>(
     conventions: &Conventions,
 ) -> Result<Intake, CompactError> {
     let mut open = || Ok(Box::new(open()?) as Box<dyn Read + Send>);
+    let is_as_stated = !format::rereads(&options.read, conventions) && conventions.clock_error == 0;
+    if conventions.takes_transactions
+        && is_as_stated
+        && let Some(intake) = transactions::scan(&mut open()?, options)
+    {
+        return Ok(intake);
+    }
     match read_once(&mut open, options, conventions, None)? {
         Attempt::Read(intake) => Ok(*intake),
         Attempt::Suggests(model) => {
@@ -228,7 +256,8 @@ fn read_once<'a>(
     conventions.drops_extras = true;
     (conventions.threads, conventions.block) = (options.threads, Some(options.block));
     let told = foreign::read(start, source, open, &options.read, &conventions)?;
-    foreign::pair(told, options).map(|intake| Attempt::Read(Box::new(intake)))
+    foreign::pair(told, options, conventions.takes_transactions)
+        .map(|intake| Attempt::Read(Box::new(intake)))
 }
 
 /// As much of the beginning as tells the format.
@@ -339,11 +368,6 @@ impl<R: Read + Send> JsonLines<R> {
             completed: closed.completed,
             warnings: unfinished.into_iter().chain(closed.warnings).collect(),
         };
-        Ok(Attempt::Read(Box::new(Intake {
-            recording,
-            tells_initial: true,
-            is_by_clocks: false,
-            account: None,
-        })))
+        Ok(Attempt::Read(Box::new(Intake::stated(recording))))
     }
 }

@@ -9,7 +9,7 @@ use crate::events::place::excerpt;
 use crate::events::recording::{Counted, Warning};
 use crate::models::function::Function;
 use crate::reading::definition::{Entry, Reading, UNFAMILIAR};
-use crate::reading::outcomes::{Meaning, looks_like_failure};
+use crate::reading::outcomes::{Meaning, begins_as_success, looks_like_failure};
 
 /// So many different words are told apart. Errors with an id in them are all different.
 const WORDS_MAX: usize = 256;
@@ -175,10 +175,11 @@ impl Ledger {
                 ..all.confirmed_by(entry(Meaning::Unknown))
             }];
         }
-        // A word may mean success if it comes with answers, or is all that a function is told.
+        // A word may mean success if it comes with answers, is all that a function is told, or
+        // begins like a success.
         let may_complete = words.iter().filter(|(word, uses)| {
             let is_all = uses.updates > 1 && !uses.functions.iter().any(&has_completed);
-            (uses.is_answered || is_all) && !looks_like_failure(word)
+            (uses.is_answered || is_all || begins_as_success(word)) && !looks_like_failure(word)
         });
         let completed = may_complete.take(LISTED_MAX);
         let doubts = &mut self.account.doubts;

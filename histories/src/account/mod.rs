@@ -1,6 +1,7 @@
 //! What became of each record of a foreign file, and what was not understood.
 
 pub(crate) mod ledger;
+pub(crate) mod order;
 pub(crate) mod unread;
 
 use std::sync::Arc;
@@ -23,6 +24,22 @@ pub struct Account {
     pub unread: Vec<Arc<str>>,
     /// The other ways to read the file that are plausible.
     pub doubts: Vec<Doubt>,
+}
+
+impl Account {
+    /// Adds what it knows to the warnings of its file: the true reason for each record that did not
+    /// complete, in place of the warning that counts them all, and the unread fields of any format.
+    pub fn complete(&self, warnings: &mut Vec<Warning>) {
+        warnings.retain(|it| !matches!(it, Warning::NoSuccess { .. }));
+        let unread = self.unread_warning().filter(|it| !warnings.contains(it));
+        warnings.extend(self.groups.iter().cloned().chain(unread));
+    }
+
+    /// The warning that names the first unread fields, if there are any.
+    pub(crate) fn unread_warning(&self) -> Option<Warning> {
+        let names: Vec<_> = self.unread.iter().take(8).cloned().collect();
+        (!names.is_empty()).then_some(Warning::NamesUnread { names })
+    }
 }
 
 /// Something in a file that may mean another thing than it was taken for.
@@ -49,8 +66,8 @@ pub struct Doubt {
 pub enum Concern {
     /// A pass.
     Pass,
-    /// Every pass, whatever the other reading shows: reads were left out.
-    MissingAnswers,
+    /// Every pass, whatever the other reading shows: answers or orders were lost.
+    Untested,
     /// A violation.
     Violation,
     /// Any verdict about a promise that names a duration.

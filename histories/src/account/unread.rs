@@ -21,10 +21,10 @@ const LOOKED_AT: u64 = 10_000;
 /// Words in the names of fields that tell a node, a client, a request or a time, or that describe
 /// a value. As a part of the key, such a field would explain stale reads away.
 const NO_KEY: &str = "node server host hostname replica leader follower primary peer member \
-    coordinator endpoint address addr ip port url target via by dc datacenter az zone region rack \
+    coordinator endpoint address addr ip port target via by dc datacenter az zone region rack \
     site pod instance machine backend role client process proc pid thread worker session conn \
     connection caller actor agent goroutine request req trace span correlation uuid seq sequence \
-    attempt attempts try retry retries retried op opid msg message index idx line row step round \
+    attempt attempts try retry retries retried op opid msg message index idx line step round \
     iteration time timestamp ts at date clock elapsed latency duration took rtt epoch term \
     ballot view version ver revision rev etag lsn offset zxid size bytes len length crc hash \
     checksum note notes comment remark phase stage consistency mode level cached status code";
@@ -139,16 +139,39 @@ impl Profile {
             || (has(OF_PEOPLE) && (is_of_client || !around.has_clients))
             || (is_of_client && around.key.is_some() && calls >= 3 * self.of_clients.len() as u64)
             || self.seen.len() as u64 == calls
-            || self.seen.iter().all(names_no_object)
+            || (self.seen.iter().all(names_no_object) && !self.has_paths_of_one_host())
             || counts_updates)
+    }
+
+    /// Whether its values are URLs that differ only behind their host.
+    fn has_paths_of_one_host(&self) -> bool {
+        let host = |value: &Value| match value {
+            Value::Str(url) => Some(url.split_once("://")?.1.split_once('/')?.0.to_owned()),
+            _ => None,
+        };
+        let hosts: FxHashSet<Option<String>> = self.seen.iter().map(host).collect();
+        hosts.len() == 1 && !hosts.contains(&None)
+    }
+
+    /// The one value that stands beside every real answer, and on most updates.
+    fn usual(&self) -> Option<&Value> {
+        let [updates, answered, ..] = self.bearers;
+        let is_usual = |it: &[u64; 4]| it[1] == answered && 2 * it[0] >= updates && it[0] > 0;
+        self.values
+            .iter()
+            .find(|it| is_usual(&it.2))
+            .map(|it| &it.0)
     }
 
     /// Whether it holds values on reads that lack an answer, and on hardly anything else.
     pub(crate) fn may_be_answer(&self, name: &str) -> bool {
+        self.is_on_unanswered_reads() && may_name_answer(name)
+    }
+
+    fn is_on_unanswered_reads(&self) -> bool {
         let is_flag = |it: &(Value, u32, [u64; 4])| matches!(it.0, Value::Bool(_));
         self.bearers[Bearer::Unanswered as usize] > 0
             && self.bearers[Bearer::Answered as usize] == 0
-            && may_name_answer(name)
             && !self.values.iter().all(is_flag)
     }
 
@@ -157,8 +180,10 @@ impl Profile {
         let is_code = words(name).iter().any(|it| lists("status code", it));
         let is_harmless = |word: &String| word == "id" || lists(NO_KEY, word);
         let is_bit = |value: &Value| matches!(value, Value::Bool(_) | Value::Int(-1..=1));
-        let is_flag = self.values.iter().all(|it| is_bit(&it.0))
-            && (is_code || !words(name).iter().any(is_harmless));
+        let may_tell = is_code || !words(name).iter().any(is_harmless);
+        let is_flag = may_tell && self.values.iter().all(|it| is_bit(&it.0));
+        let is_node = |value: &&Value| matches!(value, Value::Str(_)) && names_no_object(value);
+        let usual = self.usual().filter(|it| may_tell && !is_node(it));
         for (value, line, bearers) in self.values.iter().filter(|_| !self.has_many) {
             let [updates, answered, unanswered, _] = *bearers;
             let word = word_of(value);
@@ -180,15 +205,20 @@ impl Profile {
             // A flag that all updates share is a default of the recorder.
             let is_default = is_flag && updates == self.bearers[Bearer::Update as usize];
             let is_default = is_default && updates > 1 && updates * 2 > around.completed;
-            if (updates > 0 && !is_default && says(Meaning::Unknown)) || fails {
+            // Whatever its name, a field with one usual value may tell trouble by another.
+            let usual = usual.filter(|usual| *usual != value && updates + unanswered > 0);
+            if (updates > 0 && !is_default && says(Meaning::Unknown)) || fails || usual.is_some() {
                 doubt(Concern::Violation, Meaning::Unknown);
             }
             if unanswered > 0 && says(Meaning::Absent) {
                 doubt(Concern::Violation, Meaning::Absent);
             }
-            let denies = match value {
-                Value::Bool(true) => looks_like_failure(name),
-                Value::Bool(false) => Meaning::of_familiar(name) == Some(Meaning::Completed),
+            let denies = match (value, usual) {
+                (Value::Bool(false), Some(Value::Bool(true))) => true,
+                (Value::Int(0), Some(Value::Int(1))) => true,
+                (Value::Int(code), Some(Value::Int(0))) if *code != 1 || is_code => true,
+                (Value::Bool(true) | Value::Int(1), _) => looks_like_failure(name),
+                (Value::Bool(false), _) => Meaning::of_familiar(name) == Some(Meaning::Completed),
                 _ => fails && familiar.is_none(),
             };
             if updates > 0 && denies {
@@ -241,10 +271,18 @@ pub(crate) fn doubt_all(
     for (name, profile) in fields {
         profile.marks(name, around, ledger);
         let is_of_a_part = Named::of(name).is_some_and(|it| it.part != Part::Output);
-        let may_be_answer =
-            profile.may_be_answer(name) && profile.bearers[Bearer::Update as usize] == 0;
-        if !around.has_answers && may_be_answer && !is_of_a_part {
-            for concern in [Concern::Pass, Concern::Violation] {
+        let signs = [
+            may_name_answer(name),
+            profile.bearers[Bearer::Update as usize] == 0,
+        ];
+        // That a field's values explain every read is a sign too.
+        let concerns = match signs {
+            [true, true] => &[Concern::Pass, Concern::Violation][..],
+            [false, false] => &[],
+            _ => &[Concern::Violation],
+        };
+        if !around.has_answers && profile.is_on_unanswered_reads() && !is_of_a_part {
+            for &concern in concerns {
                 let question = format!("no read has an answer, and {name:?} is not read");
                 let otherwise = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
                 let doubt = Doubt::new(concern, profile.line, question, otherwise);

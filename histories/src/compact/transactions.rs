@@ -307,28 +307,6 @@ impl Transactions {
         }
     }
 
-    /// Whether a call is stamped more than `slack` nanoseconds before a return that the order of
-    /// events puts before it. O(n log n) at most.
-    pub fn times_contradict_lines(&self, slack: u64) -> bool {
-        let mut open = std::collections::BinaryHeap::new();
-        let mut returned = 0;
-        self.spans.iter().enumerate().any(|(number, span)| {
-            while let Some(&std::cmp::Reverse((position, time))) = open.peek()
-                && position < span.called
-            {
-                returned = u64::max(returned, time);
-                open.pop();
-            }
-            let end = self.origins.of_end(number).and_then(|end| end.time);
-            open.extend(
-                end.filter(|_| span.returned != super::NEVER)
-                    .map(|time| std::cmp::Reverse((span.returned, time))),
-            );
-            let called = self.origins.of_call(number).time;
-            called.is_some_and(|called| called.saturating_add(slack) < returned)
-        })
-    }
-
     /// The least time of all events; 0 if one has none. O(n).
     pub fn earliest(&self) -> u64 {
         self.origins.earliest()

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
+use super::outcomes::answer;
 use super::rules::keys::Signs;
 use super::rules::synonyms::finds;
 use super::rules::wrappers::Shapes;
@@ -30,6 +31,8 @@ pub(super) struct Glance {
     /// Where the first transaction stands.
     pub(super) transaction: Option<Place>,
     pub(super) audits: Audits,
+    /// Whether any pair is neither a nemesis's nor a transaction as our format has it.
+    pub(super) has_unusual_transactions: bool,
     pub(super) functions: FxHashMap<Function, Calls>,
     /// The clients with names, and the number of the first pair of each.
     pub(super) named: FxHashMap<Arc<str>, u32>,
@@ -64,6 +67,8 @@ fn both_ways(value: &Value) -> [&Value; 2] {
 
 impl Glance {
     pub(super) fn see(&mut self, number: u32, pair: &Pair, is_of_client: bool) {
+        self.has_unusual_transactions =
+            self.has_unusual_transactions || !transactions::is_usual(pair);
         for placed in [&pair.call, &pair.end] {
             let Some(placed) = placed else { continue };
             if transactions::is_one(&placed.event) {
@@ -111,6 +116,7 @@ impl Glance {
             return;
         };
         for (shapes, value) in self.shapes.iter_mut().zip(both_ways(value)) {
+            shapes.has_appends |= call.f == Function::Append;
             match value {
                 Value::List(parts) if call.f == Function::Cas => {
                     parts.last().inspect(|new| shapes.see_argument(new));
@@ -123,7 +129,7 @@ impl Glance {
     fn see_read(&mut self, end: &Event, line: u32) {
         self.gets_no_text |= end.f.name() == "get" && !matches!(end.value, Some(Value::Str(_)));
         let Some(value) = &end.value else { return };
-        self.has_answers |= *value != Value::Null;
+        self.has_answers |= answer(end).is_some_and(|it| *it != Value::Null);
         for (shapes, value) in self.shapes.iter_mut().zip(both_ways(value)) {
             shapes.see_answer(value, line);
         }

@@ -2,14 +2,17 @@
 
 use std::sync::Arc;
 
-use super::rules::synonyms::{finds, is_read};
+use super::rules::synonyms::{finds, is_read, looks_up};
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
 use crate::events::event::{Event, Kind};
+use crate::events::place::excerpt;
 use crate::events::recording::Counted;
 use crate::models::function::Function;
 use crate::reading::definition::Entry;
-use crate::reading::outcomes::{Meaning, is_zero, of_lock, word_of};
+use crate::reading::outcomes::{
+    Meaning, denies_data, is_surely_absent, is_zero, may_be_answer, of_lock, word_of,
+};
 use crate::value::Value;
 
 /// What a record says of its outcome, where its format does not state it. Its completion then has
@@ -19,6 +22,9 @@ pub(crate) type Said = Option<(Meaning, Why)>;
 /// So many unfamiliar answers of a lock are doubted. More are tokens.
 const LOCK_WORDS_MAX: usize = 4;
 
+/// So many different words of one kind are remembered.
+const WORDS_MAX: usize = 16;
+
 #[derive(Default)]
 pub(super) struct Outcomes {
     /// Whether the format is ours, in which only what a person says changes an outcome.
@@ -27,11 +33,33 @@ pub(super) struct Outcomes {
     pub(super) unanswered: Option<u32>,
     /// The first operation without an explicit success, and how many there are.
     pub(super) open: Option<(u32, u64)>,
-    lock_words: Vec<(Arc<str>, u32)>,
+    /// Whether objects start with a value, so that a missing key need not read as null.
+    pub(super) starts_filled: bool,
+    lock_words: Words,
+    /// The words that were read as "no such key", and may be about something else.
+    absent_words: Words,
+    /// The words with which comparisons found no key.
+    cas_words: Words,
+    /// The time-outs of events whose type is `ok`, each behind that word.
+    troubled_oks: Words,
+    /// The unfamiliar errors of reads.
+    read_errors: Words,
+}
+
+/// The first few different words, each with its first line.
+#[derive(Default)]
+struct Words(Vec<(Arc<str>, u32)>);
+
+impl Words {
+    fn note(&mut self, word: &Arc<str>, line: u32) {
+        if self.0.len() < WORDS_MAX && self.0.iter().all(|it| it.0 != *word) {
+            self.0.push((Arc::clone(word), line));
+        }
+    }
 }
 
 /// The answer of a completion, behind its key if it has one.
-fn answer(end: &Event) -> Option<&Value> {
+pub(super) fn answer(end: &Event) -> Option<&Value> {
     match end.result.as_ref().or(end.value.as_ref())? {
         Value::List(pair) if pair.len() == 2 && end.key.is_none() => Some(&pair[1]),
         value => Some(value),
@@ -71,15 +99,25 @@ impl Outcomes {
             Meaning::Absent => has_succeeded && finds(&end.f) && !is_answered(end),
             _ => true,
         });
+        let is_marked = mark.is_some();
         let added = match mark {
             Some((mark, meaning)) => Some((meaning, Why::Word(mark))),
-            None if has_succeeded => self.of_lock(call, end, line, ledger),
-            None if !is_record => self.of_error(end, ledger),
+            None if has_succeeded => match self.of_lock(call, end, line, ledger) {
+                None if !is_record => self.of_error_beside_ok(end, line, ledger),
+                said => said,
+            },
+            None if !is_record => self.of_error(end, line, ledger),
             None => None,
         };
         let Some((meaning, why)) = added.or(said) else {
             return;
         };
+        if let (Meaning::Absent, Why::Word(word)) = (meaning, &why)
+            && !is_marked
+            && !is_surely_absent(word, &end.f)
+        {
+            self.absent_words.note(word, line);
+        }
         let lacks_answer = (is_read(&end.f) || end.f == Function::Dequeue) && end.value.is_none();
         let (counted, why) = match meaning {
             Meaning::Completed if lacks_answer && end.result.is_none() => {
@@ -90,6 +128,14 @@ impl Outcomes {
             }
             Meaning::Completed => return end.kind = Kind::Ok,
             Meaning::Absent if finds(&end.f) => return answer_with(call, end, Value::Null),
+            // It found null. Whether that is a mismatch depends on what it expected.
+            Meaning::Absent if end.f == Function::Cas && !self.starts_filled => {
+                end.actual = Some(Value::Null);
+                if let Why::Word(word) = &why {
+                    self.cas_words.note(word, line);
+                }
+                (Counted::Failed, Why::Stated)
+            }
             Meaning::Refused if end.f == Function::Acquire => {
                 return answer_with(call, end, Value::Bool(false));
             }
@@ -113,10 +159,12 @@ impl Outcomes {
         ledger: &mut Ledger,
     ) {
         let reads = is_read(&end.f);
-        if let Why::Unfamiliar(word) = &why
-            && (!reads || is_answered(end))
-        {
-            ledger.note_use(word, (!reads).then_some(&end.f), line);
+        match &why {
+            Why::Unfamiliar(word) if !reads || is_answered(end) => {
+                ledger.note_use(word, (!reads).then_some(&end.f), line);
+            }
+            Why::Unfamiliar(word) if finds(&end.f) => self.read_errors.note(word, line),
+            _ => {}
         }
         // Without its answer a read says nothing.
         end.kind = match reads || counted == Counted::Failed {
@@ -148,7 +196,7 @@ impl Outcomes {
     }
 
     /// What the error of a `:fail` or an `:info` adds. "No such key" and "empty" are answers.
-    fn of_error(&self, end: &Event, ledger: &mut Ledger) -> Said {
+    fn of_error(&mut self, end: &Event, line: u32, ledger: &mut Ledger) -> Said {
         let in_value = end
             .value
             .as_ref()
@@ -156,14 +204,30 @@ impl Outcomes {
         let error = end.error.as_ref().or(in_value)?;
         let word = word_of(error);
         if let Some(meaning) = ledger.told.meaning(&word) {
-            let fits = meaning != Meaning::Absent || finds(&end.f);
+            let fits = meaning != Meaning::Absent || looks_up(&end.f);
             return fits.then_some((meaning, Why::Word(word)));
         }
-        let may_be_answer = !self.are_ours && end.kind == Kind::Fail && finds(&end.f);
-        if !may_be_answer || Meaning::of_familiar(&word) != Some(Meaning::Absent) {
+        if self.are_ours || end.kind != Kind::Fail || !looks_up(&end.f) {
             return None;
         }
-        Some((ledger.meaning(&word)?, Why::Word(word)))
+        match Meaning::of_familiar(&word) {
+            Some(Meaning::Absent) => return Some((ledger.meaning(&word)?, Why::Word(word))),
+            None if finds(&end.f) => self.read_errors.note(&word, line),
+            _ => {}
+        }
+        None
+    }
+
+    /// A client that catches a time-out may forget to change the type of its event.
+    fn of_error_beside_ok(&mut self, end: &Event, line: u32, ledger: &Ledger) -> Said {
+        let word = word_of(end.error.as_ref().filter(|_| !self.are_ours)?);
+        (Meaning::of_familiar(&word) == Some(Meaning::Unknown)).then_some(())?;
+        let mark: Arc<str> = format!("ok {word}").into();
+        let told = ledger.told.meaning(&mark);
+        if told.is_none() {
+            self.troubled_oks.note(&mark, line);
+        }
+        Some((told?, Why::Word(mark)))
     }
 
     /// What a lock's answer in words adds to a success.
@@ -176,10 +240,7 @@ impl Outcomes {
         }
         let word = word_of(answer(end).filter(|it| matches!(it, Value::Str(_)))?);
         let Some(meaning) = ledger.told.meaning(&word).or_else(|| of_lock(&word)) else {
-            let is_new = self.lock_words.iter().all(|it| it.0 != word);
-            if is_new && self.lock_words.len() <= LOCK_WORDS_MAX {
-                self.lock_words.push((word, line));
-            }
+            self.lock_words.note(&word, line);
             return None;
         };
         (meaning != Meaning::Completed).then(|| {
@@ -190,11 +251,50 @@ impl Outcomes {
         })
     }
 
-    /// Doubts the words of a lock that were taken for grants.
-    pub(super) fn doubt_locks(&self, ledger: &mut Ledger) {
-        let are_few = self.lock_words.len() <= LOCK_WORDS_MAX;
+    /// The first lines of those errors of reads that only their use can show to mean "no such key".
+    pub(super) fn unclear_errors(&self) -> Vec<u32> {
+        let errors = self.read_errors.0.iter();
+        let unclear = errors.filter(|it| !denies_data(&it.0) && may_be_answer(&it.0));
+        unclear.map(|it| it.1).collect()
+    }
+
+    /// Doubts the words that may mean "no such key", or may not. On the lines `of_unwritten`, a
+    /// read with an unclear error asked for a key that nothing had written. If reads have a stand-in
+    /// for null, such as 0, a comparison that found no key may have found that.
+    pub(super) fn doubt_absence(
+        &self,
+        of_unwritten: &[u32],
+        has_stand_in: bool,
+        ledger: &mut Ledger,
+    ) {
+        let mut doubt = |(word, line): &(Arc<str>, u32), concern, [otherwise, as_read]: [_; 2]| {
+            let question = format!("{:?} may or may not mean \"no such key\"", excerpt(word));
+            let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
+            let doubt = Doubt::new(concern, *line, question, entry(otherwise));
+            ledger.doubt(doubt.confirmed_by(entry(as_read)));
+        };
+        let of_comparisons = self.cas_words.0.iter().filter(|_| has_stand_in);
+        for word in self.absent_words.0.iter().chain(of_comparisons) {
+            doubt(word, Concern::Violation, [Meaning::Failed, Meaning::Absent]);
+        }
+        for word in self.read_errors.0.iter().filter(|it| !it.0.is_empty()) {
+            if denies_data(&word.0) || of_unwritten.contains(&word.1) {
+                doubt(word, Concern::Pass, [Meaning::Absent, Meaning::Failed]);
+            }
+        }
+    }
+
+    /// Doubts the successes that come with a time-out, or with an unfamiliar word of a lock.
+    pub(super) fn doubt_successes(&self, ledger: &mut Ledger) {
+        for (mark, line) in &self.troubled_oks.0 {
+            let question = "the event is of the type ok, and yet has an error".to_owned();
+            let entry = |meaning| Entry::Outcome(Arc::clone(mark), meaning);
+            let doubt = Doubt::new(Concern::Violation, *line, question, entry(Meaning::Unknown));
+            ledger.doubt(doubt.confirmed_by(entry(Meaning::Completed)));
+        }
+        let are_few = self.lock_words.0.len() <= LOCK_WORDS_MAX;
         let is_word = |it: &&(Arc<str>, u32)| !it.0.contains(|next: char| next.is_ascii_digit());
-        for (word, line) in self.lock_words.iter().filter(|it| are_few && is_word(it)) {
+        for (word, line) in self.lock_words.0.iter().filter(|it| are_few && is_word(it)) {
             let question = format!("the lock's answer {word:?} is not understood");
             let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
             let doubt = Doubt::new(Concern::Violation, *line, question, entry(Meaning::Refused));

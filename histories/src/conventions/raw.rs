@@ -302,6 +302,7 @@ impl<'a> Raw<'a> {
     /// Gives the completion its kind, and looks at the fields that have no part.
     fn conclude(&mut self, pair: &mut Pair, said: Said) {
         let (ledger, is_whole) = (&mut self.ledger, self.shape == Shape::Operations);
+        self.outcomes.starts_filled = self.conventions.starts_filled;
         self.outcomes.are_ours = self.shape == Shape::Settled;
         if let Some(end) = &mut pair.end {
             let is_marked = self.shape != Shape::Settled;

@@ -13,6 +13,8 @@ pub(super) mod wrappers;
 
 use std::sync::Arc;
 
+use rustc_hash::FxHashSet;
+
 use crate::account::ledger::Ledger;
 use crate::events::event::{Kind, Process};
 use crate::models::function::Function;
@@ -136,6 +138,31 @@ impl Rules {
         }
         self.answers = Some(told);
         Ok(unlearnt)
+    }
+
+    /// Those of these lines on which an operation ends whose key no earlier one has updated.
+    pub(super) fn of_unwritten_keys(
+        &self,
+        lines: &[u32],
+        packed: &Packed,
+    ) -> Result<Vec<u32>, ReadError> {
+        let (mut written, mut found) = (FxHashSet::default(), Vec::new());
+        let last = lines.iter().copied().max().unwrap_or(0);
+        for pair in self.pairs(packed) {
+            let (number, pair) = pair?;
+            if packed.line(number) > last {
+                break;
+            }
+            let (Some((call, _)), Some(end)) = (pair.of_client(), &pair.end) else {
+                continue;
+            };
+            if lines.contains(&end.line) && !written.contains(&call.key) {
+                found.push(end.line);
+            } else if end.event.kind == Kind::Ok && !synonyms::is_read(&call.f) {
+                written.insert(call.key.clone());
+            }
+        }
+        Ok(found)
     }
 
     /// Every pair, as the rules so far leave it.

@@ -9,9 +9,10 @@ use super::raw::{Raw, Shape};
 use super::rules::clients::{Numbers, is_known};
 use super::transactions::{self, rows};
 use super::unpacking::Events;
+use crate::account::order::Disagreements;
 use crate::account::unread::{self, Surroundings};
 use crate::account::{Account, Concern, Doubt};
-use crate::events::event::Process;
+use crate::events::event::{Kind, Process};
 use crate::events::place::Place;
 use crate::events::recording::{Header, Order, Recording, Warning};
 use crate::events::words::Words;
@@ -41,12 +42,22 @@ pub(crate) struct Settled {
     /// Whether its events are in the order of clocks.
     pub(crate) is_by_clocks: bool,
     pub(crate) events: Events,
+    /// Whether all its events at once would pass the memory limit.
+    is_too_large: bool,
 }
 
 impl Settled {
     /// Whether its events are in [`Settled::recording`] already.
     pub(crate) fn is_unpacked(&self) -> bool {
         self.events.packed.len() == 0
+    }
+
+    /// Puts all events into [`Settled::recording`], if they fit the memory limit.
+    pub(crate) fn unpack_all(&mut self) -> Result<(), ReadError> {
+        match self.is_too_large {
+            true => Err(ReadError::of_file(ReadProblem::OutOfMemory)),
+            false => self.unpack(&|_| true),
+        }
     }
 
     /// Puts those events into [`Settled::recording`] that `keeps` asks for.
@@ -69,9 +80,8 @@ impl Raw<'_> {
         let has_transactions = self.glance.transaction.is_some() || self.glance.audits.are_all();
         let has_transactions = has_transactions || transaction.is_some();
         let is_txn = self.model().map_or(has_transactions, |it| it == Model::Txn);
-        if is_txn || self.model() == Some(Model::Own) {
-            self.reserve(TRANSACTION_BYTES)?;
-        }
+        let is_too_large = (is_txn || self.model() == Some(Model::Own))
+            && self.reserve(TRANSACTION_BYTES).is_err();
         let mut events = Events {
             packed: std::mem::take(&mut self.packed),
             ..Events::default()
@@ -82,6 +92,13 @@ impl Raw<'_> {
             true => false,
             false => self.infer(&mut events)?,
         };
+        // The usual transactions need only numbers for their clients, and so they stay packed.
+        let are_usual = !self.glance.has_unusual_transactions && self.extras.key.is_empty();
+        let are_usual = are_usual && transaction.is_none();
+        if is_txn && is_foreign && are_usual {
+            self.header.model = Some(Model::Txn);
+            self.number_clients(&mut events);
+        }
         self.doubt_fields(is_keyed, is_txn)?;
         self.infer_functions();
         let functions = &self.glance.functions;
@@ -101,10 +118,11 @@ impl Raw<'_> {
             },
             account: self.ledger.close(has_completed),
             events,
+            is_too_large,
         };
-        if is_txn {
+        if is_txn && !are_usual {
             settled.events.rules.key = self.extras.key;
-            settled.unpack(&|_| true)?;
+            settled.unpack_all()?;
             if let Some(field) = &transaction {
                 rows::join(&mut settled.recording, field, self.has_clients)?;
             }
@@ -163,16 +181,17 @@ impl Raw<'_> {
     }
 
     fn doubt_lines(&mut self) {
-        let lines = self.packed.disagreements();
-        if lines == [None, None] || !self.packed.can_be_sorted() {
-            return;
+        let mut orders = Disagreements::default();
+        let mut open = vec![None; self.packed.processes.len()];
+        for (process, kind, time, line) in self.packed.timed() {
+            match (kind, open[process as usize].take()) {
+                (Kind::Invoke, _) => open[process as usize] = Some(orders.call(time, line)),
+                (Kind::Ok, Some(call)) => orders.complete(call, time),
+                _ => {}
+            }
         }
-        for (concern, line) in [Concern::Violation, Concern::Pass].into_iter().zip(lines) {
-            let Some(line) = line else { continue };
-            let question = "the times give another order than the lines".to_owned();
-            let doubt = Doubt::new(concern, line, question, Entry::Order(Order::Time));
-            self.ledger
-                .doubt(doubt.confirmed_by(Entry::Order(Order::Lines)));
+        for doubt in orders.doubts().filter(|_| self.packed.can_be_sorted()) {
+            self.ledger.doubt(doubt);
         }
     }
 
@@ -238,6 +257,7 @@ impl Raw<'_> {
 
     /// Infers the rules of a history of objects. Returns whether its values have keys.
     fn infer(&mut self, events: &mut Events) -> Result<bool, ReadError> {
+        self.number_clients(events);
         let (rules, packed) = (&mut events.rules, &events.packed);
         // In our own formats, and for the user's model, nothing is guessed from the words.
         let guesses = self.shape != Shape::Settled && self.model() != Some(Model::Own);
@@ -248,12 +268,6 @@ impl Raw<'_> {
         if matches!(self.shape, Shape::Events | Shape::Operations) && self.header.model.is_none() {
             self.header.model = self.glance.store(!self.extras.key.is_empty());
         }
-        let mut names: Vec<(&Arc<str>, &u32)> = self.glance.named.iter().collect();
-        names.sort_by_key(|(_, first)| **first);
-        let names = self.with_further_processes(names.into_iter().map(|it| it.0), packed);
-        let (numbers, warning) = Numbers::of(names, packed.processes.iter());
-        (rules.numbers, rules.drops_names) = (numbers, self.conventions.drops_extras);
-        self.warnings.extend(warning);
         let keyed = match self.options.keyed {
             Keyed::Detect if !guesses => Keyed::No,
             keyed => keyed,
@@ -274,6 +288,18 @@ impl Raw<'_> {
             true => rules.infer_operations(model, &functions, packed)?,
             false => Vec::new(),
         };
+        if self.shape != Shape::Settled {
+            // A file in which reads return null has its way to say "no such key".
+            let shapes = &self.glance.shapes[usize::from(is_keyed)];
+            let mut unclear = self.outcomes.unclear_errors();
+            unclear.retain(|_| !shapes.reads_null());
+            let of_unwritten = rules.of_unwritten_keys(&unclear, packed)?;
+            self.outcomes.doubt_absence(
+                &of_unwritten,
+                shapes.may_have_stand_in(),
+                &mut self.ledger,
+            );
+        }
         let failed_cas = self.options.failed_cas;
         rules.failed_cas = (guesses || failed_cas != FailedCas::Detect).then_some(failed_cas);
         if let Some(first) = unlearnt.first() {
@@ -286,6 +312,15 @@ impl Raw<'_> {
             });
         }
         Ok(is_keyed)
+    }
+
+    fn number_clients(&mut self, Events { rules, packed, .. }: &mut Events) {
+        let mut names: Vec<(&Arc<str>, &u32)> = self.glance.named.iter().collect();
+        names.sort_by_key(|(_, first)| **first);
+        let names = self.with_further_processes(names.into_iter().map(|it| it.0), packed);
+        let (numbers, warning) = Numbers::of(names, packed.processes.iter());
+        (rules.numbers, rules.drops_names) = (numbers, self.conventions.drops_extras);
+        self.warnings.extend(warning);
     }
 
     /// The names of clients. Whole operations have been given processes since, in the order of
@@ -333,18 +368,18 @@ impl Raw<'_> {
         };
         let fields = self.extras.unread();
         unread::doubt_all(&fields, &around, &mut self.ledger);
-        self.outcomes.doubt_locks(&mut self.ledger);
+        self.outcomes.doubt_successes(&mut self.ledger);
         if let Some(line) = self.outcomes.unanswered {
             let field = fields.iter().find(|(name, it)| it.may_be_answer(name));
             let doubt = missing_answers(line, field.map(|it| it.0), around.has_answers);
             self.ledger.doubt(doubt);
         }
-        let unread = &mut self.ledger.account.unread;
-        unread.extend(fields.iter().map(|it| Arc::clone(it.0)));
-        if is_of_records && !unread.is_empty() {
-            let names = unread.iter().take(8).cloned().collect();
-            self.warnings.push(Warning::NamesUnread { names });
-        }
+        let account = &mut self.ledger.account;
+        account
+            .unread
+            .extend(fields.iter().map(|it| Arc::clone(it.0)));
+        self.warnings
+            .extend(account.unread_warning().filter(|_| is_of_records));
         Ok(())
     }
 }
@@ -357,10 +392,10 @@ fn missing_answers(line: u32, field: Option<&Arc<str>>, has_answers: bool) -> Do
         Some(name) => {
             question += &format!("; {name:?} is not read");
             let entry = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
-            (Concern::MissingAnswers, entry)
+            (Concern::Untested, entry)
         }
         None if has_answers => (Concern::Pass, Entry::MissingAnswerIsNull(true)),
-        None => (Concern::MissingAnswers, Entry::MissingAnswerIsNull(true)),
+        None => (Concern::Untested, Entry::MissingAnswerIsNull(true)),
     };
     Doubt::new(concern, line, question, otherwise).confirmed_by(Entry::MissingAnswerIsNull(false))
 }

@@ -15,6 +15,7 @@ use crate::events::recording::{Columns, Order, Recording};
 use crate::models::function::Function;
 use crate::models::micro::{Micro, Verb};
 use crate::models::table::Model;
+use crate::packed::Pair;
 use crate::value::Value;
 
 /// The process of a transaction that names none, until [`settle`] numbers it.
@@ -28,6 +29,20 @@ pub(super) fn is_one(event: &Event) -> bool {
     let calls = event.kind != Kind::Info || event.is_of_client();
     let names_one = matches!(event.f, Function::Txn | Function::Transfer);
     calls && (names_one || event.value.as_ref().is_some_and(is_transaction)) && !is_nemesis(event)
+}
+
+/// Whether [`settle`] would change nothing in a pair but the number of its client.
+pub(super) fn is_usual(pair: &Pair) -> bool {
+    let is_usual = |event: &Event| {
+        let has_steps = match (&event.value, event.kind) {
+            (None | Some(Value::Null), Kind::Fail | Kind::Info) => true,
+            (value, _) => value.as_ref().is_some_and(is_transaction),
+        };
+        let is_unnamed = matches!(&event.process, Process::Named(name) if name.is_empty());
+        event.f == Function::Txn && event.key.is_none() && has_steps && !is_unnamed
+    };
+    let mut events = pair.events().map(|placed| &placed.event);
+    events.all(|event| is_nemesis(event) || (pair.call.is_some() && is_usual(event)))
 }
 
 fn is_nemesis(event: &Event) -> bool {

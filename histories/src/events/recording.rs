@@ -231,6 +231,8 @@ pub enum Warning {
         /// How many there are.
         times: u64,
     },
+    /// Operations completed, and none of them is an update.
+    NoUpdateCompleted,
 }
 
 /// How a record counts that did not complete.
@@ -420,6 +422,9 @@ impl Warning {
                 f,
                 "the header's key {found:?} means nothing here; is it meant to be {known:?}?"
             ),
+            Warning::NoUpdateCompleted => {
+                f.write_str("no update completed, so only reads were tested")
+            }
             Warning::Records {
                 counted,
                 reason,

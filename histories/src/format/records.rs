@@ -7,6 +7,7 @@
 //! formats share.
 
 mod clock;
+mod durations;
 mod event;
 mod inference;
 mod json;
@@ -133,6 +134,10 @@ impl<'a, 'r> Collector<'a, 'r> {
             sample.correct(&mut self.layout, are_events);
             self.outcomes.writes_troubles = sample.writes_troubles();
             records = arranged(self);
+            if !are_events {
+                durations::settle(&records, &mut self.layout, &mut self.raw.ledger);
+                records = arranged(self);
+            }
         }
         self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
         self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
@@ -264,7 +269,8 @@ fn shape_of(record: &Record) -> Result<Option<Shape>, ReadError> {
     if event::is_event(record) {
         return Ok(Some(Shape::Events));
     }
-    let is_timed = has(Part::Start) || (has(Part::Time) && (has(Part::End) || has(Part::Duration)));
+    let others = [Part::Time, Part::End, Part::Duration].map(has);
+    let is_timed = has(Part::Start) || others.iter().filter(|has| **has).count() > 1;
     if is_called && is_timed {
         return Ok(Some(Shape::Operations));
     }

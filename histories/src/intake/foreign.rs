@@ -6,6 +6,7 @@ use super::pairing::Pairing;
 use super::scanner::Scanner;
 use super::{
     CompactError, CompactOptions, CompactRecording, Intake, ModelFrom, beginning, told_model,
+    transactions,
 };
 use crate::account::Account;
 use crate::compact::CompactHistory;
@@ -115,18 +116,17 @@ pub fn read_account<R: Read + Send>(
 }
 
 /// Pairs the events of a file that has been read.
-pub(super) fn pair(told: Told, options: &CompactOptions) -> Result<Intake, CompactError> {
+pub(super) fn pair(
+    told: Told,
+    options: &CompactOptions,
+    takes_transactions: bool,
+) -> Result<Intake, CompactError> {
     let mut settled = match told {
         Told::Settled(settled) => *settled,
         Told::Stated(recording) => {
             let suggested = Words::of(&recording.events).suggested_model();
             let model = model_of(&recording, options, suggested).ok_or(CompactError::NoModel)?;
-            return Ok(Intake {
-                recording: of_recording(*recording, model)?,
-                tells_initial: true,
-                is_by_clocks: false,
-                account: None,
-            });
+            return of_recording(*recording, model).map(Intake::stated);
         }
     };
     let model = model_of(&settled.recording, options, settled.suggested);
@@ -137,18 +137,26 @@ pub(super) fn pair(told: Told, options: &CompactOptions) -> Result<Intake, Compa
         },
         None => CompactError::NoModel,
     })?;
-    // The rows of a batch know only the words of the bundled objects.
-    let recording = if settled.is_unpacked() || matches!(model.0, Model::Own | Model::Txn) {
-        settled.unpack(&|_| true)?;
-        of_recording(std::mem::take(&mut settled.recording), model)?
-    } else {
-        in_batches(&mut settled, model, options.threads)?
+    let in_columns = takes_transactions && model.0 == Model::Txn && !settled.is_unpacked();
+    let scanned = in_columns.then(|| transactions::of_events(&settled, model.1, options.threads));
+    let (transactions, recording) = match scanned.flatten() {
+        Some((transactions, recording)) => (Some(transactions), recording),
+        // The rows of a batch know only the words of the bundled objects.
+        None if settled.is_unpacked() || matches!(model.0, Model::Own | Model::Txn) => {
+            settled.unpack_all()?;
+            (
+                None,
+                of_recording(std::mem::take(&mut settled.recording), model)?,
+            )
+        }
+        None => (None, in_batches(&mut settled, model, options.threads)?),
     };
     Ok(Intake {
-        recording,
         tells_initial: settled.tells_initial,
         is_by_clocks: settled.is_by_clocks,
         account: Some(settled.account),
+        transactions,
+        ..Intake::stated(recording)
     })
 }
 

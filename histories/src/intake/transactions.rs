@@ -8,3 +8,4 @@ mod stream;
 
 pub use operations::micros_of;
 pub use stream::scan_transactions;
+pub(super) use stream::{of_events, scan};

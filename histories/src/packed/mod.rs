@@ -255,32 +255,13 @@ impl Packed {
         Ok(())
     }
 
-    /// The lines of the first two operations of which the lines and the times give different
-    /// orders: of one that the times do not put behind an operation that the lines end before it,
-    /// and of one that the times put wholly before such an operation. O(n).
-    pub(crate) fn disagreements(&self) -> [Option<u32>; 2] {
-        let (mut returned, mut called) = (0, 0);
-        let (mut overlaps, mut precedes) = (None, None);
-        for step in &self.steps {
+    /// The timed events of the pairs that have a call, in order: the code of the process, the kind,
+    /// the time, and the line of the call.
+    pub(crate) fn timed(&self) -> impl Iterator<Item = (u32, Kind, u64, u32)> {
+        self.steps.iter().filter_map(|step| {
             let slot = self.slot(*step);
-            let is_client = matches!(self.processes[slot.process as usize], Process::Client(_));
-            let (true, Some(call)) = (is_client, slot.time(false)) else {
-                continue;
-            };
-            let end = slot.time(true).filter(|_| slot.kinds[1] == Some(Kind::Ok));
-            if step.is_end() {
-                if let Some(end) = end {
-                    (returned, called) = (returned.max(end), called.max(call));
-                }
-                continue;
-            }
-            if call < returned {
-                overlaps.get_or_insert(slot.line);
-            }
-            if end.is_some_and(|end| end < called) {
-                precedes.get_or_insert(slot.line);
-            }
-        }
-        [overlaps, precedes]
+            let kind = slot.kinds[0].and(slot.kinds[usize::from(step.is_end())])?;
+            Some((slot.process, kind, slot.time(step.is_end())?, slot.line))
+        })
     }
 }

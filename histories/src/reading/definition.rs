@@ -42,7 +42,8 @@ pub enum Entry {
     Operation(Arc<str>, Option<Function>),
     /// Fields that say nothing about the verdict.
     Ignore(Vec<Arc<str>>),
-    /// The member of a record around an answer, by name or by position, that holds the value.
+    /// The member of a record around an answer that holds the value, by name or by position, such
+    /// as `kvs.0.value`; or the text around the value, such as `Some(*)`.
     Unwrap(Arc<str>),
     /// The answer with which a read says that it found nothing.
     Absent(Value),

@@ -6,8 +6,21 @@
 use std::sync::Arc;
 
 use crate::events::event::{Event, Kind};
+use crate::models::function::Function;
 use crate::reading::fields::words;
 use crate::value::Value;
+
+/// Words that say that something went wrong, and not what.
+const VAGUE: &str = "error err exception";
+
+/// Words for what a client stores.
+const DATA: &str = "key keys item items row rows entry record object document doc value element \
+                    data nil null";
+
+/// Words for the parts of a system, which may be missing although the key is there.
+const SYSTEMS: &str = "host leader master primary server peer member replica shard region route \
+                       service endpoint method command handler session lease table database \
+                       bucket topic collection keyspace namespace";
 
 /// What a status, an error or an answer in words says of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +54,7 @@ impl Meaning {
     pub(crate) fn of_familiar(word: &str) -> Option<Self> {
         match letters(word) {
             _ if is_success(word) => Some(Meaning::Completed),
-            letters if says_unknown(&letters) => Some(Meaning::Unknown),
+            letters if says_unknown(word, &letters) => Some(Meaning::Unknown),
             letters if says_absent(word, &letters) => Some(Meaning::Absent),
             _ if is_vague(word) => Some(Meaning::Unknown),
             _ => None,
@@ -49,20 +62,32 @@ impl Meaning {
     }
 }
 
-/// The word of a status or an error: the text itself, or what a list or a map says first.
+/// The word of a status or an error: the text itself, or what a list or a map says first,
+/// unless that is only `error` and a text follows.
 pub(crate) fn word_of(value: &Value) -> Arc<str> {
     match value {
         Value::Str(text) => match text.trim().trim_start_matches(':') {
             word if word.len() == text.len() => Arc::clone(text),
             word => word.into(),
         },
-        Value::List(items) if !items.is_empty() => word_of(&items[0]),
+        Value::List(items) if let [first, rest @ ..] = &items[..] => {
+            more_exact(word_of(first), rest.iter())
+        }
         Value::Map(entries) => {
-            let text = entries.iter().find(|it| matches!(it.1, Value::Str(_)));
-            text.map_or_else(|| value.to_string().into(), |it| word_of(&it.1))
+            let mut values = entries.iter().map(|it| &it.1);
+            match values.find(|it| matches!(it, Value::Str(_))) {
+                Some(first) => more_exact(word_of(first), values),
+                None => value.to_string().into(),
+            }
         }
         other => other.canonical().to_string().into(),
     }
+}
+
+fn more_exact<'a>(first: Arc<str>, mut rest: impl Iterator<Item = &'a Value>) -> Arc<str> {
+    let next = rest.find(|it| matches!(it, Value::Str(_)));
+    let next = next.filter(|_| lists(VAGUE, &letters(&first)));
+    next.map_or(first, word_of)
 }
 
 /// A word in small letters, without what separates its parts.
@@ -97,7 +122,15 @@ pub(crate) fn names_success(word: &str) -> bool {
     lists(list, &first(word))
 }
 
+/// Whether a status tells of success and of nothing else. `OK (rolled back)` does not.
 fn is_success(word: &str) -> bool {
+    let adds_nothing = |word: &String| {
+        word.parse::<u64>().is_ok() || begins_as_success(word) || lists("http no content", word)
+    };
+    begins_as_success(word) && words(word).iter().skip(1).all(adds_nothing)
+}
+
+pub(crate) fn begins_as_success(word: &str) -> bool {
     // The last four are what spreadsheets write for "true".
     let others = "created updated stored applied written passed acked value true yes y ✓ wahr \
                   vrai verdadero vero";
@@ -107,17 +140,20 @@ fn is_success(word: &str) -> bool {
 }
 
 /// Whether the answer was lost or is still to come.
-fn says_unknown(letters: &str) -> bool {
+fn says_unknown(word: &str, letters: &str) -> bool {
     let parts = "timeout timedout deadline unavailable unreachable connection connreset \
-                 connrefused disconnect network brokenpipe epipe cancel interrupt crash unknown \
+                 connrefused disconnect network brokenpipe epipe cancel interrupt crash \
                  indeterminate ambiguous uncertain indoubt noresponse noreply noanswer";
     let whole = "info maybe pending incomplete accepted reset eof unexpectedeof 202 408 499 504";
-    has_any(letters, parts) || lists(whole, letters)
+    // An unknown key or leader says nothing of the kind.
+    let is_thing = |word: &String| lists(DATA, word) || lists(SYSTEMS, word);
+    let is_unknown = letters.contains("unknown") && !words(word).iter().any(is_thing);
+    is_unknown || has_any(letters, parts) || lists(whole, letters)
 }
 
 /// Whether a word says that something went wrong, and not what. An error's text says more.
 pub(crate) fn is_vague(word: &str) -> bool {
-    matches!(code(word), Some(500..=599)) || lists("error err exception", &letters(word))
+    matches!(code(word), Some(500..=599)) || lists(VAGUE, &letters(word))
 }
 
 /// Whether the key or the element was not there, and not some part of the system.
@@ -125,11 +161,42 @@ fn says_absent(word: &str, letters: &str) -> bool {
     let parts = "notfound nosuchkey nokey redisnil doesnotexist nonode nosuchelement emptyqueue \
                  queueempty queueisempty";
     let whole = "404 absent missing miss enoent empty exhausted norows";
-    let systems = "host leader master primary server peer member replica shard region route \
-                   service endpoint method command handler session lease table database bucket \
-                   topic collection keyspace namespace";
-    let names_system = || words(word).iter().any(|word| lists(systems, word));
+    let names_system = || words(word).iter().any(|word| lists(SYSTEMS, word));
     lists(whole, letters) || (has_any(letters, parts) && !names_system())
+}
+
+/// Whether an error mentions what a client stores.
+fn names_data(word: &str) -> bool {
+    let letters = letters(word);
+    let has_key = letters.starts_with("key") || letters.ends_with("key");
+    let words = words(word);
+    (has_key || words.iter().any(|it| lists(DATA, it)))
+        && !words.iter().any(|it| lists(SYSTEMS, it))
+}
+
+/// Whether an unfamiliar error denies what a client stores, as `NXKEY` and `no such item` do.
+pub(crate) fn denies_data(word: &str) -> bool {
+    names_data(word)
+        && has_any(
+            &letters(word),
+            "no miss unknown absent nx nil exist keyerror",
+        )
+}
+
+/// Whether a familiar word for "absent" leaves no doubt that it is about the key. `token not found`
+/// is about something else, and a read whose retries are `exhausted` has found nothing out.
+pub(crate) fn is_surely_absent(word: &str, f: &Function) -> bool {
+    let fillers = "not found notfound no such does exist doesnotexist nonode nosuchelement 404 \
+                   http absent missing miss enoent norows empty error err exception e status code";
+    let is_filler = |word: &String| lists(fillers, word);
+    let is_znode = lists("nonode nonodeexception nonodeerror", &letters(word));
+    *f == Function::Dequeue || is_znode || names_data(word) || words(word).iter().all(is_filler)
+}
+
+/// Whether an unfamiliar error is no trouble of the system by its words, and so may be an answer.
+pub(crate) fn may_be_answer(word: &str) -> bool {
+    let is_of_system = |it: &String| lists(SYSTEMS, it) || lists("quorum cluster node", it);
+    !is_trouble(word) && !words(word).iter().any(is_of_system)
 }
 
 /// Whether an answer is an error's text in the place of a value.
@@ -159,7 +226,7 @@ pub(crate) fn of_lock(word: &str) -> Option<Meaning> {
     match () {
         () if is_success(word) || lists("granted acquired", &letters) => Some(Meaning::Completed),
         () if lists(refusals, &letters) => Some(Meaning::Refused),
-        () => (says_unknown(&letters) || is_vague(word)).then_some(Meaning::Unknown),
+        () => (says_unknown(word, &letters) || is_vague(word)).then_some(Meaning::Unknown),
     }
 }
 
@@ -221,7 +288,10 @@ mod tests {
     #[test]
     fn familiar_words_have_their_meaning_in_any_spelling() {
         let rows: [(Option<Meaning>, &[&str]); 4] = [
-            (Some(Meaning::Completed), &["OK", "HTTP 201", "committed"]),
+            (
+                Some(Meaning::Completed),
+                &["OK", "HTTP 201", "committed", "204 No Content"],
+            ),
             (
                 Some(Meaning::Unknown),
                 &[
@@ -243,7 +313,15 @@ mod tests {
             ),
             (
                 None,
-                &["leader not found", "aborted", "false", "not ok", "0"],
+                &[
+                    "leader not found",
+                    "aborted",
+                    "false",
+                    "not ok",
+                    "0",
+                    "OK (rolled back)",
+                    "unknown key",
+                ],
             ),
         ];
         for (meaning, words) in rows {

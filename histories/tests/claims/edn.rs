@@ -217,7 +217,7 @@ fn a_failed_cas_only_says_that_it_did_not_happen() {
         ":connection-refused",
         "\"no-such-thing\"",
         "[\"connection-refused\"]",
-        ":not-found",
+        ":leader-not-found",
         // A version may have been compared, and not the value.
         ":precondition-failed",
         "[:precondition-failed \"the ETag is another one\"]",

@@ -14,8 +14,9 @@ const TEXT: &str = "0\t:invoke\t:write\t1\n\
 fn a_line_is_an_event_whose_error_may_be_free_text() {
     let events = reads(TEXT).events;
     let kinds: Vec<Kind> = events.iter().map(|event| event.kind).collect();
-    use Kind::{Fail, Info, Invoke};
-    assert_eq!(kinds, [Invoke, Info, Info, Invoke, Fail]);
+    use Kind::{Info, Invoke, Ok};
+    // A comparison that finds no key has been answered.
+    assert_eq!(kinds, [Invoke, Info, Info, Invoke, Ok]);
     assert_eq!(events[0].value, Some(Value::from(1)));
     assert_eq!(
         events[2].error,

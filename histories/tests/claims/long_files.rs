@@ -1,12 +1,15 @@
 //! A long file of a foreign format is read in parts, and means what it means as a whole.
 
+use proptest::prelude::*;
+use testimony_history::account::Concern;
+use testimony_history::intake::Intake;
 use testimony_history::{
-    CompactError, CompactOptions, Conventions, Model, ReadOptions, ReadProblem, read, read_compact,
-    read_compact_by,
+    CompactError, CompactOptions, Conventions, Model, ReadOptions, ReadProblem, Transactions, read,
+    read_compact, read_compact_by,
 };
 
-/// Some 4 MB: several windows, which end in the middle of records and of characters.
-const OPERATIONS: u64 = 6_000;
+/// Some 7 MB: several windows, which end in the middle of records and of characters.
+const OPERATIONS: u64 = 10_000;
 
 fn file(head: &str, tail: &str, record: impl Fn(u64, &str, &str) -> String) -> String {
     let mut text = head.to_owned();
@@ -56,7 +59,7 @@ fn files() -> [String; 3] {
 #[test]
 fn each_is_the_history_that_it_is_as_a_whole_and_is_opened_once() {
     for text in files() {
-        assert!(text.len() > 3 << 20);
+        assert!(text.len() > 6 << 20);
         let whole = read(text.as_bytes(), &ReadOptions::default()).unwrap();
         let mut opened = 0;
         let open = || {
@@ -73,7 +76,7 @@ fn each_is_the_history_that_it_is_as_a_whole_and_is_opened_once() {
 fn an_error_or_a_code_page_near_the_end_is_found_as_in_the_whole() {
     for tail in [
         &b"0,read,k,1,soon,9,true\n"[..],
-        b"0,read,\xe9,1,9000,9001,true\n",
+        b"0,read,\xe9,1,19000,19001,true\n",
         b"0,re\0\0",
     ] {
         let bytes = [table().as_bytes(), tail].concat();
@@ -93,4 +96,173 @@ fn reading_gives_up_at_its_memory_limit() {
     let limit = Conventions::new().memory_limit(5_000_000);
     let read = read_compact_by(|| Ok(text.as_bytes()), &CompactOptions::default(), &limit);
     assert!(matches!(read, Err(CompactError::Read(it)) if it.problem == ReadProblem::OutOfMemory));
+}
+
+/// The head, the usual record with `#` for its number, unusual ones, and the tail of each format.
+/// Some unusual records look as if another started inside them, and the last of each is an error.
+const SHAPES: [(&str, &str, [&str; 5], &str); 4] = [
+    (
+        "client,op,value,start,end,ok,note\n",
+        "1,write,#,#,#,1,\n",
+        [
+            "2,write,\"a\n3,write,9,9,9,1,\n3,write,9,9,9,1,\n\",#,#,1,\n",
+            "\n",
+            "2,read,,#,#,timeout,late\r\n",
+            "c,write,\"{\"\"value\"\":1}\",#,#,1\n",
+            "2,read,1,soon,#,1,\n",
+        ],
+        "",
+    ),
+    (
+        "[",
+        r#"{"f":"write","v":#,"start":#,"end":#},"#,
+        [
+            r#"{"f":"write","v":[{"f":"read"},{"f":"read"}],"start":#,"end":#},"#,
+            "\n{\"start\":#,\n\"f\":\"read\",\"end\":#,\"new#\":1,\"v\":1},\n",
+            r#"{"f":"read","out":{"value":1,"rev":#},"start":#,"end":#},"#,
+            r#"{"f":"write","v":"\"},{\"f","start":#,"end":#} , "#,
+            r#"{"f":"read","f":"read","start":#,"end":#},"#,
+        ],
+        r#"{"f":"read","v":1,"start":0,"end":0}]"#,
+    ),
+    (
+        "",
+        "{\"f\":\"write\",\"v\":#,\"start\":#,\"end\":#}\n",
+        [
+            "[{\"f\":\"write\",\"v\":#,\"start\":#,\"end\":#}]\n",
+            "{\"f\":\"write\",\"value\":{\"f\":1},\"start\":#,\"end\":#,\"a\\\\b\":1}",
+            "{\"f\":\"put\",\"v\":#,\"start\":#,\"end\":#,\"error\":\"sorry\"}\n",
+            "\n\n",
+            "{\"f\":\"write\",\"v\":#,\"start\":#,\"end\":#},\n",
+        ],
+        "{\"f\":\"wri",
+    ),
+    (
+        "[",
+        "{:f :write :type :invoke :process # :value #}\n",
+        [
+            "; {:f :read :type :ok :process 1}\n",
+            "] (#op{:f :read :type :invoke :process 9999#}) [",
+            "{:f :kill :type :info :process :nemesis\n :value [{:f 1} {:f 2}]}",
+            "#_{:f :read :type :ok :process 1} ",
+            "{:f :write :type :maybe :process 1}",
+        ],
+        "]",
+    ),
+];
+
+/// All that reading a text gives, with so many threads and bytes at a time.
+fn outcome(text: &str, threads: usize, block: usize) -> String {
+    let options = CompactOptions {
+        threads,
+        block,
+        ..CompactOptions::default()
+    };
+    match read_compact_by(|| Ok(text.as_bytes()), &options, &Conventions::new()) {
+        Ok(Intake {
+            recording, account, ..
+        }) => {
+            let history = recording.history.expand();
+            format!(
+                "{:?}",
+                (history, recording.nemesis, recording.warnings, account)
+            )
+        }
+        Err(error) => error.to_string(),
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 24,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
+
+    /// Such a short file is read in parts only with a small block, and only behind the 2,000
+    /// records that show its layout.
+    #[test]
+    fn neither_threads_nor_parts_change_what_is_read(
+        (head, usual, unusual, tail) in proptest::sample::select(&SHAPES[..]),
+        odd in proptest::collection::btree_map(2_000..2_400_usize, 0..4_usize, 0..30),
+        error in proptest::option::weighted(0.25, 2_000..2_400_usize),
+        block in 1..400_usize,
+    ) {
+        let record = |number: usize| {
+            let odd = odd.get(&number).or(Some(&4).filter(|_| error == Some(number)));
+            let record = odd.map_or(usual, |at| unusual[*at]);
+            let numbered = record.replace("#op", "%op").replace("#_", "%_");
+            numbered.replace('#', &number.to_string()).replace('%', "#")
+        };
+        let text = head.to_owned() + &(1..2_400).map(record).collect::<String>() + tail;
+        let whole = outcome(&text, 1, usize::MAX);
+        prop_assert!(error.is_some() || whole.len() > text.len(), "{whole}");
+        prop_assert!(outcome(&text, 1, block) == whole && outcome(&text, 3, block) == whole);
+    }
+}
+
+/// Reads transactions into their own columns, within a limit.
+fn in_columns(text: &str, memory: u64) -> Intake {
+    let options = CompactOptions {
+        threads: 2,
+        ..CompactOptions::default()
+    };
+    let conventions = Conventions::new()
+        .transactions_in_columns()
+        .memory_limit(memory);
+    read_compact_by(|| Ok(text.as_bytes()), &options, &conventions).expect("a history")
+}
+
+#[test]
+fn transactions_that_are_no_lines_need_little_memory_too() {
+    let record = |n: u64| {
+        let (client, end, status) = (
+            n % 7,
+            n + 3,
+            ["committed", "aborted"][usize::from(n % 9 == 8)],
+        );
+        format!(
+            r#"{{"client":"c{client}","value":[["r",{n},[]],["append",{n},1]],"op":"txn",
+                "start":{n},"end":{end},"status":"{status}"}}"#
+        )
+    };
+    let text: String = (0..5_000).map(record).collect();
+    // As whole events they would be reckoned at 7.5 MB.
+    let read_so = in_columns(&text, 5_000_000).transactions.unwrap();
+    let whole = read(text.as_bytes(), &ReadOptions::default()).unwrap();
+    let whole = Transactions::of_recording(&whole).unwrap();
+    assert_eq!(read_so.numbers(), whole.numbers());
+    for number in whole.numbers() {
+        assert_eq!(read_so.transaction(number), whole.transaction(number));
+    }
+}
+
+#[test]
+fn scanned_transactions_doubt_the_least_disagreement_of_times_and_lines() {
+    let transaction = |n: u64, start: u64| {
+        let event = |kind, time| {
+            format!(
+                "{{:type :{kind} :process {} :f :txn :value [[:w {n} 1]] :time {time}}}\n",
+                n % 2
+            )
+        };
+        event("invoke", start) + &event("ok", start + 5)
+    };
+    let comment = format!("; {}\n", "a long comment ".repeat(400));
+    let text = comment
+        + &(0..100_001)
+            .map(|n| transaction(n, 10 * n))
+            .collect::<String>();
+    let doubts = |text: &str| {
+        let intake = in_columns(text, u64::MAX);
+        assert!(intake.is_by_lines, "a comment does not stop the scanner");
+        let doubts = intake.account.unwrap().doubts;
+        Vec::from_iter(doubts.iter().map(|it| (it.concern, it.line)))
+    };
+    assert_eq!(doubts(&transaction(0, 0)), []);
+    let early = text + &transaction(100_001, 999_994);
+    assert_eq!(
+        doubts(&early),
+        [(Concern::Violation, 200_004), (Concern::Pass, 200_004)]
+    );
 }

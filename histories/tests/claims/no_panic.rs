@@ -1,8 +1,12 @@
-//! Nothing that a file can hold makes a reader panic.
+//! Nothing that a file or a reading can hold makes a reader panic.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use testimony_history::{FailedCas, Format, Keyed, Model, ReadOptions, read, write};
+use proptest::sample::select;
+use testimony_history::{
+    CompactOptions, Conventions, Entry, FailedCas, Format, Keyed, Model, ReadOptions, Value, read,
+    read_by, read_compact_by, write,
+};
 
 /// Reads bytes in every way, and does with the result whatever can be done.
 fn survives(bytes: &[u8]) {
@@ -127,5 +131,97 @@ proptest! {
     #[test]
     fn any_pieces_after_a_header_are_survived(bytes in soup()) {
         survives(&[b"{\"testimony\":1}\n", &bytes[..]].concat());
+    }
+}
+
+/// A file of each foreign shape, with the fields and words that [`WORDS`] names.
+const FOREIGN: [&str; 4] = [
+    "client,op,key,value,t,took,status,é\n0,put,a,1,1,2,ok,x\n1,cas,a,\"[1,2]\",5,2,odd,y\n",
+    r#"[{"client":0,"op":"put","value":{"é":[1]},"t":1,"took":2,"status":"odd"},
+        {"client":0,"op":"get","result":{"value":"(1)","é":[]},"t":4,"took":1,"é":true}]"#,
+    r#"{"process":0,"type":"call","op":"get","t":1,"key":1}
+       {"process":0,"type":"error","op":"get","t":2,"status":"odd","é":1}"#,
+    "{:process 0 :type :invoke :f :get :value nil :t 1} {:process 0 :type :fail :f :get :é \"(1)\"}",
+];
+
+const WORDS: &[&str] = &[
+    "",
+    "*",
+    "(*)",
+    ".",
+    "0",
+    "a",
+    "é",
+    "é.0",
+    "é=x",
+    "value.é",
+    "client",
+    "op",
+    "key",
+    "value",
+    "answer",
+    "t",
+    "start",
+    "end_ms",
+    "took",
+    "duration",
+    "status",
+    "type",
+    "transaction",
+    "odd",
+    "get",
+    "put",
+    "cas",
+    "txn",
+    "skip",
+    "null",
+    "failed",
+    "absent",
+    "refused",
+    "completed",
+    "s",
+    "time",
+    "lines",
+];
+
+fn entry() -> impl Strategy<Value = Entry> {
+    let tables = ["fields", "fields", "outcomes", "operations"];
+    let alone = [
+        "unit",
+        "ignore",
+        "unwrap",
+        "absent",
+        "missing-answer",
+        "order",
+    ];
+    let key = prop_oneof![
+        3 => (select(tables.to_vec()), select(WORDS)).prop_map(|(table, word)| vec![table, word]),
+        1 => select(alone.to_vec()).prop_map(|key| vec![key]),
+    ];
+    let word = || select(WORDS).prop_map(Value::str);
+    let value = prop_oneof![
+        4 => word(),
+        1 => vec(word(), 0..3).prop_map(Value::list),
+        1 => any::<i64>().prop_map(Value::Int),
+    ];
+    (key, value).prop_filter_map("no entry", |(key, value)| Entry::parse(&key, &value).ok())
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        cases: 1_000,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn any_reading_is_obeyed_or_refused(entries in vec(entry(), 1..5)) {
+        let conventions = Conventions::new().reading(&entries.into_iter().collect());
+        for text in FOREIGN {
+            let open = || Ok(text.as_bytes());
+            let whole = read_by(text.as_bytes(), &ReadOptions::default(), &conventions);
+            let compact = read_compact_by(open, &CompactOptions::default(), &conventions);
+            prop_assert!(whole.is_ok() || compact.is_err());
+        }
     }
 }

@@ -4,17 +4,18 @@ pub(crate) mod misspelt;
 mod promise;
 mod reader;
 mod transactions;
+mod untested;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use testimony_history::account::Account;
-use testimony_history::compact::{Action, Fate, ValueId};
+use testimony_history::format::read_accounted;
 use testimony_history::{
-    Answer, Call, CompactHistory, Event, Format, Model, Operation, Process, Recording, Value,
-    Warning, spelled_alike,
+    Answer, Call, CompactHistory, Event, Format, Model, Operation, Process, RecordedHistory,
+    Recording, Value, Warning, spelled_alike,
 };
-use testimony_report::MANY;
 
 use crate::files::keys;
 use crate::files::reading::{Beginning, Understood, initial};
@@ -46,8 +47,6 @@ pub(crate) struct HistoryFile {
     pub(crate) beginning: Beginning,
     /// What else was typed of how to read it.
     pub(crate) typed: Vec<String>,
-    /// Whether what returned has succeeded, though nothing says so.
-    pub(crate) all_succeeded: bool,
     /// Whether values that are written alike count as the same.
     pub(crate) compares_text: bool,
     /// Whether its order is that of clocks, which may be apart.
@@ -109,14 +108,10 @@ impl HistoryFile {
         watch: &Stopwatch,
     ) -> Result<Self, Failure> {
         let understood = Understood::of(reading, false)?;
-        let reader::Read {
-            recording: mut read,
-            scanned,
-            tells_initial,
-            is_by_clocks,
-            account,
-            is_too_large,
-        } = reader::read(&name, &source, reading, &understood)?;
+        let intake = reader::read(&name, &source, reading, &understood)?;
+        let is_too_large = intake.is_none();
+        let intake = intake.unwrap_or_else(reader::nothing);
+        let mut read = intake.recording;
         if let Some((key, value)) = &reading.header_key {
             read.header.set(key, value.clone());
         }
@@ -133,12 +128,11 @@ impl HistoryFile {
             zero: 0,
             model_program: reading.model_program.clone(),
             initial: initial(&read.header, reading)?,
-            beginning: Beginning::of(reading, tells_initial),
+            beginning: Beginning::of(reading, intake.tells_initial),
             typed: Vec::new(),
-            all_succeeded: reading.all_succeeded,
             compares_text: reading.as_text,
-            is_by_clocks,
-            is_by_lines: scanned.is_some(),
+            is_by_clocks: intake.is_by_clocks,
+            is_by_lines: intake.is_by_lines,
             database: None,
             completed: read.completed,
             recording: Recording {
@@ -153,7 +147,7 @@ impl HistoryFile {
             name,
             source,
             understood,
-            account,
+            account: intake.account.unwrap_or_default(),
             is_too_large,
             reading: reading.clone(),
         };
@@ -161,8 +155,8 @@ impl HistoryFile {
             return Ok(file);
         }
         file.settle_promise(reading)?;
-        file.open_database(scanned, reading)?;
-        file.note_if_nothing_is_told();
+        file.open_database(intake.transactions, reading)?;
+        file.note_what_is_untested();
         file.count_time_from_the_first_event();
         file.seconds = watch.seconds();
         Ok(file)
@@ -192,14 +186,25 @@ impl HistoryFile {
         Ok(file)
     }
 
-    fn note_if_nothing_is_told(&mut self) {
-        let (count, tells) = match self.database.as_ref().map(|it| &it.transactions) {
-            Some(transactions) => (transactions.spans().len(), transactions.tells_anything()),
-            None => (self.history.len(), tells_anything(&self.history)),
-        };
-        if count as u64 >= MANY && !tells {
-            self.recording.warnings.push(Warning::NothingTold);
-        }
+    /// The history under any error of the clocks, for which the file is read once. `None` if its
+    /// times allow none.
+    pub(crate) fn with_clock_errors(&self) -> Option<impl FnMut(u64) -> Option<RecordedHistory>> {
+        let mut reading = self.reading.clone();
+        reading.clock_error = Some(Duration::from_nanos(1));
+        let understood = Understood::of(&reading, false).ok()?;
+        let mut recording = understood.read(&self.source.bytes().ok()?).ok()?;
+        Some(move |error| {
+            recording.header.set_clock_error(error);
+            let (history, _) = recording.history(self.model()).ok()?;
+            let alike = self.compares_text.then(|| spelled_alike(&history));
+            let history = alike.flatten().unwrap_or(history);
+            Some(match &self.key {
+                None => history,
+                key => {
+                    keys::only(&CompactHistory::of(self.model(), &history), key.as_ref()).expand()
+                }
+            })
+        })
     }
 
     /// `1952.356834 s` of a monotonic clock tells a person less than `0.002 s`. Our own runs count
@@ -244,7 +249,7 @@ impl HistoryFile {
             .iter()
             .filter(|row| row.fate.happened())
             .count() as u64;
-        self.note_if_nothing_is_told();
+        self.note_what_is_untested();
         self.typed
             .push(format!("--key={}", testimony_lab::quoted(typed)));
         Ok(())
@@ -303,29 +308,42 @@ fn count_time_from(zero: u64, events: &mut [Event]) {
     }
 }
 
-/// Whether any order could contradict an answer. To have got a lock is one.
-fn tells_anything(history: &CompactHistory) -> bool {
-    history.rows().iter().any(|row| match row.fate {
-        Fate::Swapped | Fate::NotSwapped => true,
-        Fate::Completed => row.answer != ValueId::ABSENT || row.action == Action::Acquire,
-        Fate::Failed | Fate::Unknown => false,
-    })
+/// A file that has been read and not paired.
+pub(crate) struct Unpaired {
+    pub(crate) name: String,
+    pub(crate) recording: Recording,
+    pub(crate) account: Account,
+    source: Source,
 }
 
-/// Reads a file, or the history in a run's folder, without pairing it.
-pub(crate) fn read_recording(
-    path: &Path,
-    reading: &Reading,
-    sort_by_time: bool,
-) -> Result<(String, Recording), Failure> {
-    let path = history_in(path);
-    let name = path.display().to_string();
-    let bytes = Source::of(&path).and_then(|source| source.bytes());
-    let bytes = bytes.with_context(|| format!("{name} cannot be read"));
-    let understood = Understood::of(reading, sort_by_time)?;
-    let recording = understood.read(&bytes.map_err(Failure::usage)?);
-    let recording = recording.map_err(|error| refused(&name, error))?;
-    Ok((name, recording))
+impl Unpaired {
+    /// Reads a file, or the history in a run's folder.
+    pub(crate) fn load(
+        path: &Path,
+        reading: &Reading,
+        sort_by_time: bool,
+    ) -> Result<Self, Failure> {
+        let path = history_in(path);
+        let name = path.display().to_string();
+        let read = Source::of(&path).and_then(|source| Ok((source.bytes()?, source)));
+        let read = read.with_context(|| format!("{name} cannot be read"));
+        let told = Understood::of(reading, sort_by_time)?;
+        let (bytes, source) = read.map_err(Failure::usage)?;
+        let read = read_accounted(&bytes, &told.options, &told.conventions);
+        let (recording, account) = read.map_err(|error| refused(&name, error))?;
+        Ok(Unpaired {
+            name,
+            recording,
+            account: account.unwrap_or_default(),
+            source,
+        })
+    }
+
+    /// The same file as `check` has it. It warns of nothing.
+    pub(crate) fn paired(&self, reading: &Reading) -> Result<HistoryFile, Failure> {
+        let (name, source) = (self.name.clone(), self.source.clone());
+        HistoryFile::of(name, source, reading, &Stopwatch::start())
+    }
 }
 
 /// What a folder calls its history: ours, a Jepsen run's with the most exact first, and dbcop's.

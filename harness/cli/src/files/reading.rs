@@ -5,19 +5,18 @@ pub(crate) mod toml_file;
 use anyhow::{Context, anyhow};
 use testimony_history::{
     Conventions, Entry, FailedCas, Format, Header, Keyed, Meaning, Model, ReadError, ReadOptions,
-    Recording, Value, read_by,
+    Recording, Value, format, read_by,
 };
 
 use crate::shell::args::{Answer, FailedCas as FailedCasArgument, Reading};
 use crate::shell::failure::Failure;
+use crate::shell::limits;
 
 /// What was typed, as the reader wants it.
 #[derive(Clone, Debug)]
 pub(crate) struct Understood {
     pub(crate) options: ReadOptions,
     pub(crate) conventions: Conventions,
-    /// Whether something was said that changes the events of any format.
-    pub(crate) rereads: bool,
 }
 
 impl Understood {
@@ -25,8 +24,12 @@ impl Understood {
         Ok(Understood {
             options: options(reading, sort_by_time)?,
             conventions: conventions(reading)?,
-            rereads: reading.rereading().is_some(),
         })
+    }
+
+    /// Whether something was said that changes the events of any format.
+    pub(crate) fn rereads(&self) -> bool {
+        format::rereads(&self.options, &self.conventions)
     }
 
     /// Reads a whole file.
@@ -45,28 +48,6 @@ impl Reading {
                 "give either --model {other} or --model-program"
             ))),
         }
-    }
-
-    /// An option that changes the events of any format, if one was typed.
-    pub(crate) fn rereading(&self) -> Option<&'static str> {
-        let is_number = |name: &String| name.parse::<u64>().is_ok();
-        let options = [
-            (
-                "--reading",
-                self.reading_file.is_some() || !self.entries.is_empty(),
-            ),
-            ("--columns", !self.columns.is_empty()),
-            ("--operations", !self.operations.is_empty()),
-            ("--outcomes", !self.outcomes.is_empty()),
-            ("--time-unit", self.time_unit.is_some()),
-            (
-                "--failed-cas",
-                !matches!(self.failed_cas, FailedCasArgument::Detect),
-            ),
-            ("--keyed yes", matches!(self.keyed, Some(Answer::Yes))),
-            ("--not-client", self.not_client.iter().any(is_number)),
-        ];
-        options.iter().find(|it| it.1).map(|it| it.0)
     }
 
     /// What a person types for all but the model and the initial value.
@@ -132,7 +113,14 @@ impl Reading {
 }
 
 fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
-    let mut conventions = Conventions::new();
+    let mut conventions = Conventions::new().threads(limits::cores());
+    let starts_filled = !matches!(reading.initial.as_deref(), None | Some("null" | UNKNOWN));
+    if starts_filled {
+        conventions = conventions.starts_filled();
+    } else if !reading.as_text {
+        // Other first values and spellings are applied to operations.
+        conventions = conventions.transactions_in_columns();
+    }
     if let Some(model) = reading.model()? {
         conventions = conventions.model(model);
     }

@@ -162,7 +162,7 @@ impl Source {
         let format = format.unwrap_or_else(|| Format::detect(&start));
         // Lines are told apart by `\n`, which a file in UTF-16 has elsewhere.
         if (format == Format::JsonLines || is_by_lines)
-            && !understood.rereads
+            && !understood.rereads()
             && let Ok(events) = self.lines(&origins, format)
             && events.len() == origins.len()
         {

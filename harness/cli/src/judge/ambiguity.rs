@@ -1,16 +1,15 @@
-//! Whether a violation stands.
+//! Doubts a verdict that rests on what a file leaves open.
 //!
-//! A file of somebody else's format can leave open what an object started as, or whether 523 and
-//! `"523"` are the same. How it is read does not depend on the verdict; but where one of these
-//! readings explains everything, the history accuses nobody, and a person has to say which is
-//! right.
+//! A foreign file may not say what an object started as, or whether 523 and `"523"` are the same.
+//! How it is read never depends on the verdict. But if another plausible reading changes the
+//! verdict, the result is undecided, and the user has to say which reading is right.
 
 mod balances;
 mod callers;
 mod clocks;
+pub(crate) mod converted;
 mod promises;
 mod readings;
-mod successes;
 mod unlearnt;
 
 use std::iter;
@@ -50,11 +49,6 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
 fn judge_as_read(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, Failure> {
     let mut judged = properties::judge(file, limits, certainty)?;
     let found = match (file.property(), judged.judgement.verdict.counterexample()) {
-        (Property::ModelProgram, Some(_)) if successes::are_untold(file) => {
-            let how =
-                "not linearizable if every operation without a status succeeded: `--all-succeeded`";
-            return Ok(undecided(judged, how.to_owned()));
-        }
         (Property::Linearizable | Property::Promise(_), Some(found)) => found,
         _ => return Ok(judged),
     };
@@ -136,7 +130,6 @@ fn is_open(file: &HistoryFile) -> bool {
     file.beginning != Beginning::Known
         || (!file.compares_text && file.history.values().spells_alike())
         || balances::are_told(file)
-        || successes::are_untold(file)
         || unlearnt::calls(file).is_some()
         || file.is_by_clocks
 }
@@ -209,14 +202,7 @@ fn other_readings(
         let how = "523 and \"523\" are the same: `--as-text`";
         Some((alike, how.to_owned()))
     };
-    let in_doubt = || {
-        let how = "some updates without a recorded status failed (if all succeeded: \
-                   `--all-succeeded`)";
-        Some((successes::in_doubt(file, whole)?, how.to_owned()))
-    };
-    let alike = iter::once_with(alike).flatten();
-    let in_doubt = iter::once_with(in_doubt).flatten();
-    alike.chain(in_doubt)
+    iter::once_with(alike).flatten()
 }
 
 /// What objects have to have started as, and the option that says so.

@@ -35,6 +35,18 @@ impl Limits {
         }
     }
 
+    /// The limits for each check with which `convert` tries a doubt. It keeps what it cannot clear.
+    pub(crate) fn for_doubts() -> Self {
+        Limits {
+            time_limit: Duration::from_secs(10),
+            memory_limit: None,
+            step_limit: None,
+            threads: None,
+            logs_shrinking: false,
+            verdict_only: true,
+        }
+    }
+
     /// Starts the clock. The budget holds until the deadline is dropped.
     pub(crate) fn start(&self) -> (Budget, Deadline) {
         self.start_with(self.time_limit)

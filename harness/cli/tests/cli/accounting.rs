@@ -374,3 +374,207 @@ fn a_printed_reading_gives_the_same_verdict_until_it_is_corrected() {
         .exits_with(2)
         .complains(&["r.toml: line 2"]);
 }
+
+#[test]
+fn no_reading_makes_the_program_panic() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    file(folder.path(), "h", table(USUAL, &["0,put,a,5,ok"]));
+    let deep = format!("absent = {}{}", "[".repeat(5_000), "]".repeat(5_000));
+    for (reading, code) in [
+        ("absent = nan\nunwrap = 99999999999\nignore = []", 0),
+        (
+            "absent = 1979-05-27T07:32:00Z\nclock-error = \"584years\"",
+            0,
+        ),
+        (
+            "not-clients = [{a = 1}, -1]\noutcomes.\"é=\" = \"absent\"",
+            0,
+        ),
+        (
+            "fields.start = [\"start_ms\", \"start_ms\"]\nunwrap = \"*é*\"",
+            0,
+        ),
+        ("clock-error = \"99999999999999999999years\"", 2),
+        ("fields.operation = []", 2),
+        ("[[fields]]\nkey = 1", 2),
+        ("é\u{0} = \"\\ud800", 2),
+        (&deep, 2),
+    ] {
+        file(folder.path(), "r.toml", reading);
+        typed(folder.path(), "check --reading r.toml h").exits_with(code);
+    }
+}
+
+#[test]
+fn a_converted_history_keeps_the_doubts_that_change_a_verdict() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let run = |words: &str| typed(folder.path(), words);
+    let history = |read: &str| table(USUAL, &["0,put,a,5,ok", "0,put,a,6,bounced", read]);
+    file(folder.path(), "h", history("1,get,a,6,ok"));
+    for name in ["c.jsonl", "c.edn"] {
+        let converted = run(&format!("convert h {name}")).exits_with(0);
+        converted.complains(&["\"bounced\"", "undecided too"]);
+        run(&format!("check {name}"))
+            .exits_with(3)
+            .says(&["converted", "\"bounced\""]);
+    }
+    run("check --follow --until-quiet 50ms c.jsonl").exits_with(3);
+    run("convert h c.csv")
+        .exits_with(0)
+        .complains(&["check the original"]);
+    run("convert --outcomes bounced=unknown h c.jsonl").exits_with(0);
+    run("check c.jsonl").exits_with(0);
+    file(
+        folder.path(),
+        "h",
+        history("1,get,a,5,ok").replace("_ms", ""),
+    );
+    run("convert h c.jsonl").exits_with(0);
+    run("check c.jsonl").exits_with(0);
+    let stale = ["check", "--promise", "stale 1s", "c.jsonl"];
+    testimony(folder.path(), &stale)
+        .exits_with(3)
+        .says(&["unit"]);
+}
+
+#[test]
+fn a_pass_without_a_completed_update_says_so() {
+    let history = |rows: &[&str], times| table(USUAL, &rows.repeat(times));
+    let rows = ["0,put,a,5,timeout", "1,get,a,,ok"];
+    check(&history(&rows, 1), "", 0, &["no update completed"]);
+    check(
+        &history(&rows, 1),
+        "--json",
+        0,
+        &["\"no_update_completed\":true"],
+    );
+    check(&history(&rows[1..], 20), "", 0, &["no update completed"]);
+    check(&history(&rows, 10), "", 4, &["nothing was tested"]);
+    let seen = history(&rows, 10) + "900,901,1,get,a,5,ok\n";
+    check(&seen, "", 0, &["no update completed"]);
+}
+
+#[test]
+fn a_cas_that_finds_no_key_has_found_null() {
+    let cas = [
+        "1 invoke cas [1 3]",
+        "1 fail cas [1 3] :error [:key-does-not-exist \"k\"]",
+    ];
+    let write = ["0 invoke write 2", "0 ok write 2"];
+    check(&(edn(&write) + &edn(&cas)), "", 1, &["null"]);
+    check(&(edn(&write) + &edn(&cas)), "--failed-cas silent", 0, &[]);
+    check(
+        &(edn(&cas) + &edn(&write)),
+        "",
+        0,
+        &["1 found another value"],
+    );
+    check(
+        &(edn(&cas) + &edn(&write)),
+        "--initial 1",
+        0,
+        &["1 says nothing"],
+    );
+    let zero = edn(&["1 invoke read nil", "1 ok read 0"]) + &edn(&cas);
+    check(&zero, "", 3, &[]);
+    let rows = ["0,put,a,2,ok", "1,cas,a,\"[1,3]\",404"];
+    check(&table(USUAL, &rows), "", 1, &["null"]);
+}
+
+#[test]
+fn no_verdict_rests_on_a_word_that_is_half_understood() {
+    let after = |row: &str| table(USUAL, &["0,put,a,5,ok", row, "1,get,a,5,ok"]);
+    check(
+        &after("0,put,a,6,OK (rolled back)"),
+        "",
+        0,
+        &["not understood"],
+    );
+    check(&after("0,put,a,6,OK (forwarded)"), "", 3, &["completed"]);
+    check(&after("0,put,a,6,204 No Content"), "", 1, &[]);
+    check(&after("1,get,a,,no such key"), "", 1, &[]);
+    check(&after("1,get,a,,token not found"), "", 3, &["no such key"]);
+    check(&after("1,get,a,,unknown key"), "", 3, &["\"absent\""]);
+    check(&after("1,get,a,,gone"), "", 0, &[]);
+    // The same word for a key that nothing wrote shows what it may mean.
+    let used = table(USUAL, &["1,get,a,,gone", "0,put,a,5,ok", "1,get,a,,gone"]);
+    check(&used, "", 3, &["`outcomes.gone = \"absent\"`"]);
+    let caught = [
+        "0 invoke write 1",
+        "0 ok write 1 :error :timeout",
+        "1 invoke read nil",
+        "1 ok read nil",
+    ];
+    check(&edn(&caught), "", 3, &["yet has an error"]);
+}
+
+#[test]
+fn a_field_that_leaves_its_usual_value_may_tell_the_outcome() {
+    let history = |name: &str, [usual, other]: [&str; 2], read: u8| {
+        let rows = [
+            format!("0,put,a,4,ok,{usual}"),
+            format!("0,put,a,5,ok,{usual}"),
+            format!("0,put,a,6,ok,{other}"),
+            format!("1,get,a,{read},ok,{usual}"),
+        ];
+        table(
+            &format!("{USUAL},{name}"),
+            &rows.each_ref().map(String::as_str),
+        )
+    };
+    check(&history("rc", ["0", "110"], 5), "", 3, &["\"rc\""]);
+    check(&history("rc", ["0", "13"], 6), "", 3, &["\"rc=13\""]);
+    check(
+        &history("affected", ["1", "0"], 6),
+        "",
+        3,
+        &["\"affected=0\""],
+    );
+    check(&history("rc", ["0", "110"], 4), "", 1, &[]);
+    check(&history("slow", ["false", "true"], 6), "", 0, &[]);
+    check(&history("retries", ["0", "2"], 6), "", 0, &[]);
+}
+
+#[test]
+fn a_value_is_looked_for_deep_in_a_record_and_inside_a_text() {
+    let read = |answer: &str| {
+        let read = format!("1 ok read [:k {answer}]");
+        edn(&[
+            "0 invoke write [:k 8]",
+            "0 ok write [:k 8]",
+            "1 invoke read [:k nil]",
+            &read,
+        ])
+    };
+    check(
+        &read("{:kvs [{:mod 3 :v 8}]}"),
+        "",
+        3,
+        &["`unwrap = \"kvs.0.v\"`"],
+    );
+    check(&read("{:kvs [{:mod 3 :v 9}]}"), "", 1, &[]);
+    check(&read("\"Some(8)\""), "", 3, &["`unwrap = \"Some(*)\"`"]);
+    check(&read("\"Some(88)\""), "", 1, &[]);
+    let beside = read("nil").replace("ok :f :read", "ok :version 8 :f :read");
+    check(&beside, "", 3, &["--columns answer=version"]);
+}
+
+#[test]
+fn a_time_beside_a_duration_may_be_the_end_or_have_another_unit() {
+    let logged = |rows: &str| format!("client,op,value,timestamp_ms,took_ms,ok\n{rows}");
+    // As starts, the calls of client 0 would overlap and hide the stale read.
+    let stale = logged("0,put,1,50,40,1\n0,put,2,80,25,1\n1,get,1,90,5,1\n");
+    check(&stale, "", 1, &["read 1"]);
+    let early = logged("0,put,1,5,2,1\n1,get,2,25,5,1\n0,put,2,60,50,1\n");
+    check(&early, "", 3, &["--columns end=timestamp_ms"]);
+    check(&early, "--columns end=timestamp_ms", 0, &[]);
+    let rows = "0,put,1,10,4000,1\n0,put,2,20,4000,1\n0,get,1,30,4000,1\n";
+    let unitless = format!("client,op,value,start,latency,ok\n{rows}");
+    check(&unitless, "", 3, &["smaller unit"]);
+    check(
+        &unitless,
+        "--time-unit ms --columns duration_us=latency",
+        1,
+        &[],
+    );
+}

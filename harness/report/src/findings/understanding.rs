@@ -107,7 +107,14 @@ pub(crate) fn line(report: &Report<'_>, tally: &Tally) -> String {
         phrase::count(tally.failed),
         phrase::count(tally.unknown)
     ));
+    parts.extend(lacks_updates(report).then(|| Warning::NoUpdateCompleted.to_string()));
     parts.join("; ")
+}
+
+/// Whether a history holds although no update completed.
+fn lacks_updates(report: &Report<'_>) -> bool {
+    let warnings = &report.recording.warnings;
+    report.outcome() != RunOutcome::Violation && warnings.contains(&Warning::NoUpdateCompleted)
 }
 
 /// The records that did not complete, by reason.
@@ -230,6 +237,7 @@ pub fn is_said(warning: &Warning) -> bool {
             | Warning::SilentCas { .. }
             | Warning::NamesUnread { .. }
             | Warning::NothingTold
+            | Warning::NoUpdateCompleted
             | Warning::Records { .. }
             | Warning::TimesCountedFrom { .. }
     )
@@ -246,6 +254,8 @@ pub(crate) struct Understood<'a> {
     tally: &'a Tally,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     records: Vec<Json>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    no_update_completed: bool,
 }
 
 fn group(warning: &Warning) -> Option<Json> {
@@ -271,6 +281,7 @@ impl<'a> Understood<'a> {
             initial: report.initial.map(phrase::json),
             tally,
             records: groups(report.recording).filter_map(group).collect(),
+            no_update_completed: lacks_updates(report),
         }
     }
 }

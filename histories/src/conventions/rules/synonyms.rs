@@ -70,3 +70,8 @@ pub(crate) fn finds(f: &Function) -> bool {
         _ => false,
     }
 }
+
+/// Whether "no such key" tells what a function found.
+pub(crate) fn looks_up(f: &Function) -> bool {
+    finds(f) || *f == Function::Cas
+}

@@ -1,4 +1,5 @@
-//! Answers that are not the value itself: a record around it, or a stand-in for "nothing".
+//! Answers that are not the value itself: a record or a text around it, or a
+//! stand-in for "nothing".
 
 use std::sync::Arc;
 
@@ -23,13 +24,25 @@ const NOTHING: [&str; 9] = [
     "empty",
 ];
 
+/// So many arguments and answers show what those of a file look like.
+const LOOKED_AT: usize = 64;
+
+/// So many places in a record are tried as the value.
+const PATHS_MAX: usize = 8;
+
+/// What stands for the value in the text around it, as in `Some(*)`.
+const VALUE: char = '*';
+
 /// What the arguments and answers of a file look like.
 #[derive(Default)]
 pub(crate) struct Shapes {
     writes_maps: bool,
     writes_lists: bool,
-    /// The first answer that is a map or a list, and its line.
-    record: Option<(Value, u32)>,
+    /// Whether any update appends, so that answers are meant to have more than one argument.
+    pub(crate) has_appends: bool,
+    /// The first arguments, and the first answers other than null with their lines.
+    arguments: Vec<Value>,
+    answers: Vec<(Value, u32)>,
     /// The stand-ins for null that were read, with their lines, and those that were written.
     read: Vec<(Value, u32)>,
     written: Vec<Value>,
@@ -48,6 +61,9 @@ impl Shapes {
     pub(crate) fn see_argument(&mut self, value: &Value) {
         self.writes_maps |= matches!(value, Value::Map(_));
         self.writes_lists |= matches!(value, Value::List(_));
+        if self.arguments.len() < LOOKED_AT {
+            self.arguments.push(value.clone());
+        }
         if stands_for_nothing(value) && !self.written.contains(value) {
             self.written.push(value.clone());
         }
@@ -55,35 +71,58 @@ impl Shapes {
 
     pub(crate) fn see_answer(&mut self, value: &Value, line: u32) {
         self.reads_null |= *value == Value::Null;
-        if matches!(value, Value::Map(_) | Value::List(_)) {
-            self.record.get_or_insert_with(|| (value.clone(), line));
-        } else if stands_for_nothing(value) && self.read.iter().all(|it| it.0 != *value) {
+        if self.answers.len() < LOOKED_AT && *value != Value::Null {
+            self.answers.push((value.clone(), line));
+        }
+        if stands_for_nothing(value) && self.read.iter().all(|it| it.0 != *value) {
             self.read.push((value.clone(), line));
+        }
+    }
+
+    pub(crate) fn reads_null(&self) -> bool {
+        self.reads_null
+    }
+
+    /// Whether reads never answer null, and do answer what programs write in its place.
+    pub(crate) fn may_have_stand_in(&self) -> bool {
+        !self.reads_null && !self.read.is_empty()
+    }
+
+    /// The places in an answer at which a value may stand, the outer ones first.
+    fn places(&self, answer: &Value, holds_one: bool) -> Vec<Arc<str>> {
+        match answer {
+            Value::Map(_) if !self.writes_maps => paths(answer, holds_one),
+            Value::List(_) if holds_one && !self.writes_lists => paths(answer, holds_one),
+            Value::Str(text) if holds_one && !self.has_appends => {
+                let patterns = self.arguments.iter().filter_map(|it| pattern(text, it));
+                patterns.take(1).collect()
+            }
+            _ => Vec::new(),
         }
     }
 
     /// Infers the member that holds the value, or doubts. `holds_one` says that an object holds
     /// one value, so that a list is no answer unless one was written.
     pub(super) fn conclude(&self, holds_one: bool, ledger: &mut Ledger) {
-        let members: Vec<Arc<str>> = match &self.record {
-            Some((Value::Map(entries), _)) if !self.writes_maps => {
-                let names = entries.iter().map(|it| it.0.trim_start_matches(':').into());
-                names.take(8).collect()
-            }
-            Some((Value::List(items), _)) if holds_one && !self.writes_lists => {
-                let positions = 0..items.len().min(4);
-                positions.map(|at| at.to_string().into()).collect()
-            }
-            _ => Vec::new(),
+        // A text is wrapped in every answer or in none.
+        let is_written = |it: &(Value, u32)| self.arguments.contains(&it.0);
+        let has_plain = self.answers.iter().any(is_written);
+        let may_be_wrapped = |it: &&(Value, u32)| !(has_plain && matches!(it.0, Value::Str(_)));
+        // The answer for a missing key may lack the place of the value.
+        let answers = self.answers.iter().filter(may_be_wrapped).rev();
+        let answers = answers.map(|it| (it, self.places(&it.0, holds_one)));
+        let (record, members) = answers.max_by_key(|it| it.1.len()).unzip();
+        let members = members.unwrap_or_default();
+        let is_value = |name: &&Arc<str>| {
+            !name.contains(VALUE) && Named::of(name).is_some_and(|it| it.part == Part::Value)
         };
-        let is_value = |name: &&Arc<str>| Named::of(name).is_some_and(|it| it.part == Part::Value);
         let named = members
             .iter()
             .filter(is_value)
             .find(|it| it.starts_with(['v', 'V']));
         if let Some(member) = named {
             ledger.infer(Entry::Unwrap(Arc::clone(member)));
-        } else if let Some((answer, line)) = &self.record {
+        } else if let Some((answer, line)) = record {
             let answer = crate::events::place::excerpt(&answer.to_string());
             for member in members {
                 let question = format!("the answer {answer} has the shape of no written value");
@@ -101,22 +140,89 @@ impl Shapes {
     }
 }
 
+/// The members or positions in a record, such as `kvs.0.value`, the outer ones first. Lists inside
+/// it are opened only if `opens_lists`, since they may be the value.
+fn paths(record: &Value, opens_lists: bool) -> Vec<Arc<str>> {
+    let (mut found, mut at) = (vec![(String::new(), record)], 0);
+    while let Some((path, value)) = found.get(at).cloned().filter(|_| found.len() <= PATHS_MAX) {
+        let inner = |name: &str| match at {
+            0 => name.to_owned(),
+            _ => format!("{path}.{name}"),
+        };
+        match value {
+            Value::Map(entries) => {
+                let members = entries.iter().take(PATHS_MAX);
+                found.extend(members.map(|it| (inner(it.0.trim_start_matches(':')), &it.1)));
+            }
+            Value::List(items) if opens_lists => {
+                found.extend(
+                    (0..4)
+                        .zip(&items[..])
+                        .map(|it| (inner(&it.0.to_string()), it.1)),
+                );
+            }
+            _ => {}
+        }
+        at += 1;
+    }
+    found.into_iter().skip(1).map(|it| it.0.into()).collect()
+}
+
+/// The text of an answer with `*` in the place of a written value, if that stands in it as a word.
+fn pattern(answer: &str, written: &Value) -> Option<Arc<str>> {
+    let written = match written {
+        Value::Str(text) if !text.is_empty() => text.to_string(),
+        Value::Int(number) => number.to_string(),
+        _ => return None,
+    };
+    let (before, after) = answer.split_once(&written)?;
+    let is_apart =
+        !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric);
+    let is_short = (1..=32).contains(&(before.len() + after.len())) && !before.contains(VALUE);
+    (is_apart && is_short).then(|| format!("{before}{VALUE}{after}").into())
+}
+
+/// What stands at a place in an answer; `None` if the answer has no such shape.
+fn inside(answer: &Value, place: &str) -> Option<Value> {
+    if let (Value::Str(text), Some((before, after))) = (answer, place.split_once(VALUE)) {
+        let inner = text
+            .strip_prefix(before)
+            .and_then(|it| it.strip_suffix(after));
+        return match inner {
+            Some(inner) => Some(inner.parse().map_or_else(|_| Value::str(inner), Value::Int)),
+            None => stands_for_nothing(answer).then_some(Value::Null),
+        };
+    }
+    let member = |value: &Value, name: &str| match value {
+        Value::Map(entries) => {
+            let entry = entries.iter().find(|it| is_same_word(&it.0, name));
+            entry.map(|it| it.1.clone())
+        }
+        Value::List(items) => items.get(name.parse::<usize>().ok()?).cloned(),
+        _ => None,
+    };
+    let is_record = match answer {
+        Value::List(_) => place.starts_with(|first: char| first.is_ascii_digit()),
+        other => matches!(other, Value::Map(_)),
+    };
+    let nested = || {
+        place
+            .split('.')
+            .try_fold(answer.clone(), |it, name| member(&it, name))
+    };
+    is_record.then(|| member(answer, place).or_else(nested).unwrap_or_default())
+}
+
 /// Puts the value itself into the completion of a read.
 pub(super) fn open(end: &mut Event, member: Option<&str>, absent: Option<&Value>) {
     if end.kind != Kind::Ok || !finds(&end.f) {
         return;
     }
-    let value = match (&end.value, member) {
-        (Some(Value::Map(entries)), Some(member)) => {
-            let entry = entries.iter().find(|it| is_same_word(&it.0, member));
-            Some(entry.map(|it| it.1.clone()).unwrap_or_default())
-        }
-        (Some(Value::List(items)), Some(member)) => {
-            let position = member.parse::<usize>().ok();
-            position.and_then(|at| items.get(at).cloned())
-        }
-        _ => None,
-    };
+    let value = end
+        .value
+        .as_ref()
+        .zip(member)
+        .and_then(|it| inside(it.0, it.1));
     end.value = value.or(end.value.take());
     if absent.is_some() && end.value.as_ref() == absent {
         end.value = Some(Value::Null);

@@ -99,6 +99,20 @@ impl Moment {
         }
     }
 
+    /// The time so much earlier.
+    pub(super) fn before(self, duration: Moment) -> Option<Self> {
+        self.after(match duration {
+            Moment::Known(took) => Moment::Known(took.saturating_neg()),
+            Moment::Counted(took) => Moment::Counted(took.saturating_neg()),
+        })
+    }
+
+    /// A number that orders the times of one field.
+    pub(super) fn number(self) -> i128 {
+        let (Moment::Known(number) | Moment::Counted(number)) = self;
+        number
+    }
+
     /// Whether it lies before the clock began: Jepsen's word for "unknown" is -1.
     pub(super) fn is_negative(self) -> bool {
         matches!(self, Moment::Known(..0) | Moment::Counted(..0))

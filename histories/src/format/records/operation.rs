@@ -130,21 +130,23 @@ impl Layout {
             None => self.moment(record, Part::Time)?,
             start => start,
         };
+        let other = |time: Moment, shift: fn(Moment, Moment) -> Option<Moment>| {
+            let Some(took) = self.moment(record, Part::Duration)? else {
+                return Ok(None);
+            };
+            if took.is_counted() && time.is_date() {
+                return Err(record.error(Part::Duration, ReadProblem::DurationWithoutUnit));
+            }
+            let unitless = || record.error(Part::Start, ReadProblem::TimesWithoutUnit);
+            shift(time, took).ok_or_else(unitless).map(Some)
+        };
+        let (start, end) = match (start, self.moment(record, Part::End)?) {
+            (Some(start), None) => (Some(start), other(start, Moment::after)?),
+            (None, Some(end)) => (other(end, Moment::before)?, Some(end)),
+            both => both,
+        };
         let start =
             start.ok_or_else(|| record.error(Part::Start, ReadProblem::MissingPart("start")))?;
-        let end = match self.moment(record, Part::End)? {
-            None => match self.moment(record, Part::Duration)? {
-                None => None,
-                Some(took) if took.is_counted() && start.is_date() => {
-                    return Err(record.error(Part::Duration, ReadProblem::DurationWithoutUnit));
-                }
-                Some(took) => {
-                    let unitless = || record.error(Part::Start, ReadProblem::TimesWithoutUnit);
-                    Some(start.after(took).ok_or_else(unitless)?)
-                }
-            },
-            end => end,
-        };
         Ok((start, end.filter(|end| !end.is_never(start))))
     }
 }

@@ -7,7 +7,7 @@ use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
-use crate::conventions::{finds, is_read};
+use crate::conventions::{is_read, looks_up};
 use crate::events::recording::Warning;
 use crate::models::function::Function;
 use crate::reading::definition::Entry;
@@ -30,6 +30,8 @@ pub(super) struct Outcomes {
     has_failures: bool,
     /// The first that counts as completed only because it ended.
     ended: Option<u32>,
+    /// The first update among them.
+    ended_update: Option<u32>,
     /// The first read with neither an outcome nor an answer other than null.
     null_read: Option<u32>,
     /// The latest status that meant success, as it stands in the file.
@@ -103,13 +105,23 @@ impl Outcomes {
     /// What it means that a record says nothing of its outcome.
     fn of_silence(&mut self, record: &Record, f: &Function, ledger: &Ledger) -> (Meaning, Why) {
         let none: Arc<str> = Arc::default();
-        if let Some(meaning) = ledger.told.meaning("") {
-            return (meaning, Why::Word(none));
+        // Where no record speaks of success, an answer does.
+        let has_answer = record.value(Part::Swapped).is_some()
+            || (record.asks() && *f != Function::Acquire && record.value(Part::Value).is_some());
+        match ledger.told.meaning("") {
+            Some(_) if has_answer && !self.has_successes => {
+                return (Meaning::Completed, Why::Stated);
+            }
+            Some(meaning) => return (meaning, Why::Word(none)),
+            None => {}
         }
         if self.has_successes {
             return ledger.unfamiliar(none);
         }
         self.ended.get_or_insert(record.line);
+        if !has_answer && !is_read(f) && *f != Function::Dequeue && *f != Function::Txn {
+            self.ended_update.get_or_insert(record.line);
+        }
         // A null that nothing vouches for may be what a failed read leaves.
         match is_read(f) && record.value(Part::Value).is_none() && record.answers_null() {
             true => {
@@ -152,7 +164,7 @@ impl Outcomes {
             Some(first) => first == Meaning::Completed && *meaning == Some(Meaning::Unknown),
         });
         Some(match second.unwrap_or(first) {
-            (Some(Meaning::Absent), word) if !finds(f) => {
+            (Some(Meaning::Absent), word) if !looks_up(f) => {
                 ledger.unfamiliar(format!("{f} {word}").into())
             }
             (Some(meaning), word) => (meaning, Why::Word(word)),
@@ -185,15 +197,17 @@ impl Outcomes {
         }
         let word = word_of(answer);
         Some(match meaning(&word, f, record, ledger) {
-            Some(meaning) if meaning != Meaning::Absent || finds(f) => (meaning, Why::Word(word)),
+            Some(meaning) if meaning != Meaning::Absent || looks_up(f) => {
+                (meaning, Why::Word(word))
+            }
             // To doubt that an error's text is a value would doubt every such file.
             _ if is_read(f) => (Meaning::Unknown, Why::Word(word)),
             _ => ledger.unfamiliar(word),
         })
     }
 
-    /// Doubts the reads that were left out for want of a success, and returns the warning about
-    /// operations that count as completed although nothing says so.
+    /// Doubts the operations without an outcome, and returns the warning about those that count as
+    /// completed although nothing says so.
     pub(super) fn doubt(&self, ledger: &mut Ledger) -> Option<Warning> {
         if let Some(line) = self.null_read {
             let question = "nothing says whether this read failed or found nothing".to_owned();
@@ -206,6 +220,12 @@ impl Outcomes {
             ));
         }
         let line = self.ended.filter(|_| !self.has_failures)?;
+        if let Some(line) = self.ended_update {
+            let question = "nothing says whether this update succeeded".to_owned();
+            let entry = |meaning| Entry::Outcome(Arc::default(), meaning);
+            let doubt = Doubt::new(Concern::Violation, line, question, entry(Meaning::Unknown));
+            ledger.doubt(doubt.confirmed_by(entry(Meaning::Completed)));
+        }
         Some(Warning::SuccessUntold { line })
     }
 }

@@ -239,7 +239,7 @@ impl Heading {
 /// Whether so named columns make a history: what was called, and when or by whom.
 fn is_heading(columns: &[Option<Named>]) -> bool {
     let has = |part| columns.iter().flatten().any(|named| named.part == part);
-    let is_timed = has(Part::Start) || has(Part::Time);
+    let is_timed = has(Part::Start) || has(Part::Time) || (has(Part::End) && has(Part::Duration));
     let is_event = has(Part::F) && has(Part::Type) && has(Part::Process);
     ((has(Part::F) || has(Part::Type)) && is_timed) || is_event
 }

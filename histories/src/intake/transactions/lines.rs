@@ -4,10 +4,12 @@
 
 use std::ops::Range;
 
+use crate::conventions::Unpacker;
 use crate::events::event::{Event, Kind, Process};
 use crate::format::{edn, jsonl};
 use crate::models::function::Function;
 use crate::models::micro::{Micro, Verb};
+use crate::reading::outcomes::{is_trouble, looks_like_failure};
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
@@ -15,6 +17,8 @@ use crate::value::Value;
 #[derive(Default)]
 pub(super) struct Scanned {
     pub(super) lines: Vec<Line>,
+    /// Of unpacked events, the line of each in its file. Otherwise lines are counted.
+    pub(super) numbers: Vec<u32>,
     pub(super) parts: Vec<Part>,
     pub(super) values: Vec<Value>,
     strings: Strings,
@@ -44,11 +48,28 @@ pub(super) struct Part {
 }
 
 impl Scanned {
-    /// Scans the next block; `None` if a line is neither a transaction's nor a nemesis's.
-    pub(super) fn scan(&mut self, block: &[u8], is_edn: bool) -> Option<()> {
+    fn clear(&mut self) {
         self.lines.clear();
+        self.numbers.clear();
         self.parts.clear();
         self.values.clear();
+    }
+
+    /// Takes the events of a foreign file at these positions; `None` as for a block.
+    pub(super) fn unpack(&mut self, events: &Unpacker<'_>, positions: Range<usize>) -> Option<()> {
+        self.clear();
+        let count = positions.len();
+        let unpacked = events.each(positions, |_, placed| {
+            let line = self.line(&placed.event, Some(placed.event.index));
+            self.lines.extend(line);
+            self.numbers.push(placed.line);
+        });
+        (unpacked.is_ok() && self.lines.len() == count).then_some(())
+    }
+
+    /// Scans the next block; `None` if a line is neither a transaction's nor a nemesis's.
+    pub(super) fn scan(&mut self, block: &[u8], is_edn: bool) -> Option<()> {
+        self.clear();
         let mut rest = block;
         while !rest.is_empty() {
             let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
@@ -76,17 +97,28 @@ impl Scanned {
                 .ok()
                 .map(|it| (it.event, it.indexed))?,
         };
-        let index = is_indexed.then_some(event.index);
+        // Only the general reader can doubt a field that may mark another outcome.
+        let is_mark = |(_, value): &(_, Value)| match value {
+            Value::Str(word) => looks_like_failure(word) || is_trouble(word),
+            other => matches!(other, Value::Bool(_)),
+        };
+        if is_edn && event.kind == Kind::Ok && event.extra.iter().flatten().any(is_mark) {
+            return None;
+        }
+        self.line(&event, is_indexed.then_some(event.index))
+    }
+
+    fn line(&mut self, event: &Event, index: Option<u64>) -> Option<Line> {
         let Process::Client(process) = event.process else {
             let is_note = event.kind == Kind::Info && event.f != Function::Txn;
-            return is_note.then(|| Line::Named(Box::new(event), index));
+            return is_note.then(|| Line::Named(Box::new(event.clone()), index));
         };
         if event.f != Function::Txn || event.key.is_some() {
             return None;
         }
         let first = self.parts.len();
         if matches!(event.kind, Kind::Invoke | Kind::Ok) {
-            for Micro { verb, key, value } in Micro::decode(&event.value?.canonical())? {
+            for Micro { verb, key, value } in Micro::decode(&event.value.as_ref()?.canonical())? {
                 let start = self.values.len();
                 self.values.push(key);
                 let is_list = verb == Verb::Read && matches!(value, Value::List(_));

@@ -4,13 +4,16 @@ use std::io::{self, Read};
 
 use super::builder::Builder;
 use super::lines::{ClientLine, Line, Scanned};
+use crate::account::Account;
+use crate::account::order::{Called, Disagreements};
 use crate::compact::transactions::{Span, Transactions};
 use crate::compact::{CompactHistory, Fate, NEVER};
+use crate::conventions::Settled;
 use crate::events::event::{Event, Kind};
 use crate::events::recording::{Header, Order, Warning};
 use crate::format::{edn, jsonl};
 use crate::intake::blocks::Blocks;
-use crate::intake::{CompactOptions, CompactRecording, ModelFrom, told_model};
+use crate::intake::{CompactOptions, CompactRecording, Intake, ModelFrom, told_model};
 use crate::models::micro::Micro;
 use crate::models::table::Model;
 use crate::operations::history::{Origin, Position};
@@ -30,34 +33,36 @@ pub fn scan_transactions(
     source: &mut (dyn Read + Send),
     options: &CompactOptions,
 ) -> Option<(Transactions, CompactRecording)> {
+    let intake = scan(source, options)?;
+    Some((intake.transactions?, intake.recording))
+}
+
+/// The same, with what the format leaves open.
+pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> Option<Intake> {
     let mut start = Vec::new();
     source.take(1 << 12).read_to_end(&mut start).ok()?;
-    let line = memchr::memchr(b'\n', &start)?;
     let format = options
         .read
         .format
         .unwrap_or_else(|| Format::detect(&start));
-    let (header, order, rest) = match format {
-        Format::Edn => {
-            let own = edn::own_header(&String::from_utf8_lossy(&start)).ok()?;
-            let (header, order) = own.unwrap_or((Header::default(), Order::Lines));
-            (header, order, 0)
+    let (own, rest) = match format {
+        Format::Edn => (edn::own_header(&String::from_utf8_lossy(&start)).ok()?, 0),
+        Format::JsonLines => {
+            let line = memchr::memchr(b'\n', &start)?;
+            let header = jsonl::header(&start[..line], &mut Strings::default()).ok()?;
+            (Some((header, Order::Time)), line + 1)
         }
-        Format::JsonLines => (
-            jsonl::header(&start[..line], &mut Strings::default()).ok()?,
-            Order::Time,
-            line + 1,
-        ),
         _ => return None,
     };
+    let is_ours = own.is_some();
+    let (header, order) = own.unwrap_or((Header::default(), Order::Lines));
     let (model, model_from) =
         told_model(&header, options).unwrap_or((Model::Txn, ModelFrom::Functions));
-    let starts_empty = matches!(header.initial, None | Some(Value::Null));
-    if model != Model::Txn || !starts_empty || options.read.sort_by_time {
+    if model != Model::Txn || options.read.sort_by_time {
         return None;
     }
     let is_edn = format == Format::Edn;
-    let mut pairing = Pairing::new(&header, order);
+    let mut pairing = Pairing::new(&header, order)?;
     (pairing.is_edn, pairing.line) = (is_edn, u32::from(!is_edn));
     let blocks = Blocks::of(start[rest..].chain(source), options.block.min(PART));
     let scan = |scanned: &mut Scanned, block: io::Result<Vec<u8>>| {
@@ -71,8 +76,47 @@ pub fn scan_transactions(
     };
     let scanners = &mut relay::scanners(options.threads, Scanned::default);
     relay::run(scanners, blocks.all(), scan, take).ok()?;
-    pairing.finish(header, model_from)
+    let account = (!is_ours).then(|| Account {
+        records: pairing.events.into(),
+        doubts: pairing.orders.doubts().collect(),
+        ..Account::default()
+    });
+    let (transactions, recording) = pairing.finish(header, model_from)?;
+    Some(Intake {
+        tells_initial: is_ours,
+        account,
+        transactions: Some(transactions),
+        is_by_lines: true,
+        ..Intake::stated(recording)
+    })
 }
+
+/// The transactions of a foreign file whose events are packed; `None` as for [`scan_transactions`].
+pub(crate) fn of_events(
+    settled: &Settled,
+    model_from: ModelFrom,
+    threads: usize,
+) -> Option<(Transactions, CompactRecording)> {
+    let (events, recording) = (&settled.events, &settled.recording);
+    let mut pairing = Pairing::new(&recording.header, recording.order)?;
+    pairing.warnings.clone_from(&recording.warnings);
+    let threads = threads.min(events.len() / EVENTS);
+    relay::run(
+        &mut relay::scanners(threads, || (Scanned::default(), events.unpacker())),
+        events.ranges(EVENTS),
+        |(scanned, unpacker), positions| scanned.unpack(unpacker, positions),
+        |(scanned, _), is_usual| {
+            is_usual
+                .and_then(|()| pairing.take(scanned, true))
+                .ok_or(())
+        },
+    )
+    .ok()?;
+    pairing.finish(recording.header.clone(), model_from)
+}
+
+/// So many packed events are taken at a time.
+const EVENTS: usize = 1024;
 
 #[derive(Default)]
 struct Pairing {
@@ -83,6 +127,9 @@ struct Pairing {
     processes: Processes,
     /// By session: its open transaction, and what that asked.
     open: Vec<(Option<u32>, Vec<Micro>)>,
+    /// By session: its open call, if that has a time.
+    called: Vec<Option<Called>>,
+    orders: Disagreements,
     ranks: Ranks,
     warnings: Vec<Warning>,
     nemesis: Vec<(u32, Event)>,
@@ -93,18 +140,26 @@ struct Pairing {
 }
 
 impl Pairing {
-    fn new(header: &Header, order: Order) -> Self {
-        Pairing {
+    /// `None` if the registers do not start empty.
+    fn new(header: &Header, order: Order) -> Option<Self> {
+        matches!(header.initial, None | Some(Value::Null)).then(|| Pairing {
             is_timed: order == Order::Time,
             processes: Processes::of(Model::Txn),
             ranks: Ranks::with_clock_error(header.clock_error()),
             ..Pairing::default()
-        }
+        })
     }
 
     fn take(&mut self, scanned: &Scanned, has_newline: bool) -> Option<()> {
-        for line in &scanned.lines {
-            self.line = self.line.checked_add(1)?;
+        for (at, line) in scanned.lines.iter().enumerate() {
+            self.line = match scanned.numbers.get(at) {
+                Some(number) => {
+                    // The indices of unpacked events are known to differ, and need not rise.
+                    self.index = None;
+                    *number
+                }
+                None => self.line.checked_add(1)?,
+            };
             match line {
                 Line::Blank => continue,
                 Line::Named(event, index) => {
@@ -159,7 +214,9 @@ impl Pairing {
         let caller = self.processes.call(line.process, operation);
         if self.open.len() == caller.code as usize {
             self.open.push((None, Vec::new()));
+            self.called.push(None);
         }
+        self.called[caller.code as usize] = line.time.map(|time| self.orders.call(time, self.line));
         let (open, asked) = &mut self.open[caller.code as usize];
         if open.replace(operation).is_some() || line.parts.is_empty() {
             return None;
@@ -197,6 +254,9 @@ impl Pairing {
         self.rank(Step::Return { operation }, line);
         if line.kind == Kind::Fail {
             return self.unanswered(session, Fate::Failed);
+        }
+        if let (Some(call), Some(time)) = (self.called[session], line.time) {
+            self.orders.complete(call, time);
         }
         let (open, asked) = &mut self.open[session];
         self.builder.begin(open.take()?, Fate::Completed);

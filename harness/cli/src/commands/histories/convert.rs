@@ -9,9 +9,10 @@ use testimony_report::{RunOutcome, counted};
 
 use crate::files::compression;
 use crate::files::disk::write_to;
-use crate::files::history_file::read_recording;
+use crate::files::history_file::Unpaired;
 use crate::files::reading::{format_named, initial};
-use crate::shell::args::{ConvertArguments, Reading};
+use crate::judge::ambiguity::converted;
+use crate::shell::args::{ConvertArguments, Limits, Reading};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -23,12 +24,21 @@ enum Output {
     Csv,
 }
 
-/// Reads, converts, writes. Nothing is judged.
+/// Reads, converts, writes. The history is judged only to try the doubts about how it was read.
 pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     let (output, reading) = (Output::of(arguments)?, arguments.reading.with_its_file()?);
-    let (name, mut recording) = read_recording(&arguments.input, &reading, arguments.sort_by_time)?;
+    let mut original = Unpaired::load(&arguments.input, &reading, arguments.sort_by_time)?;
+    let doubts = converted::keep(&mut original, &reading, &Limits::for_doubts());
+    let (name, mut recording) = (original.name, original.recording);
     for warning in &recording.warnings {
         terminal::tell(&format!("warning: {name}: {warning}"));
+    }
+    for doubt in doubts {
+        let fate = match output {
+            Output::History(_) => "Until then, the converted history is undecided too",
+            Output::Csv => "A table cannot keep this doubt, so check the original",
+        };
+        terminal::tell(&format!("warning: {name}: {doubt}. {fate}"));
     }
     complete_header(&mut recording, &reading)?;
     if arguments.output.as_os_str() == "-" {

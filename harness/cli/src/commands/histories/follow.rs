@@ -16,9 +16,10 @@ use crate::commands::histories::check::Answers;
 use crate::commands::histories::elle;
 use crate::files::history_file::{HistoryFile, history_in, misspelt};
 use crate::files::piped::Piped;
-use crate::files::reading::format_named;
+use crate::files::reading::{Understood, format_named};
 use crate::files::source::Source;
 use crate::files::tail::Tail;
+use crate::judge::ambiguity::converted;
 use crate::judge::checked::Checked;
 use crate::judge::live::{Live, LiveEnd, described, key_of, not_followed};
 use crate::shell::args::CheckArguments;
@@ -47,7 +48,7 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let followed = Followed::to_its_end(path.display().to_string(), &mut input, arguments)?;
     let mut answers = Answers::default();
     // The online check has to keep up, and keeps no evidence. The full check may take its time.
-    let is_decided = !followed.is_misspelt && followed.end.verdict == StreamVerdict::Linearizable;
+    let is_decided = !followed.has_doubts && followed.end.verdict == StreamVerdict::Linearizable;
     match (!is_decided).then(|| input.into_source()).flatten() {
         Some(source) => answers.take(&followed.check_fully(source, arguments)?, arguments),
         None => answers.add(followed.answer(arguments)),
@@ -56,10 +57,13 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
 }
 
 fn only_json_lines(arguments: &CheckArguments) -> Result<(), Failure> {
-    let clocks = arguments.reading.clock_error.map(|_| "--clock-error");
-    if let Some(option) = arguments.reading.rereading().or(clocks) {
+    let reading = &arguments.reading;
+    let rereads = Understood::of(reading, false)?.rereads();
+    if rereads || reading.reading_file.is_some() || reading.clock_error.is_some() {
         return Err(Failure::usage(anyhow!(
-            "--follow cannot obey {option}; check the history when it is complete"
+            "--follow takes each event as it is written, and cannot obey `{}`; check the history \
+             when it is complete",
+            reading.as_typed().join(" ")
         )));
     }
     let Some(word) = &arguments.reading.format else {
@@ -122,8 +126,8 @@ struct Followed {
     /// So many lines were read.
     lines: u64,
     end: LiveEnd,
-    /// Whether a key of its header may be misspelt, which only the full check weighs.
-    is_misspelt: bool,
+    /// Whether its header has doubts or a misspelt key, which only the full check weighs.
+    has_doubts: bool,
 }
 
 impl Followed {
@@ -161,9 +165,9 @@ impl Followed {
             // A program that writes into the pipe gets the same Ctrl-C, and may write a little more.
             is_last = interrupted(&interrupts, input.pause());
         }
-        let is_misspelt = live
+        let has_doubts = live
             .header()
-            .is_some_and(|it| misspelt::keys(it).next().is_some());
+            .is_some_and(|it| converted::has_doubts(it) || misspelt::keys(it).next().is_some());
         // Unless a violation came first, the last line counts even without its end.
         lines += u64::from(live.violation().is_none());
         let end = live.finish()?;
@@ -171,7 +175,7 @@ impl Followed {
             name,
             lines,
             end,
-            is_misspelt,
+            has_doubts,
         })
     }
 

@@ -1,14 +1,12 @@
-//! Reads a history by the fastest reader that fits it, within the memory limit.
+//! Reads a history within the memory limit.
 
 use std::io;
 
 use anyhow::anyhow;
-use testimony_history::account::Account;
-use testimony_history::intake::scan_transactions;
+use testimony_history::intake::Intake;
 use testimony_history::{
-    CompactError, CompactHistory, CompactOptions, CompactRecording, Format, Header, HistoryProblem,
-    Model, ModelFrom, ReadError, ReadProblem, RecordedHistory, Transactions, Warning,
-    read_compact_by,
+    CompactError, CompactHistory, CompactOptions, CompactRecording, Header, HistoryProblem, Model,
+    ModelFrom, ReadError, ReadProblem, RecordedHistory, Warning, read_compact_by,
 };
 
 use super::misspelt;
@@ -20,17 +18,6 @@ use crate::shell::{limits, memory};
 
 /// After so many bytes of a file, the memory of the process is looked at.
 const LOOK_EVERY: usize = 1 << 22;
-
-/// A history as its reader gives it.
-pub(super) struct Read {
-    pub(super) recording: CompactRecording,
-    /// Its transactions, if the reader that knows only those took it.
-    pub(super) scanned: Option<Transactions>,
-    pub(super) tells_initial: bool,
-    pub(super) is_by_clocks: bool,
-    pub(super) account: Account,
-    pub(super) is_too_large: bool,
-}
 
 /// Bytes that end in an error once the process has grown past a limit.
 struct Metered {
@@ -57,12 +44,13 @@ impl io::Read for Metered {
     }
 }
 
+/// The history; `None` if it does not fit the memory limit.
 pub(super) fn read(
     name: &str,
     source: &Source,
     reading: &Reading,
     understood: &Understood,
-) -> Result<Read, Failure> {
+) -> Result<Option<Intake>, Failure> {
     let options = CompactOptions {
         read: understood.options,
         model: reading.model()?,
@@ -77,86 +65,34 @@ pub(super) fn read(
             limit,
         })
     };
-    let is_plain = reading.initial.is_none() && !reading.as_text && reading.clock_error.is_none();
-    let scan = || scan_transactions(&mut open().ok()?, &options);
-    let scanned = (is_plain && !understood.rereads).then(scan).flatten();
-    let mut read = match scanned.filter(|(transactions, _)| !leaves_order_open(transactions)) {
-        Some((transactions, recording)) => Read {
-            scanned: Some(transactions),
-            tells_initial: has_header(source),
-            ..Read::of(recording)
-        },
-        None => match read_compact_by(open, &options, &understood.conventions) {
-            Ok(intake) => Read {
-                tells_initial: intake.tells_initial,
-                is_by_clocks: intake.is_by_clocks,
-                account: intake.account.unwrap_or_default(),
-                ..Read::of(intake.recording)
-            },
-            Err(error) if is_out_of_memory(&error) => return Ok(Read::too_large()),
-            Err(error) => return Err(unread(name, error)),
-        },
+    let mut intake = match read_compact_by(open, &options, &understood.conventions) {
+        Ok(intake) => intake,
+        Err(error) if is_out_of_memory(&error) => return Ok(None),
+        Err(error) => return Err(unread(name, error)),
     };
     let CompactRecording {
         header, warnings, ..
-    } = &mut read.recording;
-    // The account gives the true reason for each record, and lists the unread fields of any format.
-    warnings.retain(|it| !matches!(it, Warning::NoSuccess { .. } | Warning::NamesUnread { .. }));
-    warnings.extend(read.account.groups.iter().cloned());
-    if !read.account.unread.is_empty() {
-        let names = read.account.unread.iter().take(8).cloned().collect();
-        warnings.push(Warning::NamesUnread { names });
+    } = &mut intake.recording;
+    if let Some(account) = &intake.account {
+        account.complete(warnings);
     }
     let keys = misspelt::keys(header);
     warnings.extend(keys.map(|(found, known)| Warning::MisspeltKey { found, known }));
-    Ok(read)
+    Ok(Some(intake))
 }
 
-impl Read {
-    fn of(recording: CompactRecording) -> Self {
-        Read {
-            recording,
-            scanned: None,
-            tells_initial: true,
-            is_by_clocks: false,
-            account: Account::default(),
-            is_too_large: false,
-        }
-    }
-
-    fn too_large() -> Self {
-        let nothing = RecordedHistory::from_operations(Vec::new());
-        Read {
-            is_too_large: true,
-            ..Read::of(CompactRecording {
-                header: Header::default(),
-                history: CompactHistory::of(Model::Register, &nothing),
-                model_from: ModelFrom::Functions,
-                nemesis: Vec::new(),
-                events: 0,
-                completed: 0,
-                warnings: Vec::new(),
-            })
-        }
-    }
-}
-
-/// Whether the times of scanned transactions give another order than their lines, so that the
-/// general reader has to doubt it. In a long file, a call that is stamped within a millisecond
-/// before an earlier line's return is the usual delay of a recorder, and not worth that reader.
-fn leaves_order_open(transactions: &Transactions) -> bool {
-    let is_long = transactions.spans().len() > 100_000;
-    transactions.times_contradict_lines(if is_long { 1_000_000 } else { 0 })
-}
-
-/// Whether a file of scanned transactions begins with our header, in JSON lines or in EDN.
-fn has_header(source: &Source) -> bool {
-    let mut start = Vec::new();
-    let read = source
-        .open()
-        .and_then(|it| io::Read::read_to_end(&mut io::Read::take(it, 4096), &mut start));
-    read.is_ok()
-        && (Format::detect(&start) == Format::JsonLines || start.starts_with(b";; testimony "))
+/// What stands for a history that could not be read within the memory limit.
+pub(super) fn nothing() -> Intake {
+    let nothing = RecordedHistory::from_operations(Vec::new());
+    Intake::stated(CompactRecording {
+        header: Header::default(),
+        history: CompactHistory::of(Model::Register, &nothing),
+        model_from: ModelFrom::Functions,
+        nemesis: Vec::new(),
+        events: 0,
+        completed: 0,
+        warnings: Vec::new(),
+    })
 }
 
 fn is_out_of_memory(error: &CompactError) -> bool {

@@ -26,11 +26,9 @@ pub(super) fn explain(file: &HistoryFile, limits: &Limits) -> Option<String> {
     if !file.is_by_clocks || file.history.len() > OPERATIONS_MOST {
         return None;
     }
-    let excuses = |error: u64| {
-        let error = Some(std::time::Duration::from_nanos(error));
-        let other = file.read_otherwise(|reading| reading.clock_error = error);
-        other.is_ok_and(|other| is_linearizable(file, &other.history.expand(), limits))
-    };
+    let mut with_error = file.with_clock_errors()?;
+    let mut excuses =
+        |error| with_error(error).is_some_and(|it| is_linearizable(file, &it, limits));
     if !excuses(MOST) {
         return None;
     }

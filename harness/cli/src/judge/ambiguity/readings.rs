@@ -1,99 +1,89 @@
 //! Whether a verdict is the same under every plausible reading of its file.
 
 use testimony_checker::beginning::check_from_plausible;
-use testimony_checker::{Reason, Verdict, decide_compact};
+use testimony_checker::{Reason, Standing, decide_compact};
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::compact::ValueId;
-use testimony_history::{Entry, Level, Part, Precedence, Promise, Property, Warning};
+use testimony_history::{Entry, Level, Meaning, Part, Precedence, Promise, Property, Warning};
 
-use super::judge_as_read;
+use super::{converted, judge_as_read};
 use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
 use crate::judge::judged::Judged;
 use crate::shell::args::{Limits, Reading};
 
-/// A verdict without its evidence.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Answer {
-    Pass,
-    Violation,
-    Undecided,
-}
-
-impl Answer {
-    fn of(verdict: &Verdict) -> Self {
-        match verdict {
-            Verdict::Linearizable(_) => Answer::Pass,
-            Verdict::Illegal(_) => Answer::Violation,
-            Verdict::Undecided(_) => Answer::Undecided,
-        }
-    }
-
-    fn in_words(self) -> &'static str {
-        match self {
-            Answer::Pass => "the history passes",
-            Answer::Violation => "the history is a violation",
-            Answer::Undecided => "the history is undecided",
-        }
+fn in_words(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Holds => "the history passes",
+        Standing::Broken => "the history is a violation",
+        Standing::Undecided => "the history is undecided",
     }
 }
 
 /// Why the verdict does not stand, if another plausible reading changes it.
 pub(super) fn weigh(file: &HistoryFile, judged: &Judged, limits: &Limits) -> Option<Reason> {
-    let answer = Answer::of(&judged.judgement.verdict);
-    if answer == Answer::Undecided {
+    let trial = Rereading::of(file, judged, limits);
+    if trial.standing == Standing::Undecided {
         return None;
     }
-    let trial = Trial {
-        file,
-        limits,
-        answer,
-        level: judged
-            .detail
-            .levels
-            .as_ref()
-            .and_then(|levels| levels.asked),
-    };
     let mut doubts = file.account.doubts.iter();
     let doubted = doubts.find_map(|doubt| trial.doubt(doubt));
+    let doubted = doubted.or_else(|| converted::weigh(&file.recording.header, &trial));
     doubted
         .map(Reason::NotUnderstood)
         .or_else(|| trial.misspelt_key())
 }
 
 /// A verdict, and what it takes to try other readings.
-struct Trial<'a> {
+pub(super) struct Rereading<'a> {
     file: &'a HistoryFile,
     limits: &'a Limits,
-    answer: Answer,
+    pub(super) standing: Standing,
     level: Option<Level>,
 }
 
-impl Trial<'_> {
+impl<'a> Rereading<'a> {
+    pub(super) fn of(file: &'a HistoryFile, judged: &Judged, limits: &'a Limits) -> Self {
+        Rereading {
+            file,
+            limits,
+            standing: judged.judgement.verdict.standing(),
+            level: judged.detail.levels.as_ref().and_then(|it| it.asked),
+        }
+    }
+
+    /// Whether a doubt of this kind may change the verdict.
+    pub(super) fn is_concerned(&self, concern: Concern) -> bool {
+        use Promise::{Causal, Lease, MonotonicReads, MonotonicWrites, ReadYourWrites};
+        use Promise::{Sequential, Stale, WritesFollowReads};
+        match (concern, self.file.promise()) {
+            (Concern::Violation, _) => self.standing == Standing::Broken,
+            (Concern::Durations, promise) => matches!(promise, Some(Stale(_) | Lease(_))),
+            (Concern::Sessions, Some(Causal | MonotonicReads | MonotonicWrites)) => true,
+            (Concern::Sessions, Some(ReadYourWrites | Sequential | WritesFollowReads)) => true,
+            (Concern::Sessions, _) => {
+                self.level.map(Level::precedence) == Some(Precedence::Session)
+            }
+            _ => self.standing == Standing::Holds,
+        }
+    }
+
     /// What to tell a person, if a doubt changes the verdict.
-    fn doubt(&self, doubt: &Doubt) -> Option<String> {
-        let promise = self.file.promise();
-        let is_pass = self.answer == Answer::Pass;
-        let matters = match doubt.concern {
-            Concern::Pass => is_pass,
+    pub(super) fn doubt(&self, doubt: &Doubt) -> Option<String> {
+        self.is_concerned(doubt.concern).then_some(())?;
+        match (doubt.concern, &doubt.otherwise) {
+            (Concern::Sessions, _) => return self.sessions(doubt),
+            (Concern::Untested, _) => return Some(told(doubt, "So this is no pass")),
             // A stated first value says how an untouched key reads.
-            Concern::Violation if matches!(doubt.otherwise, Entry::Absent(_)) => {
-                !is_pass && self.file.beginning != Beginning::Known
-            }
-            Concern::Violation => !is_pass,
-            Concern::Durations => matches!(promise, Some(Promise::Stale(_) | Promise::Lease(_))),
-            Concern::Sessions => return self.sessions(doubt),
-            _ => {
-                return is_pass
-                    .then(|| told(doubt, "Such reads were left out, so this is no pass"));
-            }
-        };
+            (_, Entry::Absent(_)) if self.file.beginning == Beginning::Known => return None,
+            _ => {}
+        }
         let entry = doubt.otherwise.clone();
-        let other = matters.then(|| self.changed_by(|reading| reading.entries.push(entry)))??;
+        let other = self.changed_by(|reading| reading.entries.push(entry))?;
         let narrower = doubt.narrower.iter().find_map(|it| self.doubt(it));
         narrower.or_else(|| {
-            let (now, otherwise) = (self.answer.in_words(), &doubt.otherwise);
-            let other = other.in_words();
+            let (now, otherwise) = (in_words(self.standing), &doubt.otherwise);
+            let other = in_words(other);
             Some(told(
                 doubt,
                 &format!("As it was read, {now}; with `{otherwise}`, {other}"),
@@ -104,21 +94,12 @@ impl Trial<'_> {
     /// Without clients, a violation stands if it needs no session, and a pass if it keeps real
     /// time, and with that every session.
     fn sessions(&self, doubt: &Doubt) -> Option<String> {
-        use Promise::{Causal, MonotonicReads, MonotonicWrites, ReadYourWrites};
-        let of_sessions = [Causal, MonotonicReads, MonotonicWrites, ReadYourWrites];
-        let of_sessions = of_sessions
-            .into_iter()
-            .chain([Promise::Sequential, Promise::WritesFollowReads]);
-        let by_promise = of_sessions.map(Some).any(|it| it == self.file.promise());
-        let by_level = self
-            .level
-            .is_some_and(|it| it.precedence() == Precedence::Session);
-        if !by_promise && !by_level {
-            return None;
-        }
-        self.changed_by(|reading| match self.answer {
-            Answer::Pass if by_level => reading.level = vec![Level::StrictSerializable.to_string()],
-            Answer::Pass => reading.promised = Some(Promise::Linearizable),
+        let by_level = self.level.is_some();
+        self.changed_by(|reading| match self.standing {
+            Standing::Holds if by_level => {
+                reading.level = vec![Level::StrictSerializable.to_string()]
+            }
+            Standing::Holds => reading.promised = Some(Promise::Linearizable),
             _ => reading.entries.push(doubt.otherwise.clone()),
         })?;
         let field = self
@@ -148,7 +129,7 @@ impl Trial<'_> {
             let other = self.changed_by(|reading| {
                 misspelt::correct(header, found, known, reading);
             })?;
-            let (now, other) = (self.answer.in_words(), other.in_words());
+            let (now, other) = (in_words(self.standing), in_words(other));
             Some(Reason::NotUnderstood(format!(
                 "line 1: the header's key {found:?} means nothing. Without it, {now}; if it is \
                  meant to be {known:?}, {other}. Correct the key or remove it"
@@ -158,10 +139,10 @@ impl Trial<'_> {
 
     /// The verdict under another reading, if that is another one. A reading under which the file
     /// makes no history is not plausible.
-    fn changed_by(&self, say: impl FnOnce(&mut Reading)) -> Option<Answer> {
+    fn changed_by(&self, say: impl FnOnce(&mut Reading)) -> Option<Standing> {
         let mut other = self.file.read_otherwise(say).ok()?;
         if other.is_too_large {
-            return Some(Answer::Undecided);
+            return Some(Standing::Undecided);
         }
         // Any further part of a key explains a stale read, if its key may start as that value.
         let keys = |file: &HistoryFile| file.history.rows().first().map(|row| row.key);
@@ -172,34 +153,36 @@ impl Trial<'_> {
         {
             other.beginning = Beginning::Known;
         }
-        Some(self.answer_of(&mut other)?).filter(|other| *other != self.answer)
+        Some(self.standing_of(&mut other)?).filter(|other| *other != self.standing)
     }
 
-    fn answer_of(&self, file: &mut HistoryFile) -> Option<Answer> {
+    fn standing_of(&self, file: &mut HistoryFile) -> Option<Standing> {
         if file.property() != Property::Linearizable || file.beginning == Beginning::Any {
             let judged = judge_as_read(file, self.limits).ok()?;
-            return Some(Answer::of(&judged.judgement.verdict));
+            return Some(judged.judgement.verdict.standing());
         }
         // The evidence of another reading is never shown, so none is made.
         let (budget, _deadline) = self.limits.start();
         let decision = decide_compact(file.initial.as_ref(), &file.history, &budget);
         Some(match (decision.is_illegal(), decision.is_undecided()) {
-            (true, _) if self.answer == Answer::Violation && file.beginning != Beginning::Known => {
+            (true, _)
+                if self.standing == Standing::Broken && file.beginning != Beginning::Known =>
+            {
                 let any = check_from_plausible(file.model(), &file.history.expand(), &budget);
-                match Answer::of(&any.judgement.verdict) {
-                    Answer::Violation => Answer::Violation,
-                    Answer::Pass | Answer::Undecided => Answer::Undecided,
+                match any.judgement.verdict.standing() {
+                    Standing::Broken => Standing::Broken,
+                    Standing::Holds | Standing::Undecided => Standing::Undecided,
                 }
             }
-            (true, _) => Answer::Violation,
-            (false, true) => Answer::Undecided,
-            (false, false) => Answer::Pass,
+            (true, _) => Standing::Broken,
+            (false, true) => Standing::Undecided,
+            (false, false) => Standing::Holds,
         })
     }
 }
 
 /// The line, what is open there, what follows from it, and the entries that settle it.
-fn told(doubt: &Doubt, consequence: &str) -> String {
+pub(super) fn told(doubt: &Doubt, consequence: &str) -> String {
     let entries = [Some(&doubt.otherwise), doubt.as_read.as_ref()]
         .into_iter()
         .flatten();
@@ -229,6 +212,9 @@ fn short_form(entry: &Entry) -> String {
         }
         Entry::Outcome(word, meaning) if is_plain(word) => {
             ("outcomes", format!("{word}={}", meaning.name()))
+        }
+        Entry::Outcome(word, Meaning::Completed) if word.is_empty() => {
+            return " (`--all-succeeded`)".to_owned();
         }
         Entry::Unit(unit) => ("time-unit", unit.symbol().to_owned()),
         _ => return String::new(),
