@@ -7,8 +7,8 @@ use testimony_checker::{
     Budget, Judgement, Reason, Verdict, check_recorded, decide_compact, oracle, verify_recorded,
 };
 use testimony_history::{
-    CompactHistory, CompactOptions, FailedCas, Format, Keyed, Model, Place, ReadOptions,
-    RecordedHistory, Recording, Value, read, read_compact, write,
+    CompactHistory, CompactOptions, Conventions, Entry, FailedCas, Format, Keyed, Model, Place,
+    ReadOptions, RecordedHistory, Recording, Value, read, read_compact, read_compact_by, write,
 };
 
 /// Reads bytes in one format with every option, pairs the events for every model, and writes them
@@ -102,6 +102,35 @@ pub fn reads_into_columns(bytes: &[u8]) {
             }
         }
     }
+}
+
+/// Takes the first lines that are `KEY = JSON` for a reading, and reads the rest by it. Neither
+/// threads nor the size of the parts change the result.
+pub fn reads_by_a_reading(mut bytes: &[u8]) {
+    let entry = |line: &[u8]| {
+        let (key, value) = str::from_utf8(line).ok()?.split_once(" = ")?;
+        let key: Vec<&str> = key.splitn(2, '.').collect();
+        Entry::parse(&key, &Value::parse(value).ok()?).ok()
+    };
+    let mut entries = Vec::new();
+    while let Some(line) = bytes.split_inclusive(|byte| *byte == b'\n').next()
+        && let Some(entry) = entry(line)
+    {
+        entries.push(entry);
+        bytes = &bytes[line.len()..];
+    }
+    let conventions = Conventions::new().reading(&entries.into_iter().collect());
+    let [whole, in_parts] = [(1, 1 << 20), (3, 32)].map(|(threads, block)| {
+        let options = CompactOptions {
+            threads,
+            block,
+            ..CompactOptions::default()
+        };
+        let read = read_compact_by(|| Ok(bytes), &options, &conventions);
+        read.map(|it| (it.recording.history.expand(), it.account))
+            .map_err(|error| error.to_string())
+    });
+    assert_eq!(whole, in_parts);
 }
 
 /// Reads bytes in whatever format they are, judges them against every model that can read them, and
