@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::damage::Damage;
 use crate::cluster::node::NodeName;
 use crate::units::span;
 use action::Action;
@@ -191,6 +192,13 @@ pub enum Fault {
         /// The nodes, all at once.
         nodes: Vec<Selector>,
     },
+    /// Kills, and damages the data folder; the heal restarts.
+    Damage {
+        /// The node, by its name.
+        node: Selector,
+        /// What happens to the folder.
+        how: Damage,
+    },
 }
 
 /// A turn of events that an ambush waits for.
@@ -254,6 +262,7 @@ macro_rules! fields {
             | Fault::Replace { node }
             | Fault::Transfer { to: node }
             | Fault::Command { node, .. }
+            | Fault::Damage { node, .. }
             | Fault::Snapshot { node } => Fields::One(node),
         }
     };
@@ -337,6 +346,7 @@ impl Fault {
             Fault::SlowDisk { delay, .. } => Action::SlowDisk { nodes, delay },
             Fault::FailDisk { .. } => Action::FailDisk { nodes },
             Fault::Wipe { .. } => Action::Wipe { nodes },
+            Fault::Damage { how, .. } => Action::Damage { node, how },
             Fault::Lie { .. } => Action::Lie { nodes },
             Fault::FillDisk { .. } => Action::FillDisk { nodes },
             Fault::LockDisk { .. } => Action::LockDisk { nodes },

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use Capability::{
-    Admin, Clocks, Commands, CorruptMessages, Cpu, Disks, Elections, Internals, Links,
+    Admin, Clocks, Commands, CorruptMessages, Cpu, DataFiles, Disks, Elections, Internals, Links,
     LoseMessages, Mounts, Power, Processes, Programs,
 };
 
@@ -35,6 +35,8 @@ pub enum Capability {
     Cpu,
     /// Drop the writes that a node has not synced.
     Power,
+    /// Damage the files of a node that is down.
+    DataFiles,
     /// See and change what happens inside a node.
     Internals,
     /// Kill a node when it votes or begins to lead.
@@ -110,13 +112,13 @@ macro_rules! labs {
 labs! {
     /// Local processes on loopback, with a proxy for each link.
     Process = "process" {
-        capabilities: &[Links, Processes, Admin, Programs, Elections],
+        capabilities: &[Links, Processes, Admin, Programs, Elections, DataFiles],
     }
     /// Local processes in network namespaces, joined by a bridge.
     Netns = "netns" {
         capabilities: &[
             Links, Processes, Admin, Programs, LoseMessages, CorruptMessages, Clocks, Disks, Mounts,
-            Cpu, Power, Elections,
+            Cpu, Power, Elections, DataFiles,
         ],
         has_addresses: true,
     }
@@ -134,7 +136,7 @@ labs! {
     /// The process lab under a supervisor that decides time, chance and the order of threads. A
     /// lost packet delays its stream.
     Virtual = "virtual" {
-        capabilities: &[Links, Processes, Admin, Programs, LoseMessages, Clocks, Elections],
+        capabilities: &[Links, Processes, Admin, Programs, LoseMessages, Clocks, Elections, DataFiles],
         repeatable: true,
         has_interleavings: true,
     }

@@ -35,6 +35,7 @@ pub use target::{json, map_lock};
 pub use units::{nanos, number, span};
 
 pub use chance::{Chance, Moments};
+pub use cluster::damage::Damage;
 pub use cluster::node::{Link, NodeName, ProcessId};
 pub use cluster::place::ClientPlace;
 pub use cluster::site::{Site, SiteDelays};

@@ -2,6 +2,7 @@
 
 mod clients;
 mod clusters;
+mod damage;
 mod keys;
 mod quoting;
 mod slowness;

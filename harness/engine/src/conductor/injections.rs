@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::signal::Command;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
-use crate::fault::action::Action;
+use crate::fault::action::{Action, Targets};
 use crate::fault::{FaultKind, PlannedInjection, Unresolved};
 use crate::plan::Plan;
 use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
@@ -85,6 +85,8 @@ pub(super) struct Injections {
     counts: BTreeMap<FaultKind, InjectionCounts>,
     troubles: Vec<InjectionTrouble>,
     cut_off: u64,
+    /// The nodes that stay down, because they refuse to run on damaged data.
+    pub(super) refusing: BTreeSet<NodeName>,
     /// Set once the time of faults is over: nothing begins, everything is healed.
     closing: bool,
     /// Absent if the schedule keeps its times, as in a simulation.
@@ -107,6 +109,7 @@ impl Injections {
             counts,
             troubles: Vec::new(),
             cut_off: 0,
+            refusing: BTreeSet::new(),
             closing: false,
             lag: None,
             strikes: Strikes::new(plan),
@@ -270,7 +273,7 @@ impl Injections {
     pub(super) fn is_lost(&self, node: &NodeName) -> bool {
         let lasting = self.list.iter().filter(|i| i.state == State::Lasting);
         let mut actions = lasting.filter_map(|injection| injection.action.as_ref());
-        actions.any(|action| action.lives().contains(node))
+        self.refusing.contains(node) || actions.any(|action| action.lives().contains(node))
     }
 
     /// When something is due next.
@@ -317,6 +320,10 @@ impl Injections {
     ) -> Option<Command> {
         match self.action(index, status) {
             Ok(action) => Some(self.ask(index, action, now)),
+            Err(obstacle @ Obstacle::Refuses(_)) => {
+                self.give_up(index, Trouble::NodeRefused, &obstacle.to_string());
+                None
+            }
             Err(obstacle) => {
                 self.make_way(&obstacle, now);
                 self.wait_or_skip(index, &obstacle, now);
@@ -338,6 +345,11 @@ impl Injections {
             if action.fights(other) || takes_turns(self.list[index].planned.kind, kind) {
                 return Err(Obstacle::Fights { id, kind });
             }
+        }
+        if let Targets::Nodes(nodes) = action.targets()
+            && let Some(node) = self.refusing.iter().find(|node| nodes.contains(node))
+        {
+            return Err(Obstacle::Refuses(node.clone()));
         }
         match needs_up(&action).filter(|name| down.contains(name)) {
             Some(name) => Err(Obstacle::Down(name.clone())),
@@ -429,7 +441,7 @@ impl Injections {
         let (id, kind) = (injection.planned.id, injection.planned.kind);
         let counts = self.count(index);
         match trouble {
-            Trouble::Skipped | Trouble::OutOfTime => counts.skipped += 1,
+            Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => counts.skipped += 1,
             Trouble::Failed => counts.failed += 1,
             Trouble::HealFailed => counts.heal_failed += 1,
         }
@@ -461,6 +473,8 @@ enum Obstacle {
     Unresolved(#[from] Unresolved),
     #[error("injection {id} ({kind}) was still at work on the same nodes or links")]
     Fights { id: u64, kind: FaultKind },
+    #[error("{0} refuses to run on its damaged data")]
+    Refuses(NodeName),
     #[error("{0} was down")]
     Down(NodeName),
     #[error("no node's status showed the vote or the new leader that it waited for")]

@@ -65,6 +65,7 @@ impl Conductor {
 
     pub(super) fn monitor_signal(&mut self, signal: &Signal) {
         self.monitor.tick(self.now);
+        self.injections.refusing = self.monitor.refusing().cloned().collect();
         match signal {
             Signal::Injected { injection } => self.monitor.injected(self.now, *injection),
             Signal::Healed { injection } => self.monitor.healed(self.now, *injection),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::damage::Damage;
 use crate::cluster::node::{Link, NodeName};
 use crate::fault::{Flaws, Turn};
 use crate::units::span;
@@ -171,6 +172,13 @@ pub enum Action {
         /// The nodes.
         nodes: BTreeSet<NodeName>,
     },
+    /// The node is killed and its data folder damaged. The heal restarts it, and it may refuse.
+    Damage {
+        /// The node.
+        node: NodeName,
+        /// What happens to the folder.
+        how: Damage,
+    },
 }
 
 /// The links or the nodes that an action affects.
@@ -226,6 +234,7 @@ impl Action {
             | Action::Replace { node }
             | Action::Transfer { to: node }
             | Action::Command { node, .. }
+            | Action::Damage { node, .. }
             | Action::Snapshot { node } => Targets::Nodes([node].into()),
         }
     }
@@ -260,6 +269,7 @@ impl Action {
             Action::Kill { .. }
                 | Action::Upgrade { .. }
                 | Action::Stop { .. }
+                | Action::Damage { .. }
                 | Action::Wipe { .. }
                 | Action::LockDisk { .. }
                 | Action::PowerLoss { .. }
@@ -269,7 +279,7 @@ impl Action {
     /// The nodes whose stored data it damages. From then on they may refuse to run.
     pub fn damaged(&self) -> BTreeSet<&NodeName> {
         match self {
-            Action::Wipe { .. } => self.lives(),
+            Action::Wipe { .. } | Action::Damage { .. } => self.lives(),
             _ => BTreeSet::new(),
         }
     }
@@ -347,6 +357,11 @@ impl fmt::Display for Action {
             },
             Action::Upgrade { .. } => "kill and upgrade",
             Action::Stop { .. } => "shut down",
+            Action::Damage { how, .. } => match how {
+                Damage::DeleteData => "kill and delete the data of",
+                Damage::TruncateFile => "kill and truncate a file of",
+                Damage::FlipBit => "kill and flip a stored bit of",
+            },
         };
         f.write_str(verb)?;
         let targets = self.targets().names();

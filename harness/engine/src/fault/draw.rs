@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::{Fault, Flaws, Selector, Turn};
 use crate::chance::Chance;
+use crate::cluster::damage::Damage;
 use crate::cluster::node::NodeName;
 use crate::cluster::site::Site;
 use crate::scenario::Aim;
@@ -40,6 +41,7 @@ pub(crate) struct Drawn {
 
 /// What a draw depends on.
 pub(crate) struct Draw<'a> {
+    pub(crate) seed: u64,
     pub(crate) nodes: u32,
     /// How long faults of this kind usually last.
     pub(crate) span: SpanRange,
@@ -258,6 +260,14 @@ impl Draw<'_> {
             nodes,
             written_back: 0,
         }
+    }
+
+    /// Damage adds up, so all damage of a run hits the same minority.
+    pub(super) fn damage(&mut self, how: Damage) -> Fault {
+        let mut names = self.names();
+        Chance::new(self.seed, "damaged nodes").shuffle(&mut names);
+        let node = names.swap_remove(self.chance.index((names.len() - 1) / 2));
+        Fault::Damage { node, how }
     }
 
     pub(super) fn command(&mut self) -> Fault {

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use thiserror::Error;
 
 use super::table::{FaultKind, FaultRow, Group, TABLE};
+use crate::cluster::damage::Damage;
 use crate::labs::{Capability, LabKind};
 
 /// A word that names no kind of fault.
@@ -49,7 +50,10 @@ impl FaultKind {
 
     /// The kinds that any server can be put under when they are named.
     pub fn on_request() -> impl Iterator<Item = FaultKind> {
-        Self::known().filter(|kind| kind.row().group == Group::Named && !kind.is_for_good())
+        Self::known().filter(|kind| match kind.row().group {
+            Group::Named => !kind.is_for_good(),
+            _ => kind.needs() == Capability::DataFiles,
+        })
     }
 
     /// The word in plans, on the command line and in reports.
@@ -114,6 +118,16 @@ impl FaultKind {
 
     fn names() -> String {
         Vec::from_iter(FaultKind::known().map(FaultKind::name)).join(", ")
+    }
+}
+
+impl From<Damage> for FaultKind {
+    fn from(damage: Damage) -> Self {
+        match damage {
+            Damage::DeleteData => FaultKind::DeleteData,
+            Damage::TruncateFile => FaultKind::TruncateFile,
+            Damage::FlipBit => FaultKind::FlipBit,
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::draw::Recipe::{self, One, Series};
 use super::draw::{AMBUSH_ROOM, FLAP_ROOM, ROLL_ROOM};
 use super::{Fault, Selector::Leader};
+use crate::cluster::damage::Damage;
 use crate::labs::Capability;
 
 /// Everything that the harness knows about a kind of fault.
@@ -217,7 +218,7 @@ faults! {
         needs: Disks, lane: Life, nodes_min: 1, weight: 2,
         group: Crashes, draw: One(|d| Fault::FailDisk { nodes: d.one_node() }),
     }
-    /// One node is killed and restarted with an empty disk.
+    /// One node is killed and restarted with an empty disk; in time this may hit every node.
     WipeDisk = "wipe-disk" {
         needs: Internals, lane: Life, nodes_min: 1, weight: 2,
         group: Unpromised, draw: One(|d| Fault::Wipe { nodes: d.one_node() }),
@@ -303,5 +304,20 @@ faults! {
     StopGracefully = "stop-gracefully" {
         needs: Programs, lane: Life, nodes_min: 1, weight: 2,
         group: Named, draw: One(|d| Fault::Stop { nodes: d.one_node() }),
+    }
+    /// One node of a fixed minority is restarted with an empty data folder.
+    DeleteData = "delete-data" {
+        needs: DataFiles, lane: Life, nodes_min: 3, weight: 1,
+        group: Unpromised, draw: One(|d| d.damage(Damage::DeleteData)),
+    }
+    /// One node of a fixed minority is restarted with up to 4 kB cut off the end of one file.
+    TruncateFile = "truncate-file" {
+        needs: DataFiles, lane: Life, nodes_min: 3, weight: 1,
+        group: Unpromised, draw: One(|d| d.damage(Damage::TruncateFile)),
+    }
+    /// One node of a fixed minority is restarted with one bit of one file inverted.
+    FlipBit = "flip-bit" {
+        needs: DataFiles, lane: Life, nodes_min: 3, weight: 1,
+        group: Unpromised, draw: One(|d| d.damage(Damage::FlipBit)),
     }
 }

@@ -334,6 +334,13 @@ impl Monitor {
             .any(|it| it.node == *node && !is_explained(it))
     }
 
+    /// The real nodes that have exited after a fault damaged their data. They stay down.
+    pub(crate) fn refusing(&self) -> impl Iterator<Item = &NodeName> {
+        let ended = self.ended.iter().filter(|it| it.exit.is_some());
+        let nodes = ended.map(|it| &it.node);
+        nodes.filter(|node| self.faults.damaged.contains(*node))
+    }
+
     /// Whether a node has crashed.
     pub(crate) fn has_crash(&self) -> bool {
         self.ended.iter().any(|it| it.excuse.is_none())

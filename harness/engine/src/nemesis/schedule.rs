@@ -63,6 +63,7 @@ pub(crate) fn schedule_up_to(
 }
 
 struct Drawing<'a> {
+    seed: u64,
     params: &'a NemesisParams,
     nodes: u32,
     /// When the last fault is over.
@@ -80,6 +81,7 @@ struct Drawing<'a> {
 impl<'a> Drawing<'a> {
     fn new(seed: u64, params: &'a NemesisParams, nodes: u32, time: Duration) -> Self {
         Drawing {
+            seed,
             params,
             nodes,
             end: whole_millis(time - (time * TAIL_PERCENT / 100).min(TAIL_MAX)),
@@ -148,6 +150,7 @@ impl<'a> Drawing<'a> {
     /// Draws the faults of a kind from `at` on, and says when they are over.
     fn episode(&mut self, kind: FaultKind, at: Duration) -> Duration {
         let mut draw = Draw {
+            seed: self.seed,
             nodes: self.nodes,
             span: self.span_of(kind),
             room: self.end - at,

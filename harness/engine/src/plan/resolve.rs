@@ -129,11 +129,11 @@ impl Plan {
         target: &TargetInfo,
     ) -> Result<NemesisParams, PlanError> {
         let kinds = draft.kinds.as_ref().unwrap_or(&target.faults);
-        // Power losses are not among a target's usual faults, so a weight alone adds them.
+        // These are not among a target's usual faults, so a weight alone adds them.
         let added = draft
             .weights
             .keys()
-            .filter(|kind| kind.is_of_power() && draft.kinds.is_none());
+            .filter(|kind| draft.kinds.is_none() && FaultKind::on_request().any(|it| it == **kind));
         let possible = kinds
             .iter()
             .chain(added)

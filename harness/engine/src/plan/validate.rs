@@ -35,6 +35,7 @@ impl RunSpec {
         self.check_script()?;
         self.check_triggers()?;
         self.check_commands()?;
+        self.check_damage()?;
         self.injections
             .iter()
             .try_for_each(|injection| self.check_injection(injection))
@@ -96,6 +97,28 @@ impl RunSpec {
             if injection.id == 0 || !seen.insert(injection.id) {
                 return Err(wrong(injection, "needs a unique id, 1 or higher"));
             }
+        }
+        Ok(())
+    }
+
+    /// No system survives the loss of a majority's data, so such a plan would accuse a correct one.
+    fn check_damage(&self) -> Result<(), PlanError> {
+        let mut damaged = BTreeSet::new();
+        for injection in &self.injections {
+            let Fault::Damage { node, how } = &injection.fault else {
+                continue;
+            };
+            damaged.insert(node);
+            let problem = if injection.kind != (*how).into() {
+                "names different damage in `kind` and in `how`"
+            } else if node.needs_leader() {
+                "damages a node by its role, which may change: name the node, such as `n1`"
+            } else if damaged.len() * 2 >= self.nodes as usize {
+                "damages one node too many: only a minority may lose data in a run"
+            } else {
+                continue;
+            };
+            return Err(wrong(injection, problem));
         }
         Ok(())
     }

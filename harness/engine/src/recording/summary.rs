@@ -135,6 +135,9 @@ pub enum Trouble {
     /// It was never tried, because earlier faults took too long. It counts as skipped, and the run
     /// is broken.
     OutOfTime,
+    /// It was never tried, because its node refuses to run on data that a fault has damaged. It
+    /// counts as skipped, but does not break the run.
+    NodeRefused,
 }
 
 /// Whether every node served again after the last heal.

@@ -9,6 +9,7 @@ use super::lifecycle::{Members, Setup, Variation};
 use super::replica::ReplicaLookup;
 use super::requests::Requests;
 use super::{LeaderLookup, OwnSystem, Ready, Start};
+use crate::cluster::damage::Damage;
 use crate::cluster::node::NodeName;
 use crate::labs::LabKind;
 
@@ -46,6 +47,9 @@ pub struct Description {
     pub upgrade: Option<Variation>,
     /// The commands that remove a member and add it again.
     pub members: Option<Members>,
+    /// The damage to a minority's data that the system claims to survive.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub survives: Vec<Damage>,
 }
 
 impl Description {
@@ -138,6 +142,8 @@ impl Description {
             problem
         } else if self.start.is_none() && (varies || prepares || self.members.is_some()) {
             "`first`, `roles`, `upgrade`, `members` and `setup.prepare` need [system.start]"
+        } else if self.start.is_none() && !self.survives.is_empty() {
+            "`survives` needs [system.start]: Testimony damages only nodes that it starts"
         } else if variations.any(|it| !it.nodes.is_empty() || it.clients.is_some()) {
             "`nodes` and `clients` belong in [system.roles.NAME], not in `first` or `upgrade`"
         } else if self.upgrade == Some(Variation::default()) {

@@ -3,6 +3,8 @@
 #[cfg(test)]
 mod conductor;
 #[cfg(test)]
+mod damage;
+#[cfg(test)]
 mod faults;
 #[cfg(test)]
 mod fixture;

@@ -386,12 +386,20 @@ impl<'a> RunFacts<'a> {
     /// That the plan goes beyond what any protocol here claims to stand, if it does.
     pub(crate) fn beyond(&self) -> Option<String> {
         let planned = self.plan.injections.iter().map(|injection| injection.kind);
-        let beyond: BTreeSet<FaultKind> =
-            planned.filter(|kind| !kind.is_in_crash_model()).collect();
+        let mut beyond = BTreeSet::from_iter(planned.filter(|kind| !kind.is_in_crash_model()));
+        for claimed in self
+            .plan
+            .description()
+            .into_iter()
+            .flat_map(|it| it.survives)
+        {
+            beyond.remove(&claimed.into());
+        }
         let words: Vec<&str> = beyond.into_iter().map(FaultKind::name).collect();
+        let verb = if words.len() == 1 { "is" } else { "are" };
         (!words.is_empty()).then(|| {
             format!(
-                "no verdict is promised: {} is outside the fault model of a crash-tolerant \
+                "no verdict is promised: {} {verb} outside the fault model of a crash-tolerant \
                  protocol",
                 words.join(" and ")
             )
@@ -489,7 +497,7 @@ fn band(injection: &InjectionRecord, end: u64, nodes: u32) -> Band {
 /// What went wrong with some injections, for the same reason.
 fn trouble_in_words(group: &[&InjectionTrouble]) -> String {
     let what = match group[0].trouble {
-        Trouble::Skipped | Trouble::OutOfTime => "skipped",
+        Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => "skipped",
         Trouble::Failed => "not seen to take effect",
         Trouble::HealFailed => "not seen to be undone",
     };

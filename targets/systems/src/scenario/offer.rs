@@ -73,7 +73,9 @@ fn faults(
         kind => connected || !kind.is_of_links(),
     };
     let upgrade = system.upgrade.as_ref().map(|_| FaultKind::RollingUpgrade);
-    FaultKind::ALL.into_iter().filter(fits).chain(upgrade)
+    let claimed = system.survives.iter().map(|damage| (*damage).into());
+    let usual = FaultKind::ALL.into_iter().filter(fits);
+    usual.chain(upgrade).chain(claimed)
 }
 
 /// The first workload whose update is described, without the operations that are not. A client

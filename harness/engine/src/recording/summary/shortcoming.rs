@@ -227,7 +227,11 @@ fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
         let reason = first.reason.clone();
         found.push(Shortcoming::FaultsOutOfTime { count, reason });
     }
-    let not_due = summary.injections_cut_off.saturating_add(count);
+    let troubles = summary.troubles.iter();
+    let refused = troubles
+        .filter(|it| it.trouble == Trouble::NodeRefused)
+        .count() as u64;
+    let not_due = summary.injections_cut_off.saturating_add(count + refused);
     let tried = all.planned.saturating_sub(not_due);
     if tried > 0 && all.verified == 0 {
         found.push(Shortcoming::NoFaultTookEffect { planned: tried });

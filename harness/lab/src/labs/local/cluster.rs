@@ -39,6 +39,7 @@ pub(crate) struct LocalCluster {
     pub(crate) network: Arc<dyn Network>,
     pub(crate) target: Arc<dyn Target>,
     pub(crate) equipment: Equipment,
+    pub(super) seed: u64,
     /// The clocks that are skewed, also those of nodes that are down at the moment.
     skews: Mutex<BTreeMap<NodeName, Skew>>,
     /// One lock for each node; see [`turn`](Self::turn).
@@ -84,6 +85,7 @@ impl LocalCluster {
             cluster,
             nodes,
             network,
+            seed: plan.seed,
             skews: Mutex::default(),
             turns: names.into_iter().map(|it| (it, Arc::default())).collect(),
             target,

@@ -2,6 +2,7 @@
 
 mod admin;
 mod clocks;
+mod damage;
 mod disks;
 mod power;
 mod processes;
@@ -18,6 +19,7 @@ use crate::link::LinkFault;
 use crate::namespaces::clocks::Skew;
 use admin::Removal;
 use clocks::ClockSkew;
+use damage::DamagedData;
 use disks::{BrokenDisk, DiskError, SlowDisk};
 pub(super) use power::Power;
 use power::PowerLoss;
@@ -70,6 +72,7 @@ pub(super) fn prepare(
             nodes,
             written_back,
         }),
+        Action::Damage { node, how } => Prepared::lasting(DamagedData::new(local, id, node, how)),
         Action::Wipe { .. }
         | Action::Replace { .. }
         | Action::Lie { .. }

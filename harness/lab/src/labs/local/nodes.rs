@@ -4,6 +4,7 @@ mod node;
 
 use std::collections::BTreeMap;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -115,6 +116,31 @@ impl Nodes {
         if let Some(node) = self.nodes.get(name) {
             node.may_end().store(may, Ordering::SeqCst);
         }
+    }
+
+    /// The node's data folder, and the files that the target gives it.
+    pub(crate) fn data(&self, name: &NodeName) -> io::Result<(&Path, Vec<&Path>)> {
+        Ok(self.node(name)?.data())
+    }
+
+    /// Lets the node's next start write its files and run its preparations, as the first did.
+    pub(crate) fn prepare_again(&self, name: &NodeName) {
+        if let Some(node) = self.nodes.get(name) {
+            node.prepared.store(false, Ordering::Release);
+        }
+    }
+
+    /// Notes that a fault damages the node's data.
+    pub(crate) fn mark_damaged(&self, name: &NodeName) {
+        if let Some(node) = self.nodes.get(name) {
+            node.damaged.store(true, Ordering::SeqCst);
+        }
+    }
+
+    /// Whether the node has ended by itself after its data were damaged.
+    pub(crate) fn has_refused(&self, name: &NodeName) -> bool {
+        let node = self.nodes.get(name);
+        node.is_some_and(|node| node.damaged.load(Ordering::SeqCst) && node.exit().is_some())
     }
 
     /// How many lines of a node's output have these words in them.

@@ -98,18 +98,8 @@ impl NodeGroup {
         NodeGroup { local, nodes }
     }
 
-    /// Verified when every process is reaped and its port refuses clients.
     pub(super) async fn kill(&self) -> Seen {
-        all(&self.nodes, |node| async move {
-            self.local.nodes.kill(node).await.map_err(at(node))?;
-            if self.local.refuses(node).await {
-                return Ok(());
-            }
-            Err(format!(
-                "{node} was killed, but another process accepts connections on its port"
-            ))
-        })
-        .await
+        all(&self.nodes, |node| self.local.kill(node)).await
     }
 
     /// Verified when every node answers again.
@@ -130,7 +120,19 @@ impl NodeGroup {
 }
 
 impl LocalCluster {
-    /// Starts the node unless it runs, and waits until it answers.
+    /// Verified when every process is reaped and the node's port refuses clients.
+    pub(super) async fn kill(&self, node: &NodeName) -> Result<(), String> {
+        self.nodes.kill(node).await.map_err(at(node))?;
+        if self.refuses(node).await {
+            return Ok(());
+        }
+        Err(format!(
+            "{node} was killed, but another process accepts connections on its port"
+        ))
+    }
+
+    /// Starts the node unless it runs, and waits until it answers. A node whose data were damaged
+    /// may exit instead.
     pub(crate) async fn restart(&self, node: &NodeName) -> Result<(), String> {
         if !self.nodes.is_running(node) {
             if let Some(programs) = self.target.restart(&self.cluster, node) {
@@ -138,8 +140,14 @@ impl LocalCluster {
             }
             self.nodes.start(node).await.map_err(at(node))?;
         }
-        self.apply_skew(node).await?;
-        self.answers(node).await
+        let is_back = async {
+            self.apply_skew(node).await?;
+            self.answers(node).await
+        };
+        match is_back.await {
+            Err(_) if self.nodes.has_refused(node) => Ok(()),
+            is_back => is_back,
+        }
     }
 
     /// Waits until the node answers. Fails if it exits first.

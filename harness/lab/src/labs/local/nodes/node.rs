@@ -24,7 +24,9 @@ pub(super) struct Node {
     /// What its next start runs.
     programs: Mutex<Vec<Program>>,
     place: Place,
-    prepared: AtomicBool,
+    pub(super) prepared: AtomicBool,
+    /// Whether a fault has ever damaged its data.
+    pub(super) damaged: AtomicBool,
     children: Mutex<Vec<Arc<Child>>>,
     /// Whether it may end by itself without anybody being surprised.
     may_end: Arc<AtomicBool>,
@@ -50,6 +52,7 @@ impl Node {
             spec,
             place,
             prepared: AtomicBool::new(false),
+            damaged: AtomicBool::new(false),
             children: Mutex::new(Vec::new()),
             may_end: Arc::default(),
         }
@@ -70,6 +73,12 @@ impl Node {
     /// Where its output is appended.
     pub(super) fn folder(&self) -> &Path {
         &self.place.folder
+    }
+
+    /// Its data folder, and the files that the target gives it.
+    pub(super) fn data(&self) -> (&Path, Vec<&Path>) {
+        let files = self.spec.files.iter().map(|file| &*file.path);
+        (&self.place.data, files.collect())
     }
 
     /// How many lines of its output have these words in them, in whatever letters.

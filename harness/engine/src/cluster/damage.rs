@@ -1,0 +1,17 @@
+//! The ways in which a fault damages the data that a node has stored.
+
+use serde::{Deserialize, Serialize};
+
+/// What happens to a node's data folder while the node is down. Each is written as the kind of
+/// fault that does it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Damage {
+    /// Everything in it is deleted.
+    DeleteData,
+    /// One file loses its end.
+    TruncateFile,
+    /// One bit of one file is inverted.
+    FlipBit,
+}

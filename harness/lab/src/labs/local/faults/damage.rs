@@ -1,0 +1,121 @@
+//! Damaged data: a node is killed, its folder is damaged, and it is restarted on what is left.
+//!
+//! A node that notices the damage may refuse to run. The lab then takes back the damage, so that
+//! the run can go on. It never restores an older copy of the folder: the node may have made
+//! promises since, and a correct system could be accused of breaking them.
+
+mod files;
+
+use std::io;
+use std::sync::Arc;
+
+use testimony_engine::{BoxFuture, Chance, Damage, NodeName};
+use tokio::task::spawn_blocking;
+
+use crate::lab::injection::{Injection, UNSUPPORTED};
+use crate::lab::verification::{Seen, at};
+use crate::labs::local::cluster::LocalCluster;
+use files::Change;
+
+pub(super) struct DamagedData {
+    local: Arc<LocalCluster>,
+    node: NodeName,
+    how: Damage,
+    chance: Chance,
+    /// The damage of a file, until the node has been started on it.
+    change: Option<Change>,
+}
+
+impl Injection for DamagedData {
+    /// Verified when the node is gone and its folder reads back as damaged.
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let (local, node) = (Arc::clone(&self.local), self.node.clone());
+            local.kill(&node).await?;
+            local.nodes.mark_damaged(&node);
+            // The work goes on if the injection times out, so the heal waits for the turn.
+            let (turn, how, mut chance) = (local.turn(&node).await, self.how, self.chance.clone());
+            let work = spawn_blocking(move || {
+                let _turn = turn;
+                damage(&local, &node, how, &mut chance)
+            });
+            let done = work.await.map_err(at(&self.node))?;
+            let (note, change) = done.map_err(at(&self.node))?;
+            self.change = change;
+            Ok(Some(note))
+        })
+    }
+
+    /// Verified when the node answers, or has exited. The note says which.
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let (local, node) = (&*self.local, &self.node);
+            drop(local.turn(node).await);
+            let mut note = format!("{node} started on the damaged data");
+            if let Some(change) = &self.change {
+                local.nodes.let_end(node, true);
+                local.restart(node).await?;
+                if let Some(exit) = local.nodes.exit(node) {
+                    local.nodes.strike(node);
+                    note = match change.undo().map_err(at(node))? {
+                        true => {
+                            format!("{node} refused the damaged data ({exit}); it was repaired")
+                        }
+                        false => format!("{node} changed the damaged data and ended ({exit})"),
+                    };
+                    local.equipment.settle(node).map_err(at(node))?;
+                }
+                local.nodes.let_end(node, false);
+                self.change = None;
+            }
+            local.restart(node).await?;
+            Ok(Some(match local.nodes.exit(node) {
+                Some(exit) => format!("{node} refuses to run ({exit}) and stays down"),
+                None => note,
+            }))
+        })
+    }
+}
+
+impl DamagedData {
+    pub(super) fn new(local: Arc<LocalCluster>, id: u64, node: NodeName, how: Damage) -> Self {
+        DamagedData {
+            chance: Chance::new(local.seed, &format!("damage {id}")),
+            local,
+            node,
+            how,
+            change: None,
+        }
+    }
+}
+
+/// Damages the folder of a node that is down, and says what it did. Blocks.
+fn damage(
+    local: &LocalCluster,
+    node: &NodeName,
+    how: Damage,
+    chance: &mut Chance,
+) -> io::Result<(String, Option<Change>)> {
+    let (folder, configuration) = local.nodes.data(node)?;
+    let stored = files::stored(folder, &configuration)?;
+    let (what, change) = match how {
+        Damage::DeleteData => {
+            files::empty(folder)?;
+            local.nodes.prepare_again(node);
+            (format!("deleted {} files with data", stored.len()), None)
+        }
+        Damage::TruncateFile | Damage::FlipBit => {
+            let file = &stored[chance.index(stored.len())];
+            let (what, change) = match how {
+                Damage::FlipBit => files::flip(file, chance)?,
+                _ => files::truncate(file, chance)?,
+            };
+            let name = file.path.strip_prefix(folder).unwrap_or(&file.path);
+            (format!("{what} of {}", name.display()), Some(change))
+        }
+        _ => return Err(io::Error::other(UNSUPPORTED)),
+    };
+    // A later power loss must not bring back what was there before.
+    local.equipment.settle(node)?;
+    Ok((what, change))
+}
