@@ -136,7 +136,9 @@ labs! {
     /// The process lab under a supervisor that decides time, chance and the order of threads. A
     /// lost packet delays its stream.
     Virtual = "virtual" {
-        capabilities: &[Links, Processes, Admin, Programs, LoseMessages, Clocks, Elections, DataFiles],
+        capabilities: &[
+            Links, Processes, Admin, Programs, LoseMessages, Clocks, Elections, DataFiles,
+        ],
         repeatable: true,
         has_interleavings: true,
     }

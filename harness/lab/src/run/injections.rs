@@ -1,4 +1,4 @@
-//! The table of the injections that are not healed yet, and the time limit for injecting and healing.
+//! The table of the injections that are not healed yet, and their time limit.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -20,9 +20,9 @@
 //! "Reconfiguring a State Machine", 2010, on stopping). A node that missed changes and campaigns
 //! among members of old learns of the first change from them, as it must.
 //!
-//! A node may be switched off as soon as its removal is confirmed. If it was one of two, no majority
-//! of the old members is left to tell the other that the removal was chosen. So the last member
-//! saves that before it says anything that leads to the confirmation.
+//! A node may be switched off as soon as its removal is confirmed. If it was one of two, no
+//! majority of the old members is left to tell the other that the removal was chosen. So the last
+//! member saves that before it says anything that leads to the confirmation.
 //!
 //! *Reads* are answered by the leader when a majority has answered a message that it sent after the
 //! read came: so none had promised a higher ballot before, and nothing was chosen that the leader

@@ -208,9 +208,9 @@ impl Proxies {
     }
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
-        effects.iter().try_for_each(|(link, effect)| {
-            self.links.set(link, effect.shape).map_err(text)?;
-            self.links.lose(link, effect.resent()).map_err(text)
+        effects.into_iter().try_for_each(|(link, effect)| {
+            self.links.set(&link, effect.shape).map_err(text)?;
+            self.links.lose(&link, effect.resent()).map_err(text)
         })
     }
 
