@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use testimony_engine::Draft;
+use testimony_engine::{Draft, Plan};
 
 use crate::program::{file, typed};
 
@@ -20,6 +20,13 @@ fn keys_of(table: &str) -> Vec<String> {
     keys.map(str::to_owned).collect()
 }
 
+/// The section of the page that describes a table such as `system.start.`.
+fn section_of(table: &str) -> &'static str {
+    let own = format!("`{}`\n", table.split('.').next().unwrap_or_default());
+    let section = |heading: &str| PAGE.split("\n## ").find(|it| it.starts_with(heading));
+    section(&own).or(section("Top level")).expect("a section")
+}
+
 #[test]
 fn the_page_of_keys_lists_every_key() {
     let tops = "system virtual server system.roles.NAME external.faults.NAME".split(' ');
@@ -27,10 +34,10 @@ fn the_page_of_keys_lists_every_key() {
     let mut seen = Vec::new();
     while let Some(table) = tables.pop() {
         for key in keys_of(&table) {
-            assert!(
-                PAGE.contains(&format!("`{key}`")),
-                "{table}{key} is missing"
-            );
+            // A table at the top may have a section instead of a row.
+            let has_section = table.is_empty() && PAGE.contains(&format!("## `{key}`"));
+            let has_row = section_of(&table).contains(&format!("`{key}`"));
+            assert!(has_row || has_section, "{table}{key} is missing");
             // A run writes `ran` itself.
             tables.extend((key != "ran").then(|| format!("{table}{key}.")));
             seen.push(format!("{table}{key}"));
@@ -53,6 +60,33 @@ fn the_page_of_keys_lists_every_key() {
     ] {
         assert!(PAGE.contains(&format!("`{key}`")), "{key} is missing");
     }
+}
+
+#[test]
+fn writing_a_default_from_the_page_of_keys_changes_no_plan() {
+    let plan = |text: &str| {
+        let draft = Draft::from_toml(&format!("seed = 1\n{text}")).expect(text);
+        Plan::resolve(draft, &testimony_systems::bundled::raft::info()).expect(text)
+    };
+    let mut compared = 0;
+    for table in ["", "nemesis.", "workload."] {
+        for row in section_of(table).lines() {
+            let cells = Vec::from_iter(row.split('|').map(|it| it.trim_matches([' ', '`'])));
+            let ["", key, default, ..] = cells[..] else {
+                continue;
+            };
+            let line = match default.parse::<u64>() {
+                Ok(number) => format!("{table}{key} = {number}"),
+                Err(_) if default.starts_with(char::is_numeric) => {
+                    format!("{table}{key} = '{default}'")
+                }
+                Err(_) => continue,
+            };
+            assert!(plan(&line) == plan(""), "{line} is not the default");
+            compared += 1;
+        }
+    }
+    assert!(compared > 20, "{compared}");
 }
 
 #[test]
