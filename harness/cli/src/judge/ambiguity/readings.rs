@@ -97,7 +97,7 @@ impl<'a> Rereading<'a> {
         let by_level = self.level.is_some();
         self.changed_by(|reading| match self.standing {
             Standing::Holds if by_level => {
-                reading.level = vec![Level::StrictSerializable.to_string()]
+                reading.level = vec![Level::StrictSerializable.to_string()];
             }
             Standing::Holds => reading.promised = Some(Promise::Linearizable),
             _ => reading.entries.push(doubt.otherwise.clone()),
