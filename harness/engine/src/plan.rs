@@ -36,6 +36,7 @@ pub use spec::RunSpec;
 pub(crate) use spec::hunt_keys::HuntKeys;
 pub use spec::hunt_keys::{Choices, SimKeys, Values};
 pub use spec::keys::{ScenarioKeys, Server, ServerProgram};
+pub use spec::tempo::{Tempo, Until};
 pub use target_info::{BugInfo, RunProfile, TargetInfo};
 
 /// The version of the file's format.

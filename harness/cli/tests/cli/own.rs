@@ -6,6 +6,7 @@ mod damage;
 mod keys;
 mod quoting;
 mod slowness;
+mod tempo;
 mod variables;
 
 use crate::example::{again_from_its_plan, change, example};

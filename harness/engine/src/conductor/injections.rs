@@ -2,6 +2,7 @@
 
 mod lag;
 mod strikes;
+mod tempo;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -91,6 +92,8 @@ pub(super) struct Injections {
     closing: bool,
     /// Absent if the schedule keeps its times, as in a simulation.
     lag: Option<Lag>,
+    /// Absent if every fault keeps its planned length.
+    pacing: Option<tempo::Pacing>,
     strikes: Strikes,
 }
 
@@ -112,6 +115,7 @@ impl Injections {
             refusing: BTreeSet::new(),
             closing: false,
             lag: None,
+            pacing: None,
             strikes: Strikes::new(plan),
         }
     }
@@ -177,6 +181,7 @@ impl Injections {
     pub(super) fn advance(&mut self, now: Nanos, status: Option<&ClusterStatus>) -> Vec<Command> {
         self.list.retain(|injection| injection.state != State::Over);
         self.admit(Some(now));
+        self.keep_tempo(now, status);
         self.move_strikes(now);
         let mut commands = Vec::new();
         for index in 0..self.list.len() {

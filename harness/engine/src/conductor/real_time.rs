@@ -9,7 +9,7 @@ use super::Conductor;
 use super::signal::Phase;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
-use crate::plan::CALL_GRACE;
+use crate::plan::{CALL_GRACE, RunSpec};
 use crate::recording::stretch::{Stretch, least_limit};
 use crate::units::nanos::Nanos;
 
@@ -40,6 +40,9 @@ impl Conductor {
         self.plan.recovery = limits.recovery;
         self.plan.final_reads = limits.final_reads;
         self.injections.stretch(&limits);
+        if let Some(tempo) = &RunSpec::of(&self.plan).keys().tempo {
+            self.injections.follow(tempo.clone(), limits.recovery);
+        }
         self.monitor.in_real_time(first_start);
         self.real_time = Some(RealTime {
             limits,
@@ -58,6 +61,8 @@ impl Conductor {
     pub fn stretch(&self) -> Option<Stretch> {
         let mut stretch = self.real_time.as_ref()?.limits.clone();
         stretch.stretched_by = self.injections.behind();
+        stretch.limit = self.injections.lag_limit();
+        stretch.first_failover = self.injections.first_failover();
         Some(stretch)
     }
 

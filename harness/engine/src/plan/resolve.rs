@@ -62,10 +62,16 @@ impl Plan {
         let mut spec = RunSpec::try_from(plan)?.fit_virtual_lab();
         spec.validate()?;
         spec.check_own()?;
+        let names_lengths = |it: &NemesisDraft| it.duration.is_some() || !it.durations.is_empty();
+        let has_lengths = draft.injections.is_some() || draft.nemesis.iter().any(names_lengths);
         spec.plan.injections = match draft.injections {
             Some(listed) => numbered(listed),
             None => spec.draw(draft.nemesis.as_ref(), &profile.nemesis, target)?,
         };
+        spec.check_tempo(target.leaderless)?;
+        if !has_lengths {
+            spec.measure_tempo();
+        }
         spec.validate()?;
         spec.check_events()?;
         for kind in spec.fault_kinds() {

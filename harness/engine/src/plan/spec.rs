@@ -2,6 +2,7 @@
 
 pub(super) mod hunt_keys;
 pub(super) mod keys;
+pub(super) mod tempo;
 mod triggers;
 mod variables;
 

@@ -18,6 +18,14 @@ pub struct Stretch {
     /// How long the cluster took to serve for the first time.
     #[serde(with = "span::text")]
     pub first_start: Duration,
+    /// How long the first leader that a fault deposed took to be replaced. It is measured only in a
+    /// plan with a [`Tempo`](crate::plan::Tempo).
+    #[serde(
+        default,
+        with = "span::text_option",
+        skip_serializing_if = "Option::is_none"
+    )]
+    pub first_failover: Option<Duration>,
     /// How much longer than [`Plan::time`] the faults took.
     #[serde(with = "span::text")]
     pub stretched_by: Duration,
@@ -50,6 +58,7 @@ impl Stretch {
         let faults = u32::try_from(plan.injections.len()).unwrap_or(u32::MAX);
         Stretch {
             first_start,
+            first_failover: None,
             stretched_by: Duration::ZERO,
             limit: (plan.time + recovery).saturating_add(verify_timeout.saturating_mul(faults)),
             verify_timeout,

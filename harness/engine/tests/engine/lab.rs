@@ -49,6 +49,8 @@ pub(crate) struct Options {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Real {
     pub(crate) first_start: Duration,
+    /// How much longer than usual an election takes.
+    pub(crate) election: Duration,
     /// How much longer than usual a heal takes.
     pub(crate) heal: Duration,
     /// How much longer than usual a read takes once the faults are over.
@@ -430,7 +432,8 @@ impl<'a> Lab<'a> {
             self.stale.insert(leader, self.store.clone());
         }
         if self.leader.is_none() {
-            let after = Duration::from_millis(150 + self.below(150));
+            let slower = self.options.real.as_ref().map(|real| real.election);
+            let after = Duration::from_millis(150 + self.below(150)) + slower.unwrap_or_default();
             self.later(after, Happening::Elect);
         }
     }

@@ -25,6 +25,8 @@ mod summary;
 #[cfg(test)]
 mod teeth;
 #[cfg(test)]
+mod tempo;
+#[cfg(test)]
 mod transactions;
 #[cfg(test)]
 mod virtual_lab;

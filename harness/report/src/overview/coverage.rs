@@ -287,9 +287,13 @@ fn maybe_lost(losses: &Losses) -> Option<String> {
 /// Every schedule takes a little longer than planned, since gaps count from a verified heal.
 fn stretched(stretch: &Stretch) -> Option<String> {
     (stretch.stretched_by.as_secs() >= 1).then(|| {
+        let failover = stretch.first_failover.map(|it| it.as_secs_f64());
+        let failover = failover.map(phrase::duration_of_seconds);
+        let failover = failover.map(|it| format!("; the first failover took {it}"));
         format!(
-            "the faults took {} longer than planned, because the schedule waited for the nodes",
+            "the faults took {} longer than planned, because the schedule waited for the nodes{}",
             phrase::duration_of_seconds(stretch.stretched_by.as_secs_f64()),
+            failover.unwrap_or_default(),
         )
     })
 }

@@ -43,7 +43,7 @@ impl Injection {
         }
     }
 
-    fn is_under_way(&self) -> bool {
+    pub(super) fn is_under_way(&self) -> bool {
         self.state != State::Waiting && self.next_step().is_some()
     }
 }
@@ -94,6 +94,18 @@ impl Injections {
     /// The moment of the schedule that has been reached; `None` if it keeps its times.
     pub(super) fn schedule_position(&self) -> Option<Nanos> {
         self.lag.as_ref().map(|lag| lag.position)
+    }
+
+    /// A fault lasts longer on purpose, so the schedule may fall behind by as much more.
+    pub(super) fn allow_lag(&mut self, more: Duration) {
+        if let Some(lag) = &mut self.lag {
+            lag.limit += more;
+        }
+    }
+
+    /// How far the schedule may fall behind.
+    pub(in crate::conductor) fn lag_limit(&self) -> Duration {
+        self.lag.as_ref().map_or(Duration::ZERO, |lag| lag.limit)
     }
 
     /// How far the schedule is behind.

@@ -11,6 +11,7 @@ use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use super::hunt_keys::{HuntKeys, SimKeys};
+use super::tempo::Tempo;
 use crate::finding::FindingRules;
 use crate::trigger::Trigger;
 use crate::units::span;
@@ -41,6 +42,8 @@ pub struct ScenarioKeys {
     /// What counts as a finding.
     #[serde(skip_serializing_if = "is_default")]
     pub findings: FindingRules,
+    /// How the lengths of faults follow the system.
+    pub tempo: Option<Tempo>,
     /// The program of a third-party target.
     #[serde(skip_serializing_if = "is_default")]
     pub server: Server,
@@ -64,6 +67,7 @@ impl ScenarioKeys {
         "require_recovery",
         "require_progress",
         "findings",
+        "tempo",
         "server",
         "sim",
         "hunt",

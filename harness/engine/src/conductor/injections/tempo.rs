@@ -1,0 +1,200 @@
+//! Makes faults last as long as the system needs to react to them; see [`Tempo`].
+//!
+//! A system that elects after ten seconds never fails over during a cut of two, and would pass
+//! untested. A fault is only ever prolonged, and the rest of the schedule waits for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use super::{Injection, Injections, State};
+use crate::cluster::node::{Link, NodeName};
+use crate::cluster::status::ClusterStatus;
+use crate::fault::action::Action;
+use crate::plan::{Tempo, Until};
+use crate::units::nanos::Nanos;
+
+/// The default lengths of faults are meant for a failover that takes at most this long.
+const USUAL_FAILOVER: Duration = Duration::from_secs(1);
+/// How long a fault goes on under the new leader, so that both leaders get calls.
+const AFTER_FAILOVER: Duration = Duration::from_secs(1);
+/// A fault that waits is prolonged by this much at a time.
+const STEP: Duration = Duration::from_millis(100);
+
+/// A leader and its term, if the system tells terms.
+type Reign = (NodeName, Option<u64>);
+
+/// What a run has learnt of its system's tempo.
+#[derive(Clone, Debug)]
+pub(super) struct Pacing {
+    tempo: Tempo,
+    /// How long a fault waits for a new leader.
+    patience: Duration,
+    /// The leader at the previous step.
+    leader: Option<Reign>,
+    first_failover: Option<Duration>,
+    /// Whether a fault has waited for a new leader in vain, and none has taken over since.
+    keeps_its_leader: bool,
+    courses: BTreeMap<u64, Course>,
+}
+
+/// What has happened during one injection.
+#[derive(Clone, Debug, Default)]
+struct Course {
+    /// The leader when the injection was asked for.
+    leader: Option<Reign>,
+    /// When it would end if it were not prolonged.
+    planned_end: Option<Nanos>,
+    /// Since when it has kept that leader from a majority that could elect another.
+    deposed_since: Option<Nanos>,
+    replaced_at: Option<Nanos>,
+}
+
+impl Injections {
+    /// From now on the faults follow `tempo`, and wait for a new leader for `patience` at most.
+    pub(in crate::conductor) fn follow(&mut self, tempo: Tempo, patience: Duration) {
+        self.pacing = Some(Pacing {
+            tempo,
+            patience,
+            leader: None,
+            first_failover: None,
+            keeps_its_leader: false,
+            courses: BTreeMap::new(),
+        });
+    }
+
+    /// How long the first leader that a fault deposed took to be replaced.
+    pub(in crate::conductor) fn first_failover(&self) -> Option<Duration> {
+        self.pacing.as_ref()?.first_failover
+    }
+
+    /// Watches for failovers, and prolongs the faults that would otherwise end too early.
+    pub(super) fn keep_tempo(&mut self, now: Nanos, status: Option<&ClusterStatus>) {
+        let Some(mut pacing) = self.pacing.take_if(|_| !self.closing) else {
+            return;
+        };
+        let mut earlier = std::mem::take(&mut pacing.courses);
+        for index in 0..self.list.len() {
+            let injection = &self.list[index];
+            let is_in_effect = matches!(injection.state, State::Asked(_) | State::Active(_));
+            if !is_in_effect || !injection.is_under_way() {
+                continue;
+            }
+            let id = injection.planned.id;
+            let mut course = earlier.remove(&id).unwrap_or_else(|| Course {
+                leader: pacing.leader.clone(),
+                ..Course::default()
+            });
+            if let Some(took) = self.watch(injection, &mut course, now, status) {
+                pacing.first_failover.get_or_insert(took);
+                pacing.keeps_its_leader = false;
+            }
+            if let State::Active(until) = injection.state {
+                let planned_end = *course.planned_end.get_or_insert(until);
+                if until <= now {
+                    let end = self.end_of(injection, &course, planned_end, &mut pacing, now);
+                    self.allow_lag(end.since(until));
+                    self.list[index].state = State::Active(end);
+                }
+            }
+            pacing.courses.insert(id, course);
+        }
+        let down = self.down();
+        pacing.leader = status.and_then(|it| reign(it, |node| !down.contains(node)));
+        self.pacing = Some(pacing);
+    }
+
+    /// Returns how long the failover took if a node has just replaced the leader that the injection
+    /// deposed.
+    fn watch(
+        &self,
+        injection: &Injection,
+        course: &mut Course,
+        now: Nanos,
+        status: Option<&ClusterStatus>,
+    ) -> Option<Duration> {
+        let (old, old_term) = course
+            .leader
+            .as_ref()
+            .filter(|_| course.replaced_at.is_none())?;
+        // A leader that is cut off still says that it leads, and so may one from an earlier term.
+        let new = status.and_then(|status| reign(status, |node| node != old));
+        let is_new = new.is_some_and(|(_, term)| term.zip(*old_term).is_none_or(|(a, b)| a > b));
+        if let Some(since) = course.deposed_since.filter(|_| is_new) {
+            course.replaced_at = Some(now);
+            return Some(now.since(since));
+        }
+        let all = Vec::from_iter(self.in_effect().map(|(_, _, action)| action));
+        let is_deposed = can_replace(old, &[injection.action.as_ref()?], &self.nodes)
+            && can_replace(old, &all, &self.nodes);
+        course.deposed_since = (is_deposed && !is_new).then(|| course.deposed_since.unwrap_or(now));
+        None
+    }
+
+    /// When an injection ends, as far as that is known now.
+    fn end_of(
+        &self,
+        injection: &Injection,
+        course: &Course,
+        planned_end: Nanos,
+        pacing: &mut Pacing,
+        now: Nanos,
+    ) -> Nanos {
+        let until = |it: &Injection| pacing.tempo.until.get(&it.planned.kind).copied();
+        let is_measured = pacing.tempo.measures(&injection.planned);
+        let failover = pacing.first_failover.filter(|_| is_measured);
+        let end = planned_end + failover.unwrap_or_default().saturating_sub(USUAL_FAILOVER);
+        // A restart may need this very fault to end, so only its first attempt is waited for.
+        let is_away = |other: &Injection| {
+            let takes_down = other
+                .action
+                .as_ref()
+                .is_some_and(|it| !it.lives().is_empty());
+            let waits_too = until(other) == Some(Until::NodeBack);
+            takes_down && other.is_under_way() && other.heals <= 1 && !waits_too
+        };
+        if until(injection) == Some(Until::NodeBack) && self.list.iter().any(is_away) {
+            return end.max(now + STEP);
+        }
+        let needs_leader =
+            until(injection) == Some(Until::NewLeader) || (is_measured && !pacing.keeps_its_leader);
+        match (course.replaced_at, course.deposed_since) {
+            _ if !needs_leader => end,
+            (Some(at), _) => end.max(at + AFTER_FAILOVER.min(injection.planned.duration)),
+            (None, Some(since)) if now < since + pacing.patience => end.max(now + STEP),
+            (None, since) => {
+                pacing.keeps_its_leader |= since.is_some();
+                end
+            }
+        }
+    }
+}
+
+fn reign(status: &ClusterStatus, eligible: impl Fn(&NodeName) -> bool) -> Option<Reign> {
+    let leader = status.leader_among(eligible)?;
+    Some((leader.clone(), status.nodes.get(leader)?.term))
+}
+
+/// Whether, under these actions, some node reaches a majority that no longer hears the leader.
+fn can_replace(leader: &NodeName, actions: &[&Action], nodes: &[NodeName]) -> bool {
+    let mut down = BTreeSet::new();
+    for action in actions {
+        down.extend(action.lives());
+        if let Action::Command { node, .. } = action {
+            down.insert(node);
+        }
+    }
+    let is_cut = |from: &NodeName, to: &NodeName| {
+        let link = Link::new(from, to);
+        let cuts =
+            |action: &&Action| matches!(action, Action::Cut { links } if links.contains(&link));
+        actions.iter().any(cuts)
+    };
+    let is_voter = |node: &&NodeName| {
+        *node != leader && !down.contains(node) && (down.contains(leader) || is_cut(leader, node))
+    };
+    let voters = Vec::from_iter(nodes.iter().filter(is_voter));
+    voters.iter().any(|candidate| {
+        let reaches = |voter: &&&NodeName| !is_cut(candidate, voter) && !is_cut(voter, candidate);
+        voters.iter().filter(reaches).count() > nodes.len() / 2
+    })
+}

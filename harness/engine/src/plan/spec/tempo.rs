@@ -1,0 +1,91 @@
+//! A plan's `[tempo]`: how the lengths of its faults follow the system in a real-time run.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::RunSpec;
+use crate::fault::{Fault, FaultKind, PlannedInjection};
+use crate::plan::PlanError;
+use crate::scenario::Description;
+
+/// The table `[tempo]`. Without it, every fault lasts as long as it was planned.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Tempo {
+    /// Whether cuts, kills and pauses are made long enough for the system's failover.
+    pub measured: bool,
+    /// What the faults of these kinds wait for before they end.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub until: BTreeMap<FaultKind, Until>,
+}
+
+/// What a fault waits for when its planned duration is over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Until {
+    /// Another node leads, if the fault took the leader away from a majority.
+    NewLeader,
+    /// The nodes that overlapping faults took down are back.
+    NodeBack,
+}
+
+impl Tempo {
+    /// Whether the length of this injection follows the measured failover.
+    pub(crate) fn measures(&self, injection: &PlannedInjection) -> bool {
+        use FaultKind::{Flapping, KillNewLeader, KillVoter, RollingRestart, RollingUpgrade};
+        // These test what happens when faults come faster than elections.
+        let is_series = matches!(
+            injection.kind,
+            Flapping | RollingRestart | RollingUpgrade | KillVoter | KillNewLeader
+        );
+        let interrupts = matches!(
+            injection.fault,
+            Fault::Partition { .. }
+                | Fault::OneWay { .. }
+                | Fault::Ring { .. }
+                | Fault::Kill { .. }
+                | Fault::Pause { .. }
+        );
+        self.measured && interrupts && !is_series
+    }
+}
+
+impl RunSpec {
+    /// Lets drawn faults of the default lengths follow the failover of a user's system. The other
+    /// targets have profiles whose lengths fit their time-outs.
+    pub(in crate::plan) fn measure_tempo(&mut self) {
+        let tempo = Tempo {
+            measured: true,
+            ..Tempo::default()
+        };
+        let is_led = self.description().is_some_and(Description::is_led);
+        if is_led && self.injections.iter().any(|it| tempo.measures(it)) {
+            self.change_keys(|keys| keys.tempo = keys.tempo.take().or(Some(tempo)));
+        }
+    }
+
+    /// Refuses a `[tempo]` that could have no effect.
+    pub(in crate::plan) fn check_tempo(&self, is_leaderless: bool) -> Result<(), PlanError> {
+        let Some(tempo) = self
+            .keys
+            .tempo
+            .as_ref()
+            .filter(|it| **it != Tempo::default())
+        else {
+            return Ok(());
+        };
+        let needs_leader = tempo.measured || tempo.until.values().any(|it| *it == Until::NewLeader);
+        let problem = if self.lab_kind().is_simulated() {
+            "a simulation keeps the times of its plan: remove [tempo], or use another lab"
+        } else if needs_leader && is_leaderless {
+            "[tempo] waits for a new leader, but no node says that it leads: describe \
+             [system.leader], or set `nemesis.duration` instead"
+        } else {
+            return Ok(());
+        };
+        Err(PlanError::Own(problem.to_owned()))
+    }
+}

@@ -1,0 +1,145 @@
+//! In real time, faults can last as long as the system needs to react to them.
+
+use std::time::Duration;
+
+use testimony_engine::{Command, Draft, Nanos, Plan, RunSpec};
+
+use crate::fixture::{resolve, target};
+use crate::lab::{self, Options, Outcome, Real};
+
+const SECOND: Duration = Duration::from_secs(1);
+const MEASURED: &str = "[tempo]\nmeasured = true";
+const KILL_LEADER: &str = "kind = 'kill-leader'\nfault = { do = 'kill', nodes = ['leader'] }";
+const KILL_N5: &str = "kind = 'kill-one'\nfault = { do = 'kill', nodes = ['n5'] }";
+const CUT_OFF_N4: &str =
+    "kind = 'halves'\nfault = { do = 'partition', groups = [['n4'], ['n1', 'n2', 'n3', 'n5']] }";
+
+/// A plan whose faults begin at these seconds, and are planned to last one second each.
+fn listed(tempo: &str, faults: &[(f64, &str)]) -> Plan {
+    let table = |(at, fault): &(f64, &str)| {
+        format!("[[injections]]\nat = '{at}s'\nduration = '1s'\n{fault}\n")
+    };
+    let tables = String::from_iter(faults.iter().map(table));
+    let text = format!("seed = 3\nrate = 10\ntime = '8s'\n{tempo}\n{tables}");
+    resolve(Draft::from_toml(&text).unwrap())
+}
+
+/// Runs the plan on a cluster whose elections and heals take so many seconds longer than usual.
+fn run(plan: &Plan, election: u32, heal: u32) -> Outcome {
+    let real = Some(Real {
+        election: SECOND * election,
+        heal: SECOND * heal,
+        ..Real::default()
+    });
+    let usual = lab::options(plan.seed);
+    lab::run(plan, &Options { real, ..usual })
+}
+
+fn heal_asked(outcome: &Outcome, injection: u64) -> Nanos {
+    let mut commands = outcome.commands.iter();
+    let heal = commands.find(|(_, command)| *command == Command::Heal { injection });
+    heal.unwrap().0
+}
+
+fn lasted(outcome: &Outcome, injection: u64) -> Duration {
+    heal_asked(outcome, injection).since(outcome.began[&injection])
+}
+
+#[test]
+fn a_fault_on_the_leader_lasts_until_another_leads_and_later_faults_follow() {
+    let faults = [(0.0, KILL_N5), (2.0, KILL_LEADER), (4.0, CUT_OFF_N4)];
+    let outcome = run(&listed(MEASURED, &faults), 10, 0);
+    let failover = outcome.stretch.as_ref().unwrap().first_failover.unwrap();
+    assert_eq!(
+        (failover.as_secs(), outcome.summary.leader_changes),
+        (10, 1)
+    );
+    assert_eq!(lasted(&outcome, 1), SECOND);
+    assert_eq!(lasted(&outcome, 2).as_secs(), 11);
+    assert_eq!(lasted(&outcome, 3), failover);
+
+    let as_stored = run(&listed("", &faults), 10, 0);
+    assert_eq!([1, 2, 3].map(|id| lasted(&as_stored, id)), [SECOND; 3]);
+}
+
+#[test]
+fn a_system_that_never_fails_over_is_waited_for_once_unless_the_plan_insists() {
+    let faults = [(0.0, KILL_LEADER), (2.0, KILL_LEADER)];
+    let seconds = |tempo| {
+        // The election comes only after the first heal, so it is no failover.
+        let outcome = run(
+            &listed(&format!("recovery = '9s'\n{tempo}"), &faults),
+            12,
+            0,
+        );
+        assert_eq!(outcome.stretch.as_ref().unwrap().first_failover, None);
+        [1, 2].map(|id| lasted(&outcome, id).as_secs_f64().round())
+    };
+    assert!(matches!(seconds(MEASURED), [9.0, 1.0]));
+    let insists = "[tempo.until]\nkill-leader = 'new-leader'";
+    assert!(matches!(seconds(insists), [9.0, 9.0]));
+}
+
+#[test]
+fn a_fault_can_last_until_a_killed_node_is_back() {
+    let faults = [(0.0, CUT_OFF_N4), (0.5, KILL_N5)];
+    let outcome = run(
+        &listed("[tempo.until]\nhalves = 'node-back'", &faults),
+        0,
+        3,
+    );
+    assert!(heal_asked(&outcome, 1) >= outcome.ended[&2]);
+    assert_eq!(lasted(&outcome, 1).as_secs(), 4);
+}
+
+#[test]
+fn drawn_faults_that_follow_a_slow_failover_all_begin_and_are_healed() {
+    for seed in 0..12 {
+        let text = format!("seed = {seed}\nrate = 5\ntime = '8s'\nnemesis = 'all'\n{MEASURED}");
+        let plan = resolve(Draft::from_toml(&text).unwrap());
+        let outcome = run(&plan, seed, 0);
+        for trouble in &outcome.summary.troubles {
+            assert_eq!(trouble.reason, "its nodes turned out to be the same");
+        }
+        assert!(outcome.still_broken.is_empty(), "seed {seed}");
+        let lasting = plan.injections.iter();
+        for injection in lasting.filter(|it| outcome.ended.contains_key(&it.id)) {
+            assert!(lasted(&outcome, injection.id) >= injection.duration);
+        }
+    }
+}
+
+#[test]
+fn only_drawn_faults_of_the_default_lengths_get_a_measured_tempo() {
+    let system = "[system.start]\ncommand = ['x']\n[system.client]\ncommand = ['y']\nleader = true";
+    let mut own = target();
+    own.name = "own".into();
+    let is_measured = |text: &str| {
+        let plan = Plan::resolve(Draft::from_toml(text).unwrap(), &own).unwrap();
+        let tempo = RunSpec::of(&plan).keys().tempo.clone();
+        (tempo.is_some_and(|it| it.measured), plan.to_toml())
+    };
+    let with = |keys: &str| is_measured(&format!("seed = 1\n{keys}\n{system}"));
+    let (measured, stored) = with("nemesis = 'kill-leader'");
+    assert!(measured && is_measured(&stored).0);
+    let older = stored.replace("\n[tempo]\nmeasured = true\n", "");
+    assert_eq!(is_measured(&older), (false, older.clone()));
+    for keys in [
+        "nemesis = 'none'",
+        "nemesis = { kinds = ['kill-leader'], duration = '1s..2s' }",
+        "nemesis = 'kill-leader'\ntempo.measured = false",
+    ] {
+        assert!(!with(keys).0, "{keys}");
+    }
+}
+
+#[test]
+fn a_tempo_that_could_have_no_effect_is_refused() {
+    let draft = Draft::from_toml(&format!("seed = 1\n{MEASURED}")).unwrap();
+    let (mut leaderless, mut simulated) = (target(), target());
+    (leaderless.leaderless, simulated.labs) = (true, vec!["sim".into()]);
+    for (target, why) in [(leaderless, "no node says"), (simulated, "a simulation")] {
+        let error = Plan::resolve(draft.clone(), &target).unwrap_err();
+        assert!(error.to_string().contains(why), "{error}");
+    }
+}
