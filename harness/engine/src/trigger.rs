@@ -40,7 +40,7 @@ pub struct Trigger {
     /// How long a strike lasts.
     #[serde(default = "usual_duration")]
     pub duration: SpanRange,
-    /// The most strikes in a run. Each strike of a [`Condition::Calm`] begins a new episode, for
+    /// The most strikes in a run. Each strike of a [`EventPattern::Calm`] begins a new episode, for
     /// which a new limit is drawn, from 1 to this number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
@@ -57,14 +57,14 @@ pub struct Trigger {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub max_down: Option<u32>,
     /// The events that it waits for.
-    pub on: Condition,
+    pub on: EventPattern,
 }
 
 /// The events that a trigger waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
-pub enum Condition {
+pub enum EventPattern {
     /// A node has synced its disk.
     Sync,
     /// A node has sent something to another.
@@ -86,7 +86,7 @@ pub enum Condition {
 
 impl Trigger {
     /// A trigger that strikes at once at every matching event.
-    pub fn new(on: Condition, strike: Vec<Strike>) -> Self {
+    pub fn new(on: EventPattern, strike: Vec<Strike>) -> Self {
         Trigger {
             strike,
             percent: always(),
@@ -115,8 +115,8 @@ impl Trigger {
                 "it would never strike: `percent`, `times` and `max_down` are at least 1"
             }
             _ if self.duration.min.is_zero() => "give a duration above zero, for example 1s",
-            Condition::Log(text) if text.is_empty() => "give the text to look for in the log",
-            Condition::Rare(failover) if failover.is_zero() => {
+            EventPattern::Log(text) if text.is_empty() => "give the text to look for in the log",
+            EventPattern::Rare(failover) if failover.is_zero() => {
                 "`rare` is the time that the cluster takes to replace a leader, for example 250ms"
             }
             _ => return None,
@@ -126,17 +126,17 @@ impl Trigger {
 }
 
 /// As in a scenario: `sync`, `log "installing snapshot"`.
-impl fmt::Display for Condition {
+impl fmt::Display for EventPattern {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Condition::Sync => f.write_str("sync"),
-            Condition::Send => f.write_str("send"),
-            Condition::Answer => f.write_str("answer"),
-            Condition::Vote => f.write_str("vote"),
-            Condition::Log(text) => write!(f, "log {text:?}"),
-            Condition::Role(role) => write!(f, "role {}", event::role_name(*role)),
-            Condition::Rare(_) => f.write_str("rare events"),
-            Condition::Calm(calm) => write!(f, "{} of calm", span::format(*calm)),
+            EventPattern::Sync => f.write_str("sync"),
+            EventPattern::Send => f.write_str("send"),
+            EventPattern::Answer => f.write_str("answer"),
+            EventPattern::Vote => f.write_str("vote"),
+            EventPattern::Log(text) => write!(f, "log {text:?}"),
+            EventPattern::Role(role) => write!(f, "role {}", event::role_name(*role)),
+            EventPattern::Rare(_) => f.write_str("rare events"),
+            EventPattern::Calm(calm) => write!(f, "{} of calm", span::format(*calm)),
         }
     }
 }

@@ -24,12 +24,12 @@ struct FinalRead {
     /// How many values it has shown.
     shown: u64,
     node: usize,
-    state: State,
+    state: ReadState,
     pause: Duration,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
+enum ReadState {
     Waiting(Nanos),
     Open,
     Completed,
@@ -64,7 +64,7 @@ impl FinalReads {
                 key: key.clone(),
                 shown: 0,
                 node: (first + step) % nodes.len(),
-                state: State::Waiting(now),
+                state: ReadState::Waiting(now),
                 pause: RETRY_FIRST,
             }));
         }
@@ -88,7 +88,7 @@ impl FinalReads {
     /// A read that may start at `now`: its number, what it calls, the node it asks.
     pub(super) fn next(&self, now: Nanos, workload: &Workload) -> Option<(usize, Call, &NodeName)> {
         let ready = |(index, read): (usize, &FinalRead)| match read.state {
-            State::Waiting(from) if from <= now => Some((from, index)),
+            ReadState::Waiting(from) if from <= now => Some((from, index)),
             _ => None,
         };
         let mut ready = self.reads.iter().enumerate().filter_map(ready);
@@ -102,7 +102,7 @@ impl FinalReads {
     }
 
     pub(super) fn begin(&mut self, index: usize) {
-        self.reads[index].state = State::Open;
+        self.reads[index].state = ReadState::Open;
     }
 
     pub(super) fn end(&mut self, index: usize, ending: &Ending, now: Nanos, workload: &Workload) {
@@ -111,7 +111,7 @@ impl FinalReads {
             return;
         };
         let Ending::Ok(answer) = ending else {
-            read.state = State::Waiting(now + read.pause);
+            read.state = ReadState::Waiting(now + read.pause);
             read.pause = (read.pause * 2).min(RETRY_MAX);
             read.node = (read.node + 1) % nodes;
             return;
@@ -120,20 +120,22 @@ impl FinalReads {
         let goes_on = workload.reads_on(answer);
         read.shown += u64::from(goes_on);
         read.state = match goes_on {
-            true => State::Waiting(now),
-            false => State::Completed,
+            true => ReadState::Waiting(now),
+            false => ReadState::Completed,
         };
     }
 
     pub(super) fn all_completed(&self) -> bool {
-        self.reads.iter().all(|read| read.state == State::Completed)
+        self.reads
+            .iter()
+            .all(|read| read.state == ReadState::Completed)
     }
 
     /// When the next read may start.
     pub(super) fn wake(&self) -> Option<Nanos> {
         let waiting = |read: &FinalRead| match read.state {
-            State::Waiting(from) => Some(from),
-            State::Open | State::Completed => None,
+            ReadState::Waiting(from) => Some(from),
+            ReadState::Open | ReadState::Completed => None,
         };
         self.reads.iter().filter_map(waiting).min()
     }
@@ -145,7 +147,7 @@ impl FinalReads {
         keys: &[Value],
         matters: impl Fn(&Value) -> bool,
     ) -> FinalReadCounts {
-        let completed = |read: &&FinalRead| read.state == State::Completed;
+        let completed = |read: &&FinalRead| read.state == ReadState::Completed;
         let was_read = |key: &Value| self.reads.iter().filter(completed).any(|r| r.key == *key);
         let unread: Vec<&Value> = keys.iter().filter(|key| !was_read(key)).collect();
         let missing = unread.iter().copied().filter(|key| matters(key));

@@ -9,7 +9,7 @@ use std::time::Duration;
 use super::Style;
 use super::repertoire::Repertoire;
 use crate::chance::Chance;
-use crate::trigger::{Condition, Strike, Trigger};
+use crate::trigger::{EventPattern, Strike, Trigger};
 use crate::units::span::SpanRange;
 
 /// Each strike besides kills, with the weights that a seed may give it.
@@ -47,14 +47,14 @@ pub(super) fn draw(
         duration: range(1_000, 4_000),
         max_down: repertoire.max_down(),
         ..Trigger::new(
-            Condition::Calm(span(chance.log_uniform(100, 1_200))),
+            EventPattern::Calm(span(chance.log_uniform(100, 1_200))),
             opening.clone(),
         )
     };
     let chained = Trigger {
         times: Some(chance.log_uniform_u32(12, 192)),
         max_down: repertoire.max_down(),
-        ..Trigger::new(Condition::Rare(failover), Vec::new())
+        ..Trigger::new(EventPattern::Rare(failover), Vec::new())
     };
     let (down, cut) = (chance.log_uniform(80, 600), chance.log_uniform(800, 3_000));
     let restart = Trigger {

@@ -26,7 +26,7 @@ pub enum LockStep {
 
 /// Whose a lock is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct State {
+struct LockState {
     holder: Option<ProcessId>,
     /// How often it was acquired.
     token: i64,
@@ -48,14 +48,14 @@ pub fn next_step(call: &Call, process: ProcessId, step: &Call, answer: &Answer) 
         return compared(call, step, answer);
     }
     let found = answer.value.clone().unwrap_or_default();
-    let state = State::read(&found);
+    let state = LockState::read(&found);
     let then = match (&call.f, state.holder) {
         (Function::Acquire, Some(_)) => return refused(),
-        (Function::Acquire, None) => State {
+        (Function::Acquire, None) => LockState {
             holder: Some(process),
             token: state.token + 1,
         },
-        (_, Some(holder)) if holder == process => State {
+        (_, Some(holder)) if holder == process => LockState {
             holder: None,
             token: state.token,
         },
@@ -72,7 +72,7 @@ fn compared(call: &Call, step: &Call, answer: &Answer) -> LockStep {
     match (&call.f, answer.swapped) {
         (Function::Acquire, Some(true)) => {
             let token = match &step.value {
-                Some(Value::List(pair)) if pair.len() == 2 => State::read(&pair[1]).token,
+                Some(Value::List(pair)) if pair.len() == 2 => LockState::read(&pair[1]).token,
                 _ => 0,
             };
             LockStep::Done(Answer {
@@ -93,16 +93,16 @@ fn refused() -> LockStep {
     })
 }
 
-impl State {
+impl LockState {
     /// What a key says. One that was never written is a lock that was never acquired.
-    fn read(value: &Value) -> State {
+    fn read(value: &Value) -> LockState {
         let text = match value {
             Value::Str(text) => &**text,
             _ => "",
         };
         let (holder, token) = text.split_once('#').unwrap_or(("free", "0"));
         let number = holder.strip_prefix('p').and_then(|n| n.parse().ok());
-        State {
+        LockState {
             holder: number.map(ProcessId),
             token: token.parse().unwrap_or(0),
         }

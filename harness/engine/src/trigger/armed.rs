@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::event::NodeEvent;
 use super::log::RareCounts;
 use super::rarity::Rarity;
-use super::{Condition, Trigger};
+use super::{EventPattern, Trigger};
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::{ClusterStatus, NodeStatus};
@@ -74,10 +74,10 @@ struct Deferred {
 
 impl ArmedTriggers {
     pub(crate) fn new(triggers: Vec<Trigger>, nodes: Vec<NodeName>, seed: u64) -> Self {
-        let is_calm = |trigger: &Trigger| matches!(trigger.on, Condition::Calm(_));
+        let is_calm = |trigger: &Trigger| matches!(trigger.on, EventPattern::Calm(_));
         let has_episodes = triggers.iter().any(is_calm);
         let failover = triggers.iter().find_map(|trigger| match trigger.on {
-            Condition::Rare(failover) => Some(failover),
+            EventPattern::Rare(failover) => Some(failover),
             _ => None,
         });
         let arm = |trigger: Trigger| Armed {
@@ -145,10 +145,10 @@ impl ArmedTriggers {
             let Armed { trigger, left, .. } = &self.triggers[index];
             let weight = match &trigger.on {
                 _ if *left == Some(0) => 0,
-                Condition::Rare(_) => rare.as_ref().map_or(0, |(_, weight)| *weight),
-                Condition::Calm(needed) if calm < *needed => 0,
-                Condition::Calm(_) if self.leader == Some(node) => 100,
-                Condition::Calm(_) => FOLLOWER_WEIGHT,
+                EventPattern::Rare(_) => rare.as_ref().map_or(0, |(_, weight)| *weight),
+                EventPattern::Calm(needed) if calm < *needed => 0,
+                EventPattern::Calm(_) if self.leader == Some(node) => 100,
+                EventPattern::Calm(_) => FOLLOWER_WEIGHT,
                 condition => 100 * u32::from(is_met(condition, event)),
             };
             if weight > 0 && self.chance.below(10_000) < u64::from(weight * trigger.percent) {
@@ -204,7 +204,7 @@ impl ArmedTriggers {
         let armed = &mut self.triggers[index];
         armed.has_fired = true;
         armed.left = armed.left.map(|left| left - 1);
-        if matches!(armed.trigger.on, Condition::Calm(_)) {
+        if matches!(armed.trigger.on, EventPattern::Calm(_)) {
             self.open_episode();
         }
         let receiver = match event {
@@ -232,7 +232,7 @@ impl ArmedTriggers {
     fn open_episode(&mut self) {
         self.episodes = self.episodes.map(|episodes| episodes + 1);
         for Armed { trigger, left, .. } in &mut self.triggers {
-            if !matches!(trigger.on, Condition::Calm(_)) {
+            if !matches!(trigger.on, EventPattern::Calm(_)) {
                 *left = trigger
                     .times
                     .map(|times| self.chance.between(1, times.into()));
@@ -261,14 +261,14 @@ impl ArmedTriggers {
     }
 }
 
-fn is_met(condition: &Condition, event: &NodeEvent) -> bool {
+fn is_met(condition: &EventPattern, event: &NodeEvent) -> bool {
     match (condition, event) {
-        (Condition::Log(text), NodeEvent::Log(line)) => line.contains(text),
-        (Condition::Role(wanted), NodeEvent::Role(role)) => wanted == role,
-        (Condition::Sync, NodeEvent::Sync { .. })
-        | (Condition::Send, NodeEvent::Send { .. })
-        | (Condition::Answer, NodeEvent::Answer)
-        | (Condition::Vote, NodeEvent::Vote) => true,
+        (EventPattern::Log(text), NodeEvent::Log(line)) => line.contains(text),
+        (EventPattern::Role(wanted), NodeEvent::Role(role)) => wanted == role,
+        (EventPattern::Sync, NodeEvent::Sync { .. })
+        | (EventPattern::Send, NodeEvent::Send { .. })
+        | (EventPattern::Answer, NodeEvent::Answer)
+        | (EventPattern::Vote, NodeEvent::Vote) => true,
         _ => false,
     }
 }

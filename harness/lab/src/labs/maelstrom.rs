@@ -30,7 +30,7 @@ use testimony_history::Model;
 use crate::lab::error::LabError;
 use crate::run::{BuildLab, Ended, LabOptions, perform};
 
-use cluster::Cluster;
+use cluster::MaelstromLab;
 
 /// Its name in plans, as a lab and as the target that is in it.
 pub const LAB: &str = LabKind::Maelstrom.name();
@@ -95,7 +95,9 @@ pub fn info() -> TargetInfo {
 /// recording cannot be written.
 pub async fn run(plan: &Plan, options: LabOptions) -> Result<Ended, LabError> {
     let build: BuildLab = Box::new(|plan, launcher, folder, notes| {
-        Box::pin(async move { Ok(Arc::new(Cluster::new(plan, launcher, folder, notes)?) as _) })
+        Box::pin(
+            async move { Ok(Arc::new(MaelstromLab::new(plan, launcher, folder, notes)?) as _) },
+        )
     });
     perform(plan, build, options).await
 }

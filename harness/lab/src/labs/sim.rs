@@ -24,9 +24,11 @@ use testimony_consensus::protocols::{self, Task};
 use testimony_consensus::replica::Servable;
 use testimony_engine::{Plan, RunSpec};
 
-use cores::{Cluster, Cores};
-pub use finding::{Costs, Finding, Latency, SimError, SimRun, Simulated, Traffic};
-pub(crate) use network::{Network, Passage};
+use cores::{Cores, TypedCores};
+pub use finding::{
+    Costs, Finding, Latency, MessageTraffic, MessageTraffic as Traffic, SimError, SimRun, Simulated,
+};
+pub(crate) use network::{Passage, SimNetwork};
 use world::World;
 
 /// What a simulated run is to leave besides what every run leaves.
@@ -89,7 +91,7 @@ fn run_replica<R: Replica<Machine = Store>>(
     options: SimOptions,
 ) -> Result<SimRun, SimError> {
     let audits = RunSpec::of(plan).keys().sim.audit;
-    perform(plan, &Cluster::<R>::new(plan.nodes, audits), options)
+    perform(plan, &TypedCores::<R>::new(plan.nodes, audits), options)
 }
 
 fn perform(plan: &Plan, cores: &dyn Cores, options: SimOptions) -> Result<SimRun, SimError> {

@@ -150,12 +150,12 @@ pub(crate) enum Turn {
 /// One direction of a link, shared by all connections whose bytes cross it.
 #[derive(Debug)]
 pub(crate) struct Gate {
-    state: Mutex<State>,
+    state: Mutex<GateState>,
     changes: watch::Sender<()>,
 }
 
 #[derive(Debug)]
-struct State {
+struct GateState {
     shape: Shape,
     /// How many packets in a hundred are lost.
     losses: u32,
@@ -174,7 +174,7 @@ const RESENDS_MAX: i32 = 5;
 
 impl Gate {
     pub(crate) fn new() -> Self {
-        let state = State {
+        let state = GateState {
             shape: Shape::default(),
             losses: 0,
             free_at: None,
@@ -232,7 +232,7 @@ impl Gate {
     }
 
     /// The state stays whole at every step, so a panic elsewhere does not spoil it.
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, GateState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -245,7 +245,7 @@ pub(crate) struct Offer<'a> {
     pub(crate) counters: &'a Counters,
 }
 
-impl State {
+impl GateState {
     /// How many bytes may go now, or what to wait for.
     fn admit(&self, offer: &Offer<'_>, now: Instant) -> Result<usize, Turn> {
         if self.shape.cut {

@@ -18,7 +18,7 @@ const READ_BYTES: usize = 16 * 1024;
 
 /// Why a direction of a connection carries no more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub(crate) enum PipeEnd {
     /// The end of the sender's stream has crossed.
     Crossed,
     /// The receiver takes no more.
@@ -31,7 +31,7 @@ pub(crate) async fn carry(
     receiver: &TcpStream,
     (gate, counters): (&Gate, &Counters),
     mut luck: ChaCha8Rng,
-) -> End {
+) -> PipeEnd {
     let mut changes = gate.changes();
     let mut queue = Queue::default();
     let mut buffer = vec![0; READ_BYTES];
@@ -40,10 +40,10 @@ pub(crate) async fn carry(
         changes.mark_unchanged();
         let turn = queue.advance(gate, counters, receiver);
         if matches!(turn, Some(Turn::Broken)) {
-            return End::Broken;
+            return PipeEnd::Broken;
         }
         if queue.finished() {
-            return End::Crossed;
+            return PipeEnd::Crossed;
         }
         tokio::select! {
             readable = sender.readable(), if queue.takes_more() => {

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::gate::{Counters, Gate};
-use super::pipe::{self, End};
+use super::pipe::{self, PipeEnd};
 
 /// How long a destination may take to accept; on loopback it answers at once or never.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(2);
@@ -220,12 +220,12 @@ async fn both_ways(
     while !(there_broken && back_broken) {
         tokio::select! {
             end = &mut there, if !there_broken => match end {
-                End::Crossed => return,
-                End::Broken => there_broken = true,
+                PipeEnd::Crossed => return,
+                PipeEnd::Broken => there_broken = true,
             },
             end = &mut back, if !back_broken => match end {
-                End::Crossed => return,
-                End::Broken => back_broken = true,
+                PipeEnd::Crossed => return,
+                PipeEnd::Broken => back_broken = true,
             },
         }
     }

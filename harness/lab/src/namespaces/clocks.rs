@@ -16,7 +16,7 @@ mod vdso;
 use std::collections::BTreeSet;
 use std::io;
 
-use hold::Held;
+use hold::StoppedProcesses;
 use memory::Memory;
 pub use skew::{ClockError, Skew};
 use vdso::Vdso;
@@ -76,7 +76,7 @@ async fn change(process: u32, skew: Option<Skew>) -> Result<usize, ClockError> {
         Some(_) => askers(process, &pristine).await.map_err(at(process))?,
         None => BTreeSet::new(),
     };
-    let held = Held::outside(process, &pristine.fragile()).await;
+    let held = StoppedProcesses::outside(process, &pristine.fragile()).await;
     let held = held.map_err(at(process))?;
     for member in held.members() {
         let memory = Memory::open(member).map_err(at(member))?;

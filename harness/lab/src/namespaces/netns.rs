@@ -14,9 +14,9 @@ mod support;
 mod trial;
 mod words;
 
-pub(crate) use counts::Counts;
+pub(crate) use counts::LinkCounts;
 pub use enter::{be_first, cross, enter};
-pub(crate) use network::Network;
+pub(crate) use network::BridgeNetwork;
 pub use support::{Support, Support as Faculty};
 pub use trial::{try_from_outside, try_out};
 pub use words::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, LAB, TRY_SUBCOMMAND};

@@ -28,11 +28,11 @@ pub(crate) struct LabHost {
     /// The nodes' network namespaces, once they exist.
     pub(crate) spaces: OnceLock<BTreeMap<NodeName, Option<PathBuf>>>,
     breaks: mpsc::UnboundedSender<LabError>,
-    held: Mutex<Held>,
+    held: Mutex<HostResources>,
 }
 
 #[derive(Default)]
-struct Held {
+struct HostResources {
     clients: Vec<Arc<ClientProcess>>,
     ports: Vec<ReservedPort>,
 }
@@ -69,7 +69,7 @@ impl LabHost {
             .for_each(|client| client.destroy());
     }
 
-    fn held(&self) -> MutexGuard<'_, Held> {
+    fn held(&self) -> MutexGuard<'_, HostResources> {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

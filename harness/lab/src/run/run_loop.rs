@@ -39,7 +39,7 @@ const START_NOTICE: Duration = Duration::from_secs(15);
 
 /// Everything of a run.
 pub(super) struct RunLoop {
-    _guard: Guard,
+    _guard: DestroyOnDrop,
     _log_reporter: JoinSet<()>,
     clock: Clock,
     conductor: Conductor,
@@ -48,7 +48,7 @@ pub(super) struct RunLoop {
     options: LabOptions,
     lab: Arc<dyn Lab>,
     injections: Injections,
-    works: FuturesUnordered<BoxFuture<'static, Work>>,
+    works: FuturesUnordered<BoxFuture<'static, FaultReport>>,
     recording: Recording,
     journal: Journal<File>,
     journal_path: PathBuf,
@@ -66,24 +66,24 @@ pub(super) struct RunLoop {
 
 /// Ends all nodes at once when a run is dropped in the middle, by a panic or by its caller. Tasks
 /// that still hold the lab would otherwise keep them for a moment.
-struct Guard(Arc<dyn Lab>);
+struct DestroyOnDrop(Arc<dyn Lab>);
 
-impl Drop for Guard {
+impl Drop for DestroyOnDrop {
     fn drop(&mut self) {
         self.0.destroy();
     }
 }
 
 /// What the lab has finished doing to the cluster.
-enum Work {
+enum FaultReport {
     Injected(u64, Seen),
     Healed(u64, Seen),
 }
 
 /// What happened.
-enum Event {
+enum LoopEvent {
     Signal(Signal),
-    Work(Work),
+    Work(FaultReport),
     Death(Death),
     Break(LabError),
     Tick,
@@ -108,7 +108,7 @@ impl RunLoop {
             breaks: sender,
         };
         let lab = build(plan, options.launcher.clone(), &folder, notes).await?;
-        let guard = Guard(Arc::clone(&lab));
+        let guard = DestroyOnDrop(Arc::clone(&lab));
         let recording = Recording::create(&folder, plan, clock)?;
         let journal_path = folder.file("injections.jsonl");
         let out = File::create(&journal_path).map_err(LabError::write(&journal_path))?;
@@ -263,18 +263,18 @@ impl RunLoop {
                 self.carry_out(command);
             }
             commands = match self.next_event().await {
-                Event::Signal(signal) => self.signal(signal),
-                Event::Work(work) => self.worked(work)?,
-                Event::Tick => {
+                LoopEvent::Signal(signal) => self.signal(signal),
+                LoopEvent::Work(work) => self.worked(work)?,
+                LoopEvent::Tick => {
                     let status = self.look()?;
                     self.signal(Signal::Status(status))
                 }
-                Event::Interrupt => self.signal(Signal::Interrupted),
-                Event::Death(death) => {
+                LoopEvent::Interrupt => self.signal(Signal::Interrupted),
+                LoopEvent::Death(death) => {
                     self.died(death);
                     Vec::new()
                 }
-                Event::Break(error) => return Err(error),
+                LoopEvent::Break(error) => return Err(error),
             };
         }
     }
@@ -297,10 +297,10 @@ impl RunLoop {
         self.watch.begin_to_settle(&self.conductor);
         while self.watch.is_settling() {
             match self.next_event().await {
-                Event::Tick => drop(self.observe(self.clock.now())?),
-                Event::Death(death) => self.died(death),
-                Event::Break(error) => return Err(error),
-                Event::Interrupt => break,
+                LoopEvent::Tick => drop(self.observe(self.clock.now())?),
+                LoopEvent::Death(death) => self.died(death),
+                LoopEvent::Break(error) => return Err(error),
+                LoopEvent::Interrupt => break,
                 _ => {}
             }
         }
@@ -314,7 +314,7 @@ impl RunLoop {
         let mut notice = Some(Instant::now() + START_NOTICE).filter(|at| *at < deadline);
         loop {
             match self.next_event().await {
-                Event::Tick => {
+                LoopEvent::Tick => {
                     let status = self.look()?;
                     if self.serves(&status) {
                         self.adapt_to(self.clock.now().into());
@@ -334,10 +334,10 @@ impl RunLoop {
                         });
                     }
                 }
-                Event::Death(death) => return Err(LabError::DiedAtStart(Box::new(death))),
-                Event::Break(error) => return Err(error),
-                Event::Interrupt => return Err(LabError::Interrupted),
-                Event::Signal(_) | Event::Work(_) => {}
+                LoopEvent::Death(death) => return Err(LabError::DiedAtStart(Box::new(death))),
+                LoopEvent::Break(error) => return Err(error),
+                LoopEvent::Interrupt => return Err(LabError::Interrupted),
+                LoopEvent::Signal(_) | LoopEvent::Work(_) => {}
             }
         }
     }
@@ -358,19 +358,19 @@ impl RunLoop {
         one_leads(status)
     }
 
-    async fn next_event(&mut self) -> Event {
+    async fn next_event(&mut self) -> LoopEvent {
         let wake = self.wake.map(|point| self.clock.instant(point));
         tokio::select! {
-            Some(signal) = self.signals.recv() => Event::Signal(signal),
-            Some(work) = self.works.next() => Event::Work(work),
-            Some(death) = self.death_notes.recv() => Event::Death(death),
-            Some(error) = self.breaks.recv() => Event::Break(error),
-            Some(()) = self.options.interrupts.recv() => Event::Interrupt,
+            Some(signal) = self.signals.recv() => LoopEvent::Signal(signal),
+            Some(work) = self.works.next() => LoopEvent::Work(work),
+            Some(death) = self.death_notes.recv() => LoopEvent::Death(death),
+            Some(error) = self.breaks.recv() => LoopEvent::Break(error),
+            Some(()) = self.options.interrupts.recv() => LoopEvent::Interrupt,
             () = wait_until(wake) => {
                 self.wake = None;
-                Event::Signal(Signal::Woke)
+                LoopEvent::Signal(Signal::Woke)
             }
-            _ = self.ticks.tick() => Event::Tick,
+            _ = self.ticks.tick() => LoopEvent::Tick,
         }
     }
 
@@ -424,20 +424,20 @@ impl RunLoop {
             .requested(injection, kind, action.clone(), self.clock.now());
         let injections = self.injections.clone();
         self.works.push(Box::pin(async move {
-            Work::Injected(injection, injections.inject(injection, &action).await)
+            FaultReport::Injected(injection, injections.inject(injection, &action).await)
         }));
     }
 
     fn heal(&mut self, injection: u64) {
         tracing::info!(injection, "healing");
         let injections = self.injections.clone();
-        let work = async move { Work::Healed(injection, injections.heal(injection).await) };
+        let work = async move { FaultReport::Healed(injection, injections.heal(injection).await) };
         self.works.push(Box::pin(work));
     }
 
-    fn worked(&mut self, work: Work) -> Result<Vec<Command>, LabError> {
+    fn worked(&mut self, work: FaultReport) -> Result<Vec<Command>, LabError> {
         let signal = match work {
-            Work::Injected(injection, seen) => {
+            FaultReport::Injected(injection, seen) => {
                 let written = self.journal.injected(injection, &seen);
                 written.map_err(LabError::write(&self.journal_path))?;
                 match seen {
@@ -445,7 +445,7 @@ impl RunLoop {
                     Err(reason) => Signal::InjectFailed { injection, reason },
                 }
             }
-            Work::Healed(injection, seen) => {
+            FaultReport::Healed(injection, seen) => {
                 let written = self.journal.healed(injection, &seen);
                 written.map_err(LabError::write(&self.journal_path))?;
                 match seen {

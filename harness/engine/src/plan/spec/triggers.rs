@@ -6,7 +6,7 @@ use super::RunSpec;
 use crate::fault::{FaultKind, PlannedInjection};
 use crate::labs::{Capability, NodeSource};
 use crate::plan::PlanError;
-use crate::trigger::{Condition, StrikeLog};
+use crate::trigger::{EventPattern, StrikeLog};
 
 impl RunSpec {
     /// The kinds of the planned injections, and of the strikes that triggers may make.
@@ -58,9 +58,9 @@ impl RunSpec {
         let lab = self.lab_kind();
         for (number, trigger) in (1..).zip(&self.keys.triggers) {
             let is_seen = match trigger.on {
-                Condition::Sync => lab.can(Capability::Disks),
-                Condition::Send => lab.is_simulated() || lab.row().nodes == NodeSource::Started,
-                Condition::Log(_) => lab.row().nodes != NodeSource::Running,
+                EventPattern::Sync => lab.can(Capability::Disks),
+                EventPattern::Send => lab.is_simulated() || lab.row().nodes == NodeSource::Started,
+                EventPattern::Log(_) => lab.row().nodes != NodeSource::Running,
                 _ => true,
             };
             if !is_seen {

@@ -53,7 +53,7 @@ struct Reader<'a> {
 
 /// The simple command that is being read, without its quotes.
 #[derive(Default)]
-struct Command {
+struct SimpleCommand {
     words: Vec<String>,
     word: String,
 }
@@ -67,7 +67,7 @@ struct HereDocument {
 impl Reader<'_> {
     /// Reads commands; those `in_parentheses` up to the closing one.
     fn commands(&mut self, in_parentheses: bool) -> ControlFlow<String> {
-        let (mut command, mut documents) = (Command::default(), Vec::new());
+        let (mut command, mut documents) = (SimpleCommand::default(), Vec::new());
         // A pattern of `case` ends with a parenthesis that closes nothing.
         let mut open_cases = 0;
         while let Some(character) = self.next() {
@@ -103,12 +103,12 @@ impl Reader<'_> {
                 },
                 '<' if !self.eat("<<") && self.eat("<") => documents.push(self.delimiter(&command)),
                 '\n' => {
-                    command = Command::default();
+                    command = SimpleCommand::default();
                     for document in documents.drain(..) {
                         self.here_document(&document)?;
                     }
                 }
-                ';' | '&' | '|' | ')' => command = Command::default(),
+                ';' | '&' | '|' | ')' => command = SimpleCommand::default(),
                 ' ' | '\t' | '<' | '>' => {}
                 _ => command.word.push(character),
             }
@@ -116,7 +116,7 @@ impl Reader<'_> {
         Break(command.quote(self.value))
     }
 
-    fn double_quotes(&mut self, command: &mut Command) -> ControlFlow<String> {
+    fn double_quotes(&mut self, command: &mut SimpleCommand) -> ControlFlow<String> {
         while let Some(character) = self.next() {
             match character {
                 '"' => return Continue(()),
@@ -167,7 +167,7 @@ impl Reader<'_> {
     }
 
     /// After `<<`.
-    fn delimiter(&mut self, command: &Command) -> HereDocument {
+    fn delimiter(&mut self, command: &SimpleCommand) -> HereDocument {
         self.eat("-");
         let rest = self.rest.trim_start_matches([' ', '\t']);
         let end = rest.find(|it| " \t\n;&|()<>".contains(it));
@@ -229,7 +229,7 @@ impl Reader<'_> {
     }
 }
 
-impl Command {
+impl SimpleCommand {
     fn end_word(&mut self) {
         if !self.word.is_empty() {
             self.words.push(std::mem::take(&mut self.word));

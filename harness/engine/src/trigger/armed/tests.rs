@@ -12,7 +12,7 @@ fn armed(triggers: &[Trigger], seed: u64) -> ArmedTriggers {
     ArmedTriggers::new(triggers.to_vec(), nodes, seed)
 }
 
-fn kill_on(condition: Condition) -> Trigger {
+fn kill_on(condition: EventPattern) -> Trigger {
     Trigger::new(condition, vec![Strike::Kill])
 }
 
@@ -37,7 +37,7 @@ fn status(roles: [(Role, u64); 3]) -> ClusterStatus {
 fn a_trigger_strikes_the_node_of_a_matching_event_as_often_as_it_may() {
     let trigger = Trigger {
         times: Some(2),
-        ..kill_on(Condition::Log("installing snapshot".to_owned()))
+        ..kill_on(EventPattern::Log("installing snapshot".to_owned()))
     };
     let mut triggers = armed(&[trigger], 1);
     assert_eq!(triggers.unfired().count(), 1);
@@ -56,7 +56,7 @@ fn a_trigger_strikes_the_node_of_a_matching_event_as_often_as_it_may() {
 #[test]
 fn a_status_shows_new_leaders_and_votes_once() {
     use Role::{Follower, Leader};
-    let mut triggers = armed(&[kill_on(Condition::Vote)], 1);
+    let mut triggers = armed(&[kill_on(EventPattern::Vote)], 1);
     triggers.changes_in(&status([(Leader, 1), (Follower, 1), (Follower, 1)]));
     let elected = status([(Leader, 1), (Leader, 2), (Follower, 2)]);
     let changes = [(1, NodeEvent::Role(Leader)), (2, NodeEvent::Vote)];
@@ -69,9 +69,9 @@ fn a_chain_begins_only_after_calm_and_keeps_its_limit() {
     let second = Duration::from_secs(1);
     let chain = Trigger {
         times: Some(5),
-        ..kill_on(Condition::Answer)
+        ..kill_on(EventPattern::Answer)
     };
-    let opening = Trigger::new(Condition::Calm(second), vec![Strike::Isolate]);
+    let opening = Trigger::new(EventPattern::Calm(second), vec![Strike::Isolate]);
     for seed in 0..50 {
         let mut triggers = armed(&[chain.clone(), opening.clone()], seed);
         triggers.changes_in(&status([(Role::Leader, 1); 3]));
@@ -88,7 +88,7 @@ fn a_deferred_strike_comes_at_a_later_event_and_not_after_its_time() {
     let trigger = Trigger {
         defer: 100,
         times: Some(1),
-        ..kill_on(Condition::Answer)
+        ..kill_on(EventPattern::Answer)
     };
     for (later, expected) in [(Nanos::from_millis(1), 1), (Nanos::from_secs(9), 0)] {
         let mut triggers = armed(std::slice::from_ref(&trigger), 3);
@@ -106,7 +106,7 @@ fn any_events_give_strikes_within_the_ranges_and_the_same_for_the_same_seed() {
         peer: 50,
         defer: 30,
         ..Trigger::new(
-            Condition::Rare(Duration::from_millis(250)),
+            EventPattern::Rare(Duration::from_millis(250)),
             vec![Strike::CutPair, Strike::Split, Strike::Delay],
         )
     };

@@ -176,7 +176,7 @@ async fn proxied(plan: &Plan, folder: &Folder, clock: Clock) -> io::Result<Wired
 
 /// Gives every node an address of its own.
 async fn bridged(names: &[NodeName], switched: Option<u64>, folder: &Folder) -> io::Result<Wired> {
-    let network = netns::Network::build(names, switched).await?;
+    let network = netns::BridgeNetwork::build(names, switched).await?;
     let addresses: BTreeMap<_, _> = names
         .iter()
         .filter_map(|name| Some((name.clone(), network.address(name)?)))

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
-use testimony_engine::trigger::{Condition, NodeEvent};
+use testimony_engine::trigger::{EventPattern, NodeEvent};
 use testimony_engine::{FaultKind, NodeName, RunSpec};
 
 use crate::lab::events::EventSink;
@@ -65,7 +65,7 @@ impl Equipment {
             .keys()
             .triggers
             .iter()
-            .any(|it| it.on == Condition::Sync);
+            .any(|it| it.on == EventPattern::Sync);
         if loses_power || awaits_syncs || plans(plan, hinders_saves) {
             for node in plan.node_names() {
                 let supervisor = match loses_power {

@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 
 use crate::lab::death::{Death, watch};
 use crate::os::process::{Exit, Spawner};
-use node::Node;
+use node::LocalNode;
 pub(crate) use node::Place;
 pub use node::command_line;
 
@@ -28,7 +28,7 @@ const STOP_PATIENCE: Duration = Duration::from_secs(3);
 #[derive(Debug)]
 pub(crate) struct Nodes {
     spawner: Spawner,
-    nodes: BTreeMap<NodeName, Node>,
+    nodes: BTreeMap<NodeName, LocalNode>,
     deaths: mpsc::UnboundedSender<Death>,
 }
 
@@ -41,7 +41,7 @@ impl Nodes {
     ) -> Self {
         let nodes = specs
             .into_iter()
-            .map(|(name, (spec, place))| (name, Node::new(spec, place)))
+            .map(|(name, (spec, place))| (name, LocalNode::new(spec, place)))
             .collect();
         Nodes {
             spawner,
@@ -107,7 +107,7 @@ impl Nodes {
 
     /// Whether it is there: started, not killed since, and not ended by itself.
     pub(crate) fn is_running(&self, name: &NodeName) -> bool {
-        self.nodes.get(name).is_some_and(Node::is_running)
+        self.nodes.get(name).is_some_and(LocalNode::is_running)
     }
 
     /// Whether a node may end by itself from now on, because something is done to it that no
@@ -154,7 +154,7 @@ impl Nodes {
     pub(crate) fn processes(&self, name: &NodeName) -> Vec<u32> {
         self.nodes
             .get(name)
-            .map(Node::processes)
+            .map(LocalNode::processes)
             .unwrap_or_default()
     }
 
@@ -194,10 +194,10 @@ impl Nodes {
 
     /// Kills and reaps all that is left, without the runtime.
     pub(crate) fn destroy(&self) {
-        self.nodes.values().for_each(Node::destroy);
+        self.nodes.values().for_each(LocalNode::destroy);
     }
 
-    fn node(&self, name: &NodeName) -> io::Result<&Node> {
+    fn node(&self, name: &NodeName) -> io::Result<&LocalNode> {
         self.nodes
             .get(name)
             .ok_or_else(|| io::Error::other(format!("there is no node {name}")))

@@ -14,15 +14,15 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 
 use super::codes::{NO_SUCH_KEY, PRECONDITION_FAILED, is_definite};
-use super::message::{Message, body};
-use super::network::Network;
+use super::message::{MaelstromMessage, body};
+use super::network::MessageRouter;
 use crate::lab::error::LabError;
 
 /// Sequential; it never asks twice.
 pub(crate) struct MaelstromClient {
-    network: Arc<Network>,
+    network: Arc<MessageRouter>,
     name: String,
-    inbox: mpsc::UnboundedReceiver<Message>,
+    inbox: mpsc::UnboundedReceiver<MaelstromMessage>,
     breaks: mpsc::UnboundedSender<LabError>,
     options: ClientOptions,
     /// The number of the last request.
@@ -31,7 +31,7 @@ pub(crate) struct MaelstromClient {
 
 impl MaelstromClient {
     pub(crate) fn new(
-        network: Arc<Network>,
+        network: Arc<MessageRouter>,
         process: ProcessId,
         breaks: mpsc::UnboundedSender<LabError>,
         options: ClientOptions,
@@ -54,7 +54,7 @@ impl MaelstromClient {
         };
         self.number += 1;
         body.insert("msg_id".to_owned(), self.number.into());
-        let message = Message {
+        let message = MaelstromMessage {
             src: self.name.clone(),
             dest: node.to_string(),
             body,
@@ -70,7 +70,7 @@ impl MaelstromClient {
     }
 
     /// The reply to the last request. Others are late, or come twice.
-    async fn reply(&mut self) -> Option<Message> {
+    async fn reply(&mut self) -> Option<MaelstromMessage> {
         loop {
             let message = self.inbox.recv().await?;
             if message.in_reply_to() == Some(self.number) {
@@ -79,7 +79,7 @@ impl MaelstromClient {
         }
     }
 
-    fn ending(&self, call: &Call, reply: &Message) -> Ending {
+    fn ending(&self, call: &Call, reply: &MaelstromMessage) -> Ending {
         match ending(call, &reply.body) {
             Some(ending) => ending,
             None => {

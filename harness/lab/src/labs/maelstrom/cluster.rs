@@ -12,8 +12,8 @@ use tokio::task::JoinHandle;
 
 use super::client::MaelstromClient;
 use super::faults;
-use super::network::Network;
-use super::node::Node;
+use super::network::MessageRouter;
+use super::node::MaelstromNode;
 use crate::lab::error::LabError;
 use crate::lab::injection::Prepared;
 use crate::lab::{Lab, Notes};
@@ -25,16 +25,16 @@ use crate::recording::folder::Folder;
 const STOP_PATIENCE: Duration = Duration::from_secs(3);
 
 /// All nodes of a run. Dropping it ends them.
-pub(crate) struct Cluster {
-    pub(super) network: Arc<Network>,
-    pub(super) nodes: BTreeMap<NodeName, Node>,
+pub(crate) struct MaelstromLab {
+    pub(super) network: Arc<MessageRouter>,
+    pub(super) nodes: BTreeMap<NodeName, MaelstromNode>,
     pub(super) spawner: Spawner,
     pub(super) link_faults: LinkFaults,
     notes: Notes,
     delivery: JoinHandle<()>,
 }
 
-impl Cluster {
+impl MaelstromLab {
     /// Opens the network. No node runs yet. Must be called within a runtime.
     pub(crate) fn new(
         plan: &RunSpec,
@@ -43,12 +43,12 @@ impl Cluster {
         notes: Notes,
     ) -> Result<Self, LabError> {
         let names = plan.node_names();
-        let network = Network::new(plan.seed, names.clone());
+        let network = MessageRouter::new(plan.seed, names.clone());
         let command = plan.program.clone().unwrap_or_default();
         let node = |(place, name): (usize, &NodeName)| {
             let (network, folder) = (Arc::clone(&network), folder.node(name));
             let everyone = names.clone();
-            let node = Node::new(
+            let node = MaelstromNode::new(
                 place,
                 everyone,
                 command.clone(),
@@ -58,7 +58,7 @@ impl Cluster {
             );
             (name.clone(), node)
         };
-        Ok(Cluster {
+        Ok(MaelstromLab {
             nodes: names.iter().enumerate().map(node).collect(),
             spawner: Spawner::for_plan(launcher, plan).map_err(LabError::Network)?,
             link_faults: LinkFaults::default(),
@@ -69,13 +69,13 @@ impl Cluster {
     }
 
     /// The node of that name.
-    pub(super) fn node(&self, name: &NodeName) -> Result<&Node, String> {
+    pub(super) fn node(&self, name: &NodeName) -> Result<&MaelstromNode, String> {
         let node = self.nodes.get(name);
         node.ok_or_else(|| format!("there is no node {name}"))
     }
 }
 
-impl Lab for Cluster {
+impl Lab for MaelstromLab {
     fn start(&self) -> BoxFuture<'_, Result<(), LabError>> {
         Box::pin(async {
             for (name, node) in &self.nodes {
@@ -94,7 +94,7 @@ impl Lab for Cluster {
     }
 
     fn status<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Option<NodeStatus>> {
-        let serves = self.nodes.get(node).is_some_and(Node::serves);
+        let serves = self.nodes.get(node).is_some_and(MaelstromNode::serves);
         let status = serves.then(|| NodeStatus {
             alive: true,
             ..NodeStatus::default()
@@ -138,11 +138,11 @@ impl Lab for Cluster {
     }
 
     fn destroy(&self) {
-        self.nodes.values().for_each(Node::destroy);
+        self.nodes.values().for_each(MaelstromNode::destroy);
     }
 }
 
-impl Drop for Cluster {
+impl Drop for MaelstromLab {
     fn drop(&mut self) {
         self.destroy();
         self.delivery.abort();

@@ -7,7 +7,7 @@ use std::time::Duration;
 use testimony_engine::{Action, BoxFuture, Link, NodeName};
 use tokio::time::sleep;
 
-use super::cluster::Cluster;
+use super::cluster::MaelstromLab;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::{Seen, all, at};
 use crate::link::{Effect, LinkFault, Shape};
@@ -15,7 +15,7 @@ use crate::link::{Effect, LinkFault, Shape};
 /// How often a node is asked whether it is back.
 const LOOK_INTERVAL: Duration = Duration::from_millis(10);
 
-pub(super) fn prepare(cluster: Arc<Cluster>, action: &Action) -> Result<Prepared, String> {
+pub(super) fn prepare(cluster: Arc<MaelstromLab>, action: &Action) -> Result<Prepared, String> {
     Ok(match action.clone() {
         Action::Cut { .. }
         | Action::Slow { .. }
@@ -29,7 +29,7 @@ pub(super) fn prepare(cluster: Arc<Cluster>, action: &Action) -> Result<Prepared
 }
 
 /// A fault of the simulated links over which the lab routes the nodes' messages.
-struct RouterFault(Arc<Cluster>, Arc<LinkFault>);
+struct RouterFault(Arc<MaelstromLab>, Arc<LinkFault>);
 
 impl Injection for RouterFault {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
@@ -49,7 +49,7 @@ impl Injection for RouterFault {
     }
 }
 
-struct StdioKill(Arc<Cluster>, BTreeSet<NodeName>);
+struct StdioKill(Arc<MaelstromLab>, BTreeSet<NodeName>);
 
 impl Injection for StdioKill {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
@@ -78,7 +78,7 @@ impl Injection for StdioKill {
     }
 }
 
-struct StdioPause(Arc<Cluster>, BTreeSet<NodeName>);
+struct StdioPause(Arc<MaelstromLab>, BTreeSet<NodeName>);
 
 impl Injection for StdioPause {
     fn inject(&mut self) -> BoxFuture<'_, Seen> {
@@ -96,7 +96,7 @@ impl Injection for StdioPause {
     }
 }
 
-impl Cluster {
+impl MaelstromLab {
     fn set(&self, effects: Vec<(Link, Effect)>) {
         for (link, effect) in effects {
             self.network.shape(&link, effect.shape, effect.flaws);

@@ -5,13 +5,13 @@ use serde_json::{Map, Value as Json};
 
 /// What a node or a client says to another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Message {
+pub(crate) struct MaelstromMessage {
     pub(crate) src: String,
     pub(crate) dest: String,
     pub(crate) body: Map<String, Json>,
 }
 
-impl Message {
+impl MaelstromMessage {
     /// Reads a line that a node wrote. What its body says is between the node and whoever it is
     /// for: Maelstrom's network (`src/maelstrom/net.clj`, `Message`) does not ask for a `type`, and
     /// nodes may do without one among themselves.
@@ -45,11 +45,11 @@ impl Message {
     }
 
     /// A reply to it, whose body says this.
-    pub(crate) fn reply(&self, mut body: Map<String, Json>) -> Message {
+    pub(crate) fn reply(&self, mut body: Map<String, Json>) -> MaelstromMessage {
         if let Some(number) = self.number() {
             body.insert("in_reply_to".to_owned(), number.clone());
         }
-        Message {
+        MaelstromMessage {
             src: self.dest.clone(),
             dest: self.src.clone(),
             body,

@@ -13,30 +13,30 @@ use testimony_engine::{Flaws, Link, Nanos, NodeName};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep_until;
 
-use super::message::Message;
+use super::message::MaelstromMessage;
 use super::services::{NAMES, Services};
 use crate::labs::sim::{self, Passage};
 use crate::link::Shape;
 use crate::os::clock::Clock;
 
 /// What comes and goes.
-pub(crate) struct Network {
+pub(crate) struct MessageRouter {
     clock: Clock,
     nodes: Vec<NodeName>,
-    state: Mutex<State>,
+    state: Mutex<RouterState>,
     /// Something is to arrive earlier than all that was under way.
     changed: Notify,
 }
 
-struct State {
-    links: sim::Network,
+struct RouterState {
+    links: sim::SimNetwork,
     services: Services,
     /// By when it arrives, and in which order it was sent.
     under_way: BTreeMap<(Nanos, u64), Letter>,
     letters: u64,
     /// Where the lines for each node go, if it is there.
     inboxes: Vec<Option<mpsc::UnboundedSender<String>>>,
-    clients: BTreeMap<String, mpsc::UnboundedSender<Message>>,
+    clients: BTreeMap<String, mpsc::UnboundedSender<MaelstromMessage>>,
 }
 
 /// A message on its way.
@@ -48,7 +48,7 @@ struct Letter {
 
 enum Addressee {
     Node(usize, String),
-    Service(Message),
+    Service(MaelstromMessage),
     /// A probe of the lab's own: it only tells when it arrived.
     Probe(mpsc::UnboundedSender<Nanos>),
 }
@@ -62,17 +62,17 @@ pub(crate) enum Unknown {
     Sender(String),
 }
 
-impl Network {
+impl MessageRouter {
     pub(crate) fn new(seed: u64, nodes: Vec<NodeName>) -> Arc<Self> {
-        let state = State {
-            links: sim::Network::steady(seed, nodes.len()),
+        let state = RouterState {
+            links: sim::SimNetwork::steady(seed, nodes.len()),
             services: Services::new(seed),
             under_way: BTreeMap::new(),
             letters: 0,
             inboxes: vec![None; nodes.len()],
             clients: BTreeMap::new(),
         };
-        Arc::new(Network {
+        Arc::new(MessageRouter {
             clock: Clock::start(),
             nodes,
             state: Mutex::new(state),
@@ -102,7 +102,7 @@ impl Network {
     ///
     /// # Errors
     /// If it is by nobody, or for nobody.
-    pub(crate) fn send(&self, from: usize, message: Message) -> Result<(), Unknown> {
+    pub(crate) fn send(&self, from: usize, message: MaelstromMessage) -> Result<(), Unknown> {
         if !self.knows(&message.src) {
             return Err(Unknown::Sender(message.src));
         }
@@ -129,7 +129,7 @@ impl Network {
     }
 
     /// Takes a message of a client. Whether the node was there to hear it.
-    pub(crate) fn call(&self, message: &Message) -> bool {
+    pub(crate) fn call(&self, message: &MaelstromMessage) -> bool {
         let place = self.place(&message.dest);
         let state = self.state();
         let inbox = place.and_then(|place| state.inboxes[place].as_ref());
@@ -137,7 +137,7 @@ impl Network {
     }
 
     /// A client begins to listen.
-    pub(crate) fn register(&self, client: &str) -> mpsc::UnboundedReceiver<Message> {
+    pub(crate) fn register(&self, client: &str) -> mpsc::UnboundedReceiver<MaelstromMessage> {
         let (sender, inbox) = mpsc::unbounded_channel();
         self.state().clients.insert(client.to_owned(), sender);
         inbox
@@ -161,7 +161,7 @@ impl Network {
     }
 
     /// Loses all that is under way on a link, and with it a probe that was sent just before.
-    pub(crate) fn reset(&self, link: &Link) -> Probe {
+    pub(crate) fn reset(&self, link: &Link) -> ProbeMessage {
         let (sender, arrivals) = mpsc::unbounded_channel();
         let sent = self.clock.now();
         if let Some(ends) = self.ends(link) {
@@ -170,12 +170,12 @@ impl Network {
             state.send(sent, ends, 1, || Addressee::Probe(sender.clone()));
             state.links.reset(ends.0, ends.1);
         }
-        Probe { sent, arrivals }
+        ProbeMessage { sent, arrivals }
     }
 
     /// Sends a probe of so many bytes over a link. What comes out are the times of its arrivals,
     /// counted from when it was sent.
-    pub(crate) fn probe(&self, link: &Link, bytes: usize) -> Probe {
+    pub(crate) fn probe(&self, link: &Link, bytes: usize) -> ProbeMessage {
         let (sender, arrivals) = mpsc::unbounded_channel();
         let sent = self.clock.now();
         if let Some(ends) = self.ends(link) {
@@ -183,7 +183,7 @@ impl Network {
             self.state().send(sent, ends, bytes, probe);
             self.changed.notify_one();
         }
-        Probe { sent, arrivals }
+        ProbeMessage { sent, arrivals }
     }
 
     fn deliver_due(&self) -> Option<Nanos> {
@@ -215,12 +215,12 @@ impl Network {
     }
 
     /// The state stays whole at every step, so a panic elsewhere does not spoil it.
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, RouterState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl RouterState {
     fn send(
         &mut self,
         now: Nanos,
@@ -246,7 +246,7 @@ impl State {
     }
 
     /// Hands a client its message. One that does not listen any more has had its time.
-    fn tell(&self, message: Message) {
+    fn tell(&self, message: MaelstromMessage) {
         if let Some(client) = self.clients.get(&message.dest) {
             let _ = client.send(message);
         }
@@ -282,12 +282,12 @@ impl State {
 }
 
 /// A message of the lab's own over a link.
-pub(crate) struct Probe {
+pub(crate) struct ProbeMessage {
     sent: Nanos,
     arrivals: mpsc::UnboundedReceiver<Nanos>,
 }
 
-impl Probe {
+impl ProbeMessage {
     /// Waits for its arrival; how long it took, or `None` if it is lost.
     pub(crate) async fn arrival(&mut self) -> Option<Duration> {
         self.arrivals.recv().await.map(|at| at.since(self.sent))

@@ -16,8 +16,8 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::message::{Message, body};
-use super::network::Network;
+use super::message::{MaelstromMessage, body};
+use super::network::MessageRouter;
 use crate::lab::Notes;
 use crate::lab::death::watch as watch_over;
 use crate::lab::error::LabError;
@@ -34,13 +34,13 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const TOLD_MAX: usize = 200;
 
 /// A node and, while it runs, its process.
-pub(crate) struct Node {
+pub(crate) struct MaelstromNode {
     name: NodeName,
     place: usize,
     everyone: Vec<NodeName>,
     command: Vec<String>,
     folder: PathBuf,
-    network: Arc<Network>,
+    network: Arc<MessageRouter>,
     notes: Notes,
     present: Mutex<Option<Present>>,
     is_paused: AtomicBool,
@@ -55,16 +55,16 @@ struct Present {
     _streams: JoinSet<()>,
 }
 
-impl Node {
+impl MaelstromNode {
     pub(crate) fn new(
         place: usize,
         everyone: Vec<NodeName>,
         command: Vec<String>,
         folder: PathBuf,
-        network: Arc<Network>,
+        network: Arc<MessageRouter>,
         notes: Notes,
     ) -> Self {
-        Node {
+        MaelstromNode {
             name: everyone[place].clone(),
             place,
             everyone,
@@ -186,9 +186,9 @@ impl Node {
         }
     }
 
-    fn init(&self) -> Message {
+    fn init(&self) -> MaelstromMessage {
         let names: Vec<&str> = self.everyone.iter().map(NodeName::as_str).collect();
-        Message {
+        MaelstromMessage {
             src: DIRECTOR.to_owned(),
             dest: self.name.to_string(),
             body: body(json!({
@@ -280,7 +280,7 @@ async fn say(stdin: &mut pipe::Sender, mut line: String) -> io::Result<()> {
 struct Reader {
     name: NodeName,
     place: usize,
-    network: Arc<Network>,
+    network: Arc<MessageRouter>,
     breaks: mpsc::UnboundedSender<LabError>,
     ready: watch::Sender<bool>,
     first_words: Arc<Notify>,
@@ -311,7 +311,7 @@ impl Reader {
     }
 
     fn hear(&self, line: &str) -> Result<(), String> {
-        let message = Message::parse(line)?;
+        let message = MaelstromMessage::parse(line)?;
         self.first_words.notify_one();
         if message.dest == DIRECTOR {
             return self.hear_of_init(&message);
@@ -322,7 +322,7 @@ impl Reader {
 
     /// Whoever says `init` waits for its reply and passes over everything else, as every client of
     /// Maelstrom does (`recv!` in `src/maelstrom/client.clj`): a node may greet all it hears of.
-    fn hear_of_init(&self, message: &Message) -> Result<(), String> {
+    fn hear_of_init(&self, message: &MaelstromMessage) -> Result<(), String> {
         match message.kind() {
             "init_ok" => {
                 self.ready.send_replace(true);

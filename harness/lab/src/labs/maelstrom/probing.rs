@@ -7,8 +7,8 @@ use futures_util::future::join_all;
 use testimony_engine::Link;
 use tokio::time::{sleep, timeout};
 
-use super::cluster::Cluster;
-use super::network::Probe;
+use super::cluster::MaelstromLab;
+use super::network::ProbeMessage;
 use crate::lab::injection::ALL_CUT;
 use crate::lab::verification::Seen;
 use crate::link::{LinkFault, Shape};
@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 /// A throttled link is given what it passes in so long.
 const THROTTLED: Duration = Duration::from_millis(100);
 
-impl Cluster {
+impl MaelstromLab {
     /// Seen in effect when a probe over each link is lost.
     pub(super) async fn see_cut(&self, links: &BTreeSet<Link>) -> Seen {
         let watches = links.iter().map(|link| async move {
@@ -94,7 +94,8 @@ impl Cluster {
             let volley = open
                 .iter()
                 .flat_map(|link| std::iter::repeat_n(*link, VOLLEY));
-            let mut probes: Vec<Probe> = volley.map(|link| self.network.probe(link, 1)).collect();
+            let mut probes: Vec<ProbeMessage> =
+                volley.map(|link| self.network.probe(link, 1)).collect();
             sleep(WATCH).await;
             for probe in &mut probes {
                 match probe.arrived() {
@@ -113,7 +114,7 @@ impl Cluster {
     /// Loses what is under way. Seen in effect when probes that were under way are lost.
     pub(super) async fn reset(&self, links: &BTreeSet<Link>) -> Seen {
         let reset = |link| (link, self.network.reset(link));
-        let probes: Vec<(&Link, Probe)> = links.iter().map(reset).collect();
+        let probes: Vec<(&Link, ProbeMessage)> = links.iter().map(reset).collect();
         sleep(WATCH).await;
         for (link, mut probe) in probes {
             if probe.arrived() > 0 {

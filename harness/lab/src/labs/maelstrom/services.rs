@@ -12,7 +12,7 @@ use serde_json::{Map, Value as Json, json};
 use testimony_engine::Chance;
 
 use super::codes::{MALFORMED, NO_SUCH_KEY, NOT_SUPPORTED, PRECONDITION_FAILED};
-use super::message::{Message, body};
+use super::message::{MaelstromMessage, body};
 
 /// In how many states, the present one among them, a request to `seq-kv` may find it: as many as
 /// `sequential` in `service.clj` keeps.
@@ -52,7 +52,7 @@ impl Services {
     }
 
     /// The answer to a message to one of them.
-    pub(crate) fn answer(&mut self, message: &Message) -> Message {
+    pub(crate) fn answer(&mut self, message: &MaelstromMessage) -> MaelstromMessage {
         let answer = match message.dest.as_str() {
             "lin-kv" => self.lin.answer(&message.body),
             "seq-kv" => self.answer_sequentially(message),
@@ -71,7 +71,7 @@ impl Services {
 
     /// In some state that the client may still see, if the request changes nothing there: a read, a
     /// comparison that fails, a write of what is there already. Everything else happens now.
-    fn answer_sequentially(&mut self, message: &Message) -> Json {
+    fn answer_sequentially(&mut self, message: &MaelstromMessage) -> Json {
         let now = self.seq.changes;
         let seen = self.seen.entry(message.src.clone()).or_default();
         let oldest = (*seen).max((now + 1).saturating_sub(STATES));
@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     fn ask(services: &mut Services, from: &str, to: &str, request: Json) -> Json {
-        let message = Message {
+        let message = MaelstromMessage {
             src: from.to_owned(),
             dest: to.to_owned(),
             body: body(request),

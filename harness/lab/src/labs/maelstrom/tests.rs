@@ -9,8 +9,8 @@ use testimony_engine::{Action, Draft, Fault, Flaws, Link, NodeName, Plan, RunSpe
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use super::message::{Message, body};
-use super::network::Network;
+use super::message::{MaelstromMessage, body};
+use super::network::MessageRouter;
 use super::*;
 use crate::lab::{Lab, Notes};
 use crate::link::Shape;
@@ -33,7 +33,7 @@ fn launcher() -> Launcher {
 }
 
 struct Scene {
-    cluster: Arc<Cluster>,
+    cluster: Arc<MaelstromLab>,
     faults: Injections,
     breaks: mpsc::UnboundedReceiver<LabError>,
     _folder: tempfile::TempDir,
@@ -56,7 +56,8 @@ async fn scene(script: &str) -> Scene {
         deaths,
         breaks: sender,
     };
-    let cluster = Arc::new(Cluster::new(&RunSpec::of(&plan), launcher(), &folder, notes).unwrap());
+    let cluster =
+        Arc::new(MaelstromLab::new(&RunSpec::of(&plan), launcher(), &folder, notes).unwrap());
     cluster.start().await.unwrap();
     Scene {
         faults: Injections::new(Arc::clone(&cluster) as _, DEADLINE),
@@ -211,16 +212,16 @@ async fn a_node_that_writes_no_message_is_named_with_its_line() {
     }
 }
 
-fn message(src: &str, dest: &str, number: u64) -> Message {
-    Message {
+fn message(src: &str, dest: &str, number: u64) -> MaelstromMessage {
+    MaelstromMessage {
         src: src.to_owned(),
         dest: dest.to_owned(),
         body: body(json!({ "type": "read", "key": 1, "msg_id": number })),
     }
 }
 
-fn network() -> (Arc<Network>, mpsc::UnboundedReceiver<String>) {
-    let network = Network::new(1, vec!["n1".into(), "n2".into()]);
+fn network() -> (Arc<MessageRouter>, mpsc::UnboundedReceiver<String>) {
+    let network = MessageRouter::new(1, vec!["n1".into(), "n2".into()]);
     let (lines, inbox) = mpsc::unbounded_channel();
     network.attend(0, Some(lines));
     tokio::spawn(Arc::clone(&network).deliver());
@@ -233,10 +234,16 @@ async fn a_message_is_for_a_node_a_client_or_a_service() {
     let mut client = network.register("c1");
     network.send(1, message("n2", "n1", 1)).unwrap();
     let line = timeout(DEADLINE, inbox.recv()).await.unwrap().unwrap();
-    assert_eq!(Message::parse(&line).unwrap(), message("n2", "n1", 1));
+    assert_eq!(
+        MaelstromMessage::parse(&line).unwrap(),
+        message("n2", "n1", 1)
+    );
     network.send(0, message("n1", "lin-kv", 2)).unwrap();
     let answer = timeout(DEADLINE, inbox.recv()).await.unwrap().unwrap();
-    assert_eq!(Message::parse(&answer).unwrap().in_reply_to(), Some(2));
+    assert_eq!(
+        MaelstromMessage::parse(&answer).unwrap().in_reply_to(),
+        Some(2)
+    );
     network.send(0, message("n1", "c1", 3)).unwrap();
     assert_eq!(client.recv().await.unwrap(), message("n1", "c1", 3));
     network.forget("c1");
@@ -251,7 +258,10 @@ async fn what_is_handed_on_in_a_clients_name_takes_the_way_of_whoever_hands_it_o
     let mut client = network.register("c1");
     network.send(1, message("c1", "n1", 1)).unwrap();
     let line = timeout(DEADLINE, inbox.recv()).await.unwrap().unwrap();
-    assert_eq!(Message::parse(&line).unwrap(), message("c1", "n1", 1));
+    assert_eq!(
+        MaelstromMessage::parse(&line).unwrap(),
+        message("c1", "n1", 1)
+    );
     let cut = Shape {
         cut: true,
         ..Shape::default()

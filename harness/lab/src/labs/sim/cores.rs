@@ -77,7 +77,7 @@ pub(super) trait Message<'a> {
 }
 
 /// The [`Cores`] of one protocol.
-pub(super) struct Cluster<R: Replica>(RefCell<Inside<R>>);
+pub(super) struct TypedCores<R: Replica>(RefCell<Inside<R>>);
 
 struct Inside<R: Replica> {
     members: Vec<Member<R>>,
@@ -94,11 +94,11 @@ struct Member<R: Replica> {
 }
 
 struct Envelope<'a, R: Replica> {
-    cluster: &'a Cluster<R>,
+    cluster: &'a TypedCores<R>,
     message: R::Message,
 }
 
-impl<R: Replica<Machine = Store>> Cluster<R> {
+impl<R: Replica<Machine = Store>> TypedCores<R> {
     /// So many nodes with empty disks, none of which runs.
     pub(super) fn new(nodes: u32, audits: bool) -> Self {
         let member = |_| Member {
@@ -106,7 +106,7 @@ impl<R: Replica<Machine = Store>> Cluster<R> {
             disk: R::Disk::default(),
             unsaved: Vec::new(),
         };
-        Cluster(RefCell::new(Inside {
+        TypedCores(RefCell::new(Inside {
             members: (0..nodes).map(member).collect(),
             audit: audits.then(R::Audit::default),
             outputs: Vec::new(),
@@ -170,7 +170,7 @@ fn size_of_record(record: &dyn fmt::Debug) -> usize {
     usize::try_from(text.position()).unwrap_or(usize::MAX)
 }
 
-impl<R: Replica<Machine = Store>> Cores for Cluster<R> {
+impl<R: Replica<Machine = Store>> Cores for TypedCores<R> {
     fn has_sessions(&self) -> bool {
         R::SESSIONS
     }

@@ -58,7 +58,7 @@ pub struct Costs {
     /// How many events were simulated.
     pub events: u64,
     /// Messages between nodes, by kind.
-    pub messages: Vec<Traffic>,
+    pub messages: Vec<MessageTraffic>,
     /// How often a node wrote to its disk and waited for it.
     pub syncs: u64,
     /// How often a node began to lead.
@@ -96,7 +96,7 @@ pub struct Latency {
 
 /// Messages of one kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Traffic {
+pub struct MessageTraffic {
     /// The kind: `append`.
     pub kind: String,
     /// How many were sent.

@@ -16,7 +16,7 @@ const LATENCY: Delay = Delay {
 };
 
 /// All directed links between nodes.
-pub(crate) struct Network {
+pub(crate) struct SimNetwork {
     messages: Moments,
     calls: Moments,
     nodes: usize,
@@ -47,9 +47,9 @@ pub(crate) struct Passage {
     breaks: u32,
 }
 
-impl Network {
+impl SimNetwork {
     pub(crate) fn new(seed: u64, nodes: usize) -> Self {
-        Network {
+        SimNetwork {
             messages: Moments::new(seed, "messages"),
             calls: Moments::new(seed, "calls"),
             nodes,
@@ -59,7 +59,7 @@ impl Network {
 
     /// The same, but no message overtakes another one of its link while nothing is broken.
     pub(crate) fn steady(seed: u64, nodes: usize) -> Self {
-        let mut network = Network::new(seed, nodes);
+        let mut network = SimNetwork::new(seed, nodes);
         for link in &mut network.links {
             link.latency = link.latency.steady();
         }
@@ -180,11 +180,11 @@ fn up_to(max: Duration, chance: &mut Chance<impl Rng>) -> Duration {
 
 /// Messages counted by kind: how many, and how many bytes. A protocol has a handful of kinds.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Traffic {
+pub(super) struct TrafficCounts {
     kinds: Vec<(&'static str, u64, u64)>,
 }
 
-impl Traffic {
+impl TrafficCounts {
     pub(super) fn count(&mut self, kind: &'static str, bytes: usize) {
         let place = self.kinds.iter().position(|(known, ..)| *known == kind);
         let place = place.unwrap_or_else(|| {
@@ -207,13 +207,13 @@ impl Traffic {
 mod tests {
     use super::*;
 
-    fn network() -> Network {
-        Network::new(1, 3)
+    fn network() -> SimNetwork {
+        SimNetwork::new(1, 3)
     }
 
     #[test]
     fn on_a_steady_link_nothing_is_overtaken_until_it_is_broken() {
-        let mut network = Network::steady(1, 3);
+        let mut network = SimNetwork::steady(1, 3);
         let mut arrivals = || {
             let sent = (0..1_000).map(|micros| Nanos(1_000 * micros));
             let arrives = sent.map(|now| network.send(now, 0, 1, 1).0[0].unwrap());
@@ -271,17 +271,17 @@ mod tests {
 
     #[test]
     fn each_link_has_latencies_of_its_own_however_many_nodes_there_are() {
-        let mean = |network: &mut Network, (from, to)| {
+        let mean = |network: &mut SimNetwork, (from, to)| {
             let sent = (0..500).map(|at| Nanos::from_millis(100 * at));
             let took = sent.map(|now| network.send(now, from, to, 1).0[0].unwrap().since(now));
             took.sum::<Duration>() / 500
         };
         let ends = (0..8).flat_map(|from| (0..8).map(move |to| (from, to)));
-        let mut network = Network::new(1, 8);
+        let mut network = SimNetwork::new(1, 8);
         let means: Vec<Duration> = ends.map(|ends| mean(&mut network, ends)).collect();
         let slowest = means.iter().copied().max().unwrap();
         assert!(means.iter().any(|mean| *mean * 3 < slowest), "{means:?}");
-        assert_eq!(mean(&mut Network::new(1, 3), (2, 1)), means[2 * 8 + 1]);
+        assert_eq!(mean(&mut SimNetwork::new(1, 3), (2, 1)), means[2 * 8 + 1]);
     }
 
     #[test]

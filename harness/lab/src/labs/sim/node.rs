@@ -31,7 +31,7 @@ pub(super) struct Node<'a> {
     pub(super) fuse: Option<usize>,
     /// The requests that it owes an answer.
     pub(super) owed: BTreeSet<u64>,
-    pub(super) clock: Clock,
+    pub(super) clock: NodeClock,
     /// How much longer than usual its disk takes.
     pub(super) disk_delay: Duration,
     /// Why its disk will not end what it saves, which kills the node.
@@ -44,7 +44,7 @@ pub(super) struct Node<'a> {
 
 /// A node's own clock: runs fast or slow, and jumps.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Clock {
+pub(super) struct NodeClock {
     /// When the rate was set, by the true clock and by this one.
     since: (Nanos, i64),
     /// How many millionths faster than the true clock; negative: slower.
@@ -66,7 +66,7 @@ impl Node<'_> {
             unsynced: 0,
             fuse: None,
             owed: BTreeSet::new(),
-            clock: Clock::default(),
+            clock: NodeClock::default(),
             disk_delay: Duration::ZERO,
             disk_trouble: None,
             lies: false,
@@ -109,7 +109,7 @@ impl Node<'_> {
     }
 }
 
-impl Clock {
+impl NodeClock {
     /// What it shows.
     pub(super) fn shows(&self, now: Nanos) -> Duration {
         let passed = i64::try_from(now.since(self.since.0).as_nanos()).unwrap_or(i64::MAX);
@@ -128,7 +128,7 @@ impl Clock {
     /// Jumps, and runs at another rate from now on.
     pub(super) fn set(&mut self, now: Nanos, jump: i64, drift: i64) {
         let shown = i64::try_from(self.shows(now).as_nanos()).unwrap_or(i64::MAX);
-        *self = Clock {
+        *self = NodeClock {
             since: (now, shown.saturating_add(jump)),
             drift,
         };
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn a_clock_that_runs_fast_gains_on_the_true_one() {
-        let mut clock = Clock::default();
+        let mut clock = NodeClock::default();
         clock.set(Nanos::from_secs(10), 0, 100_000);
         assert_eq!(clock.shows(Nanos::from_secs(20)), Duration::from_secs(21));
         clock.set(Nanos::from_secs(20), -5_000_000_000, 0);

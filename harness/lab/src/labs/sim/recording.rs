@@ -15,7 +15,7 @@ use crate::recording::journal::Journal;
 const STARTED: &str = "1970-01-01T00:00:00.000Z";
 
 /// A recorder with a virtual clock, and the other files.
-pub(super) struct Recording {
+pub(super) struct SimRecording {
     clock: Arc<AtomicU64>,
     pub(super) recorder: Arc<Recorder<Vec<u8>>>,
     pub(super) journal: Journal<Vec<u8>>,
@@ -31,7 +31,7 @@ pub(super) struct Files {
     pub(super) story: Vec<u8>,
 }
 
-impl Recording {
+impl SimRecording {
     pub(super) fn begin(plan: &Plan, story: bool) -> io::Result<Self> {
         let clock = Arc::new(AtomicU64::new(0));
         let shown = Arc::clone(&clock);
@@ -42,7 +42,7 @@ impl Recording {
             &header(&RunSpec::of(plan), STARTED, &run),
             now,
         )?);
-        Ok(Recording {
+        Ok(SimRecording {
             clock,
             journal: Journal::new(Vec::new(), Arc::clone(&recorder)),
             recorder,

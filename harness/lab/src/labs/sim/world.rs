@@ -22,10 +22,12 @@ use super::SimOptions;
 use super::agenda::Agenda;
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};
-use super::finding::{Costs, Finding, SimError, SimRun, Simulated, Traffic as KindOfTraffic};
-use super::network::{Network, Passage, Traffic};
+use super::finding::{
+    Costs, Finding, MessageTraffic as KindOfTraffic, SimError, SimRun, Simulated,
+};
+use super::network::{Passage, SimNetwork, TrafficCounts};
 use super::node::Node;
-use super::recording::{self, Recording};
+use super::recording::{self, SimRecording};
 use super::translation::Request;
 use faults::Faults;
 
@@ -46,14 +48,14 @@ pub(super) struct World<'a> {
     pub(super) signals: VecDeque<Signal>,
     pub(super) nodes: Vec<Node<'a>>,
     pub(super) names: Vec<NodeName>,
-    pub(super) network: Network,
-    pub(super) traffic: Traffic,
+    pub(super) network: SimNetwork,
+    pub(super) traffic: TrafficCounts,
     pub(super) faults: Faults,
     pub(super) clients: BTreeMap<ProcessId, Client>,
     pub(super) rules: Rules,
     /// Who asked with each ticket, and whether an answer still counts.
     pub(super) askers: Vec<Asker>,
-    pub(super) recording: Recording,
+    pub(super) recording: SimRecording,
     pub(super) cores: &'a dyn Cores,
     pub(super) breach: Option<Finding>,
     pub(super) deaths: Vec<String>,
@@ -134,7 +136,7 @@ impl<'a> World<'a> {
         options: SimOptions,
     ) -> Result<Self, SimError> {
         let names = plan.node_names();
-        let recording = Recording::begin(plan, options.story);
+        let recording = SimRecording::begin(plan, options.story);
         let recording = recording.map_err(|error| SimError::Recording(error.to_string()))?;
         let mut world = World {
             now: Nanos::ZERO,
@@ -143,7 +145,7 @@ impl<'a> World<'a> {
             signals: VecDeque::new(),
             nodes: nodes(plan, bug),
             network: network(plan),
-            traffic: Traffic::default(),
+            traffic: TrafficCounts::default(),
             faults: Faults::new(plan),
             clients: BTreeMap::new(),
             rules: rules(plan, cores.has_sessions()),
@@ -464,8 +466,8 @@ fn nodes<'a>(plan: &Plan, bug: Option<Bug>) -> Vec<Node<'a>> {
         .collect()
 }
 
-fn network(plan: &Plan) -> Network {
-    let mut network = Network::new(plan.seed, plan.node_names().len());
+fn network(plan: &Plan) -> SimNetwork {
+    let mut network = SimNetwork::new(plan.seed, plan.node_names().len());
     if let Some(delays) = &plan.site_delays {
         network.spread(delays);
     }

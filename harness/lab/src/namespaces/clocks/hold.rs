@@ -17,16 +17,19 @@ const TRIES: u32 = 50;
 
 /// Processes that stand still. Dropping it lets those go on that did not stand still before.
 #[derive(Debug)]
-pub(super) struct Held {
+pub(super) struct StoppedProcesses {
     /// Whether each stood still before.
     members: BTreeMap<u32, bool>,
 }
 
-impl Held {
+impl StoppedProcesses {
     /// Stops a process and its descendants, with no thread in one of these places of the vDSO.
-    pub(super) async fn outside(process: u32, places: &[Range<u64>]) -> io::Result<Held> {
+    pub(super) async fn outside(
+        process: u32,
+        places: &[Range<u64>],
+    ) -> io::Result<StoppedProcesses> {
         for _ in 0..TRIES {
-            let held = Held::all(process).await?;
+            let held = StoppedProcesses::all(process).await?;
             if held.is_outside(places)? {
                 return Ok(held);
             }
@@ -42,8 +45,8 @@ impl Held {
         self.members.keys().copied()
     }
 
-    async fn all(process: u32) -> io::Result<Held> {
-        let mut held = Held {
+    async fn all(process: u32) -> io::Result<StoppedProcesses> {
+        let mut held = StoppedProcesses {
             members: [(process, family::is_still(process))].into(),
         };
         family::signal(process, Signal::STOP)?;
@@ -73,7 +76,7 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for StoppedProcesses {
     fn drop(&mut self) {
         let going = self.members.iter().filter(|(_, stood)| !**stood);
         for (member, _) in going {

@@ -26,12 +26,12 @@ const IDLE: Duration = Duration::from_secs(1);
 /// Decides what becomes of saves. Dropping it ends the thread; then no save works any more.
 #[derive(Debug)]
 pub struct Supervisor {
-    shared: Arc<Shared>,
+    shared: Arc<SupervisorState>,
     thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct SupervisorState {
     orders: Mutex<Orders>,
     /// Rings when something has changed.
     bell: OwnedFd,
@@ -66,11 +66,11 @@ impl std::fmt::Debug for SaveWatcher {
 #[derive(Debug)]
 struct Process {
     node: NodeName,
-    stage: Stage,
+    stage: ListenerStage,
 }
 
 #[derive(Debug)]
-enum Stage {
+enum ListenerStage {
     /// It has not said yet where it is to be listened to; it does so here.
     Announced(OwnedFd),
     /// It is listened to here.
@@ -78,7 +78,7 @@ enum Stage {
 }
 
 /// A save that goes on later.
-struct Waiting {
+struct DelayedSave {
     due: Instant,
     node: NodeName,
     /// How often anything had been decided for the node when it came.
@@ -106,12 +106,12 @@ impl Supervisor {
 
     fn with(disk: Option<VolatileDisk>) -> io::Result<Supervisor> {
         let flags = EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SupervisorState {
             orders: Mutex::default(),
             bell: eventfd(0, flags)?,
             disk,
         });
-        let work = Work {
+        let work = SupervisorThread {
             shared: Arc::clone(&shared),
             processes: Vec::new(),
             waiting: Vec::new(),
@@ -133,7 +133,7 @@ impl Supervisor {
         if self.shared.disk.is_some() {
             rustix::io::write(&ours, &WANTS_SHADOW)?;
         }
-        let stage = Stage::Announced(ours);
+        let stage = ListenerStage::Announced(ours);
         self.shared.orders().programs += 1;
         self.shared.orders().newcomers.push(Process {
             node: node.clone(),
@@ -194,7 +194,7 @@ impl Drop for Supervisor {
     }
 }
 
-impl Shared {
+impl SupervisorState {
     fn orders(&self) -> MutexGuard<'_, Orders> {
         self.orders.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -206,15 +206,15 @@ impl Shared {
 }
 
 /// What the thread has.
-struct Work {
-    shared: Arc<Shared>,
+struct SupervisorThread {
+    shared: Arc<SupervisorState>,
     processes: Vec<Process>,
-    waiting: Vec<Waiting>,
+    waiting: Vec<DelayedSave>,
     /// When the disk last learnt that time has passed.
     aged: Instant,
 }
 
-impl Work {
+impl SupervisorThread {
     fn run(mut self) {
         while !self.shared.orders().ended {
             self.processes.append(&mut self.shared.orders().newcomers);
@@ -282,17 +282,17 @@ impl Work {
     fn listen(&mut self, process: Process, flags: PollFlags) -> Option<Process> {
         let Process { node, stage } = process;
         match stage {
-            Stage::Announced(socket) => {
+            ListenerStage::Announced(socket) => {
                 let listener = Arc::new(receive(&socket)?);
                 if self.shared.disk.is_some() {
                     kernel::wake_in_turns(&*listener);
                 }
                 Some(Process {
                     node,
-                    stage: Stage::Heard(listener),
+                    stage: ListenerStage::Heard(listener),
                 })
             }
-            Stage::Heard(listener) => {
+            ListenerStage::Heard(listener) => {
                 if flags.intersects(PollFlags::HUP | PollFlags::NVAL) {
                     // A call of a dead process must not reach the disk after the power is back.
                     self.waiting
@@ -313,7 +313,7 @@ impl Work {
                 }
                 Some(Process {
                     node,
-                    stage: Stage::Heard(listener),
+                    stage: ListenerStage::Heard(listener),
                 })
             }
         }
@@ -345,7 +345,7 @@ impl Work {
             Saves::Fail => return decide(listener, call.id, Decision::Fail(libc::EIO)),
             Saves::Late(delay) => delay,
         };
-        self.waiting.push(Waiting {
+        self.waiting.push(DelayedSave {
             due: now() + delay,
             node: node.clone(),
             decisions,
@@ -376,10 +376,10 @@ impl Work {
                 .map_or(0, |(_, decisions)| *decisions)
         };
         let now = now();
-        let is_due = |waiting: &mut Waiting| {
+        let is_due = |waiting: &mut DelayedSave| {
             waiting.due <= now || decisions(&waiting.node) > waiting.decisions
         };
-        let due: Vec<Waiting> = self.waiting.extract_if(.., is_due).collect();
+        let due: Vec<DelayedSave> = self.waiting.extract_if(.., is_due).collect();
         drop(orders);
         for waiting in due {
             self.carry_out(&waiting.listener, &waiting.call);
@@ -390,8 +390,8 @@ impl Work {
 impl AsFd for Process {
     fn as_fd(&self) -> BorrowedFd<'_> {
         match &self.stage {
-            Stage::Announced(socket) => socket.as_fd(),
-            Stage::Heard(listener) => listener.as_fd(),
+            ListenerStage::Announced(socket) => socket.as_fd(),
+            ListenerStage::Heard(listener) => listener.as_fd(),
         }
     }
 }

@@ -6,7 +6,7 @@ use testimony_engine::Link;
 
 /// How many packets each link has dropped since its cut, and passed since the start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counts {
+pub(crate) struct LinkCounts {
     /// Of links that are cut.
     pub(crate) dropped: BTreeMap<Link, u64>,
     /// Of all links.

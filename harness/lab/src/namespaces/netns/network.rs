@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use testimony_engine::{Link, NodeName};
 
-use super::Counts;
+use super::LinkCounts;
 use super::client_thread::ClientThread;
 use crate::namespaces::packets::{self, Switch, Treatment, plain_frames};
 use filter::Filter;
@@ -37,7 +37,7 @@ const CONTROLLER: Ipv4Addr = Ipv4Addr::new(10, 99, 0, 254);
 
 /// All that joins the nodes. Dropping it takes it down.
 #[derive(Debug)]
-pub(crate) struct Network {
+pub(crate) struct BridgeNetwork {
     _cables: Cables,
     spaces: BTreeMap<NodeName, Space>,
     filter: Filter,
@@ -94,7 +94,7 @@ impl Cables {
     }
 }
 
-impl Network {
+impl BridgeNetwork {
     /// Sets it up; everything passes. With a seed, the switch is in the cables, and the seed
     /// decides which packets are treated how. Must be called within a runtime, in namespaces of
     /// our own.
@@ -120,7 +120,7 @@ impl Network {
         let address = |(name, space): (&NodeName, &Space)| (name.clone(), space.address);
         let filter = Filter::set_up(&spaces.iter().map(address).collect()).await?;
         let prober = Prober::new(probes(&spaces)?);
-        Ok(Network {
+        Ok(BridgeNetwork {
             _cables: cables,
             spaces,
             filter,
@@ -157,7 +157,7 @@ impl Network {
     }
 
     /// How many packets were dropped and passed.
-    pub(crate) async fn counts(&self) -> io::Result<Counts> {
+    pub(crate) async fn counts(&self) -> io::Result<LinkCounts> {
         self.filter.counts().await
     }
 

@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use super::Network;
+use super::BridgeNetwork;
 use crate::labs::local::LocalLab;
 use crate::labs::local::cluster::LocalCluster;
 use crate::labs::local::network::bridge::Bridge;
@@ -95,7 +95,7 @@ impl Scene {
         }
     }
 
-    fn network(&self) -> &Network {
+    fn network(&self) -> &BridgeNetwork {
         let network: &dyn Any = &*self.site.network;
         &network.downcast_ref::<Bridge>().unwrap().net
     }
@@ -126,7 +126,7 @@ async fn a_network_is_set_up_taken_down_and_set_up_again() {
         return;
     }
     for _ in 0..2 {
-        let network = Network::build(&names(5), None).await.unwrap();
+        let network = BridgeNetwork::build(&names(5), None).await.unwrap();
         let address: IpAddr = [10, 99, 0, 5].into();
         assert_eq!(network.address(&"n5".into()), Some(address));
         let link = "n5>n1".parse().unwrap();

@@ -9,7 +9,7 @@ use std::process::Stdio;
 use testimony_engine::{FaultKind, Link, NodeName};
 use tokio::net::{TcpListener, TcpStream};
 
-use super::network::Network;
+use super::network::BridgeNetwork;
 use super::{Support, TRY_SUBCOMMAND, enter};
 
 mod equipment;
@@ -37,7 +37,7 @@ pub fn try_from_outside() -> Result<Vec<Support>, String> {
 /// else is tried.
 pub async fn try_out() -> Vec<Support> {
     let names = [NodeName::numbered(1), NodeName::numbered(2)];
-    let network = Network::build(&names, None).await;
+    let network = BridgeNetwork::build(&names, None).await;
     let there = Link::new(&names[0], &names[1]);
     let mut supports = vec![Support {
         what: "a network namespace for each node, joined by a bridge".to_owned(),
@@ -59,7 +59,7 @@ pub async fn try_out() -> Vec<Support> {
     supports
 }
 
-async fn cuts(network: &Network, there: &Link) -> Support {
+async fn cuts(network: &BridgeNetwork, there: &Link) -> Support {
     use FaultKind::{Bridge, CutSite, Flapping, Halves, IsolateLeader, MajoritiesRing, OneWay};
     let links: BTreeSet<Link> = [there.clone()].into();
     let tried = async {
@@ -89,7 +89,7 @@ async fn cuts(network: &Network, there: &Link) -> Support {
     }
 }
 
-async fn resets(network: &Network, there: &Link) -> Support {
+async fn resets(network: &BridgeNetwork, there: &Link) -> Support {
     let tried = async {
         let address = network.address(&there.to);
         let address = address.ok_or_else(|| io::Error::other("the node has no address"))?;

@@ -1,6 +1,6 @@
 //! Network namespaces need Linux; this reports them as unsupported.
 //!
-//! A [`Network`] cannot be made here, so its methods are never called.
+//! A [`BridgeNetwork`] cannot be made here, so its methods are never called.
 
 mod counts;
 mod support;
@@ -17,7 +17,7 @@ use std::time::Duration;
 use testimony_engine::{Link, NodeName};
 use tokio::runtime::Handle;
 
-pub(crate) use counts::Counts;
+pub(crate) use counts::LinkCounts;
 pub use support::{Support, Support as Faculty};
 pub use words::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, LAB, TRY_SUBCOMMAND};
 
@@ -55,7 +55,7 @@ pub async fn try_out() -> Vec<Support> {
 
 /// Would join the nodes.
 #[derive(Debug)]
-pub(crate) struct Network(Infallible);
+pub(crate) struct BridgeNetwork(Infallible);
 
 /// Would be a place for clients beside a node.
 #[derive(Debug)]
@@ -67,7 +67,7 @@ impl ClientThread {
     }
 }
 
-impl Network {
+impl BridgeNetwork {
     pub(crate) async fn build(_: &[NodeName], _: Option<u64>) -> io::Result<Self> {
         Err(needs_linux())
     }
@@ -92,7 +92,7 @@ impl Network {
         match self.0 {}
     }
 
-    pub(crate) async fn counts(&self) -> io::Result<Counts> {
+    pub(crate) async fn counts(&self) -> io::Result<LinkCounts> {
         match self.0 {}
     }
 

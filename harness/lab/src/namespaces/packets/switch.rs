@@ -30,12 +30,12 @@ const IDLE: Duration = Duration::from_secs(1);
 /// thread, and no frame passes any more.
 #[derive(Debug)]
 pub struct Switch {
-    shared: Arc<Shared>,
+    shared: Arc<SwitchState>,
     thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct SwitchState {
     lines: Mutex<Lines>,
     /// Rings when something has changed.
     bell: OwnedFd,
@@ -68,7 +68,7 @@ struct Cable {
 
 /// A frame on its way to the bridge. Those that come out at the same time keep their order.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Waiting {
+struct DelayedFrame {
     arrival: Instant,
     number: u64,
     cable: usize,
@@ -92,12 +92,12 @@ impl Switch {
         };
         let cables = cables.iter().map(open).collect::<io::Result<Vec<_>>>()?;
         let flags = EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK;
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SwitchState {
             lines: Mutex::default(),
             bell: eventfd(0, flags)?,
             watcher: OnceLock::new(),
         });
-        let work = Work {
+        let work = SwitchThread {
             cables,
             shared: Arc::clone(&shared),
             chance: Chance::new(seed, "packets"),
@@ -153,7 +153,7 @@ impl Drop for Switch {
     }
 }
 
-impl Shared {
+impl SwitchState {
     fn lines(&self) -> MutexGuard<'_, Lines> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -169,16 +169,16 @@ impl Shared {
 }
 
 /// What the thread has.
-struct Work {
+struct SwitchThread {
     cables: Vec<Cable>,
-    shared: Arc<Shared>,
+    shared: Arc<SwitchState>,
     chance: Chance,
-    waiting: BinaryHeap<Reverse<Waiting>>,
+    waiting: BinaryHeap<Reverse<DelayedFrame>>,
     sent: u64,
     buffer: Vec<u8>,
 }
 
-impl Work {
+impl SwitchThread {
     fn run(mut self) {
         while self.shared.lines().ended.is_none() {
             if let Err(error) = self.round() {
@@ -272,7 +272,7 @@ impl Work {
         for _ in 0..=u32::from(fate.doubled) {
             self.sent += 1;
             let (number, frame) = (self.sent, frame.clone());
-            self.waiting.push(Reverse(Waiting {
+            self.waiting.push(Reverse(DelayedFrame {
                 arrival,
                 number,
                 cable,

@@ -13,7 +13,7 @@ use super::family::{self, EFFECT_DEADLINE};
 use super::guard::Guard;
 use super::output::RedactedOutput;
 use super::spawner::Started;
-use super::system::{End, Handle};
+use super::system::{ExitWatch, Handle};
 
 /// A child process. Dropping it kills and reaps it. When it has ended, by whatever cause, all that
 /// is left of its process group is killed.
@@ -23,7 +23,7 @@ pub(crate) struct Child {
     handle: Handle,
     guard: Arc<Guard>,
     outputs: Vec<Arc<RedactedOutput>>,
-    end: End,
+    end: ExitWatch,
     exit: Mutex<Option<Exit>>,
     expected_to_end: AtomicBool,
 }
@@ -38,7 +38,7 @@ impl Child {
             outputs,
             ..
         } = started;
-        let end = End::of(&handle)?;
+        let end = ExitWatch::of(&handle)?;
         let (exit, expected_to_end) = (Mutex::new(None), AtomicBool::new(false));
         Ok(Child {
             pid,

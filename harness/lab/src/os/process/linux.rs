@@ -72,9 +72,9 @@ impl Handle {
 
 /// The end of a process, which the kernel tells the runtime of.
 #[derive(Debug)]
-pub(super) struct End(AsyncFd<Arc<OwnedFd>>);
+pub(super) struct ExitWatch(AsyncFd<Arc<OwnedFd>>);
 
-impl End {
+impl ExitWatch {
     /// Must be called within a runtime.
     pub(super) fn of(handle: &Handle) -> io::Result<Self> {
         #[expect(
@@ -82,7 +82,7 @@ impl End {
             reason = "the replacement is unsafe for the sake of other types: an OwnedFd never changes"
         )]
         let end = AsyncFd::with_interest(Arc::clone(&handle.0), Interest::READABLE)?;
-        Ok(End(end))
+        Ok(ExitWatch(end))
     }
 
     /// Returns when the process may have ended.

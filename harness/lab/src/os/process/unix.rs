@@ -79,11 +79,11 @@ impl Handle {
 
 /// The end of a process, which has to be polled for.
 #[derive(Debug)]
-pub(super) struct End;
+pub(super) struct ExitWatch;
 
-impl End {
+impl ExitWatch {
     pub(super) fn of(_: &Handle) -> io::Result<Self> {
-        Ok(End)
+        Ok(ExitWatch)
     }
 
     /// Returns when the process may have ended.

@@ -7,7 +7,7 @@ use std::fs::{File, Metadata};
 use std::io;
 use std::ops::Range;
 
-use super::pages::{CHUNK, Change, Pages};
+use super::pages::{CHUNK, ChangedPage, Pages};
 use super::status::{Scope, Status, Written};
 
 /// A file of so many pages is always compared whole.
@@ -106,7 +106,7 @@ impl Content {
     }
 }
 
-fn written(changed: &[Change]) -> Written {
+fn written(changed: &[ChangedPage]) -> Written {
     match changed {
         [] => Written::Nothing,
         _ if changed.iter().any(|change| change.was_zeros) => Written::Zeros,

@@ -18,7 +18,7 @@ use testimony_engine::power::Forgotten;
 
 use super::content::Content;
 use super::image::{Entry, Id, Image, NAMED_MAX, id};
-use super::journal::Journal;
+use super::journal::FileSystemJournal;
 use super::pages::fits;
 use super::status::{Scope, Status};
 
@@ -64,7 +64,7 @@ type Stamp = (u64, i64, i64);
 #[derive(Debug)]
 pub(crate) struct Shadow {
     folder: PathBuf,
-    journal: Journal,
+    journal: FileSystemJournal,
     /// Files that are being cut, as they were before. A notice precedes its call, so another
     /// thread's sync may come between the two.
     cut: BTreeMap<Id, Stamp>,
@@ -87,7 +87,7 @@ impl Shadow {
 
     /// The same, without a second copy of the pages that `image` has.
     fn sharing(folder: &Path, image: &Image) -> io::Result<Self> {
-        let mut journal = Journal::new(folder)?;
+        let mut journal = FileSystemJournal::new(folder)?;
         journal.commit()?;
         for (path, id) in journal.paths() {
             if let Some(inode) = journal.inodes.get_mut(&id) {
@@ -423,7 +423,7 @@ impl Shadow {
     }
 }
 
-fn held(journal: &Journal) -> usize {
+fn held(journal: &FileSystemJournal) -> usize {
     journal
         .inodes
         .values()

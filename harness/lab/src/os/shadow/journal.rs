@@ -36,7 +36,7 @@ pub(super) struct Inode {
 }
 
 #[derive(Debug)]
-pub(super) struct Journal {
+pub(super) struct FileSystemJournal {
     root: Id,
     pub(super) inodes: BTreeMap<Id, Inode>,
     /// Files whose content becomes durable with the first commit that finds a name for them.
@@ -49,10 +49,10 @@ pub(super) struct Journal {
     dirty: BTreeSet<Id>,
 }
 
-impl Journal {
+impl FileSystemJournal {
     pub(super) fn new(folder: &Path) -> io::Result<Self> {
         let flags = CreateFlags::CLOEXEC | CreateFlags::NONBLOCK;
-        let mut journal = Journal {
+        let mut journal = FileSystemJournal {
             root: Id::default(),
             inodes: BTreeMap::new(),
             ordered: BTreeSet::new(),

@@ -23,7 +23,7 @@ static ZEROS: [u8; PAGE_LEN] = [0; PAGE_LEN];
 
 /// A page that differed from the file's.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Change {
+pub(super) struct ChangedPage {
     pub(super) number: u64,
     pub(super) was_zeros: bool,
 }
@@ -63,7 +63,7 @@ impl Pages {
 
     /// Takes these pages from `file`, and returns those that differed. It does not read holes:
     /// etcd preallocates 64 MB for each log.
-    pub(super) fn read(&mut self, file: &File, range: Range<u64>) -> io::Result<Vec<Change>> {
+    pub(super) fn read(&mut self, file: &File, range: Range<u64>) -> io::Result<Vec<ChangedPage>> {
         let (mut at, end) = (range.start, range.end.min(self.end()));
         let find = |place| match seek(file, place) {
             Err(Errno::NXIO) => Ok(end * PAGE),
@@ -73,7 +73,7 @@ impl Pages {
         while at < end {
             let data = find(SeekFrom::Data(at * PAGE))? / PAGE;
             let punched = self.pages.extract_if(at..data, |_, _| true);
-            changed.extend(punched.map(|(number, _)| Change {
+            changed.extend(punched.map(|(number, _)| ChangedPage {
                 number,
                 was_zeros: false,
             }));
@@ -88,7 +88,11 @@ impl Pages {
     }
 
     /// The same for the first [`CHUNK`] pages of the range, with one system call.
-    pub(super) fn read_chunk(&mut self, file: &File, range: Range<u64>) -> io::Result<Vec<Change>> {
+    pub(super) fn read_chunk(
+        &mut self,
+        file: &File,
+        range: Range<u64>,
+    ) -> io::Result<Vec<ChangedPage>> {
         fits(self.held())?;
         let mut buffer = [0; CHUNK_LEN];
         let (wanted, mut filled) = (self.left(range.start, CHUNK_LEN), 0);
@@ -108,7 +112,7 @@ impl Pages {
             if self.page(number) != page {
                 let was_zeros = !self.pages.contains_key(&number);
                 self.set(number, page);
-                changed.push(Change { number, was_zeros });
+                changed.push(ChangedPage { number, was_zeros });
             }
         }
         Ok(changed)

@@ -44,11 +44,11 @@ pub(in crate::labs::local) struct Power {
 struct Latest {
     injection: u64,
     loss: Loss,
-    stage: Stage,
+    stage: PowerStage,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stage {
+enum PowerStage {
     /// The lab failed to put the folder back. A start from it could accuse a correct system.
     Damaged,
     Off,
@@ -112,14 +112,14 @@ impl Power {
         supervisor(&self.local, node)?.stall(false);
         let stage = self.latest().get(node).map(|latest| latest.stage);
         match (stage, self.local.nodes.exit(node)) {
-            (Some(Stage::Damaged), _) => {
+            (Some(PowerStage::Damaged), _) => {
                 return Err(format!("the lab has damaged the folder of {node}"));
             }
             (Some(_), Some(exit)) => return Err(format!("{node} ended with {exit}")),
-            _ => self.reach(node, Stage::Started),
+            _ => self.reach(node, PowerStage::Started),
         }
         self.local.restart(node).await?;
-        self.reach(node, Stage::Answered);
+        self.reach(node, PowerStage::Answered);
         Ok(())
     }
 
@@ -196,9 +196,9 @@ impl Power {
         };
         let put_back = disk.put_back(&loss);
         let stage = if put_back.is_ok() {
-            Stage::Off
+            PowerStage::Off
         } else {
-            Stage::Damaged
+            PowerStage::Damaged
         };
         self.latest().insert(
             node.clone(),
@@ -240,7 +240,7 @@ impl Power {
         file.write_all(line.as_bytes())
     }
 
-    fn reach(&self, node: &NodeName, stage: Stage) {
+    fn reach(&self, node: &NodeName, stage: PowerStage) {
         if let Some(latest) = self.latest().get_mut(node) {
             latest.stage = stage;
         }

@@ -16,7 +16,7 @@ use crate::lab::events::EventSink;
 use crate::lab::injection::{Injection, Prepared};
 use crate::lab::verification::{Seen, at, text};
 use crate::link::{LinkFault, LinkFaults};
-use crate::namespaces::netns::{self, ClientThread, Counts};
+use crate::namespaces::netns::{self, ClientThread, LinkCounts};
 use crate::os::process::ReservedPort;
 use crate::run::host::EXTRA_PORT;
 
@@ -26,12 +26,12 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(5);
 pub(super) const PASS_DEADLINE: Duration = Duration::from_secs(2);
 
 pub(crate) struct Bridge {
-    pub(crate) net: netns::Network,
+    pub(crate) net: netns::BridgeNetwork,
     pub(super) faults: LinkFaults,
 }
 
 impl Bridge {
-    pub(crate) fn new(net: netns::Network) -> Self {
+    pub(crate) fn new(net: netns::BridgeNetwork) -> Self {
         let faults = LinkFaults::default();
         Bridge { net, faults }
     }
@@ -82,7 +82,7 @@ struct BridgeCut {
     bridge: Arc<Bridge>,
     fault: Arc<LinkFault>,
     /// The kernel's counters when the cut began.
-    since: Option<Counts>,
+    since: Option<LinkCounts>,
 }
 
 impl Injection for BridgeCut {
@@ -133,19 +133,23 @@ impl Injection for BridgeCut {
     }
 }
 
-async fn passes(net: &netns::Network, link: &Link) -> Result<(), String> {
+async fn passes(net: &netns::BridgeNetwork, link: &Link) -> Result<(), String> {
     match net.passes(link, PASS_DEADLINE).await.map_err(at(link))? {
         true => Ok(()),
         false => Err(format!("{link} passes no packets after the heal")),
     }
 }
 
-fn dropped(counts: &Counts, link: &Link) -> u64 {
+fn dropped(counts: &LinkCounts, link: &Link) -> u64 {
     counts.dropped.get(link).copied().unwrap_or(0)
 }
 
 /// Fails if anything has passed on these links since.
-fn check_silence(since: &Counts, now: &Counts, links: &BTreeSet<Link>) -> Result<(), String> {
+fn check_silence(
+    since: &LinkCounts,
+    now: &LinkCounts,
+    links: &BTreeSet<Link>,
+) -> Result<(), String> {
     let leaks = |link: &&Link| since.passed.get(*link) != now.passed.get(*link);
     match links.iter().find(leaks) {
         Some(link) => Err(format!("{link} passed packets while it was cut")),

@@ -19,7 +19,7 @@ use crate::os::shell::quoted;
 
 /// A node and the processes that it runs as, if it runs.
 #[derive(Debug)]
-pub(super) struct Node {
+pub(super) struct LocalNode {
     spec: NodeSpec,
     /// What its next start runs.
     programs: Mutex<Vec<Program>>,
@@ -45,9 +45,9 @@ pub(crate) struct Place {
     pub(crate) supervisor: Option<(Arc<Supervisor>, NodeName)>,
 }
 
-impl Node {
+impl LocalNode {
     pub(super) fn new(spec: NodeSpec, place: Place) -> Self {
-        Node {
+        LocalNode {
             programs: Mutex::new(spec.programs.clone()),
             spec,
             place,
@@ -313,7 +313,7 @@ mod tests {
             net: None,
             supervisor: None,
         };
-        let node = Node::new(NodeSpec::default(), place);
+        let node = LocalNode::new(NodeSpec::default(), place);
         assert_eq!(node.lines_with("no space left"), 0);
         fs::write(
             folder.path().join("stdout"),

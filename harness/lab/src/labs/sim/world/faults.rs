@@ -16,7 +16,7 @@ use super::{Event, World};
 use crate::lab::injection::UNSUPPORTED;
 use crate::lab::verification::Seen;
 use crate::labs::sim::interrupted::Interrupted;
-use crate::labs::sim::node::Clock;
+use crate::labs::sim::node::NodeClock;
 use crate::link::{Effect, LinkFault, LinkFaults};
 
 /// A node that dies a little later has so many outputs more at most, unless it has more at once,
@@ -147,7 +147,7 @@ impl World<'_> {
                 self.each(
                     nodes,
                     |world, at| world.nodes[at].clock.set(now, jump, *drift_ppm),
-                    |world, at| world.nodes[at].clock = Clock::default(),
+                    |world, at| world.nodes[at].clock = NodeClock::default(),
                 )
             }
             Action::SlowDisk { nodes, delay } => self.each(

@@ -15,7 +15,7 @@ use testimony_engine::{Link, NodeName};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 
-use crate::namespaces::netns::Counts;
+use crate::namespaces::netns::LinkCounts;
 
 /// The program that changes the rules; a person's path often lacks the folders of root's programs.
 const NFT: [&str; 3] = ["nft", "/usr/sbin/nft", "/sbin/nft"];
@@ -66,7 +66,7 @@ impl Filter {
     }
 
     /// What the kernel has counted until now.
-    pub(crate) async fn counts(&self) -> io::Result<Counts> {
+    pub(crate) async fn counts(&self) -> io::Result<LinkCounts> {
         let listed = nft(&["-j", "list", "table", "bridge", "testimony"], "").await?;
         let listed: Value = serde_json::from_slice(&listed).map_err(io::Error::other)?;
         let names: BTreeMap<&str, &Link> = self
@@ -74,7 +74,7 @@ impl Filter {
             .iter()
             .map(|(link, pair)| (pair.as_str(), link))
             .collect();
-        let mut counts = Counts::default();
+        let mut counts = LinkCounts::default();
         for set in listed["nftables"].as_array().into_iter().flatten() {
             let counted = match set["set"]["name"].as_str() {
                 Some("cut") => &mut counts.dropped,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use testimony_engine::{Chance, FaultKind, Link, NodeName};
 
-use super::super::{Network, enter};
+use super::super::{BridgeNetwork, enter};
 use super::Support;
 use crate::namespaces::clocks::{self, Skew};
 use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
@@ -20,7 +20,7 @@ const A_MOMENT: Duration = Duration::from_secs(2);
 
 pub(super) async fn treated_packets(names: &[NodeName; 2]) -> Support {
     let tried = async {
-        let network = Network::build(names, Some(0)).await?;
+        let network = BridgeNetwork::build(names, Some(0)).await?;
         let there = Link::new(&names[0], &names[1]);
         let delay = Duration::from_millis(1);
         network.treat(

@@ -14,7 +14,7 @@ use testimony_engine::power::FailedRestart;
 use testimony_engine::{NodeName, span};
 use tokio::time::{Instant, sleep};
 
-use super::{Latest, Power, Stage};
+use super::{Latest, Power, PowerStage};
 use crate::lab::death::last_lines;
 use crate::namespaces::disks::{Image, Loss};
 use crate::os::process::{Exit, family};
@@ -31,7 +31,7 @@ const MARGIN: u32 = 4;
 
 /// The result of one start.
 #[derive(Clone, Copy, Debug)]
-enum Start {
+enum StartResult {
     Answered(Duration),
     Exited(Exit),
     /// It stayed silent while no node had any work for so long.
@@ -90,10 +90,10 @@ impl Power {
         let mut suspects = Vec::new();
         for (node, latest) in all {
             let is_down = match latest.stage {
-                Stage::Damaged | Stage::Off => false,
+                PowerStage::Damaged | PowerStage::Off => false,
                 _ if self.local.nodes.exit(&node).is_some() => true,
-                Stage::Started => self.local.status(&node).await.is_none_or(|it| !it.alive),
-                Stage::Answered => false,
+                PowerStage::Started => self.local.status(&node).await.is_none_or(|it| !it.alive),
+                PowerStage::Answered => false,
             };
             suspects.extend(is_down.then_some((node, latest)));
         }
@@ -105,7 +105,7 @@ impl Power {
         &self,
         suspects: &[(NodeName, Latest)],
         image: fn(&Loss) -> &Image,
-    ) -> io::Result<Vec<(Start, Vec<String>)>> {
+    ) -> io::Result<Vec<(StartResult, Vec<String>)>> {
         for (node, latest) in suspects {
             self.local.nodes.let_end(node, true);
             self.kill(node).await.map_err(io::Error::other)?;
@@ -132,7 +132,7 @@ impl Power {
         })
     }
 
-    async fn watch(&self, node: &NodeName) -> Start {
+    async fn watch(&self, node: &NodeName) -> StartResult {
         let (begun, patience) = (Instant::now(), self.recovery.max(PATIENCE_MIN));
         let is_busy = || {
             let nodes = &self.local.nodes;
@@ -142,46 +142,48 @@ impl Power {
                 .any(family::is_busy)
         };
         let start = tokio::select! {
-            _ = self.local.answers(node) => Start::Answered(begun.elapsed()),
+            _ = self.local.answers(node) => StartResult::Answered(begun.elapsed()),
             start = lose_patience(patience, &is_busy) => start,
         };
         if self.local.nodes.is_running(node) {
             sleep(PROBATION).await;
         }
-        self.local.nodes.exit(node).map_or(start, Start::Exited)
+        self.local
+            .nodes
+            .exit(node)
+            .map_or(start, StartResult::Exited)
     }
 }
 
 /// Counts only the looks at which no node works or waits for a processor or a disk, so neither a
 /// long recovery nor a busy machine uses up the patience.
-async fn lose_patience(patience: Duration, is_busy: &(dyn Fn() -> bool + Sync)) -> Start {
+async fn lose_patience(patience: Duration, is_busy: &(dyn Fn() -> bool + Sync)) -> StartResult {
     let (deadline, mut idle) = (Instant::now() + patience * MARGIN, Duration::ZERO);
     while idle < patience {
         if Instant::now() > deadline {
-            return Start::Undecided;
+            return StartResult::Undecided;
         }
         sleep(LOOK_INTERVAL).await;
         if !is_busy() {
             idle += LOOK_INTERVAL;
         }
     }
-    Start::Hung(patience)
+    StartResult::Hung(patience)
 }
 
 /// How the loss makes the node fail, or why that is not shown. Both continue the node's name.
-fn failure(after: Start, before: Start) -> Result<String, &'static str> {
+fn failure(after: StartResult, before: StartResult) -> Result<String, &'static str> {
     match (after, before) {
-        (Start::Answered(_), _) => Err("starts from its synced data at the second attempt"),
+        (StartResult::Answered(_), _) => Err("starts from its synced data at the second attempt"),
         // The kernel kills with this signal when the machine is out of memory.
-        (Start::Exited(exit), _) if exit.signal == Some(libc::SIGKILL) => {
+        (StartResult::Exited(exit), _) if exit.signal == Some(libc::SIGKILL) => {
             Err("was killed from outside")
         }
-        (Start::Exited(exit), Start::Answered(_)) => Ok(format!("ends with {exit}")),
-        (Start::Hung(idle), Start::Answered(took)) if took * MARGIN <= idle => Ok(format!(
-            "sits idle for {} without answering",
-            span::format(idle)
-        )),
-        (_, Start::Answered(_)) => Err("may only be slow; increase `recovery` in the plan"),
+        (StartResult::Exited(exit), StartResult::Answered(_)) => Ok(format!("ends with {exit}")),
+        (StartResult::Hung(idle), StartResult::Answered(took)) if took * MARGIN <= idle => Ok(
+            format!("sits idle for {} without answering", span::format(idle)),
+        ),
+        (_, StartResult::Answered(_)) => Err("may only be slow; increase `recovery` in the plan"),
         _ => Err("does not start from its folder of before the loss either"),
     }
 }
@@ -192,14 +194,14 @@ mod tests {
 
     #[test]
     fn only_a_failure_that_the_other_folder_does_not_share_is_a_finding() {
-        let exited = |code, signal| Start::Exited(Exit { code, signal });
+        let exited = |code, signal| StartResult::Exited(Exit { code, signal });
         let starts = [
-            Start::Answered(Duration::from_secs(1)),
-            Start::Answered(Duration::from_secs(20)),
+            StartResult::Answered(Duration::from_secs(1)),
+            StartResult::Answered(Duration::from_secs(20)),
             exited(Some(1), None),
-            Start::Hung(PATIENCE_MIN),
+            StartResult::Hung(PATIENCE_MIN),
             exited(None, Some(libc::SIGKILL)),
-            Start::Undecided,
+            StartResult::Undecided,
         ];
         for (a, after) in starts.into_iter().enumerate() {
             for (b, before) in starts.into_iter().enumerate() {
@@ -217,11 +219,11 @@ mod tests {
     async fn a_node_that_works_or_waits_for_a_processor_never_hangs() {
         assert!(matches!(
             lose_patience(LOOK_INTERVAL, &|| true).await,
-            Start::Undecided
+            StartResult::Undecided
         ));
         assert!(matches!(
             lose_patience(LOOK_INTERVAL, &|| false).await,
-            Start::Hung(_)
+            StartResult::Hung(_)
         ));
     }
 }
