@@ -5,4 +5,5 @@ mod imports;
 mod lab_names;
 pub(crate) mod layers;
 mod modules;
+mod names;
 pub(crate) mod tidy;

@@ -1,5 +1,5 @@
 //! Rules that no compiler checks: the size of lines, functions, files and folders, module docs,
-//! leftovers, file names, and where the checker may name a kind of object.
+//! leftovers, the names of files and types, and where the checker may name a kind of object.
 //!
 //! A function counts from its signature's line to its closing brace. Tests are code too: the rules
 //! hold for them as well, but for the length of files.
@@ -13,6 +13,7 @@ use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
 use super::modules::Modules;
+use super::names;
 use crate::toolbox;
 
 const COLUMNS: usize = 100;
@@ -33,7 +34,7 @@ const VAGUE_NAMES: [&str; 6] = ["utils", "util", "common", "helpers", "manager",
 /// Fail, naming every place that breaks a rule.
 pub(crate) fn check() -> Result<()> {
     let mut findings = named_kinds(&Modules::read(Path::new("checker/src/lib.rs"))?);
-    let mut names = Vec::new();
+    let mut files = Vec::new();
     for folder in FOLDERS {
         for file in sources(&toolbox::root().join(folder))? {
             let text = fs::read_to_string(&file).with_context(|| file.display().to_string())?;
@@ -43,10 +44,15 @@ pub(crate) fn check() -> Result<()> {
                 .display()
                 .to_string();
             findings.extend(judge(&name, &text)?);
-            names.push(name);
+            files.push(name);
         }
     }
-    findings.extend(full_folders(&names));
+    findings.extend(full_folders(&files));
+    let is_root = |file: &&String| file.ends_with("/src/lib.rs") || file.ends_with("/src/main.rs");
+    for root in files.iter().filter(is_root) {
+        let text = |file: &Path| Ok(fs::read_to_string(toolbox::root().join(file))?);
+        findings.extend(names::shared(&Modules::read(Path::new(root))?, text)?);
+    }
     if !findings.is_empty() {
         bail!("{} untidy places:\n{}", findings.len(), findings.join("\n"));
     }
