@@ -26,7 +26,7 @@ use crate::reading::definition::{Entry, Reading};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Named;
 pub(crate) use outcomes::Said;
-pub(crate) use raw::{Raw, Shape};
+pub(crate) use raw::{Raw, RecordShape};
 pub(crate) use rules::keys::Pairs;
 pub(crate) use rules::synonyms::{is_read, known, looks_up};
 pub(crate) use settled::Settled;

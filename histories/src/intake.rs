@@ -35,7 +35,7 @@ use crate::reading::relay;
 use crate::reading::strings::Strings;
 use blocks::Blocks;
 pub use foreign::{read_account, read_events};
-use pairing::Pairing;
+use pairing::ColumnPairing;
 use scanner::Scanner;
 pub use transactions::{micros_of, scan_transactions};
 
@@ -333,7 +333,7 @@ impl<R: Read + Send> JsonLines<R> {
         let guess = || suggested.or_else(|| first.words().suggested_model());
         let model = told.map(|(model, _)| model).or_else(guess);
         let model = model.unwrap_or(Model::Register);
-        let mut pairing = Pairing::new(model, self.header.initial.clone(), self.line)
+        let mut pairing = ColumnPairing::new(model, self.header.initial.clone(), self.line)
             .with_clock_error(self.header.clock_error());
         pairing.take_lines(first)?;
         // Starting a thread takes longer than reading a short history.

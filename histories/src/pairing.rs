@@ -17,7 +17,7 @@ use crate::events::recording::{Columns, Order, Recording, Warning};
 use crate::models::table::Model;
 use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
 use crate::operations::processes::Processes;
-use crate::pairing::ranks::{Ranked, Ranks, Step};
+use crate::pairing::ranks::{RankStep, Ranked, Ranks};
 use crate::pairing::vocabulary::{Complaint, Invocation};
 
 pub use crate::pairing::errors::{HistoryError, HistoryProblem};
@@ -104,7 +104,12 @@ impl<'a> Pairing<'a> {
         Ok(())
     }
 
-    fn call(&mut self, index: usize, event: &Event, process: u64) -> Result<Step, HistoryError> {
+    fn call(
+        &mut self,
+        index: usize,
+        event: &Event,
+        process: u64,
+    ) -> Result<RankStep, HistoryError> {
         let state = self.processes.state(process);
         if let Some(open) = state.open {
             let line = self.recording.line(self.invocations[open as usize]);
@@ -132,7 +137,7 @@ impl<'a> Pairing<'a> {
             call: self.origin(index),
             end: None,
         });
-        Ok(Step::Call {
+        Ok(RankStep::Call {
             operation,
             completed: state.completed,
         })
@@ -144,7 +149,7 @@ impl<'a> Pairing<'a> {
         index: usize,
         event: &Event,
         process: u64,
-    ) -> Result<Option<Step>, HistoryError> {
+    ) -> Result<Option<RankStep>, HistoryError> {
         let Some(operation) = self.processes.state(process).open else {
             return Err(self.error(index, return_without_call(process)));
         };
@@ -173,7 +178,7 @@ impl<'a> Pairing<'a> {
         };
         self.processes.end(process, event.kind == Kind::Ok);
         self.operations[open].outcome = outcome;
-        Ok(Some(Step::Return { operation }))
+        Ok(Some(RankStep::Return { operation }))
     }
 
     /// Whether a completion stands in our own format, where every answer has its key. Only there

@@ -16,7 +16,7 @@ use crate::value::Value;
 /// More fields than these are names from the user's data.
 const FIELDS_MAX: usize = 64;
 
-struct Field {
+struct ExtraField {
     name: Arc<str>,
     /// Its values that mark an outcome, each as `FIELD=VALUE`.
     marks: Vec<(Arc<str>, Meaning)>,
@@ -28,7 +28,7 @@ struct Field {
 
 #[derive(Default)]
 pub(super) struct Extras {
-    fields: Vec<Field>,
+    fields: Vec<ExtraField>,
     numbers: FxHashMap<Arc<str>, usize>,
     /// The fields that form the key, unless the reader has taken them.
     pub(super) key: Vec<Arc<str>>,
@@ -49,7 +49,12 @@ fn familiar_mark(name: &str) -> Option<(bool, Meaning)> {
 }
 
 impl Extras {
-    fn field(&mut self, name: &Arc<str>, line: u32, ledger: &mut Ledger) -> Option<&mut Field> {
+    fn field(
+        &mut self,
+        name: &Arc<str>,
+        line: u32,
+        ledger: &mut Ledger,
+    ) -> Option<&mut ExtraField> {
         if let Some(number) = self.numbers.get(name) {
             return self.fields.get_mut(*number);
         }
@@ -76,7 +81,7 @@ impl Extras {
         }
         let is_kept = self.key.contains(name) || self.transaction.as_ref() == Some(name);
         self.numbers.insert(Arc::clone(name), self.fields.len());
-        self.fields.push(Field {
+        self.fields.push(ExtraField {
             name: Arc::clone(name),
             marks: marks(ledger),
             is_kept,

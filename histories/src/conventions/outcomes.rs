@@ -35,22 +35,22 @@ pub(super) struct Outcomes {
     pub(super) open: Option<(u32, u64)>,
     /// Whether objects start with a value, so that a missing key need not read as null.
     pub(super) starts_filled: bool,
-    lock_words: Words,
+    lock_words: FirstWords,
     /// The words that were read as "no such key", and may be about something else.
-    absent_words: Words,
+    absent_words: FirstWords,
     /// The words with which comparisons found no key.
-    cas_words: Words,
+    cas_words: FirstWords,
     /// The time-outs of events whose type is `ok`, each behind that word.
-    troubled_oks: Words,
+    troubled_oks: FirstWords,
     /// The unfamiliar errors of reads.
-    read_errors: Words,
+    read_errors: FirstWords,
 }
 
 /// The first few different words, each with its first line.
 #[derive(Default)]
-struct Words(Vec<(Arc<str>, u32)>);
+struct FirstWords(Vec<(Arc<str>, u32)>);
 
-impl Words {
+impl FirstWords {
     fn note(&mut self, word: &Arc<str>, line: u32) {
         if self.0.len() < WORDS_MAX && self.0.iter().all(|it| it.0 != *word) {
             self.0.push((Arc::clone(word), line));
@@ -259,8 +259,8 @@ impl Outcomes {
     }
 
     /// Doubts the words that may mean "no such key", or may not. On the lines `of_unwritten`, a
-    /// read with an unclear error asked for a key that nothing had written. If reads have a stand-in
-    /// for null, such as 0, a comparison that found no key may have found that.
+    /// read with an unclear error asked for a key that nothing had written. If reads have a
+    /// stand-in for null, such as 0, a comparison that found no key may have found that.
     pub(super) fn doubt_absence(
         &self,
         of_unwritten: &[u32],

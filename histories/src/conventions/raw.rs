@@ -15,7 +15,7 @@ use crate::events::event::{Event, Kind, Process};
 use crate::events::recording::{Counted, Header, Order, Recording, Warning};
 use crate::models::function::Function;
 use crate::models::table::Model;
-use crate::packed::{Packed, Pair, Placed, Step};
+use crate::packed::{Packed, Pair, PairEnd, Placed};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::options::{Format, ReadOptions};
@@ -26,7 +26,7 @@ const COLUMNS_BYTES: u64 = 80;
 
 /// What the records of a file are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Shape {
+pub(crate) enum RecordShape {
     /// Events in a format that says what each part is, so that only what a person says applies.
     Settled,
     /// Events of Jepsen's.
@@ -42,7 +42,7 @@ pub(crate) struct Raw<'a> {
     pub(super) conventions: &'a Conventions,
     pub(super) options: &'a ReadOptions,
     pub(super) format: Format,
-    pub(crate) shape: Shape,
+    pub(crate) shape: RecordShape,
     pub(crate) header: Header,
     pub(crate) order: Order,
     pub(crate) warnings: Vec<Warning>,
@@ -85,7 +85,7 @@ impl<'a> Raw<'a> {
             conventions,
             options,
             format,
-            shape: Shape::Jepsen,
+            shape: RecordShape::Jepsen,
             header: Header::default(),
             order: Order::Lines,
             warnings: Vec::new(),
@@ -104,7 +104,7 @@ impl<'a> Raw<'a> {
 
     /// Takes a whole recording of a format that says what each part is.
     pub(crate) fn take_settled(&mut self, recording: Recording) -> Result<(), ReadError> {
-        (self.shape, self.order) = (Shape::Settled, recording.order);
+        (self.shape, self.order) = (RecordShape::Settled, recording.order);
         (self.header, self.warnings) = (recording.header, recording.warnings);
         for (at, event) in recording.events.into_iter().enumerate() {
             let placed = Placed {
@@ -198,7 +198,9 @@ impl<'a> Raw<'a> {
                 None => match self.ledger.told.function(event.f.name()) {
                     Some(None) => Some(Why::Skipped(event.f.name().into())),
                     // A reader of records has renamed them, since the name tells it their parts.
-                    Some(Some(f)) if matches!(self.shape, Shape::Settled | Shape::Jepsen) => {
+                    Some(Some(f))
+                        if matches!(self.shape, RecordShape::Settled | RecordShape::Jepsen) =>
+                    {
                         event.f = f.clone();
                         None
                     }
@@ -211,7 +213,7 @@ impl<'a> Raw<'a> {
             }
         }
         if let Function::Other(word) = &event.f
-            && self.shape == Shape::Jepsen
+            && self.shape == RecordShape::Jepsen
             && self.model() != Some(Model::Own)
             && let Some(known) = known(word)
         {
@@ -240,7 +242,7 @@ impl<'a> Raw<'a> {
             let (number, mut pair) =
                 open.unwrap_or_else(|| (self.packed.reserve(code), self.blank()));
             std::mem::swap(&mut pair.end, slot);
-            self.packed.steps.push(Step::new(number, true));
+            self.packed.steps.push(PairEnd::new(number, true));
             let stored = self.store(number, &mut pair, said);
             (pair.call, pair.end) = (None, None);
             self.spare.push(pair);
@@ -251,7 +253,7 @@ impl<'a> Raw<'a> {
             self.store(number, &mut pair, None)?;
         }
         let number = self.packed.reserve(code);
-        self.packed.steps.push(Step::new(number, false));
+        self.packed.steps.push(PairEnd::new(number, false));
         let mut pair = self.blank();
         std::mem::swap(&mut pair.call, slot);
         self.open[code as usize] = Some((number, pair));
@@ -284,7 +286,7 @@ impl<'a> Raw<'a> {
     fn store(&mut self, number: u32, pair: &mut Pair, said: Said) -> Result<(), ReadError> {
         let not_clients = &self.conventions.not_clients;
         let is_of_client = pair.events().next().is_some_and(|first| {
-            let may_call = self.shape != Shape::Settled && first.event.kind == Kind::Invoke;
+            let may_call = self.shape != RecordShape::Settled && first.event.kind == Kind::Invoke;
             let event = &first.event;
             event.is_of_client() || (may_call && is_client(event, self.model(), not_clients))
         });
@@ -301,11 +303,11 @@ impl<'a> Raw<'a> {
 
     /// Gives the completion its kind, and looks at the fields that have no part.
     fn conclude(&mut self, pair: &mut Pair, said: Said) {
-        let (ledger, is_whole) = (&mut self.ledger, self.shape == Shape::Operations);
+        let (ledger, is_whole) = (&mut self.ledger, self.shape == RecordShape::Operations);
         self.outcomes.starts_filled = self.conventions.starts_filled;
-        self.outcomes.are_ours = self.shape == Shape::Settled;
+        self.outcomes.are_ours = self.shape == RecordShape::Settled;
         if let Some(end) = &mut pair.end {
-            let is_marked = self.shape != Shape::Settled;
+            let is_marked = self.shape != RecordShape::Settled;
             let mark = is_marked.then(|| self.extras.mark(&end.event, end.line, ledger));
             let conclude = |call: &Event, end: &mut Placed| {
                 let events = (call, &mut end.event, end.line);

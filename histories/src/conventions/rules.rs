@@ -25,16 +25,16 @@ use crate::reading::definition::Entry;
 use crate::reading::errors::ReadError;
 use crate::reading::options::{FailedCas, Keyed};
 use crate::value::Value;
-use answers::Told;
+use answers::AnswerFacts;
 use arguments::{Chosen, Seen};
-use clients::Numbers;
+use clients::ClientNumbers;
 use keys::{Signs, Split};
 use wrappers::Shapes;
 
 /// A rule that has not been inferred does nothing.
 #[derive(Default)]
 pub(super) struct Rules {
-    pub(super) numbers: Numbers,
+    pub(super) numbers: ClientNumbers,
     /// Whether events lose the names of their clients when they get numbers.
     pub(super) drops_names: bool,
     split: Split,
@@ -46,7 +46,7 @@ pub(super) struct Rules {
     model: Option<Model>,
     threads: Option<u64>,
     chosen: Option<Chosen>,
-    answers: Option<Told>,
+    answers: Option<AnswerFacts>,
     pub(super) failed_cas: Option<FailedCas>,
 }
 
@@ -131,8 +131,11 @@ impl Rules {
                 chosen.guess(seen);
             }
         }
-        let mut told = Told::default();
-        if functions.iter().any(|(f, _)| Told::depends_on(f, model)) {
+        let mut told = AnswerFacts::default();
+        if functions
+            .iter()
+            .any(|(f, _)| AnswerFacts::depends_on(f, model))
+        {
             self.look(packed, |_, pair| told.see(pair, model))?;
             told.refuse_numbers_for_truth()?;
         }

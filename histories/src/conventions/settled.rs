@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 
-use super::raw::{Raw, Shape};
-use super::rules::clients::{Numbers, is_known};
+use super::raw::{Raw, RecordShape};
+use super::rules::clients::{ClientNumbers, is_known};
 use super::transactions::{self, rows};
 use super::unpacking::Events;
 use crate::account::order::Disagreements;
@@ -87,7 +87,7 @@ impl Raw<'_> {
             ..Events::default()
         };
         self.renumber_repeated(&mut events);
-        let is_foreign = self.shape != Shape::Settled;
+        let is_foreign = self.shape != RecordShape::Settled;
         let is_keyed = match is_txn {
             true => false,
             false => self.infer(&mut events)?,
@@ -109,7 +109,7 @@ impl Raw<'_> {
             suggested: Words::of_functions(functions.keys()).suggested_model(),
             stranger: strangers.min_by_key(|(_, place)| *place),
             tells_initial: !is_foreign || self.header.initial.is_some(),
-            is_by_clocks: matches!(self.shape, Shape::Events | Shape::Operations),
+            is_by_clocks: matches!(self.shape, RecordShape::Events | RecordShape::Operations),
             recording: Recording {
                 header: self.header,
                 order: self.order,
@@ -135,7 +135,10 @@ impl Raw<'_> {
 
     /// Puts the events into the order that counts, and doubts that of lines where times differ.
     fn order_events(&mut self) -> Result<(), ReadError> {
-        let (told, is_whole) = (self.ledger.told.order(), self.shape == Shape::Operations);
+        let (told, is_whole) = (
+            self.ledger.told.order(),
+            self.shape == RecordShape::Operations,
+        );
         let needs_times = self.conventions.clock_error > 0 || told == Some(Order::Time);
         let clients = self.packed.processes.len();
         if told == Some(Order::Lines) && (is_whole || needs_times) {
@@ -150,7 +153,7 @@ impl Raw<'_> {
                 .packed
                 .sequence(&self.conventions.not_clients, has_holders)?;
             self.warnings.extend(overlap);
-        } else if needs_times || (self.shape == Shape::Events && told.is_none()) {
+        } else if needs_times || (self.shape == RecordShape::Events && told.is_none()) {
             // A client that takes the time and then waits for its turn to write is a little late.
             match self.packed.can_be_sorted() {
                 true => self.packed.sort_by_time(),
@@ -165,16 +168,20 @@ impl Raw<'_> {
             self.order = Order::Time;
         } else if let Some(order) = told {
             self.order = order;
-        } else if self.shape == Shape::Jepsen {
+        } else if self.shape == RecordShape::Jepsen {
             self.doubt_lines();
         }
         if self.order == Order::Time && !is_whole && !self.options.sort_by_time {
             self.packed.refuse_backwards()?;
         }
-        if let Some((line, times)) = self.outcomes.open.filter(|_| self.shape != Shape::Jepsen) {
+        if let Some((line, times)) = self
+            .outcomes
+            .open
+            .filter(|_| self.shape != RecordShape::Jepsen)
+        {
             self.warnings.push(Warning::NoSuccess { line, times });
         }
-        if matches!(self.shape, Shape::Events | Shape::Operations) {
+        if matches!(self.shape, RecordShape::Events | RecordShape::Operations) {
             self.warnings.extend(self.packed.coarseness(clients));
         }
         Ok(())
@@ -218,7 +225,7 @@ impl Raw<'_> {
         let calls = (0..self.packed.len()).filter_map(|number| self.packed.pair(number).call);
         let mut names = calls.filter_map(|it| rows::name(&it.event, &field, self.has_clients));
         let may_join = self.glance.transaction.is_none()
-            && self.shape != Shape::Settled
+            && self.shape != RecordShape::Settled
             && self
                 .conventions
                 .model
@@ -260,12 +267,14 @@ impl Raw<'_> {
         self.number_clients(events);
         let (rules, packed) = (&mut events.rules, &events.packed);
         // In our own formats, and for the user's model, nothing is guessed from the words.
-        let guesses = self.shape != Shape::Settled && self.model() != Some(Model::Own);
+        let guesses = self.shape != RecordShape::Settled && self.model() != Some(Model::Own);
         if let Some(place) = self.glance.transaction.filter(|_| guesses) {
             let problem = ReadProblem::Transactions;
             return Err(ReadError { place, problem });
         }
-        if matches!(self.shape, Shape::Events | Shape::Operations) && self.header.model.is_none() {
+        if matches!(self.shape, RecordShape::Events | RecordShape::Operations)
+            && self.header.model.is_none()
+        {
             self.header.model = self.glance.store(!self.extras.key.is_empty());
         }
         let keyed = match self.options.keyed {
@@ -288,7 +297,7 @@ impl Raw<'_> {
             true => rules.infer_operations(model, &functions, packed)?,
             false => Vec::new(),
         };
-        if self.shape != Shape::Settled {
+        if self.shape != RecordShape::Settled {
             // A file in which reads return null has its way to say "no such key".
             let shapes = &self.glance.shapes[usize::from(is_keyed)];
             let mut unclear = self.outcomes.unclear_errors();
@@ -318,7 +327,7 @@ impl Raw<'_> {
         let mut names: Vec<(&Arc<str>, &u32)> = self.glance.named.iter().collect();
         names.sort_by_key(|(_, first)| **first);
         let names = self.with_further_processes(names.into_iter().map(|it| it.0), packed);
-        let (numbers, warning) = Numbers::of(names, packed.processes.iter());
+        let (numbers, warning) = ClientNumbers::of(names, packed.processes.iter());
         (rules.numbers, rules.drops_names) = (numbers, self.conventions.drops_extras);
         self.warnings.extend(warning);
     }
@@ -330,7 +339,7 @@ impl Raw<'_> {
         names: impl Iterator<Item = &'n Arc<str>>,
         packed: &Packed,
     ) -> Vec<Arc<str>> {
-        if self.shape != Shape::Operations {
+        if self.shape != RecordShape::Operations {
             return names.cloned().collect();
         }
         let is_client = |name: &str| self.glance.named.contains_key(name);
@@ -346,7 +355,7 @@ impl Raw<'_> {
 
     /// Doubts what was left unread, and refuses fields that a person named and the file lacks.
     fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
-        let is_of_records = matches!(self.shape, Shape::Events | Shape::Operations);
+        let is_of_records = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
         let mut named = self.extras.key.iter().chain(&self.extras.transaction);
         let is_there = |name: &str| self.extras.has(name) || (name == "key" && !is_of_records);
         if let Some(name) = named.find(|name| !is_there(name)) {
@@ -354,7 +363,7 @@ impl Raw<'_> {
                 name.as_ref().into(),
             )));
         }
-        if self.shape == Shape::Settled {
+        if self.shape == RecordShape::Settled {
             return Ok(());
         }
         let has_keys = is_keyed || self.glance.has_keyed_calls() || !self.extras.key.is_empty();

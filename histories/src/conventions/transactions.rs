@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::rules::clients::{self, Numbers};
+use super::rules::clients::{self, ClientNumbers};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::recording::{Columns, Order, Recording};
 use crate::models::function::Function;
@@ -109,7 +109,7 @@ fn number_named(recording: &mut Recording, not_clients: &[Arc<str>]) {
         _ => None,
     });
     let processes = recording.events.iter().map(|event| &event.process);
-    let (numbers, warning) = Numbers::of(names.collect(), processes);
+    let (numbers, warning) = ClientNumbers::of(names.collect(), processes);
     for event in &mut recording.events {
         numbers.apply(event, true);
     }

@@ -18,7 +18,7 @@ const LOGGER: &str = "jepsen.util";
 
 /// Whether a line of a text may be an event of `history.txt`.
 pub(crate) fn is_event(line: &str) -> bool {
-    Words::of(line, 0).is_some()
+    JepsenLine::of(line, 0).is_some()
 }
 
 /// Whether a text begins as `jepsen.log` does.
@@ -33,9 +33,9 @@ pub(crate) fn is_log(text: &str) -> bool {
 /// Reads `history.txt`. O(n) in its length.
 pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
     let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
-    let mut events = Events { raw, count: 0 };
+    let mut events = JepsenEvents { raw, count: 0 };
     for (number, line, whole) in lines(text) {
-        match Words::of(line, 0) {
+        match JepsenLine::of(line, 0) {
             Some(words) => events.take(words, number, whole)?,
             None if !whole => events
                 .raw
@@ -50,9 +50,9 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
 /// Reads the events of `jepsen.log`; its other lines say nothing that is judged. O(n) in its
 /// length.
 pub(crate) fn read_log(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
-    let mut events = Events { raw, count: 0 };
+    let mut events = JepsenEvents { raw, count: 0 };
     for (number, line, whole) in lines(text) {
-        if let Some(words) = logged(line).and_then(|start| Words::of(&line[start..], start)) {
+        if let Some(words) = logged(line).and_then(|start| JepsenLine::of(&line[start..], start)) {
             events.take(words, number, whole)?;
         }
     }
@@ -68,13 +68,13 @@ fn logged(line: &str) -> Option<usize> {
     Some(line.len() - rest.len())
 }
 
-struct Events<'a, 'r> {
+struct JepsenEvents<'a, 'r> {
     raw: &'a mut Raw<'r>,
     count: u64,
 }
 
-impl Events<'_, '_> {
-    fn take(&mut self, words: Words<'_>, line: u32, whole: bool) -> Result<(), ReadError> {
+impl JepsenEvents<'_, '_> {
+    fn take(&mut self, words: JepsenLine<'_>, line: u32, whole: bool) -> Result<(), ReadError> {
         let (event, columns) = match words.event() {
             Ok(event) => event,
             Err(_) if !whole => {
@@ -118,33 +118,33 @@ fn unexpected(expected: &'static str, line: u32, found: &str) -> ReadError {
 
 /// A part of a line, and where it starts.
 #[derive(Clone, Copy)]
-struct Word<'a> {
+struct Token<'a> {
     at: usize,
     text: &'a str,
 }
 
 /// An event in words.
-struct Words<'a> {
-    process: Word<'a>,
+struct JepsenLine<'a> {
+    process: Token<'a>,
     kind: Kind,
-    f: Word<'a>,
-    value: Word<'a>,
-    error: Word<'a>,
+    f: Token<'a>,
+    value: Token<'a>,
+    error: Token<'a>,
 }
 
-impl<'a> Word<'a> {
+impl<'a> Token<'a> {
     /// What stands before the first white space, and what follows it.
     fn split(self) -> (Self, Self) {
         let trimmed = self.text.trim_start();
         let at = self.at + self.text.len() - trimmed.len();
         let end = trimmed.find(char::is_whitespace).unwrap_or(trimmed.len());
-        Word { at, text: trimmed }.split_at(end)
+        Token { at, text: trimmed }.split_at(end)
     }
 
     fn split_at(self, end: usize) -> (Self, Self) {
         let (text, rest) = self.text.split_at(end);
         let at = self.at + end;
-        (Word { text, ..self }, Word { at, text: rest })
+        (Token { text, ..self }, Token { at, text: rest })
     }
 
     /// The one form of EDN that it is.
@@ -173,11 +173,11 @@ impl<'a> Word<'a> {
     fn value_and_error(self) -> (Self, Self) {
         let trimmed = self.text.trim_start();
         let at = self.at + self.text.len() - trimmed.len();
-        let rest = Word { at, text: trimmed };
+        let rest = Token { at, text: trimmed };
         let second = || edn::forms(trimmed).ok()?.get(1).map(|form| form.at);
         let end = trimmed.find('\t').or_else(second);
         let (value, error) = rest.split_at(end.unwrap_or(trimmed.len()));
-        let error = Word {
+        let error = Token {
             text: error.text.trim(),
             ..error
         };
@@ -185,15 +185,15 @@ impl<'a> Word<'a> {
     }
 }
 
-impl<'a> Words<'a> {
+impl<'a> JepsenLine<'a> {
     /// The event in a text that starts at a byte of its line, if it has the look of one.
     fn of(text: &'a str, at: usize) -> Option<Self> {
-        let (process, rest) = Word { at, text }.split();
+        let (process, rest) = Token { at, text }.split();
         let (kind, rest) = rest.split();
         let kind = kind.text.strip_prefix(':').and_then(Kind::from_name)?;
         let (f, rest) = rest.split();
         let (value, error) = rest.value_and_error();
-        Some(Words {
+        Some(JepsenLine {
             process,
             kind,
             f,

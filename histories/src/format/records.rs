@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 use crate::account::ledger::Why;
 use crate::account::{Concern, Doubt};
-use crate::conventions::{Raw, Shape};
+use crate::conventions::{Raw, RecordShape};
 use crate::events::place::Place;
 use crate::events::recording::{Counted, Order, Warning};
 use crate::models::table::Model;
@@ -34,27 +34,27 @@ use crate::value::Value;
 use clock::{Clock, Moment};
 use inference::{SAMPLE, Sample};
 use layout::Layout;
-use outcome::Outcomes;
+use outcome::RecordOutcomes;
 use record::Record;
 
 pub(crate) use table::has_columns;
 
 /// Reads objects of JSON. O(n) in their number.
 pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), ReadError> {
-    let mut collector = Collector::new(raw);
+    let mut collector = RecordCollector::new(raw);
     let read = json::read(text, &mut collector);
     collector.finish(read)
 }
 
 /// Reads a table. O(n) in the number of its rows.
 pub(crate) fn read_table(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(), ReadError> {
-    let mut collector = Collector::new(raw);
+    let mut collector = RecordCollector::new(raw);
     let read = table::read(text, &mut collector);
     collector.finish(read)
 }
 
 /// Takes the records of a file.
-struct Collector<'a, 'r> {
+struct RecordCollector<'a, 'r> {
     raw: &'a mut Raw<'r>,
     layout: Layout,
     /// The first records, until the layout has been inferred from them.
@@ -64,7 +64,7 @@ struct Collector<'a, 'r> {
     /// The first line of other records before it, and how many those are.
     skipped: Option<(u32, u64)>,
     clock: Clock,
-    outcomes: Outcomes,
+    outcomes: RecordOutcomes,
     /// How many fields a person named as the key.
     key_fields: usize,
     /// Whether a person said that each operation has a client of its own.
@@ -80,18 +80,18 @@ struct Collector<'a, 'r> {
     later: Option<Arc<str>>,
 }
 
-impl<'a, 'r> Collector<'a, 'r> {
+impl<'a, 'r> RecordCollector<'a, 'r> {
     fn new(raw: &'a mut Raw<'r>) -> Self {
         raw.has_read_the_key();
         raw.order = Order::Time;
         let told = &raw.ledger.told;
-        Collector {
+        RecordCollector {
             layout: Layout::new(told.clone()),
             sample: Some(Vec::new()),
             first: None,
             skipped: None,
             clock: Clock::default(),
-            outcomes: Outcomes::default(),
+            outcomes: RecordOutcomes::default(),
             key_fields: told.fields(Part::Key).map_or(0, <[_]>::len),
             separates_clients: told.fields(Part::Process).is_some_and(<[_]>::is_empty),
             are_numbered: false,
@@ -186,7 +186,7 @@ impl<'a, 'r> Collector<'a, 'r> {
                 self.tell(record);
                 return Ok(());
             };
-            (self.raw.shape, self.raw.has_clients) = (shape, shape == Shape::Events);
+            (self.raw.shape, self.raw.has_clients) = (shape, shape == RecordShape::Events);
             self.first = Some(record.start());
             let skipped = self
                 .skipped
@@ -200,7 +200,7 @@ impl<'a, 'r> Collector<'a, 'r> {
     fn read(&mut self, record: &mut Record) -> Result<(), ReadError> {
         self.layout.note_read(record);
         match self.raw.shape {
-            Shape::Operations => self.take_operation(record),
+            RecordShape::Operations => self.take_operation(record),
             _ => self.take_event(record),
         }
     }
@@ -231,7 +231,7 @@ impl<'a, 'r> Collector<'a, 'r> {
             return Err(ReadError { place, problem });
         };
         let raw = self.raw;
-        if raw.shape == Shape::Operations && !self.has_ends {
+        if raw.shape == RecordShape::Operations && !self.has_ends {
             let problem = ReadProblem::NoEnd(self.later.as_deref().unwrap_or("FIELD").into());
             return Err(ReadError {
                 place: first,
@@ -263,16 +263,16 @@ impl<'a, 'r> Collector<'a, 'r> {
 }
 
 /// What a record is; nothing if it has no part of an operation.
-fn shape_of(record: &Record) -> Result<Option<Shape>, ReadError> {
+fn shape_of(record: &Record) -> Result<Option<RecordShape>, ReadError> {
     let has = |part| record.cell(part).is_some();
     let is_called = has(Part::F) || has(Part::Type) || record.has_micros();
     if event::is_event(record) {
-        return Ok(Some(Shape::Events));
+        return Ok(Some(RecordShape::Events));
     }
     let others = [Part::Time, Part::End, Part::Duration].map(has);
     let is_timed = has(Part::Start) || others.iter().filter(|has| **has).count() > 1;
     if is_called && is_timed {
-        return Ok(Some(Shape::Operations));
+        return Ok(Some(RecordShape::Operations));
     }
     // To pass over an operation that lacks something would make what others saw of it impossible.
     let missing = match (is_called || has(Part::Process), is_timed, has(Part::F)) {

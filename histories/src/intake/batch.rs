@@ -3,7 +3,7 @@
 use crate::compact::{ValueId, Values};
 use crate::events::place::Place;
 use crate::format::jsonl::EventLine;
-use crate::intake::row::{Batch, Datum, Row};
+use crate::intake::row::{Batch, Datum, EventRow};
 use crate::models::row::Shape;
 use crate::pairing::errors::HistoryError;
 use crate::pairing::vocabulary::Complaint;
@@ -16,7 +16,7 @@ pub(super) struct NumberedBatch<'a> {
 }
 
 /// Reads the whole event of a row again.
-pub(super) type Recall<'a> = &'a dyn Fn(&Batch, &Row) -> EventLine;
+pub(super) type Recall<'a> = &'a dyn Fn(&Batch, &EventRow) -> EventLine;
 
 impl NumberedBatch<'_> {
     /// The number of a value, a new one if it has none yet.
@@ -64,14 +64,14 @@ impl NumberedBatch<'_> {
     }
 
     /// The whole event of a row, read again.
-    pub(super) fn event(&self, row: &Row) -> EventLine {
+    pub(super) fn event(&self, row: &EventRow) -> EventLine {
         (self.recall)(self.scanned, row)
     }
 
     /// What is wrong with a row, and where.
     pub(super) fn complaint(
         &self,
-        row: &Row,
+        row: &EventRow,
         line: u32,
         (part, problem): Complaint,
     ) -> HistoryError {

@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use super::pairing::Pairing;
+use super::pairing::ColumnPairing;
 use super::scanner::Scanner;
 use super::{
     CompactError, CompactOptions, CompactRecording, Intake, ModelFrom, beginning, told_model,
@@ -175,7 +175,7 @@ fn in_batches(
     threads: usize,
 ) -> Result<CompactRecording, CompactError> {
     let Recording { header, order, .. } = &settled.recording;
-    let mut pairing = Pairing::new(model, header.initial.clone(), 0)
+    let mut pairing = ColumnPairing::new(model, header.initial.clone(), 0)
         .with_order(*order)
         .with_clock_error(header.clock_error());
     let silent = take_all(&std::mem::take(&mut settled.events), &mut pairing, threads)?;
@@ -194,7 +194,11 @@ fn in_batches(
     })
 }
 
-fn take_all(events: &Events, pairing: &mut Pairing, threads: usize) -> Result<Silent, ReadError> {
+fn take_all(
+    events: &Events,
+    pairing: &mut ColumnPairing,
+    threads: usize,
+) -> Result<Silent, ReadError> {
     let threads = threads.min(events.len() / BATCH);
     let mut all = Silent::default();
     relay::run(

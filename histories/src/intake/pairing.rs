@@ -9,14 +9,14 @@ mod certain;
 use rustc_hash::FxHashMap;
 
 use super::batch::{NumberedBatch, Recall};
-use super::rules::Rules;
+use super::rules::ModelRules;
 use crate::compact::{self, CompactHistory, Fate, NEVER};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::{Place, index32};
 use crate::events::recording::{Order, Warning};
 use crate::events::words::Words;
 use crate::format::jsonl::{event, placed};
-use crate::intake::row::{Batch, BatchEnd, Row, Who};
+use crate::intake::row::{Batch, BatchEnd, EventRow, Who};
 use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::models::word::Word;
@@ -24,7 +24,7 @@ use crate::operations::history::{Origin, Position};
 use crate::operations::processes::Processes;
 use crate::pairing::drains::Drains;
 use crate::pairing::errors::HistoryError;
-use crate::pairing::ranks::{Ranked, Ranks, Step};
+use crate::pairing::ranks::{RankStep, Ranked, Ranks};
 use crate::pairing::vocabulary::{self, Complaint, Invocation};
 use crate::pairing::{Oddities, return_without_call, same_call, two_open_calls};
 use crate::reading::errors::ReadError;
@@ -34,9 +34,9 @@ use crate::value::Value;
 use compact::ValueId;
 
 /// A history in the making.
-pub(crate) struct Pairing {
+pub(crate) struct ColumnPairing {
     model: Model,
-    rules: Rules,
+    rules: ModelRules,
     order: Order,
     history: CompactHistory,
     processes: Processes,
@@ -79,13 +79,13 @@ pub(crate) struct Closed {
     pub(crate) warnings: Vec<Warning>,
 }
 
-impl Pairing {
+impl ColumnPairing {
     /// A pairing of a model's history whose objects begin as `initial`, behind the header on line
     /// `lines`.
     pub(crate) fn new(model: Model, initial: Option<Value>, lines: u32) -> Self {
-        Pairing {
+        ColumnPairing {
             model,
-            rules: Rules::of(model),
+            rules: ModelRules::of(model),
             order: Order::Time,
             history: CompactHistory::new(model),
             processes: Processes::of(model),
@@ -109,17 +109,17 @@ impl Pairing {
 
     /// Says what orders the events. By default their times do.
     pub(crate) fn with_order(self, order: Order) -> Self {
-        Pairing { order, ..self }
+        ColumnPairing { order, ..self }
     }
 
     /// Says by how many nanoseconds each time may be wrong: the header's `clock_error`.
     pub(crate) fn with_clock_error(self, error: u64) -> Self {
         let ranks = Ranks::with_clock_error(error);
-        Pairing { ranks, ..self }
+        ColumnPairing { ranks, ..self }
     }
 
     /// The time of a row, if times order the events.
-    fn ordering_time(&self, row: &Row) -> Option<u64> {
+    fn ordering_time(&self, row: &EventRow) -> Option<u64> {
         row.time.filter(|_| self.order == Order::Time)
     }
 
@@ -198,7 +198,7 @@ impl Pairing {
 
     fn row(
         &mut self,
-        row: &Row,
+        row: &EventRow,
         batch: &mut NumberedBatch<'_>,
         named: &mut impl Iterator<Item = Event>,
     ) -> Result<(), ReadError> {
@@ -248,7 +248,7 @@ impl Pairing {
 
     fn pair(
         &mut self,
-        row: &Row,
+        row: &EventRow,
         batch: &mut NumberedBatch<'_>,
         process: u64,
         number: u32,
@@ -271,11 +271,11 @@ impl Pairing {
 
     fn call(
         &mut self,
-        row: &Row,
+        row: &EventRow,
         batch: &mut NumberedBatch<'_>,
         process: u64,
         line: u32,
-    ) -> Result<Step, HistoryError> {
+    ) -> Result<RankStep, HistoryError> {
         let state = self.processes.state(process);
         if let Some(open) = state.open {
             let open = self.history.origins.line(open as usize);
@@ -313,7 +313,7 @@ impl Pairing {
         self.history
             .rows
             .push(compact::Row::begun(placement, caller.code));
-        Ok(Step::Call {
+        Ok(RankStep::Call {
             operation,
             completed: state.completed,
         })
@@ -322,12 +322,12 @@ impl Pairing {
     /// Ends an operation, which returns unless nobody knows what became of it.
     fn end(
         &mut self,
-        row: &Row,
+        row: &EventRow,
         batch: &mut NumberedBatch<'_>,
         process: u64,
         number: u32,
         origin: Origin,
-    ) -> Result<Option<Step>, HistoryError> {
+    ) -> Result<Option<RankStep>, HistoryError> {
         let state = self.processes.state(process);
         let Some(operation) = state.open else {
             return Err(batch.complaint(row, origin.line, return_without_call(process)));
@@ -354,14 +354,14 @@ impl Pairing {
         self.completed += u64::from(row.kind == Kind::Ok);
         let ended = &mut self.history.rows[open];
         (ended.fate, ended.answer) = (fate, answer);
-        Ok(Some(Step::Return { operation }))
+        Ok(Some(RankStep::Return { operation }))
     }
 
     /// Puts a completion (and its line) before the rules themselves, with the call that it ends
     /// (and the code of who made it).
     fn ask<T>(
         &self,
-        (row, line): (&Row, u32),
+        (row, line): (&EventRow, u32),
         batch: &NumberedBatch<'_>,
         (open, code): (usize, u32),
         rule: impl FnOnce(&Event, &Invocation<'_>) -> Result<T, Complaint>,
@@ -383,7 +383,7 @@ impl Pairing {
 
     fn answer(
         &mut self,
-        (row, line): (&Row, u32),
+        (row, line): (&EventRow, u32),
         batch: &mut NumberedBatch<'_>,
         (open, code): (usize, u32),
     ) -> Result<(Fate, ValueId), HistoryError> {

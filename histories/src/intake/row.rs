@@ -12,7 +12,7 @@ pub(crate) struct Batch {
     /// The text, for whoever must look again.
     pub(crate) text: Vec<u8>,
     /// Its events in order, up to the first line that cannot be read.
-    pub(crate) rows: Vec<Row>,
+    pub(crate) rows: Vec<EventRow>,
     /// Values that rows refer to.
     pub(crate) held: Vec<Value>,
     /// Lists of two that rows refer to.
@@ -51,7 +51,7 @@ pub(crate) enum BatchEnd {
 
 /// One event. Keys that are not judged are left out.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Row {
+pub(crate) struct EventRow {
     /// The line, counted from 0 within the block.
     pub(crate) line: u32,
     /// Where the line starts in the block's text; in a foreign file, the position of the event.
@@ -118,7 +118,7 @@ impl Batch {
     }
 
     /// The line of a row, without its newline.
-    pub(crate) fn line(&self, row: &Row) -> &[u8] {
+    pub(crate) fn line(&self, row: &EventRow) -> &[u8] {
         let rest = &self.text[row.start..];
         let end = memchr::memchr(b'\n', rest);
         &rest[..end.unwrap_or(rest.len())]

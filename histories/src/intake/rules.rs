@@ -7,7 +7,7 @@ use crate::models::word::Word;
 use crate::pairing::vocabulary;
 
 /// The rules of a model, by word and by action.
-pub(super) struct Rules {
+pub(super) struct ModelRules {
     pub(super) needs_key: bool,
     pub(super) calls: [Option<(Action, Takes)>; Word::ALL.len()],
     /// Words with the same number mean the same function.
@@ -17,7 +17,7 @@ pub(super) struct Rules {
     pub(super) silent: [[bool; 2]; Action::ALL.len()],
 }
 
-impl Rules {
+impl ModelRules {
     /// The rules of a model.
     pub(super) fn of(model: Model) -> Self {
         let function = |word: Word| model.function(&word.function());
@@ -32,7 +32,7 @@ impl Rules {
             same.unwrap_or_default()
         };
         let with_or_without = [false, true];
-        Rules {
+        ModelRules {
             needs_key: model.row().needs_key,
             calls: Word::ALL.map(call),
             functions: Word::ALL.map(number),

@@ -16,7 +16,7 @@ use crate::conventions::{Silent, Unpacker};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::index32;
 use crate::format::jsonl::{event, is_blank, is_torn};
-use crate::intake::row::{Batch, BatchEnd, Datum, Row, Who};
+use crate::intake::row::{Batch, BatchEnd, Datum, EventRow, Who};
 use crate::models::word::Word;
 use crate::reading::errors::ReadError;
 use crate::reading::strings::Strings;
@@ -51,7 +51,7 @@ impl Scanner {
     }
 
     fn line(&mut self, line: &[u8], start: usize, is_last: bool) {
-        let row = Row {
+        let row = EventRow {
             line: self.batch.lines,
             start,
             ..EMPTY
@@ -93,7 +93,7 @@ impl Scanner {
             self.known(
                 &placed.event,
                 true,
-                Row {
+                EventRow {
                     line,
                     start,
                     ..EMPTY
@@ -104,12 +104,12 @@ impl Scanner {
     }
 
     /// Makes a row of an event that was read otherwise.
-    fn known(&mut self, event: &Event, is_indexed: bool, row: Row) {
+    fn known(&mut self, event: &Event, is_indexed: bool, row: EventRow) {
         let who = match event.process {
             Process::Client(process) => Who::Client(process),
             Process::Named(_) => Who::Named,
         };
-        let row = Row {
+        let row = EventRow {
             who,
             kind: event.kind,
             word: Word::from_text(event.f.name().as_bytes()),
@@ -172,8 +172,8 @@ impl Scanner {
     }
 
     /// A client's event in the ordinary shape, or nothing if it is not certain to be one.
-    fn plain(&mut self, line: &[u8], mut row: Row) -> Option<Row> {
-        let mut cursor = Cursor { line, at: 0 };
+    fn plain(&mut self, line: &[u8], mut row: EventRow) -> Option<EventRow> {
+        let mut cursor = LineCursor { line, at: 0 };
         let mut seen = 0_u16;
         cursor.eat(b'{')?;
         loop {
@@ -197,7 +197,12 @@ impl Scanner {
     }
 
     /// Reads the value of a key into the row. Answers the key's bit.
-    fn field(&mut self, key: &[u8], cursor: &mut Cursor<'_>, row: &mut Row) -> Option<u16> {
+    fn field(
+        &mut self,
+        key: &[u8],
+        cursor: &mut LineCursor<'_>,
+        row: &mut EventRow,
+    ) -> Option<u16> {
         Some(match key {
             b"process" => {
                 row.who = Who::Client(cursor.natural()?);
@@ -251,7 +256,7 @@ impl Scanner {
         })
     }
 
-    fn value_or_pair(&mut self, cursor: &mut Cursor<'_>) -> Option<Datum> {
+    fn value_or_pair(&mut self, cursor: &mut LineCursor<'_>) -> Option<Datum> {
         if cursor.peek()? != b'[' {
             return self.value(cursor);
         }
@@ -266,7 +271,7 @@ impl Scanner {
         Some(Datum::Pair(place))
     }
 
-    fn value(&mut self, cursor: &mut Cursor<'_>) -> Option<Datum> {
+    fn value(&mut self, cursor: &mut LineCursor<'_>) -> Option<Datum> {
         match cursor.peek()? {
             b'"' => {
                 let bytes = cursor.string()?;
@@ -293,7 +298,7 @@ const TYPE: u16 = 1 << 1;
 const F: u16 = 1 << 2;
 const MANDATORY: u16 = PROCESS | TYPE | F;
 
-const EMPTY: Row = Row {
+const EMPTY: EventRow = EventRow {
     line: 0,
     start: 0,
     who: Who::Named,
@@ -319,12 +324,12 @@ fn kind(word: &[u8]) -> Option<Kind> {
 }
 
 /// A place in a line. Every method gives up on what is not plain.
-struct Cursor<'a> {
+struct LineCursor<'a> {
     line: &'a [u8],
     at: usize,
 }
 
-impl<'a> Cursor<'a> {
+impl<'a> LineCursor<'a> {
     fn peek(&self) -> Option<u8> {
         self.line.get(self.at).copied()
     }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::LazyLock;
 
 use crate::models::function::Function;
-use crate::models::row::{Contents, Row, Shape, Takes, Tells};
+use crate::models::row::{Contents, ModelRow, Shape, Takes, Tells};
 use crate::models::table::{MODELS, Model, NAMES, ROWS};
 
 /// The table by model and function: pairing asks it for every event, and must not search a row.
@@ -66,7 +66,7 @@ impl Model {
         self.row().contents
     }
 
-    pub(crate) fn row(self) -> &'static Row {
+    pub(crate) fn row(self) -> &'static ModelRow {
         &ROWS[self as usize]
     }
 

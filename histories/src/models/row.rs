@@ -4,7 +4,7 @@ use crate::models::function::Function;
 use crate::value::Value;
 
 /// Everything that readers and reports need to know about a model.
-pub(crate) struct Row {
+pub(crate) struct ModelRow {
     pub(crate) contents: Contents,
     /// Each function with its argument and its answer, in the order in which errors list them.
     pub(crate) functions: &'static [(Function, Takes, Tells)],

@@ -5,7 +5,7 @@ use crate::models::function::Function::{
     Release, Remove, Transfer, Txn, Write,
 };
 use crate::models::row::Shape::{Any, Int, List, Offset, Pair, Text, Truth};
-use crate::models::row::{Contents, Guess, Row, Takes, Tells};
+use crate::models::row::{Contents, Guess, ModelRow, Takes, Tells};
 
 /// Makes the enum and its rows from one list, so that they cannot disagree.
 macro_rules! models {
@@ -20,12 +20,12 @@ macro_rules! models {
 
         pub(super) const MODELS: &[Model] = &[$(Model::$variant),*];
         pub(super) const NAMES: &[&str] = &[$($name),*];
-        pub(super) const ROWS: &[Row] = &[$(Row { $($column)* ..DEFAULTS }),*];
+        pub(super) const ROWS: &[ModelRow] = &[$(ModelRow { $($column)* ..DEFAULTS }),*];
     };
 }
 
 /// The columns that a row leaves out.
-const DEFAULTS: Row = Row {
+const DEFAULTS: ModelRow = ModelRow {
     contents: Contents::Value,
     functions: &[],
     synonyms: &[],

@@ -67,11 +67,11 @@ impl Pair {
 
 /// The call or the completion of a pair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Step(u32);
+pub(crate) struct PairEnd(u32);
 
-impl Step {
+impl PairEnd {
     pub(crate) fn new(pair: u32, is_end: bool) -> Self {
-        Step(pair << 1 | u32::from(is_end))
+        PairEnd(pair << 1 | u32::from(is_end))
     }
 
     pub(crate) fn pair(self) -> u32 {
@@ -105,7 +105,7 @@ impl Slot {
 #[derive(Default)]
 pub(crate) struct Packed {
     slots: Vec<Slot>,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) steps: Vec<PairEnd>,
     tape: Tape,
     /// Every process, by its code.
     pub(crate) processes: Vec<Process>,
@@ -120,7 +120,7 @@ impl Packed {
 
     /// How many bytes it takes; `None` if it cannot grow any further.
     pub(crate) fn bytes(&self) -> Option<u64> {
-        let slot = size_of::<Slot>() + 2 * size_of::<Step>();
+        let slot = size_of::<Slot>() + 2 * size_of::<PairEnd>();
         let has_room = self.tape.len() < 3 << 30 && self.slots.len() < 1 << 30;
         has_room.then(|| (self.slots.len() * slot + self.tape.len()) as u64)
     }
@@ -187,12 +187,12 @@ impl Packed {
         pair
     }
 
-    pub(crate) fn event(&self, step: Step) -> Option<Placed> {
+    pub(crate) fn event(&self, step: PairEnd) -> Option<Placed> {
         let Pair { call, end } = self.pair(step.pair());
         if step.is_end() { end } else { call }
     }
 
-    fn slot(&self, step: Step) -> &Slot {
+    fn slot(&self, step: PairEnd) -> &Slot {
         &self.slots[step.pair() as usize]
     }
 
@@ -201,7 +201,7 @@ impl Packed {
         self.slots[number as usize].line
     }
 
-    pub(crate) fn time(&self, step: Step) -> Option<u64> {
+    pub(crate) fn time(&self, step: PairEnd) -> Option<u64> {
         self.slot(step).time(step.is_end())
     }
 

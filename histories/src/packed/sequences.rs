@@ -8,7 +8,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::sync::Arc;
 
-use super::{Packed, Slot, Step};
+use super::{Packed, PairEnd, Slot};
 use crate::events::event::Process;
 use crate::events::place::Place;
 use crate::events::recording::Warning;
@@ -63,7 +63,7 @@ impl Packed {
         let mut clients: Vec<Client> = self.processes.drain(..).map(Client::new).collect();
         self.codes.clear();
         let warning = self.find_pools(&mut clients, &order);
-        let numbers = Numbers::of(&clients);
+        let numbers = ProcessNumbers::of(&clients);
         for &number in &order {
             let slot = &self.slots[number as usize];
             let client = &mut clients[slot.process as usize];
@@ -85,10 +85,10 @@ impl Packed {
     }
 
     /// The calls of operations in this order, and each end before the first later call.
-    fn interleave(&self, order: &[u32]) -> Vec<Step> {
+    fn interleave(&self, order: &[u32]) -> Vec<PairEnd> {
         let mut steps = Vec::with_capacity(2 * order.len());
         let mut open = BinaryHeap::new();
-        let end = |place: usize| Step::new(order[place], true);
+        let end = |place: usize| PairEnd::new(order[place], true);
         for (place, &number) in order.iter().enumerate() {
             let slot = &self.slots[number as usize];
             while let Some(&Reverse((free, earlier))) = open.peek()
@@ -97,7 +97,7 @@ impl Packed {
                 steps.push(end(earlier));
                 open.pop();
             }
-            steps.push(Step::new(number, false));
+            steps.push(PairEnd::new(number, false));
             open.push(Reverse((slot.free(), place)));
         }
         while let Some(Reverse((_, place))) = open.pop() {
@@ -173,13 +173,13 @@ impl Client {
 
 /// How the processes of a client are called: the first one like itself, and further ones of client
 /// 7 17 and 27, or 107 and 207 where there are more than ten clients.
-struct Numbers {
+struct ProcessNumbers {
     round: u64,
     /// The first process of operations that name no client.
     nameless: u64,
 }
 
-impl Numbers {
+impl ProcessNumbers {
     fn of(clients: &[Client]) -> Self {
         let numbers = clients.iter().filter_map(|client| match client.name {
             Process::Client(number) if number != NAMELESS => Some(number),
@@ -187,7 +187,7 @@ impl Numbers {
         });
         let highest = numbers.max().unwrap_or(0);
         let mut rounds = (1..=19).map(|digits| 10_u64.pow(digits));
-        Numbers {
+        ProcessNumbers {
             round: rounds.find(|round| *round > highest).unwrap_or(u64::MAX),
             nameless: if clients.len() > 1 { 10_u64.pow(18) } else { 0 },
         }

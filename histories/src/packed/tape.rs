@@ -220,20 +220,20 @@ impl Tape {
         }
     }
 
-    pub(super) fn cursor<'a>(&'a self, at: usize, names: &'a Names) -> Cursor<'a> {
+    pub(super) fn cursor<'a>(&'a self, at: usize, names: &'a Names) -> TapeCursor<'a> {
         let bytes = &self.bytes;
-        Cursor { bytes, names, at }
+        TapeCursor { bytes, names, at }
     }
 }
 
 /// A place on a tape.
-pub(super) struct Cursor<'a> {
+pub(super) struct TapeCursor<'a> {
     bytes: &'a [u8],
     names: &'a Names,
     at: usize,
 }
 
-impl Cursor<'_> {
+impl TapeCursor<'_> {
     /// Reads what [`Tape::write`] wrote.
     #[inline(always)]
     pub(super) fn read(

@@ -28,7 +28,7 @@ pub struct OnlinePairing {
     untimed: Vec<PlacedEvent>,
     /// The time of the events that were passed on last.
     passed: Option<u64>,
-    clients: FxHashMap<u64, Client>,
+    clients: FxHashMap<u64, LiveProcess>,
     /// Processes, and operations, so far.
     processes: u64,
     operations: u64,
@@ -66,7 +66,7 @@ pub enum Paired {
 
 /// A process, in its present life.
 #[derive(Debug)]
-struct Client {
+struct LiveProcess {
     /// None between an unknown outcome and the next call, which is another process's.
     number: Option<u64>,
     open: Option<Open>,
@@ -188,7 +188,7 @@ impl OnlinePairing {
     fn call(&mut self, placed: &PlacedEvent, process: u64) -> Result<Paired, HistoryError> {
         let event = &placed.event;
         let processes = &mut self.processes;
-        let client = self.clients.entry(process).or_insert_with(|| Client {
+        let client = self.clients.entry(process).or_insert_with(|| LiveProcess {
             number: None,
             open: None,
             completed: Vec::new(),

@@ -38,12 +38,12 @@ pub(crate) struct Ranks {
     /// Operations whose returns have no rank yet, each with the last time that it does not precede.
     returns: VecDeque<(u64, u32)>,
     /// Events without a time behind the last one of the present run.
-    waiting: Vec<Step>,
+    waiting: Vec<RankStep>,
 }
 
 /// What happens to an operation.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Step {
+pub(crate) enum RankStep {
     /// It is called by a process whose last operation that happened is `completed`.
     Call {
         /// The operation.
@@ -84,7 +84,7 @@ impl Ranks {
     }
 
     /// The next step.
-    pub(crate) fn take(&mut self, step: Step, timed: bool, ranked: &mut impl Ranked) {
+    pub(crate) fn take(&mut self, step: RankStep, timed: bool, ranked: &mut impl Ranked) {
         match self.now {
             Some(_) if timed => self.within(step, ranked),
             Some(_) => self.waiting.push(step),
@@ -104,18 +104,18 @@ impl Ranks {
         self.now = None;
     }
 
-    fn alone(&mut self, step: Step, ranked: &mut impl Ranked) {
+    fn alone(&mut self, step: RankStep, ranked: &mut impl Ranked) {
         self.within(step, ranked);
         self.rank_returns(|_| true, ranked);
     }
 
-    fn within(&mut self, step: Step, ranked: &mut impl Ranked) {
+    fn within(&mut self, step: RankStep, ranked: &mut impl Ranked) {
         match step {
-            Step::Return { operation } => {
+            RankStep::Return { operation } => {
                 let due = self.now.unwrap_or(0).saturating_add(self.slack);
                 self.returns.push_back((due, operation));
             }
-            Step::Call {
+            RankStep::Call {
                 operation,
                 completed,
             } => {

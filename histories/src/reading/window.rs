@@ -25,14 +25,14 @@ pub(crate) struct Window<'a> {
     source: Option<&'a mut dyn Read>,
     /// Bytes that were read, and are the beginning of a character.
     begun: Vec<u8>,
-    lines: Lines,
+    lines: LineCounter,
     /// Up to which byte of the whole text [`Window::read_in_parts`] reads nothing.
     is_unusual_until: usize,
 }
 
 /// Counts the lines of a window.
 #[derive(Clone, Copy, Default)]
-struct Lines {
+struct LineCounter {
     /// How many bytes lie before the window.
     dropped: usize,
     /// Up to which byte of the window lines are counted, and how many have ended there.
@@ -65,7 +65,7 @@ impl<'a> Window<'a> {
             text: Cow::Borrowed(text),
             source: None,
             begun: Vec::new(),
-            lines: Lines::default(),
+            lines: LineCounter::default(),
             is_unusual_until: 0,
         }
     }
@@ -203,7 +203,7 @@ impl<'a> Window<'a> {
     }
 }
 
-impl Lines {
+impl LineCounter {
     fn place(&mut self, text: &[u8], at: usize) -> Place {
         let at = at.min(text.len());
         if at < self.counted {

@@ -13,7 +13,7 @@ use crate::value::Value;
 
 /// What completions tell throughout the file.
 #[derive(Default)]
-pub(super) struct Told {
+pub(super) struct AnswerFacts {
     /// The new balance of an addition: any is answered with another number than the one added.
     /// Then all are, for one that is equal may well be so by chance.
     balances: bool,
@@ -25,7 +25,7 @@ pub(super) struct Told {
     has_tokens: bool,
 }
 
-impl Told {
+impl AnswerFacts {
     /// Whether answers to this function say anything about the others.
     pub(super) fn depends_on(f: &Function, model: Option<Model>) -> bool {
         let tells_number =
@@ -38,7 +38,7 @@ impl Told {
         let (Some((call, Some(end))), Some(placed)) = (pair.of_client(), &pair.end) else {
             return;
         };
-        if end.kind != Kind::Ok || !Told::depends_on(&call.f, model) {
+        if end.kind != Kind::Ok || !AnswerFacts::depends_on(&call.f, model) {
             return;
         }
         if call.f != Function::Acquire {
@@ -70,7 +70,7 @@ impl Told {
 }
 
 /// Puts the answer of one completion right.
-pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: &Told) {
+pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: &AnswerFacts) {
     let f = model.unwrap_or(Model::Set).function(&event.f);
     let f = f.unwrap_or_else(|| event.f.clone());
     match (&f, &event.value) {

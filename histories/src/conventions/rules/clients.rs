@@ -18,9 +18,9 @@ pub(crate) const NEMESIS: &str = "nemesis";
 
 /// The number of each client with a name.
 #[derive(Default)]
-pub(crate) struct Numbers(FxHashMap<Arc<str>, u64>);
+pub(crate) struct ClientNumbers(FxHashMap<Arc<str>, u64>);
 
-impl Numbers {
+impl ClientNumbers {
     /// Numbers these names, which are in the order of their first calls, among all processes. The
     /// warning says which is which.
     pub(crate) fn of<'a>(
@@ -28,7 +28,7 @@ impl Numbers {
         processes: impl Iterator<Item = &'a Process>,
     ) -> (Self, Option<Warning>) {
         if names.is_empty() {
-            return (Numbers::default(), None);
+            return (ClientNumbers::default(), None);
         }
         let numbers = numbers(processes, &names);
         let named = names.into_iter().map(|name| {
@@ -36,7 +36,10 @@ impl Numbers {
             (name, number)
         });
         let clients = named.collect();
-        (Numbers(numbers), Some(Warning::NamedClients { clients }))
+        (
+            ClientNumbers(numbers),
+            Some(Warning::NamedClients { clients }),
+        )
     }
 
     /// The number of a process, if it is a client.

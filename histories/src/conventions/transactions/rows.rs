@@ -14,7 +14,7 @@ use crate::value::Value;
 
 /// The steps of one transaction.
 #[derive(Default)]
-struct Rows {
+struct TransactionSteps {
     /// Its first call and its last completion among the events.
     first: usize,
     last: Option<usize>,
@@ -74,8 +74,12 @@ fn keep<T>(items: &mut Vec<T>, is_kept: &[bool]) {
     items.retain(|_| is_kept.next() == Some(&true));
 }
 
-fn gather(recording: &Recording, field: &str, has_clients: bool) -> Result<Vec<Rows>, ReadError> {
-    let (mut all, mut numbers) = (Vec::<Rows>::new(), FxHashMap::default());
+fn gather(
+    recording: &Recording,
+    field: &str,
+    has_clients: bool,
+) -> Result<Vec<TransactionSteps>, ReadError> {
+    let (mut all, mut numbers) = (Vec::<TransactionSteps>::new(), FxHashMap::default());
     let mut open: FxHashMap<&Process, (usize, &Event)> = FxHashMap::default();
     let events = recording.events.iter().enumerate();
     for (at, event) in events.filter(|(_, event)| !is_nemesis(event)) {
@@ -84,7 +88,7 @@ fn gather(recording: &Recording, field: &str, has_clients: bool) -> Result<Vec<R
             let name = name(event, field, has_clients);
             let number = name.map_or(all.len(), |name| *numbers.entry(name).or_insert(all.len()));
             if number == all.len() {
-                all.push(Rows::default());
+                all.push(TransactionSteps::default());
                 all[number].first = at;
             }
             all[number].open += 1;
@@ -105,7 +109,7 @@ fn gather(recording: &Recording, field: &str, has_clients: bool) -> Result<Vec<R
     Ok(all)
 }
 
-impl Rows {
+impl TransactionSteps {
     /// Takes a step; `None` if it is none.
     fn take(&mut self, call: &Event, end: Option<&Event>) -> Option<()> {
         let kind = end.map_or(Kind::Info, |end| end.kind);

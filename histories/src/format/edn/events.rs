@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::syntax::{Form, Parsed, Syntax, SyntaxError, What};
+use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError, What};
 use crate::conventions::{Pairs, is_transaction, unnamed_process};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::excerpt;
@@ -44,7 +44,7 @@ pub(crate) struct Offsets {
 
 /// The parts of an event as they are found.
 #[derive(Default)]
-struct Parts<'a> {
+struct EdnParts<'a> {
     /// A bit for each known key that was met.
     seen: u16,
     index: Option<u64>,
@@ -136,9 +136,9 @@ impl Keys {
 }
 
 /// Reads an event from a map, tagged or not.
-pub(crate) fn event(syntax: &mut Syntax<'_>, keys: &mut Keys) -> Parsed<Draft> {
+pub(crate) fn event(syntax: &mut EdnSyntax<'_>, keys: &mut Keys) -> Parsed<Draft> {
     let is_map = syntax.next()? == Some(b'{');
-    let mut parts = Parts::default();
+    let mut parts = EdnParts::default();
     parts.offsets.event = syntax.at;
     if is_map {
         syntax.entries(1, |key, value| parts.entry(key, value, keys))?;
@@ -159,7 +159,7 @@ pub(crate) fn event(syntax: &mut Syntax<'_>, keys: &mut Keys) -> Parsed<Draft> {
     parts.finish()
 }
 
-impl<'a> Parts<'a> {
+impl<'a> EdnParts<'a> {
     fn entry(&mut self, key: Form<'a>, value: Form<'a>, keys: &mut Keys) -> Parsed<()> {
         let Some(word) = key.word() else {
             let (expected, found) = ("a keyword", excerpt(&key.value()?.to_string()));

@@ -16,10 +16,11 @@ const LENGTH_MAX: usize = 1 << 16;
 /// returns the length of the map. `None`, with the event half filled, unless it is certainly plain.
 pub(super) fn event(text: &str, strings: &mut Strings, placed: &mut Placed) -> Option<usize> {
     let text = &text[..text.floor_char_boundary(LENGTH_MAX)];
-    let (mut cursor, mut seen) = (Cursor(text.as_bytes()), 0_u8);
+    let (mut cursor, mut seen) = (EdnCursor(text.as_bytes()), 0_u8);
     let Placed { event, columns, .. } = placed;
     let first = columns.event;
-    let column = |cursor: &Cursor<'_>| first.saturating_add(index32(text.len() - cursor.0.len()));
+    let column =
+        |cursor: &EdnCursor<'_>| first.saturating_add(index32(text.len() - cursor.0.len()));
     cursor.take(b'{')?;
     while cursor.take(b'}').is_none() {
         let bit = if cursor.key(b":type ") {
@@ -66,9 +67,9 @@ const INDEX: u8 = 8;
 
 /// The rest of a text. Methods that return a part of the text are given all of it, which saves
 /// checking their bytes for UTF-8.
-struct Cursor<'a>(&'a [u8]);
+struct EdnCursor<'a>(&'a [u8]);
 
-impl<'a> Cursor<'a> {
+impl<'a> EdnCursor<'a> {
     /// The next byte that is no space or comma.
     #[inline(always)]
     fn peek(&mut self) -> Option<u8> {

@@ -2,9 +2,9 @@
 
 use super::events::{self, Keys};
 use super::plain;
-use super::syntax::{Form, Parsed, Syntax, SyntaxError};
+use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError};
 use super::{EQUAL_TIMES, HEADER};
-use crate::conventions::{Pairs, Raw, Shape};
+use crate::conventions::{Pairs, Raw, RecordShape};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::{Place, ordinal};
 use crate::events::recording::{Columns, Header, Order};
@@ -31,15 +31,15 @@ pub(crate) fn read(
     if let Some((header, order)) = own_header(text.text())? {
         (raw.header, raw.order) = (header, order);
         if options.keyed != Keyed::Yes {
-            raw.shape = Shape::Settled;
+            raw.shape = RecordShape::Settled;
         }
     }
     let keys = Keys::of(&raw.ledger.told).map_err(|part| {
         let why = format!("events of EDN have no field for the part {:?}", part.name());
         ReadError::of_file(ReadProblem::CannotObey(why.into()))
     })?;
-    let is_ours = raw.shape == Shape::Settled;
-    let scanners = relay::scanners(raw.threads().0, || Scanner {
+    let is_ours = raw.shape == RecordShape::Settled;
+    let scanners = relay::scanners(raw.threads().0, || EdnScanner {
         keys: keys.fresh(),
         is_ours,
         events: Vec::new(),
@@ -89,7 +89,7 @@ pub(crate) fn own_header(text: &str) -> Result<Option<(Header, Order)>, ReadErro
 }
 
 /// Passes over a tag if a vector or a list follows it, as in `#jepsen.history.DenseHistory [...]`.
-fn passes_tag_of_container(syntax: &mut Syntax<'_>) -> Parsed<bool> {
+fn passes_tag_of_container(syntax: &mut EdnSyntax<'_>) -> Parsed<bool> {
     let start = syntax.at;
     if matches!(syntax.rest().as_bytes().get(1), Some(b'{' | b'"' | b'#')) {
         return Ok(false);
@@ -107,15 +107,15 @@ struct Maps<'a, 'w> {
     text: &'a mut Window<'w>,
     at: usize,
     keys: Keys,
-    scanners: Vec<Scanner>,
+    scanners: Vec<EdnScanner>,
 }
 
 impl Maps<'_, '_> {
     fn parse<T>(
         &mut self,
-        parse: impl FnOnce(&mut Syntax<'_>, &mut Keys) -> Parsed<T>,
+        parse: impl FnOnce(&mut EdnSyntax<'_>, &mut Keys) -> Parsed<T>,
     ) -> Result<T, ReadError> {
-        let mut syntax = Syntax::new(self.text.text());
+        let mut syntax = EdnSyntax::new(self.text.text());
         syntax.at = self.at;
         let parsed = parse(&mut syntax, &mut self.keys);
         self.at = syntax.at;
@@ -160,7 +160,7 @@ impl Maps<'_, '_> {
         let (start, size) = (self.at, raw.threads().1);
         // Scanners do not report which of the keys that a person named they have met.
         if self.text.has_parts(start, size) && self.keys.missing().is_none() {
-            self.scanners.iter_mut().for_each(Scanner::clear);
+            self.scanners.iter_mut().for_each(EdnScanner::clear);
             let parts = (start, size, Starts::FirstKey);
             self.at = self
                 .text
@@ -177,7 +177,7 @@ impl Maps<'_, '_> {
                 return Ok(());
             }
         }
-        let (mut placed, is_ours) = (None, raw.shape == Shape::Settled);
+        let (mut placed, is_ours) = (None, raw.shape == RecordShape::Settled);
         let read = map(self.text, start, &mut self.keys, is_ours, &mut placed);
         let (end, pairs) = read.map_err(|SyntaxError { at, problem }| {
             let place = self.text.place(at);
@@ -190,21 +190,21 @@ impl Maps<'_, '_> {
 }
 
 /// Reads the maps of a part.
-struct Scanner {
+struct EdnScanner {
     keys: Keys,
     is_ours: bool,
     events: Vec<Option<Placed>>,
     pairs: Pairs,
 }
 
-impl Scanner {
+impl EdnScanner {
     fn clear(&mut self) {
         self.events.clear();
         self.pairs = Pairs::Possible;
     }
 }
 
-impl PartScanner for Scanner {
+impl PartScanner for EdnScanner {
     fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
         let slot = self.events.push_mut(None);
         let read = map(text, at, &mut self.keys, self.is_ours, slot).ok();
@@ -220,7 +220,7 @@ impl PartScanner for Scanner {
 
 /// Where the next form starts, unless it is a container or the end of one.
 fn next_map(text: &str, at: usize) -> Option<usize> {
-    let mut syntax = Syntax::new(text);
+    let mut syntax = EdnSyntax::new(text);
     syntax.at = at;
     match syntax.next().ok()?? {
         b'{' => Some(syntax.at),
@@ -256,7 +256,7 @@ fn map(
         }
         return Ok((at + length, Pairs::Possible));
     }
-    let mut syntax = Syntax::new(text.text());
+    let mut syntax = EdnSyntax::new(text.text());
     syntax.at = at;
     let draft = events::event(&mut syntax, keys)?;
     let (offsets, column) = (draft.offsets, text.columns(place, at, syntax.at));
@@ -298,7 +298,7 @@ fn settle(event: &mut Event, told_swapped: bool, no_match: bool) {
 
 /// Reads all the forms of a text.
 pub(crate) fn forms(text: &str) -> Parsed<Vec<Form<'_>>> {
-    let mut syntax = Syntax::new(text);
+    let mut syntax = EdnSyntax::new(text);
     let mut forms = Vec::new();
     while syntax.next()?.is_some() {
         forms.push(syntax.form()?);
@@ -308,7 +308,7 @@ pub(crate) fn forms(text: &str) -> Parsed<Vec<Form<'_>>> {
 
 /// The event of a line that has nothing else, and whether it has an index of its own.
 pub(crate) fn event_of_line(line: &[u8]) -> Option<(Event, bool)> {
-    let mut syntax = Syntax::new(str::from_utf8(line).ok()?);
+    let mut syntax = EdnSyntax::new(str::from_utf8(line).ok()?);
     let draft = events::event(&mut syntax, &mut Keys::default()).ok()?;
     let is_alone = syntax.next().ok()?.is_none();
     is_alone.then_some((draft.event, draft.indexed))

@@ -108,15 +108,15 @@ fn map(forms: Vec<(Form<'_>, Form<'_>)>) -> Parsed<Value> {
 }
 
 /// A text, read up to `at`.
-pub(crate) struct Syntax<'a> {
+pub(crate) struct EdnSyntax<'a> {
     text: &'a str,
     pub(crate) at: usize,
     depth: usize,
 }
 
-impl<'a> Syntax<'a> {
+impl<'a> EdnSyntax<'a> {
     pub(crate) fn new(text: &'a str) -> Self {
-        Syntax {
+        EdnSyntax {
             text,
             at: 0,
             depth: 0,

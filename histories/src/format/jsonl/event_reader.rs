@@ -22,12 +22,12 @@ pub struct EventReader {
     read: usize,
     /// How much of it is known to hold no further end of a line.
     searched: usize,
-    lines: Lines,
+    lines: ReaderState,
 }
 
 /// What is known from the lines so far.
 #[derive(Debug, Default)]
-struct Lines {
+struct ReaderState {
     number: u32,
     events: u64,
     header: Option<Header>,
@@ -98,7 +98,7 @@ impl EventReader {
     }
 }
 
-impl Lines {
+impl ReaderState {
     /// Reads the next line.
     fn take(&mut self, line: &[u8]) -> Result<Option<PlacedEvent>, ReadError> {
         let line = match self.number {

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::syntax::{LineError, Parsed, Syntax, duplicate};
+use super::syntax::{JsonSyntax, LineError, Parsed, duplicate};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::{excerpt, ordinal};
 use crate::events::recording::{Columns, Header};
@@ -26,7 +26,7 @@ pub(crate) struct EventLine {
 
 /// The keys that the format knows.
 #[derive(Clone, Copy)]
-enum Field {
+enum KnownKey {
     Index,
     Time,
     Process,
@@ -43,8 +43,8 @@ enum Field {
 
 /// The parts of an event as they are found.
 #[derive(Default)]
-struct Parts {
-    /// A bit for each [`Field`] met.
+struct JsonParts {
+    /// A bit for each [`KnownKey`] met.
     seen: u16,
     index: Option<u64>,
     time: Option<u64>,
@@ -73,9 +73,9 @@ pub(crate) fn utf8(line: &[u8]) -> Parsed<&str> {
 
 /// Reads an event. O(n) in the length of the line.
 pub(crate) fn event(line: &[u8], strings: &mut Strings) -> Parsed<EventLine> {
-    let mut syntax = Syntax::new(utf8(line)?, strings);
+    let mut syntax = JsonSyntax::new(utf8(line)?, strings);
     let start = object_start(&mut syntax)?;
-    let mut parts = Parts::default();
+    let mut parts = JsonParts::default();
     parts.columns.event = ordinal(start);
     syntax.object(|syntax, at, key| parts.field(syntax, at, key))?;
     syntax.end()?;
@@ -84,7 +84,7 @@ pub(crate) fn event(line: &[u8], strings: &mut Strings) -> Parsed<EventLine> {
 
 /// Reads the header. O(n) in the length of the line.
 pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
-    let mut syntax = Syntax::new(utf8(line)?, strings);
+    let mut syntax = JsonSyntax::new(utf8(line)?, strings);
     let start = syntax.at_next();
     if syntax.next() != Some(b'{') {
         return Err(syntax.error(ReadProblem::NoHeader));
@@ -125,7 +125,7 @@ pub(crate) fn header(line: &[u8], strings: &mut Strings) -> Parsed<Header> {
     }
 }
 
-fn object_start(syntax: &mut Syntax<'_, '_>) -> Parsed<usize> {
+fn object_start(syntax: &mut JsonSyntax<'_, '_>) -> Parsed<usize> {
     match syntax.next() {
         Some(b'{') => Ok(syntax.at),
         _ => {
@@ -177,9 +177,9 @@ fn nodes(value: &Value) -> Result<Vec<Arc<str>>, ReadProblem> {
     }
 }
 
-impl Parts {
-    fn field(&mut self, syntax: &mut Syntax<'_, '_>, at: usize, key: &str) -> Parsed<()> {
-        let Some(field) = Field::from_name(key) else {
+impl JsonParts {
+    fn field(&mut self, syntax: &mut JsonSyntax<'_, '_>, at: usize, key: &str) -> Parsed<()> {
+        let Some(field) = KnownKey::from_name(key) else {
             let key = syntax.shared(key);
             let value = syntax.value()?;
             return match self.extra.push(Arc::clone(&key), value) {
@@ -203,26 +203,26 @@ impl Parts {
     /// Reads the value of a known key. The outer error is one of syntax.
     fn known(
         &mut self,
-        syntax: &mut Syntax<'_, '_>,
-        field: Field,
+        syntax: &mut JsonSyntax<'_, '_>,
+        field: KnownKey,
         column: u32,
     ) -> Parsed<Result<(), ReadProblem>> {
         match field {
-            Field::Key => {
+            KnownKey::Key => {
                 self.key = Some(syntax.recurring()?);
                 self.columns.key = column;
             }
-            Field::Value => {
+            KnownKey::Value => {
                 self.value = Some(syntax.value()?);
                 self.columns.value = column;
             }
-            Field::Result => {
+            KnownKey::Result => {
                 self.result = Some(syntax.value()?);
                 self.columns.result = column;
             }
-            Field::Actual => self.actual = Some(syntax.value()?),
-            Field::Error => self.error = Some(syntax.recurring()?),
-            Field::Type if syntax.next() == Some(b'"') => {
+            KnownKey::Actual => self.actual = Some(syntax.value()?),
+            KnownKey::Error => self.error = Some(syntax.recurring()?),
+            KnownKey::Type if syntax.next() == Some(b'"') => {
                 let word = syntax.string("a type")?;
                 self.kind = Kind::from_name(&word);
                 let found = || ReadProblem::WrongType {
@@ -232,7 +232,7 @@ impl Parts {
                 };
                 return Ok(self.kind.map(|_| ()).ok_or_else(found));
             }
-            Field::F if syntax.next() == Some(b'"') => {
+            KnownKey::F if syntax.next() == Some(b'"') => {
                 self.f = Some(Function::from_name(&syntax.string("a function")?));
                 self.columns.f = column;
             }
@@ -244,28 +244,32 @@ impl Parts {
         Ok(Ok(()))
     }
 
-    fn plain(&mut self, field: Field, value: Value, column: u32) -> Result<(), ReadProblem> {
+    fn plain(&mut self, field: KnownKey, value: Value, column: u32) -> Result<(), ReadProblem> {
         match field {
-            Field::Index => self.index = natural("index", &value)?,
-            Field::Time => {
+            KnownKey::Index => self.index = natural("index", &value)?,
+            KnownKey::Time => {
                 self.time = natural("time", &value)?;
                 self.time_column = column;
             }
-            Field::Process => {
+            KnownKey::Process => {
                 self.process = Some(process(value)?);
                 self.columns.process = column;
             }
-            Field::Node => self.node = text("node", value)?,
-            Field::Swapped => {
+            KnownKey::Node => self.node = text("node", value)?,
+            KnownKey::Swapped => {
                 self.swapped = match value {
                     Value::Null => None,
                     Value::Bool(swapped) => Some(swapped),
                     other => return Err(wrong_type("swapped", "true or false", &other)),
                 }
             }
-            Field::Type => return Err(wrong_type("type", KINDS, &value)),
-            Field::F => return Err(wrong_type("f", "a string", &value)),
-            Field::Key | Field::Value | Field::Result | Field::Actual | Field::Error => {}
+            KnownKey::Type => return Err(wrong_type("type", KINDS, &value)),
+            KnownKey::F => return Err(wrong_type("f", "a string", &value)),
+            KnownKey::Key
+            | KnownKey::Value
+            | KnownKey::Result
+            | KnownKey::Actual
+            | KnownKey::Error => {}
         }
         Ok(())
     }
@@ -299,21 +303,21 @@ impl Parts {
     }
 }
 
-impl Field {
+impl KnownKey {
     fn from_name(key: &str) -> Option<Self> {
         Some(match key {
-            "index" => Field::Index,
-            "time" => Field::Time,
-            "process" => Field::Process,
-            "type" => Field::Type,
-            "f" => Field::F,
-            "key" => Field::Key,
-            "value" => Field::Value,
-            "swapped" => Field::Swapped,
-            "actual" => Field::Actual,
-            "result" => Field::Result,
-            "node" => Field::Node,
-            "error" => Field::Error,
+            "index" => KnownKey::Index,
+            "time" => KnownKey::Time,
+            "process" => KnownKey::Process,
+            "type" => KnownKey::Type,
+            "f" => KnownKey::F,
+            "key" => KnownKey::Key,
+            "value" => KnownKey::Value,
+            "swapped" => KnownKey::Swapped,
+            "actual" => KnownKey::Actual,
+            "result" => KnownKey::Result,
+            "node" => KnownKey::Node,
+            "error" => KnownKey::Error,
             _ => return None,
         })
     }
@@ -321,7 +325,7 @@ impl Field {
 
 /// Whether the format knows a key of events.
 pub(crate) fn is_field(key: &str) -> bool {
-    Field::from_name(key).is_some()
+    KnownKey::from_name(key).is_some()
 }
 
 const KINDS: &str = "invoke, ok, fail or info";

@@ -19,16 +19,16 @@ pub(crate) struct LineError {
 pub(crate) type Parsed<T> = Result<T, LineError>;
 
 /// The text of one line, read up to `at`.
-pub(crate) struct Syntax<'a, 's> {
+pub(crate) struct JsonSyntax<'a, 's> {
     text: &'a str,
     pub(crate) at: usize,
     depth: usize,
     strings: &'s mut Strings,
 }
 
-impl<'a, 's> Syntax<'a, 's> {
+impl<'a, 's> JsonSyntax<'a, 's> {
     pub(crate) fn new(text: &'a str, strings: &'s mut Strings) -> Self {
-        Syntax {
+        JsonSyntax {
             text,
             at: 0,
             depth: 0,
@@ -436,7 +436,7 @@ impl Value {
     /// Names the place of the first byte that is no JSON.
     pub fn parse(text: &str) -> Result<Self, ReadError> {
         let mut strings = Strings::default();
-        let mut syntax = Syntax::new(text, &mut strings);
+        let mut syntax = JsonSyntax::new(text, &mut strings);
         let value = syntax
             .value()
             .and_then(|value| syntax.end().map(|()| value));

@@ -16,7 +16,7 @@ use crate::reading::fields::{Part, Unit};
 use crate::value::Value;
 
 /// An operation of the sample, with its time taken for its start.
-struct Span<'a> {
+struct SampledSpan<'a> {
     client: Option<&'a Value>,
     time: i128,
     took: i128,
@@ -30,9 +30,9 @@ pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledge
         let (start, end) = layout.moments(record).ok()?;
         let (client, time) = (record.value(Part::Process), start.number());
         let took = end?.number().saturating_sub(time);
-        Some(Span { client, time, took })
+        Some(SampledSpan { client, time, took })
     });
-    let spans: Vec<Span<'_>> = spans.collect();
+    let spans: Vec<SampledSpan<'_>> = spans.collect();
     let Some(first) = records.first() else { return };
     let (as_start, successions) = overlaps(&spans, |it| (it.time, it.time.saturating_add(it.took)));
     let (as_end, _) = overlaps(&spans, |it| (it.time.saturating_sub(it.took), it.time));
@@ -49,7 +49,10 @@ pub(super) fn settle(records: &[Record], layout: &mut Layout, ledger: &mut Ledge
 }
 
 /// How many calls of a named client start before its previous one ends, and how many have one.
-fn overlaps(spans: &[Span<'_>], times: impl Fn(&Span<'_>) -> (i128, i128)) -> (usize, usize) {
+fn overlaps(
+    spans: &[SampledSpan<'_>],
+    times: impl Fn(&SampledSpan<'_>) -> (i128, i128),
+) -> (usize, usize) {
     let named = spans.iter().filter_map(|it| Some((times(it), it.client?)));
     let mut named: Vec<_> = named.collect();
     named.sort_by_key(|it| it.0);
@@ -64,7 +67,7 @@ fn overlaps(spans: &[Span<'_>], times: impl Fn(&Span<'_>) -> (i128, i128)) -> (u
 
 /// A recorder writes a record when its operation ends, so times that rise with the lines may be
 /// ends. They are likely to be, if the ends that were computed from them do not rise.
-fn doubt_stamp(name: &Arc<str>, spans: &[Span<'_>], line: u32, ledger: &mut Ledger) {
+fn doubt_stamp(name: &Arc<str>, spans: &[SampledSpan<'_>], line: u32, ledger: &mut Ledger) {
     if !spans.is_sorted_by_key(|it| it.time) {
         return;
     }

@@ -1,6 +1,6 @@
 //! Records of events: calls, and what became of them.
 
-use super::Collector;
+use super::RecordCollector;
 use super::record::Record;
 use crate::account::ledger::Why;
 use crate::conventions::{Said, is_read, unnamed_process};
@@ -16,7 +16,7 @@ use crate::value::Value;
 
 /// What the word for the type of an event says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Word {
+enum EventWord {
     Call,
     /// It returned, and the rest of the record may say how it went.
     Return,
@@ -25,29 +25,29 @@ enum Word {
     Otherwise,
 }
 
-impl Word {
+impl EventWord {
     fn of(value: &Value) -> Option<Self> {
         let Value::Str(word) = value else { return None };
         if let Some(kind) = Kind::from_name(word) {
             return Some(if kind == Kind::Invoke {
-                Word::Call
+                EventWord::Call
             } else {
-                Word::Told(kind)
+                EventWord::Told(kind)
             });
         }
         let word: String = word.chars().filter(|next| next.is_alphanumeric()).collect();
         Some(match &*word.to_lowercase() {
             "invoke" | "invocation" | "invoked" | "inv" | "call" | "called" | "start"
-            | "started" | "begin" | "request" | "req" => Word::Call,
+            | "started" | "begin" | "request" | "req" => EventWord::Call,
             "return" | "returned" | "response" | "resp" | "res" | "reply" | "end" | "ended"
             | "finish" | "finished" | "complete" | "completed" | "completion" | "done" => {
-                Word::Return
+                EventWord::Return
             }
-            "ok" | "success" | "succeeded" => Word::Told(Kind::Ok),
-            "fail" => Word::Told(Kind::Fail),
-            "info" => Word::Told(Kind::Info),
+            "ok" | "success" | "succeeded" => EventWord::Told(Kind::Ok),
+            "fail" => EventWord::Told(Kind::Fail),
+            "info" => EventWord::Told(Kind::Info),
             "failed" | "failure" | "error" | "timeout" | "timedout" | "abort" | "aborted"
-            | "cancelled" | "canceled" | "unknown" | "crash" | "crashed" => Word::Otherwise,
+            | "cancelled" | "canceled" | "unknown" | "crash" | "crashed" => EventWord::Otherwise,
             _ => return None,
         })
     }
@@ -56,9 +56,9 @@ impl Word {
 /// Whether a record is one of an event. One with a start and an end is a whole operation, whose
 /// type is its outcome.
 pub(super) fn is_event(record: &Record) -> bool {
-    let word = record.value(Part::Type).and_then(Word::of);
+    let word = record.value(Part::Type).and_then(EventWord::of);
     let is_whole = record.value(Part::Start).is_some() && record.value(Part::End).is_some();
-    let is_typed = word.is_some_and(|word| word == Word::Call || !is_whole);
+    let is_typed = word.is_some_and(|word| word == EventWord::Call || !is_whole);
     is_typed && (record.cell(Part::F).is_some() || record.has_micros())
 }
 
@@ -67,16 +67,16 @@ pub(super) fn is_event(record: &Record) -> bool {
 pub(super) fn invokes(record: &Record) -> Option<bool> {
     let word = record
         .value(Part::Type)
-        .filter(|it| Word::of(it) == Some(Word::Call))?;
+        .filter(|it| EventWord::of(it) == Some(EventWord::Call))?;
     Some(is_same_word(&word_of(word), "invoke"))
 }
 
 /// Whether a record is a completion whose other fields say how it went.
 pub(super) fn returns(record: &Record) -> bool {
-    record.value(Part::Type).and_then(Word::of) == Some(Word::Return)
+    record.value(Part::Type).and_then(EventWord::of) == Some(EventWord::Return)
 }
 
-impl Collector<'_, '_> {
+impl RecordCollector<'_, '_> {
     pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
         let is_txn = record.has_micros();
         let time = match record.span {
@@ -134,7 +134,8 @@ impl Collector<'_, '_> {
         let value = record.cell(Part::Type).map(|cell| &cell.value);
         let ledger = &mut self.raw.ledger;
         let is_told = |value: &Value| ledger.told.meaning(&word_of(value)).is_some();
-        let word = value.and_then(|it| Word::of(it).or(is_told(it).then_some(Word::Otherwise)));
+        let word =
+            value.and_then(|it| EventWord::of(it).or(is_told(it).then_some(EventWord::Otherwise)));
         let (Some(word), Some(value)) = (word, value) else {
             let found = value.map_or("nothing".into(), |value| excerpt(&value.to_string()));
             let (key, expected) = ("type", "invoke, ok, fail or info");
@@ -146,16 +147,16 @@ impl Collector<'_, '_> {
             return Err(record.error(Part::Type, problem));
         };
         Ok(match word {
-            Word::Call => (Kind::Invoke, None),
-            Word::Told(kind) if kind != Kind::Fail || self.are_invoked => (kind, None),
-            Word::Told(_) | Word::Otherwise => {
+            EventWord::Call => (Kind::Invoke, None),
+            EventWord::Told(kind) if kind != Kind::Fail || self.are_invoked => (kind, None),
+            EventWord::Told(_) | EventWord::Otherwise => {
                 // The type stands for the status, and an error may say more.
                 let mut record = record.clone();
                 record.state(value.clone());
                 let said = self.outcomes.of(&record, f, &self.layout, ledger);
                 (Kind::Info, Some(said))
             }
-            Word::Return => {
+            EventWord::Return => {
                 let said = self.outcomes.of(record, f, &self.layout, ledger);
                 (Kind::Info, Some(said))
             }

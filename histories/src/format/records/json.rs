@@ -1,13 +1,13 @@
 //! Records in JSON: a list of objects, alone or somewhere in an object, or one object after the
 //! other.
 
-use super::Collector;
+use super::RecordCollector;
 use super::layout::Layout;
-use super::part::{Parser, Scanner};
+use super::part::{Parser, RecordScanner};
 use super::record::{Cell, Record};
 use crate::events::place::excerpt;
 use crate::events::recording::Warning;
-use crate::format::jsonl::{LineError, Syntax, duplicate};
+use crate::format::jsonl::{JsonSyntax, LineError, duplicate};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::strings::Strings;
@@ -28,7 +28,7 @@ const LISTS: [&str; 8] = [
 /// Hands the records of a text to a collector. O(n) in its length.
 pub(super) fn read(
     text: &mut Window<'_>,
-    collector: &mut Collector<'_, '_>,
+    collector: &mut RecordCollector<'_, '_>,
 ) -> Result<(), ReadError> {
     let mut objects = Objects {
         text,
@@ -71,9 +71,9 @@ pub(super) fn read(
 /// The objects of a text.
 struct Objects<'a, 'w, 'c, 'r> {
     text: &'a mut Window<'w>,
-    collector: &'a mut Collector<'c, 'r>,
+    collector: &'a mut RecordCollector<'c, 'r>,
     fields: Fields,
-    scanners: Vec<Scanner<Fields>>,
+    scanners: Vec<RecordScanner<Fields>>,
     at: usize,
     record: Record,
 }
@@ -99,9 +99,9 @@ impl Objects<'_, '_, '_, '_> {
 
     fn parse<T>(
         &mut self,
-        parse: impl FnOnce(&mut Syntax<'_, '_>) -> Result<T, LineError>,
+        parse: impl FnOnce(&mut JsonSyntax<'_, '_>) -> Result<T, LineError>,
     ) -> Result<T, ReadError> {
-        let mut syntax = Syntax::new(self.text.text(), &mut self.fields.strings);
+        let mut syntax = JsonSyntax::new(self.text.text(), &mut self.fields.strings);
         syntax.at = self.at;
         let parsed = parse(&mut syntax);
         self.at = syntax.at;
@@ -150,7 +150,7 @@ impl Objects<'_, '_, '_, '_> {
         if !self.fields.has_records {
             return Ok(());
         }
-        for Scanner { parser, .. } in &mut self.scanners {
+        for RecordScanner { parser, .. } in &mut self.scanners {
             (parser.has_records, parser.is_in_list) = (true, is_in_list);
         }
         let start = (self.at, Starts::FirstKey);
@@ -212,7 +212,7 @@ impl Fields {
         let place = text.place(start);
         record.begin(place);
         let (may_list, mut has_list) = (!self.has_records, false);
-        let mut syntax = Syntax::new(text.text(), &mut self.strings);
+        let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
         syntax.at = start;
         let read = syntax.members(|syntax| {
             let (at, position) = (syntax.at, record.cells.len());
@@ -271,7 +271,7 @@ impl Parser for Fields {
     ) -> Option<usize> {
         text.text().as_bytes().get(at).filter(|it| **it == b'{')?;
         let (end, _) = self.read(text, at, layout, record).ok()?;
-        let mut syntax = Syntax::new(text.text(), &mut self.strings);
+        let mut syntax = JsonSyntax::new(text.text(), &mut self.strings);
         syntax.at = end;
         if self.is_in_list {
             syntax.expect(b',', "a comma").ok()?;

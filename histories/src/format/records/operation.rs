@@ -1,6 +1,6 @@
 //! Records of whole operations, each with its start and its end.
 
-use super::Collector;
+use super::RecordCollector;
 use super::clock::Moment;
 use super::layout::Layout;
 use super::record::Record;
@@ -15,7 +15,7 @@ use crate::reading::fields::Part;
 use crate::reading::outcomes::Meaning;
 use crate::value::Value;
 
-impl Collector<'_, '_> {
+impl RecordCollector<'_, '_> {
     pub(super) fn take_operation(&mut self, record: &mut Record) -> Result<(), ReadError> {
         let (start, returned) = self.times(record)?;
         let columns = record.columns();

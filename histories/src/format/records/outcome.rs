@@ -19,7 +19,7 @@ use crate::value::Value;
 
 /// What the records of a file say of outcomes.
 #[derive(Default)]
-pub(super) struct Outcomes {
+pub(super) struct RecordOutcomes {
     /// Whether we wrote them.
     pub(super) are_ours: bool,
     /// Whether an answer that looks like an error may be a value.
@@ -38,7 +38,7 @@ pub(super) struct Outcomes {
     success: Option<Value>,
 }
 
-impl Outcomes {
+impl RecordOutcomes {
     /// Takes note of a record of the sample, before any is read.
     pub(super) fn foresee(&mut self, record: &Record, f: &Function, ledger: &mut Ledger) {
         let said = self.words(record, f, ledger);

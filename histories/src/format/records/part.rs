@@ -3,10 +3,10 @@
 //! Each thread parses and arranges records by a copy of the layout. A record that would change the
 //! layout ends the part, and is left to the collector.
 
-use super::Collector;
+use super::RecordCollector;
 use super::layout::Layout;
 use super::record::Record;
-use crate::conventions::Shape;
+use crate::conventions::RecordShape;
 use crate::reading::errors::ReadError;
 use crate::reading::relay;
 use crate::reading::window::{PartScanner, Starts, Window};
@@ -28,16 +28,16 @@ pub(super) trait Parser: Send {
 }
 
 /// The records of a part.
-pub(super) struct Scanner<P> {
+pub(super) struct RecordScanner<P> {
     pub(super) parser: P,
     layout: Layout,
-    shape: Shape,
+    shape: RecordShape,
     /// The first `count` are the part's. The others keep their memory for the next part.
     records: Vec<Record>,
     count: usize,
 }
 
-impl<P: Parser> PartScanner for Scanner<P> {
+impl<P: Parser> PartScanner for RecordScanner<P> {
     fn record(&mut self, text: &mut Window<'_>, at: usize) -> Option<usize> {
         if self.count == self.records.len() {
             self.records.push(Record::default());
@@ -46,7 +46,7 @@ impl<P: Parser> PartScanner for Scanner<P> {
         let next = self.parser.parse(text, at, &mut self.layout, record)?;
         self.layout.arrange(record);
         record.span = match self.shape {
-            Shape::Operations => self.layout.moments(record).ok(),
+            RecordShape::Operations => self.layout.moments(record).ok(),
             _ => self
                 .layout
                 .time(record)
@@ -59,10 +59,10 @@ impl<P: Parser> PartScanner for Scanner<P> {
     }
 }
 
-impl Collector<'_, '_> {
+impl RecordCollector<'_, '_> {
     /// A scanner for each thread.
-    pub(super) fn scanners<P>(&self, mut parser: impl FnMut() -> P) -> Vec<Scanner<P>> {
-        relay::scanners(self.raw.threads().0, || Scanner {
+    pub(super) fn scanners<P>(&self, mut parser: impl FnMut() -> P) -> Vec<RecordScanner<P>> {
+        relay::scanners(self.raw.threads().0, || RecordScanner {
             parser: parser(),
             layout: self.layout.copy(),
             shape: self.raw.shape,
@@ -77,7 +77,7 @@ impl Collector<'_, '_> {
         &mut self,
         text: &mut Window<'_>,
         (at, starts): (usize, Starts),
-        scanners: &mut [Scanner<P>],
+        scanners: &mut [RecordScanner<P>],
     ) -> Result<usize, ReadError> {
         // Rows have few bytes, and their records would outgrow the cache.
         let size = match starts {

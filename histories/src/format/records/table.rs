@@ -8,7 +8,7 @@ pub(crate) mod writer;
 
 use std::borrow::Cow;
 
-use super::Collector;
+use super::RecordCollector;
 use super::layout::Layout;
 use super::part::Parser;
 use super::record::{self, Record};
@@ -39,7 +39,7 @@ pub(crate) fn has_columns(text: &str, conventions: &Conventions) -> bool {
 /// Hands the rows of a text to a collector. O(n) in its length.
 pub(super) fn read(
     window: &mut Window<'_>,
-    collector: &mut Collector<'_, '_>,
+    collector: &mut RecordCollector<'_, '_>,
 ) -> Result<(), ReadError> {
     let text = window.text();
     let Some(heading) = Heading::find(text, &collector.layout) else {
@@ -96,7 +96,7 @@ struct Rows<'a> {
 }
 
 /// What a row is like, beside the values of its cells.
-struct Row {
+struct RowTraits {
     cells: usize,
     is_blank: bool,
     /// The first cell with a value behind the last column.
@@ -112,7 +112,7 @@ impl Rows<'_> {
         text: &mut Window<'_>,
         at: usize,
         record: &mut Record,
-    ) -> Result<Row, ReadError> {
+    ) -> Result<RowTraits, ReadError> {
         let place = text.place(at);
         record.begin(place);
         let line = place.line as usize - 1;
@@ -132,7 +132,7 @@ impl Rows<'_> {
             }
             count += 1;
         })?;
-        Ok(Row {
+        Ok(RowTraits {
             cells: count,
             is_blank,
             surplus,
@@ -206,7 +206,7 @@ impl Heading {
     }
 
     #[inline]
-    fn value(&self, cell: &Cell<'_>, strings: &mut Strings) -> Value {
+    fn value(&self, cell: &TableCell<'_>, strings: &mut Strings) -> Value {
         // Nearly all cells are a whole number, or a word.
         match cell.text.as_bytes() {
             [b'1'..=b'9', ..] | [b'0']
@@ -294,7 +294,7 @@ fn is_nested(text: &str) -> bool {
 }
 
 /// A cell, and where it stands.
-struct Cell<'a> {
+struct TableCell<'a> {
     text: Cow<'a, str>,
     is_quoted: bool,
     place: Place,
@@ -323,7 +323,7 @@ impl<'a> Cells<'a> {
 
     /// Hands on the cells of the next row, at least one. Returns whether a newline ends it.
     #[inline]
-    fn row(&mut self, mut take: impl FnMut(Cell<'a>)) -> Result<bool, ReadError> {
+    fn row(&mut self, mut take: impl FnMut(TableCell<'a>)) -> Result<bool, ReadError> {
         loop {
             take(self.cell()?);
             let Some(next) = self.text.as_bytes().get(self.at) else {
@@ -338,7 +338,7 @@ impl<'a> Cells<'a> {
 
     /// The next cell, up to what ends it.
     #[inline(always)]
-    fn cell(&mut self) -> Result<Cell<'a>, ReadError> {
+    fn cell(&mut self) -> Result<TableCell<'a>, ReadError> {
         let place = Place {
             line: ordinal(self.line),
             column: ordinal(self.at - self.start),
@@ -349,7 +349,7 @@ impl<'a> Cells<'a> {
             let end = self.end(self.at);
             let text = self.text[self.at..end].trim_end_matches('\r').into();
             self.at = end;
-            return Ok(Cell {
+            return Ok(TableCell {
                 text,
                 is_quoted: false,
                 place,
@@ -360,7 +360,7 @@ impl<'a> Cells<'a> {
         let end = self.end(self.at);
         text += self.text[self.at..end].trim_end();
         self.at = end;
-        Ok(Cell {
+        Ok(TableCell {
             text,
             is_quoted: true,
             place,

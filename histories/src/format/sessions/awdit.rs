@@ -2,7 +2,7 @@
 //!
 //! Keys have no initial value here: 0 is written like any other.
 
-use super::collector::{Collector, expected, lines, token};
+use super::collector::{SessionCollector, expected, lines, token};
 use crate::models::micro::{Micro, Verb};
 use crate::reading::errors::ReadError;
 
@@ -17,8 +17,8 @@ pub(super) fn step(line: &str) -> Option<Micro> {
     words.next().is_none().then_some(micro)
 }
 
-pub(super) fn read(text: &str) -> Result<Collector, ReadError> {
-    let mut collector = Collector::default();
+pub(super) fn read(text: &str) -> Result<SessionCollector, ReadError> {
+    let mut collector = SessionCollector::default();
     let (mut session, mut is_open) = (0, false);
     for (number, line) in lines(text) {
         if line.trim_matches(['-', '=']).is_empty() {

@@ -1,6 +1,6 @@
 //! Cobra's logs: a file for each session, of records with a letter and big-endian numbers.
 
-use super::collector::{Binary, Collector};
+use super::collector::{Binary, SessionCollector};
 use crate::models::micro::{Micro, Verb};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::value::Value;
@@ -27,8 +27,8 @@ pub(super) fn is_log(bytes: &[u8]) -> bool {
     matches!(bytes.get(..10), Some([b'S', .., b'R' | b'W' | b'C'])) && is_binary()
 }
 
-pub(super) fn read(bytes: &[u8]) -> Result<Collector, ReadError> {
-    let (mut collector, mut at) = (Collector::default(), 0);
+pub(super) fn read(bytes: &[u8]) -> Result<SessionCollector, ReadError> {
+    let (mut collector, mut at) = (SessionCollector::default(), 0);
     let ends = memchr::memmem::find_iter(bytes, NEXT_SESSION).chain([bytes.len()]);
     for (session, end) in (0..).zip(ends) {
         read_log(
@@ -44,7 +44,11 @@ pub(super) fn read(bytes: &[u8]) -> Result<Collector, ReadError> {
     Ok(collector)
 }
 
-fn read_log(mut log: Binary<'_>, session: u64, into: &mut Collector) -> Result<(), ReadError> {
+fn read_log(
+    mut log: Binary<'_>,
+    session: u64,
+    into: &mut SessionCollector,
+) -> Result<(), ReadError> {
     let mut is_open = false;
     while let Ok([letter]) = log.take() {
         let mut number = || log.take().map(i64::from_be_bytes);

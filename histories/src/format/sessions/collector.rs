@@ -25,9 +25,9 @@ pub(super) struct Listed {
 
 /// Transactions in the order of their sessions.
 #[derive(Default)]
-pub(super) struct Collector(pub(super) Vec<Listed>);
+pub(super) struct SessionCollector(pub(super) Vec<Listed>);
 
-impl Collector {
+impl SessionCollector {
     pub(super) fn begin(&mut self, session: u64, line: Option<u32>) -> &mut Listed {
         let line = line.unwrap_or(ordinal(self.0.len()));
         self.0.push_mut(Listed {

@@ -1,8 +1,8 @@
 //! dbcop's three forms: the `history.bincode` of 2019, JSON, and text such as `[x:=1 y==2]`.
 
-use super::collector::{Binary, Collector, expected, lines, token};
+use super::collector::{Binary, SessionCollector, expected, lines, token};
 use crate::events::place::Place;
-use crate::format::jsonl::Syntax;
+use crate::format::jsonl::JsonSyntax;
 use crate::models::micro::{Micro, Verb};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::strings::Strings;
@@ -16,7 +16,7 @@ pub(super) fn is_bincode(bytes: &[u8]) -> bool {
         .is_some_and(|head| head.chunks(8).all(is_small) && head != [0; 48])
 }
 
-pub(super) fn read_bincode(bytes: &[u8]) -> Result<Collector, ReadError> {
+pub(super) fn read_bincode(bytes: &[u8]) -> Result<SessionCollector, ReadError> {
     let number = |file: &mut Binary<'_>| file.take().map(u64::from_le_bytes);
     let truth = |file: &mut Binary<'_>| file.take().map(|[byte]| byte != 0);
     let file = &mut Binary { bytes, at: 40 };
@@ -25,7 +25,7 @@ pub(super) fn read_bincode(bytes: &[u8]) -> Result<Collector, ReadError> {
             file.take::<1>()?;
         }
     }
-    let mut collector = Collector::default();
+    let mut collector = SessionCollector::default();
     for session in 0..number(file)? {
         for _ in 0..number(file)? {
             let listed = collector.begin(session, None);
@@ -69,14 +69,14 @@ pub(super) fn is_json(start: &str) -> bool {
     sessions.starts_with("[[") && is_transaction && !dense.contains("\"testimony\":")
 }
 
-pub(super) fn read(text: &str) -> Result<Collector, ReadError> {
+pub(super) fn read(text: &str) -> Result<SessionCollector, ReadError> {
     let is_json = is_json(text) || text.trim_start().starts_with('{');
     let collector = if is_json {
         read_json(text)
     } else {
         read_text(text)
     };
-    collector.map(Collector::starting_at_zero)
+    collector.map(SessionCollector::starting_at_zero)
 }
 
 fn event_of_text(word: &str) -> Option<Micro> {
@@ -92,8 +92,8 @@ fn event_of_text(word: &str) -> Option<Micro> {
     Some(Micro::new(Verb::Read, token(key)?, value))
 }
 
-fn read_text(text: &str) -> Result<Collector, ReadError> {
-    let (mut collector, mut session) = (Collector::default(), 0);
+fn read_text(text: &str) -> Result<SessionCollector, ReadError> {
+    let (mut collector, mut session) = (SessionCollector::default(), 0);
     for (number, mut rest) in lines(text) {
         if rest.trim_matches('-').is_empty() {
             session += 1;
@@ -127,9 +127,9 @@ fn event_of_json(event: &Value) -> Option<Micro> {
     Some(Micro::new(verb, part("variable")?, part("version")?))
 }
 
-fn read_json(text: &str) -> Result<Collector, ReadError> {
+fn read_json(text: &str) -> Result<SessionCollector, ReadError> {
     let mut strings = Strings::default();
-    let mut syntax = Syntax::new(text, &mut strings);
+    let mut syntax = JsonSyntax::new(text, &mut strings);
     let whole = syntax
         .value()
         .and_then(|whole| syntax.end().map(|()| whole));
@@ -142,7 +142,7 @@ fn read_json(text: &str) -> Result<Collector, ReadError> {
         Value::List(items) => Ok(items.clone()),
         other => Err(wrong("a list of sessions, transactions or events", other)),
     };
-    let mut collector = Collector::default();
+    let mut collector = SessionCollector::default();
     for (session, list) in (0..).zip(items(field(&whole, "data").unwrap_or(&whole))?.iter()) {
         for transaction in items(list)?.iter() {
             let parts = (

@@ -2,7 +2,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::collector::{Collector, expected, lines, token};
+use super::collector::{SessionCollector, expected, lines, token};
 use crate::models::micro::{Micro, Verb};
 use crate::reading::errors::ReadError;
 use crate::value::Value;
@@ -28,8 +28,8 @@ fn step(line: &str) -> Option<(Micro, u64, Value)> {
         .then_some((micro, session, transaction))
 }
 
-pub(super) fn read(text: &str) -> Result<Collector, ReadError> {
-    let mut collector = Collector::default();
+pub(super) fn read(text: &str) -> Result<SessionCollector, ReadError> {
+    let mut collector = SessionCollector::default();
     let mut places = FxHashMap::default();
     for (number, line) in lines(text) {
         let wrong = || expected("r(key,value,session,transaction) or w(...)", number, line);

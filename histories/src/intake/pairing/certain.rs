@@ -1,18 +1,18 @@
 //! What a row says for certain, so that it need not be read again as a whole event.
 
-use super::Pairing;
+use super::ColumnPairing;
 use crate::compact::{self, Action, Fate, Placement, ValueId};
 use crate::events::event::Kind;
 use crate::intake::batch::NumberedBatch;
-use crate::intake::row::{Datum, Row};
+use crate::intake::row::{Datum, EventRow};
 use crate::models::row::{Shape, Takes, Tells};
 use crate::models::word::Word;
 
-impl Pairing {
+impl ColumnPairing {
     /// The call that a row makes, if it certainly makes one.
     pub(super) fn certain_call(
         &mut self,
-        row: &Row,
+        row: &EventRow,
         batch: &mut NumberedBatch<'_>,
     ) -> Option<Placement> {
         let (action, takes) = self.rules.calls[row.word as usize]?;
@@ -64,7 +64,7 @@ impl Pairing {
     /// Whether a completion certainly names its invocation's function, and its key if any.
     pub(super) fn certainly_same(
         &self,
-        row: &Row,
+        row: &EventRow,
         batch: &NumberedBatch<'_>,
         open: usize,
         called: Word,
@@ -82,7 +82,7 @@ impl Pairing {
     }
 
     /// Whether a completion repeats its invocation's argument, as far as it says anything about it.
-    pub(super) fn repeats(&self, row: &Row, batch: &NumberedBatch<'_>, open: usize) -> bool {
+    pub(super) fn repeats(&self, row: &EventRow, batch: &NumberedBatch<'_>, open: usize) -> bool {
         let (history, values) = (&self.history, &self.history.values);
         let compact::Row {
             action,
@@ -113,7 +113,7 @@ impl Pairing {
     /// What a completion answers, if it certainly gives an answer.
     pub(super) fn certain_answer(
         &mut self,
-        row: &Row,
+        row: &EventRow,
         batch: &mut NumberedBatch<'_>,
         open: usize,
     ) -> Option<(Fate, ValueId)> {

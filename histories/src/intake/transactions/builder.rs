@@ -18,7 +18,7 @@ pub(super) type Mistake = (Origin, String);
 
 /// Columns in the making.
 #[derive(Default)]
-pub(super) struct Builder {
+pub(super) struct ColumnBuilder {
     pub(super) history: Transactions,
     /// The number of a key, by the number of its name.
     numbers: Vec<u32>,
@@ -44,7 +44,7 @@ pub(super) fn shown(value: &Value) -> Box<str> {
     excerpt(&value.to_string())
 }
 
-impl Builder {
+impl ColumnBuilder {
     /// Adds a transaction of unknown outcome, without steps.
     pub(super) fn call(&mut self, session: u32) -> &mut Span {
         self.history.fates.push(Fate::Unknown);

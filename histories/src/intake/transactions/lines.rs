@@ -19,7 +19,7 @@ pub(super) struct Scanned {
     pub(super) lines: Vec<Line>,
     /// Of unpacked events, the line of each in its file. Otherwise lines are counted.
     pub(super) numbers: Vec<u32>,
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<MicroOperation>,
     pub(super) values: Vec<Value>,
     strings: Strings,
 }
@@ -39,7 +39,7 @@ pub(super) struct ClientLine {
 }
 
 /// A micro-operation.
-pub(super) struct Part {
+pub(super) struct MicroOperation {
     pub(super) verb: Verb,
     /// Whether the values behind the key are the elements of an answer; else there is one.
     pub(super) is_list: bool,
@@ -76,8 +76,8 @@ impl Scanned {
             let text = &rest[..end];
             rest = rest.get(end + 1..).unwrap_or_default();
             let usual = match is_edn {
-                true => Cursor::<true>(text).event(self),
-                false => Cursor::<false>(text).event(self),
+                true => TransactionCursor::<true>(text).event(self),
+                false => TransactionCursor::<false>(text).event(self),
             };
             let line = usual
                 .map(Line::Client)
@@ -128,7 +128,7 @@ impl Scanned {
                     value => self.values.push(value),
                 }
                 let values = start..self.values.len();
-                self.parts.push(Part {
+                self.parts.push(MicroOperation {
                     verb,
                     is_list,
                     values,
@@ -153,9 +153,9 @@ fn is_comment(text: &[u8]) -> bool {
 }
 
 /// The rest of a line.
-struct Cursor<'a, const EDN: bool>(&'a [u8]);
+struct TransactionCursor<'a, const EDN: bool>(&'a [u8]);
 
-impl<'a, const EDN: bool> Cursor<'a, EDN> {
+impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
     fn event(&mut self, into: &mut Scanned) -> Option<ClientLine> {
         let first = into.parts.len();
         let (mut kind, mut process, mut index, mut time) = (None, None, None, None);
@@ -230,7 +230,7 @@ impl<'a, const EDN: bool> Cursor<'a, EDN> {
             }
             self.expect(b']')?;
             let values = start..into.values.len();
-            into.parts.push(Part {
+            into.parts.push(MicroOperation {
                 verb,
                 is_list,
                 values,

@@ -2,8 +2,8 @@
 
 use rustc_hash::FxHashMap;
 
-use super::builder::{Builder, Mistake, shown};
-use super::predicates::Rows;
+use super::builder::{ColumnBuilder, Mistake, shown};
+use super::predicates::InsertedRows;
 use crate::compact::transactions::{Transaction, Transactions};
 use crate::compact::{Fate, NEVER};
 use crate::events::event::{Answer, Call};
@@ -201,7 +201,7 @@ fn answered(
 }
 
 fn in_columns(transactions: &[Transaction]) -> Result<Transactions, Mistake> {
-    let mut builder = Builder::default();
+    let mut builder = ColumnBuilder::default();
     let mut sessions = FxHashMap::default();
     for (number, transaction) in (0..).zip(transactions) {
         let processes = &mut builder.history.processes;
@@ -227,7 +227,7 @@ fn in_columns(transactions: &[Transaction]) -> Result<Transactions, Mistake> {
             }
         }
     }
-    let rows = Rows::of(transactions)?;
+    let rows = InsertedRows::of(transactions)?;
     for (number, transaction) in (0..).zip(transactions) {
         add_steps(&mut builder, number, transaction, &rows)?;
     }
@@ -235,10 +235,10 @@ fn in_columns(transactions: &[Transaction]) -> Result<Transactions, Mistake> {
 }
 
 fn add_steps(
-    builder: &mut Builder,
+    builder: &mut ColumnBuilder,
     number: u32,
     transaction: &Transaction,
-    rows: &Rows<'_>,
+    rows: &InsertedRows<'_>,
 ) -> Result<(), Mistake> {
     let fate = match transaction.outcome {
         Outcome::Completed(()) => Fate::Completed,

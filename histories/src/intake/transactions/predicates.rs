@@ -12,15 +12,15 @@ use crate::value::Value;
 
 /// The rows that a history inserts.
 #[derive(Default)]
-pub(super) struct Rows<'a> {
+pub(super) struct InsertedRows<'a> {
     all: Vec<&'a Micro>,
     by_value: FxHashMap<&'a Value, Vec<&'a Micro>>,
 }
 
-impl<'a> Rows<'a> {
+impl<'a> InsertedRows<'a> {
     /// Those of a history; none unless it has a predicate read.
     pub(super) fn of(transactions: &'a [Transaction]) -> Result<Self, Mistake> {
-        let mut rows = Rows::default();
+        let mut rows = InsertedRows::default();
         let mut micros = transactions.iter().flat_map(|it| &it.input);
         if !micros.any(|micro| micro.verb == Verb::Select) {
             return Ok(rows);

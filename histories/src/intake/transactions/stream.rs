@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use super::builder::Builder;
+use super::builder::ColumnBuilder;
 use super::lines::{ClientLine, Line, Scanned};
 use crate::account::Account;
 use crate::account::order::{Called, Disagreements};
@@ -18,7 +18,7 @@ use crate::models::micro::Micro;
 use crate::models::table::Model;
 use crate::operations::history::{Origin, Position};
 use crate::operations::processes::Processes;
-use crate::pairing::ranks::{Ranked, Ranks, Step};
+use crate::pairing::ranks::{RankStep, Ranked, Ranks};
 use crate::reading::options::Format;
 use crate::reading::relay;
 use crate::reading::strings::Strings;
@@ -62,7 +62,7 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
         return None;
     }
     let is_edn = format == Format::Edn;
-    let mut pairing = Pairing::new(&header, order)?;
+    let mut pairing = TransactionPairing::new(&header, order)?;
     (pairing.is_edn, pairing.line) = (is_edn, u32::from(!is_edn));
     let blocks = Blocks::of(start[rest..].chain(source), options.block.min(PART));
     let scan = |scanned: &mut Scanned, block: io::Result<Vec<u8>>| {
@@ -98,7 +98,7 @@ pub(crate) fn of_events(
     threads: usize,
 ) -> Option<(Transactions, CompactRecording)> {
     let (events, recording) = (&settled.events, &settled.recording);
-    let mut pairing = Pairing::new(&recording.header, recording.order)?;
+    let mut pairing = TransactionPairing::new(&recording.header, recording.order)?;
     pairing.warnings.clone_from(&recording.warnings);
     let threads = threads.min(events.len() / EVENTS);
     relay::run(
@@ -119,11 +119,11 @@ pub(crate) fn of_events(
 const EVENTS: usize = 1024;
 
 #[derive(Default)]
-struct Pairing {
+struct TransactionPairing {
     is_edn: bool,
     /// Whether times order the events, and not lines alone.
     is_timed: bool,
-    builder: Builder,
+    builder: ColumnBuilder,
     processes: Processes,
     /// By session: its open transaction, and what that asked.
     open: Vec<(Option<u32>, Vec<Micro>)>,
@@ -139,14 +139,14 @@ struct Pairing {
     time: u64,
 }
 
-impl Pairing {
+impl TransactionPairing {
     /// `None` if the registers do not start empty.
     fn new(header: &Header, order: Order) -> Option<Self> {
-        matches!(header.initial, None | Some(Value::Null)).then(|| Pairing {
+        matches!(header.initial, None | Some(Value::Null)).then(|| TransactionPairing {
             is_timed: order == Order::Time,
             processes: Processes::of(Model::Txn),
             ranks: Ranks::with_clock_error(header.clock_error()),
-            ..Pairing::default()
+            ..TransactionPairing::default()
         })
     }
 
@@ -203,7 +203,7 @@ impl Pairing {
         (self.index.replace(index) < Some(index)).then_some(index)
     }
 
-    fn rank(&mut self, step: Step, line: &ClientLine) {
+    fn rank(&mut self, step: RankStep, line: &ClientLine) {
         let is_timed = line.time.is_some() && self.is_timed;
         self.ranks
             .take(step, is_timed, &mut self.builder.history.spans);
@@ -230,7 +230,7 @@ impl Pairing {
         self.builder.call(caller.code);
         self.builder.history.origins.call(self.events, line.time);
         self.rank(
-            Step::Call {
+            RankStep::Call {
                 operation,
                 completed: None,
             },
@@ -251,7 +251,7 @@ impl Pairing {
             return self.unanswered(session, Fate::Unknown);
         }
         self.processes.end(line.process, line.kind == Kind::Ok);
-        self.rank(Step::Return { operation }, line);
+        self.rank(RankStep::Return { operation }, line);
         if line.kind == Kind::Fail {
             return self.unanswered(session, Fate::Failed);
         }

@@ -44,14 +44,14 @@ const CHUNK: usize = 1 << 16;
 
 /// A call and what became of it; at least one of them.
 #[derive(Clone, Copy)]
-struct Row<'a> {
+struct TableRow<'a> {
     call: Option<&'a Event>,
     end: Option<&'a Event>,
 }
 
 /// Pairs the events of each client, in the order of the calls.
-fn rows(events: &[Event]) -> Vec<Row<'_>> {
-    let mut rows: Vec<Row<'_>> = Vec::with_capacity(events.len() / 2);
+fn rows(events: &[Event]) -> Vec<TableRow<'_>> {
+    let mut rows: Vec<TableRow<'_>> = Vec::with_capacity(events.len() / 2);
     let mut open: FxHashMap<u64, usize> = FxHashMap::default();
     for event in events {
         let Process::Client(process) = event.process else {
@@ -60,19 +60,19 @@ fn rows(events: &[Event]) -> Vec<Row<'_>> {
         if event.kind == Kind::Invoke {
             open.insert(process, rows.len());
             let call = Some(event);
-            rows.push(Row { call, end: None });
+            rows.push(TableRow { call, end: None });
         } else {
             let end = Some(event);
             match open.remove(&process) {
                 Some(row) => rows[row].end = end,
-                None => rows.push(Row { call: None, end }),
+                None => rows.push(TableRow { call: None, end }),
             }
         }
     }
     rows
 }
 
-impl Row<'_> {
+impl TableRow<'_> {
     fn append(self, text: &mut String) {
         let Some(first) = self.call.or(self.end) else {
             return;
