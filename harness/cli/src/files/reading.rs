@@ -8,7 +8,7 @@ use testimony_history::{
     Recording, Value, format, read_by,
 };
 
-use crate::shell::args::{Answer, FailedCas as FailedCasArgument, Reading};
+use crate::shell::args::{FailedCas as FailedCasArgument, Reading, YesOrNo};
 use crate::shell::failure::Failure;
 use crate::shell::limits;
 
@@ -72,8 +72,8 @@ impl Reading {
         }
         match self.keyed {
             None => {}
-            Some(Answer::Yes) => option("keyed", "yes"),
-            Some(Answer::No) => option("keyed", "no"),
+            Some(YesOrNo::Yes) => option("keyed", "yes"),
+            Some(YesOrNo::No) => option("keyed", "no"),
         }
         for name in &self.not_client {
             option("not-client", name);
@@ -173,8 +173,8 @@ fn options(reading: &Reading, sort_by_time: bool) -> Result<ReadOptions, Failure
     };
     let keyed = match reading.keyed {
         None => Keyed::Detect,
-        Some(Answer::Yes) => Keyed::Yes,
-        Some(Answer::No) => Keyed::No,
+        Some(YesOrNo::Yes) => Keyed::Yes,
+        Some(YesOrNo::No) => Keyed::No,
     };
     Ok(ReadOptions {
         format,

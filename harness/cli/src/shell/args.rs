@@ -201,7 +201,7 @@ pub(crate) struct Reading {
     pub(crate) failed_cas: FailedCas,
     /// Whether values are `[key value]` pairs. [default: detected]
     #[arg(long, value_enum, help_heading = heading::INPUT)]
-    pub(crate) keyed: Option<Answer>,
+    pub(crate) keyed: Option<YesOrNo>,
     /// Compare values as text, so that 523 equals "523".
     #[arg(long, help_heading = heading::INPUT)]
     pub(crate) as_text: bool,
@@ -259,7 +259,7 @@ pub(crate) enum FailedCas {
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
-pub(crate) enum Answer {
+pub(crate) enum YesOrNo {
     Yes,
     No,
 }

@@ -35,14 +35,14 @@ pub struct Order {
 #[derive(Clone, Debug)]
 struct Turns {
     key: Option<Value>,
-    told: Vec<Turn>,
+    told: Vec<OrderStep>,
     /// How many operations are left out, and behind how many of those that are told.
     left_out: (usize, usize),
 }
 
 /// An operation, and what is to be said of the object after it.
 #[derive(Clone, Debug)]
-struct Turn {
+struct OrderStep {
     number: usize,
     operation: Operation<Call, Answer>,
     then: Option<String>,
@@ -148,7 +148,7 @@ impl Turns {
             let operation = history.operation(number);
             object.take(&operation);
             if is_told {
-                told.push(Turn {
+                told.push(OrderStep {
                     number: place + 1,
                     then: object
                         .after(&operation)
@@ -165,7 +165,7 @@ impl Turns {
     }
 }
 
-impl Turn {
+impl OrderStep {
     fn shown(&self, events: &HashMap<u64, &Event>) -> Shown {
         let operation = &self.operation;
         let is_open = operation.outcome == Outcome::Unknown;

@@ -13,7 +13,7 @@ use crate::findings::report::Report;
 use crate::plot::canvas::label::{Px, Taken, width};
 use crate::plot::canvas::sheet::Sheet;
 use crate::words::phrase;
-use axis::{Axis, LEFT};
+use axis::{LEFT, SpaceTimeAxis};
 use extract::{Arrow, Bar, Extract, Sign};
 
 const ROW: f64 = 46.0;
@@ -32,7 +32,7 @@ pub(crate) fn space_time(report: &Report<'_>) -> Option<(Markup, String)> {
         let picture = Picture {
             sheet,
             extract: &extract,
-            axis: Axis::of(sheet, &extract),
+            axis: SpaceTimeAxis::of(sheet, &extract),
             top,
             bottom,
         };
@@ -48,7 +48,7 @@ pub(crate) fn space_time(report: &Report<'_>) -> Option<(Markup, String)> {
 struct Picture<'a> {
     sheet: Sheet,
     extract: &'a Extract,
-    axis: Axis,
+    axis: SpaceTimeAxis,
     top: f64,
     bottom: f64,
 }

@@ -27,7 +27,7 @@ const RECORDINGS: usize = 3;
 pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let nothing = || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
-    let mut trials = Trials {
+    let mut trials = RealTrials {
         arguments,
         earlier,
         signature: judged.report().signature().ok_or_else(nothing)?,
@@ -51,7 +51,7 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Sh
     trials.record(judged.plan())
 }
 
-struct Trials<'a> {
+struct RealTrials<'a> {
     arguments: &'a ShrinkArguments,
     earlier: &'a RunFolder,
     signature: String,
@@ -59,7 +59,7 @@ struct Trials<'a> {
     allowance: Allowance,
 }
 
-impl Trials<'_> {
+impl RealTrials<'_> {
     /// Runs the plan, and keeps it if it shows the finding. A try waits only as long as the plan's
     /// `recovery` and its own measurements demand, since the recorded run has the whole patience.
     fn shows(&mut self, plan: Plan) -> Result<bool, Failure> {

@@ -79,7 +79,7 @@ pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let report = judged.report();
     let (plan, events) = (judged.plan(), report.recording.events.as_slice());
-    let mut trials = Trials::new(arguments, plan)?;
+    let mut trials = SimulatedTrials::new(arguments, plan)?;
     let start = trials.start(plan, earlier.strikes().as_ref(), events);
     let guesses = guesses(report.counterexample(), events);
     let before = Size::of(&start);
@@ -146,7 +146,7 @@ pub(super) fn end_of_finding(run: &JudgedRun) -> Option<Duration> {
 }
 
 /// Carries plans out and looks whether they show what was found; a limited number of times.
-struct Trials<'a> {
+struct SimulatedTrials<'a> {
     limits: &'a Limits,
     finding: String,
     /// How many operations the last plan has that showed it, and how large it is.
@@ -155,9 +155,9 @@ struct Trials<'a> {
     allowance: Allowance,
 }
 
-impl<'a> Trials<'a> {
+impl<'a> SimulatedTrials<'a> {
     fn new(arguments: &'a ShrinkArguments, plan: &Plan) -> Result<Self, Failure> {
-        let mut trials = Trials {
+        let mut trials = SimulatedTrials {
             limits: &arguments.limits,
             finding: String::new(),
             calls: 0,
@@ -170,8 +170,8 @@ impl<'a> Trials<'a> {
         Ok(trials)
     }
 
-    /// The plan with its strikes and operations listed, if it still shows what was found; else as it
-    /// was.
+    /// The plan with its strikes and operations listed, if it still shows what was found; else as
+    /// it was.
     fn start(&mut self, plan: &Plan, strikes: Option<&StrikeLog>, events: &[Event]) -> Plan {
         let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(strikes));
         let mut listed = pinned.as_deref().unwrap_or(plan).scripted(events);

@@ -33,7 +33,7 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Sh
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let nothing = || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
     let end = end_of_finding(&judged).ok_or_else(nothing)?;
-    let mut trials = Trials {
+    let mut trials = VirtualTrials {
         arguments,
         virtual_lab: VirtualRun::prepare(&RunSpec::of(judged.plan()), Some(earlier))?,
         allowance: Allowance::new(arguments, WITHIN),
@@ -79,7 +79,7 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Sh
     conclude(arguments, earlier, &best, summary + &remark)
 }
 
-struct Trials<'a> {
+struct VirtualTrials<'a> {
     arguments: &'a ShrinkArguments,
     virtual_lab: VirtualRun,
     allowance: Allowance,
@@ -89,7 +89,7 @@ struct Trials<'a> {
     finding: Option<String>,
 }
 
-impl Trials<'_> {
+impl VirtualTrials<'_> {
     /// How many other interleavings of the plan show the finding, of how many.
     fn rate(&mut self, plan: &Plan) -> (u64, u64) {
         let (own, mut hits, mut samples) = (plan.boxed().interleaving, 0, 0);

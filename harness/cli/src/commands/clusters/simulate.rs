@@ -89,7 +89,7 @@ fn simulated(name: &str) -> Result<TargetInfo, Failure> {
 }
 
 /// What one seed came to.
-struct Trial {
+struct SeedResult {
     seed: u64,
     outcome: RunOutcome,
     operations: u64,
@@ -108,7 +108,7 @@ struct Crew<'a> {
     /// The place of the first seed with a finding: no later one is begun, unless asked to go on.
     last: AtomicU64,
     /// By the place of the seed.
-    done: Mutex<BTreeMap<u64, Trial>>,
+    done: Mutex<BTreeMap<u64, SeedResult>>,
     bar: Option<ProgressBar>,
 }
 
@@ -134,7 +134,7 @@ impl<'a> Crew<'a> {
     }
 
     /// What the seeds came to, in their order, up to the last that counts.
-    fn work(self) -> Vec<Trial> {
+    fn work(self) -> Vec<SeedResult> {
         let jobs = self.arguments.jobs.unwrap_or_else(limits::cores).max(1);
         std::thread::scope(|scope| {
             for _ in 0..jobs {
@@ -177,7 +177,7 @@ impl<'a> Crew<'a> {
     }
 
     /// A campaign may take hours, and be interrupted: what it has found by then is known.
-    fn tell_at_once(&self, trial: &Trial) {
+    fn tell_at_once(&self, trial: &SeedResult) {
         let Some(found) = found(self.arguments, trial) else {
             return;
         };
@@ -187,7 +187,7 @@ impl<'a> Crew<'a> {
         }
     }
 
-    fn trial(&self, seed: u64) -> Trial {
+    fn trial(&self, seed: u64) -> SeedResult {
         let scenario = self.arguments.scenario.as_deref();
         let ran = plan(self.draft, self.info, seed, scenario).map_err(|it| Assessed::broken(&it));
         let ran = ran.and_then(|plan| {
@@ -198,7 +198,7 @@ impl<'a> Crew<'a> {
             Ok((assessed, operations, length))
         });
         let (assessed, operations, length) = ran.unwrap_or_else(|it| (it, 0, Duration::ZERO));
-        Trial {
+        SeedResult {
             seed,
             outcome: assessed.outcome,
             operations,
@@ -218,7 +218,7 @@ fn part(arguments: &SimulateArguments) -> Part {
     }
 }
 
-fn sum(arguments: &SimulateArguments, draft: &Draft, trials: &[Trial]) -> Campaign {
+fn sum(arguments: &SimulateArguments, draft: &Draft, trials: &[SeedResult]) -> Campaign {
     let mut campaign = Campaign {
         target: draft
             .target
@@ -253,7 +253,7 @@ fn sum(arguments: &SimulateArguments, draft: &Draft, trials: &[Trial]) -> Campai
 }
 
 /// What a seed found, if it did; not where it is recorded.
-fn found(arguments: &SimulateArguments, trial: &Trial) -> Option<Found> {
+fn found(arguments: &SimulateArguments, trial: &SeedResult) -> Option<Found> {
     let (finding, what) = trial.said.as_ref()?;
     (trial.outcome == RunOutcome::Violation).then(|| Found {
         seed: trial.seed,
@@ -268,7 +268,7 @@ fn found(arguments: &SimulateArguments, trial: &Trial) -> Option<Found> {
 fn keep(
     arguments: &SimulateArguments,
     plan: impl Fn(u64) -> Result<Plan, Failure>,
-    trials: &[Trial],
+    trials: &[SeedResult],
     campaign: &mut Campaign,
 ) -> Result<(), Failure> {
     let (runs, kept, others) = match &arguments.out {

@@ -18,7 +18,7 @@ use crate::shell::terminal;
 
 /// What is written.
 #[derive(Clone, Copy)]
-enum Output {
+enum ConvertOutput {
     History(Format),
     /// A table for other programs, which is not read back.
     Csv,
@@ -26,7 +26,10 @@ enum Output {
 
 /// Reads, converts, writes. The history is judged only to try the doubts about how it was read.
 pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
-    let (output, reading) = (Output::of(arguments)?, arguments.reading.with_its_file()?);
+    let (output, reading) = (
+        ConvertOutput::of(arguments)?,
+        arguments.reading.with_its_file()?,
+    );
     let mut original = Unpaired::load(&arguments.input, &reading, arguments.sort_by_time)?;
     let doubts = converted::keep(&mut original, &reading, &Limits::for_doubts());
     let (name, mut recording) = (original.name, original.recording);
@@ -35,8 +38,8 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     }
     for doubt in doubts {
         let fate = match output {
-            Output::History(_) => "Until then, the converted history is undecided too",
-            Output::Csv => "A table cannot keep this doubt, so check the original",
+            ConvertOutput::History(_) => "Until then, the converted history is undecided too",
+            ConvertOutput::Csv => "A table cannot keep this doubt, so check the original",
         };
         terminal::tell(&format!("warning: {name}: {doubt}. {fate}"));
     }
@@ -72,16 +75,18 @@ fn complete_header(recording: &mut Recording, reading: &Reading) -> Result<(), F
     Ok(())
 }
 
-impl Output {
+impl ConvertOutput {
     fn of(arguments: &ConvertArguments) -> Result<Self, Failure> {
         let output = match arguments.to.as_deref() {
-            Some("csv") => Output::Csv,
-            Some(word) => Output::History(format_named(word)?),
-            None => Output::by_extension(&arguments.output)?,
+            Some("csv") => ConvertOutput::Csv,
+            Some(word) => ConvertOutput::History(format_named(word)?),
+            None => ConvertOutput::by_extension(&arguments.output)?,
         };
         match output {
-            Output::Csv | Output::History(Format::JsonLines | Format::Edn) => Ok(output),
-            Output::History(format) => Err(Failure::usage(anyhow!(
+            ConvertOutput::Csv | ConvertOutput::History(Format::JsonLines | Format::Edn) => {
+                Ok(output)
+            }
+            ConvertOutput::History(format) => Err(Failure::usage(anyhow!(
                 "{} is only read, not written; use jsonl, edn or csv",
                 format.name()
             ))),
@@ -94,9 +99,9 @@ impl Output {
             false => output.to_path_buf(),
         };
         match plain.extension().and_then(|extension| extension.to_str()) {
-            Some("jsonl" | "json" | "ndjson") => Ok(Output::History(Format::JsonLines)),
-            Some("edn") => Ok(Output::History(Format::Edn)),
-            Some("csv") => Ok(Output::Csv),
+            Some("jsonl" | "json" | "ndjson") => Ok(ConvertOutput::History(Format::JsonLines)),
+            Some("edn") => Ok(ConvertOutput::History(Format::Edn)),
+            Some("csv") => Ok(ConvertOutput::Csv),
             _ => Err(Failure::usage(anyhow!(
                 "{}: the extension names no format; name the file .jsonl, .edn or .csv, or give \
                  --to",
@@ -107,8 +112,8 @@ impl Output {
 
     fn write(self, recording: &Recording, out: &mut impl Write) -> io::Result<()> {
         match self {
-            Output::History(format) => write(recording, format, out),
-            Output::Csv => write_csv(recording, out),
+            ConvertOutput::History(format) => write(recording, format, out),
+            ConvertOutput::Csv => write_csv(recording, out),
         }
     }
 }

@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use testimony_history::account::{Account, Doubt};
 use testimony_history::{Entry, Model, Value};
 
-use crate::shell::args::{Answer, FailedCas, Reading};
+use crate::shell::args::{FailedCas, Reading, YesOrNo};
 use crate::shell::failure::Failure;
 
 impl Reading {
@@ -52,7 +52,7 @@ impl Reading {
             "format" => self.format = self.format.take().or(Some(word?.to_owned())),
             "initial" => self.initial = self.initial.take().or(Some(word?.to_owned())),
             "keyed" => {
-                let answer = if truth? { Answer::Yes } else { Answer::No };
+                let answer = if truth? { YesOrNo::Yes } else { YesOrNo::No };
                 self.keyed = self.keyed.or(Some(answer));
             }
             "as-text" => self.as_text |= truth?,
@@ -180,7 +180,7 @@ fn options(typed: &Reading, model: Option<Model>) -> String {
     lines.extend(
         typed
             .keyed
-            .map(|it| format!("keyed = {}", matches!(it, Answer::Yes))),
+            .map(|it| format!("keyed = {}", matches!(it, YesOrNo::Yes))),
     );
     lines.extend(typed.as_text.then(|| "as-text = true".to_owned()));
     match typed.failed_cas {

@@ -15,12 +15,12 @@ const BOUNDS: Bounds = Bounds {
 const BEYOND: f64 = 30.0;
 
 /// Instants and their places, both ascending.
-pub(super) struct Axis {
+pub(super) struct SpaceTimeAxis {
     instants: Vec<u64>,
     places: Vec<f64>,
 }
 
-impl Axis {
+impl SpaceTimeAxis {
     /// As wide as the sheet, with room for the labels of the operations if it has that.
     pub(super) fn of(sheet: Sheet, extract: &Extract) -> Self {
         let mut instants: Vec<u64> = extract.instants().collect();
@@ -38,7 +38,7 @@ impl Axis {
             .collect();
         let gaps = elastic::gaps(&instants, BOUNDS);
         let places = elastic::fitted((LEFT + 14.0, sheet.width() - BEYOND), &gaps, &[rooms]);
-        Axis { instants, places }
+        SpaceTimeAxis { instants, places }
     }
 
     /// The place of an instant; of one outside, the nearest. O(log n).
