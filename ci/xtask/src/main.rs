@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
-use crate::measure::{bench_table, bugs, build_cost, campaigns, costs, readme};
+use crate::measure::{bench_table, bugs, build_cost, campaigns, costs, hunts, readme};
 use crate::rules::{layers, tidy};
 use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
@@ -73,6 +73,9 @@ enum Chore {
         #[arg(long, default_value = "60s")]
         shrink: String,
     },
+    /// Hunt every planted bug and every correct protocol, and put the results into the
+    /// documentation.
+    Hunts(hunts::Hunts),
     /// Run simulated clusters of several sizes and places, and put what an operation takes into the
     /// documentation.
     Costs {
@@ -137,6 +140,7 @@ fn run(chore: &Chore) -> Result<ExitCode> {
             shrink: shrink.clone(),
         }
         .write(),
+        Chore::Hunts(hunts) => hunts.write(),
         Chore::Costs { time } => costs::Costs {
             program: toolbox::program()?,
             time: time.clone(),

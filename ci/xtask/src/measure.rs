@@ -5,5 +5,6 @@ pub(crate) mod bugs;
 pub(crate) mod build_cost;
 pub(crate) mod campaigns;
 pub(crate) mod costs;
+pub(crate) mod hunts;
 pub(crate) mod readme;
 mod region;

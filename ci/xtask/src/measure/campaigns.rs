@@ -170,7 +170,7 @@ impl Rate {
     }
 }
 
-fn targets(program: &Path) -> Result<Vec<Value>> {
+pub(super) fn targets(program: &Path) -> Result<Vec<Value>> {
     let all = testimony(program, &["targets", "--json"])?;
     let all = all
         .as_array()
@@ -201,14 +201,14 @@ fn row(target: &str, campaign: &Value) -> String {
 }
 
 /// The program's answer.
-fn testimony(program: &Path, words: &[&str]) -> Result<Value> {
+pub(super) fn testimony(program: &Path, words: &[&str]) -> Result<Value> {
     let answer = toolbox::output(program, words)?;
     let known = matches!(answer.code, Some(0 | 1 | 3 | 4));
     ensure!(known, "testimony {} failed", words.join(" "));
     serde_json::from_str(&answer.stdout).context("testimony did not print JSON")
 }
 
-fn text(object: &Value, name: &str) -> String {
+pub(super) fn text(object: &Value, name: &str) -> String {
     object[name].as_str().unwrap_or_default().to_owned()
 }
 
