@@ -22,7 +22,9 @@ use crate::commands::histories::{check, convert, explain, follow, shrink};
 use crate::commands::{doctor, init, manual, targets};
 use crate::files::browser;
 use crate::running::{namespaces, runner};
-use crate::shell::args::{Arguments, Command, ExecArguments, ReplayArguments, RunArguments};
+use crate::shell::args::{
+    Arguments, Command, ExecArguments, HuntArguments, ReplayArguments, RunArguments,
+};
 use crate::shell::failure::Failure;
 use crate::shell::terminal::{self, Diagnostics};
 
@@ -32,6 +34,7 @@ fn main() -> ExitCode {
     subscribe(&arguments.command);
     let ended = match &arguments.command {
         Command::Run(RunArguments { output_args, .. })
+        | Command::Hunt(HuntArguments { output_args, .. })
         | Command::Replay(ReplayArguments { output_args, .. })
             if output_args.open && !arguments.inside =>
         {

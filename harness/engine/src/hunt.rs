@@ -69,7 +69,8 @@ pub struct Hunt {
     target: TargetInfo,
     /// The scenario's usual plan, which shows how its gaps are filled.
     usual: Plan,
-    profile: RunProfile,
+    /// Three, unless the scenario or the target needs another size. Among three, each vote counts.
+    few_nodes: u32,
     keys: HuntKeys,
     load: Load,
     repertoire: Repertoire,
@@ -96,13 +97,17 @@ impl Hunt {
         });
         choices.append(&mut keys.settings);
         keys.settings = choices;
+        let small = Draft {
+            nodes: scenario.nodes.or(profile.nodes).or(Some(3)),
+            ..scenario.clone()
+        };
         let hunt = Hunt {
+            few_nodes: Plan::resolve(small, &target).map_or(usual.nodes, |plan| plan.nodes),
             load: Load::new(&scenario, &target, &usual),
             repertoire: Repertoire::new(&scenario, &target, &usual),
             scenario,
             target,
             usual,
-            profile,
             keys,
         };
         for name in hunt.keys.variables.keys() {
@@ -147,10 +152,11 @@ impl Hunt {
     /// The runs that measure the time to replace a leader, each more patient than the one before.
     /// There are none if the scenario gives that time, or if no fault can depose a leader.
     pub fn first_runs(&self, seed: u64) -> Vec<Draft> {
-        let fault = self.repertoire.deposing(self.usual.nodes);
+        let fault = self.repertoire.deposing(self.few_nodes);
         let is_needed = self.keys.failover.is_none() && !self.target.leaderless;
         let mut scenario = Draft {
             seed: Some(seed),
+            nodes: Some(self.few_nodes),
             ..self.scenario.clone()
         };
         // `new` has read the same keys.
@@ -175,10 +181,9 @@ impl Hunt {
             return Ok(draft);
         }
         let chance = &mut Chance::new(seed, "hunt");
-        let is_fixed = draft.nodes.or(self.profile.nodes).is_some() || draft.external.is_some();
-        let nodes = match is_fixed || (style == Style::Wide && chance.percent(33)) {
+        let nodes = match style == Style::Wide && chance.percent(33) {
             true => self.usual.nodes,
-            false => self.repertoire.nodes_min().max(3),
+            false => self.few_nodes,
         };
         draft.nodes = Some(nodes);
         let time = self.failover().saturating_mul(FAILOVERS_IN_A_RUN);

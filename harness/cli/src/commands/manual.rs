@@ -35,6 +35,7 @@ const PAGES: &[(&str, &str)] = pages![
     "guides/recording",
     "guides/your-model",
     "guides/ci",
+    "guides/hunt",
     "guides/virtual",
     "guides/netns",
     "guides/power-loss",

@@ -117,7 +117,7 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
         .as_ref()
         .map(|bug| format!(", planted bug {bug}"))
         .unwrap_or_default();
-    let triggers = match RunSpec::of(plan).keys().triggers.len() as u64 {
+    let triggers = match plan.keys().triggers.len() as u64 {
         0 => String::new(),
         count => format!(" and {}", counted(count, "trigger")),
     };

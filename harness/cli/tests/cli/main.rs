@@ -9,6 +9,7 @@ mod explaining;
 mod external;
 mod following;
 mod harness;
+mod hunting;
 mod isolation;
 mod keeping;
 mod levels;

@@ -12,8 +12,7 @@ use crate::recording::record::InjectionRecord;
 const ROUNDS: [(u32, u64); 2] = [(2, 2), (1, 30)];
 /// The time after each of these faults.
 const GAP: Duration = Duration::from_secs(1);
-/// The status is polled ten times a second, so a new leader is seen this much late on average.
-const SEEN_LATE: Duration = Duration::from_millis(50);
+/// The status is polled ten times a second, so nothing shorter can be measured.
 const FAILOVER_MIN: Duration = Duration::from_millis(100);
 
 /// The scenario under a light load, and with no other faults than this one.
@@ -54,6 +53,6 @@ pub fn failover_in(injections: &[InjectionRecord], samples: &[StatusSample]) -> 
     let failovers = Vec::from_iter(injections.iter().filter_map(failover));
     let count = u32::try_from(failovers.len()).ok()?;
     let mean = failovers.into_iter().sum::<Duration>().checked_div(count)?;
-    let millis = u64::try_from(mean.saturating_sub(SEEN_LATE).as_millis()).ok()?;
+    let millis = u64::try_from(mean.as_millis()).ok()?;
     Some(Duration::from_millis(millis).max(FAILOVER_MIN))
 }

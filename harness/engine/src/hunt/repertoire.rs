@@ -21,8 +21,6 @@ pub(super) struct Repertoire {
     supported: BTreeSet<FaultKind>,
     /// What the scenario says of the nemesis.
     nemesis: Option<NemesisDraft>,
-    /// The smallest cluster in which the scenario's own faults are possible.
-    nodes_min: u32,
     /// Whether a late message can arrive behind newer ones. On a TCP connection it cannot.
     reorders: bool,
 }
@@ -39,21 +37,12 @@ impl Repertoire {
             chosen.insert(FaultKind::PowerLoss);
         }
         chosen.retain(|it| supported.contains(it) && nemesis.weights.get(it) != Some(&0));
-        let sizes = named.kinds.iter().flatten().map(|kind| kind.nodes_min());
         Repertoire {
             chosen,
             supported,
-            nodes_min: match scenario.injections.is_some() || scenario.script.is_some() {
-                true => usual.nodes,
-                false => sizes.max().unwrap_or(1),
-            },
             nemesis: scenario.nemesis.clone(),
             reorders: usual.lab_kind().is_simulated(),
         }
-    }
-
-    pub(super) fn nodes_min(&self) -> u32 {
-        self.nodes_min
     }
 
     /// Whether a strike does no more than some chosen kind of fault does.

@@ -63,6 +63,10 @@ fn show(plan: &RunSpec) -> Result<RunOutcome, Failure> {
     lines.push(("workload".into(), format!("{workload}: {operations}")));
     let faults = plan.injections.iter();
     lines.extend(faults.map(|it| (format!("at {}", span::format(it.at)), it.name().to_owned())));
+    for trigger in &plan.keys().triggers {
+        let strikes = Vec::from_iter(trigger.strike.iter().map(ToString::to_string)).join(" or ");
+        lines.push(("trigger".into(), format!("on {}: {strikes}", trigger.on)));
+    }
     let mut text = format!(
         "DRY RUN  nothing was started or tested; a run assigns its own ports and folders\n\n  {}\n\n",
         headline(plan)

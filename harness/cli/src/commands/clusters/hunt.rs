@@ -81,7 +81,7 @@ fn keep_findings(ground: &Ground<'_>, tally: &mut Tally) -> String {
     let arguments = ground.arguments;
     let mut runner = Runner {
         announces: false,
-        ..Runner::new(Runs::new(&arguments.output), &arguments.limits)
+        ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
     };
     // The first comes last, so that `latest` points to it.
     for cause in tally.causes.iter_mut().take(CAUSES_KEPT).rev() {
@@ -104,7 +104,7 @@ fn keep_findings(ground: &Ground<'_>, tally: &mut Tally) -> String {
             output: None,
             tries: SHRINK_TRIES,
             within: None,
-            out: arguments.output.out.clone(),
+            out: arguments.output_args.out.clone(),
             reading: Reading::default(),
             limits: arguments.limits.clone(),
         };

@@ -26,13 +26,14 @@ const WRITTEN_LATER: [&str; 7] = [
 ];
 
 /// What else a run without a list may hold at its top. It was killed, or an older version made it.
-const USUAL: [&str; 17] = [
+const USUAL: [&str; 18] = [
     "plan.toml",
     "history.jsonl",
     "injections.jsonl",
     "status.jsonl",
     "summary.json",
     "stretch.json",
+    "strikes.json",
     "output-sizes.jsonl",
     "findings.jsonl",
     "power.jsonl",

@@ -63,7 +63,7 @@ pub(crate) struct HuntArguments {
     #[command(flatten)]
     pub(crate) property: PropertyArgs,
     #[command(flatten)]
-    pub(crate) output: OutputArgs,
+    pub(crate) output_args: OutputArgs,
     /// One JSON object on stdout instead of text.
     #[arg(long, help_heading = heading::OUTPUT)]
     pub(crate) json: bool,

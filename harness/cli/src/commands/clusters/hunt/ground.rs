@@ -21,6 +21,8 @@ pub(super) struct Ground<'a> {
     pub(super) hunt: Hunt,
     /// The plan of a usual run, for what is the same in all.
     pub(super) usual: RunSpec,
+    /// The seed that was typed, or that the scenario has.
+    pub(super) first_seed: Option<u64>,
     scenario: Option<PathBuf>,
     names_a_system: bool,
 }
@@ -70,7 +72,7 @@ impl<'a> Ground<'a> {
     ) -> Result<Self, Failure> {
         let mut info = planning::info(&draft)?;
         Hunt::blind(&mut info);
-        draft.seed = Some(0);
+        let first_seed = draft.seed.replace(0);
         // This tells a mistake of the scenario with its line.
         let usual = planning::resolved(draft.clone(), &info, scenario.as_deref())?;
         let usual = RunSpec::of(&planning::overridden(usual, &arguments.overrides)?);
@@ -84,6 +86,7 @@ impl<'a> Ground<'a> {
             lab: usual.lab_kind(),
             hunt: Hunt::new(draft, info, choices).map_err(Failure::usage)?,
             usual,
+            first_seed,
             scenario,
             names_a_system,
         })
@@ -145,6 +148,7 @@ fn is_available(lab: LabKind) -> bool {
 fn typed(arguments: &HuntArguments) -> Result<Draft, Failure> {
     let workload = arguments.workload.as_deref().map(planning::workload);
     Ok(Draft {
+        seed: arguments.seed,
         target: arguments.target.clone(),
         bug: arguments.bug.clone(),
         lab: arguments.lab.clone(),

@@ -41,7 +41,7 @@ struct Search<'a> {
 /// Measures the failover, and then runs seeds until the time is over or the hunt is decided.
 pub(super) fn run(ground: &mut Ground<'_>) -> Result<Tally, Failure> {
     let arguments = ground.arguments;
-    let first_seed = arguments.seed.unwrap_or_else(chance::seed);
+    let first_seed = ground.first_seed.unwrap_or_else(chance::seed);
     let mut search = Search {
         arguments,
         duration: arguments
@@ -111,7 +111,8 @@ impl Search<'_> {
             let trial = Trials::new(ground, true).run(ground.plan(draft)?)?;
             let failover = trial.failover;
             let is_finding = trial.assessed.outcome == RunOutcome::Violation;
-            if is_finding || trial.is_interrupted || trial.summary.completed() == 0 {
+            self.tally.has_answered |= trial.summary.completed() > 0;
+            if is_finding || trial.is_interrupted || !self.tally.has_answered {
                 self.tally.add(trial);
             }
             failover

@@ -35,6 +35,9 @@ pub(super) struct Tally {
     broken: u64,
     #[serde(rename = "interrupted")]
     pub(super) is_interrupted: bool,
+    /// Whether the system has answered a call in any run, a measuring one included.
+    #[serde(skip)]
+    pub(super) has_answered: bool,
     operations: u64,
     /// The injections that took effect, by kind. The strikes are among them.
     faults: BTreeMap<&'static str, u64>,
@@ -85,6 +88,7 @@ impl Tally {
 
     pub(super) fn add(&mut self, trial: Trial) {
         self.operations += trial.summary.completed();
+        self.has_answered |= self.operations > 0;
         self.failovers += trial.summary.leader_changes;
         self.strikes += trial.strikes.injections.len() as u64;
         self.is_interrupted |= trial.is_interrupted;
@@ -145,7 +149,7 @@ impl Tally {
 
     /// Why the system has not answered a single call in the runs that were made.
     pub(super) fn why_nothing_ran(&self) -> Option<&str> {
-        let is_dead = self.operations == 0 && self.causes.is_empty() && !self.is_interrupted;
+        let is_dead = !self.has_answered && self.causes.is_empty() && !self.is_interrupted;
         let trouble = self.troubles.iter().find(|it| is_dead && it.plan.is_some());
         trouble.map(|it| it.what.as_str())
     }
@@ -237,12 +241,14 @@ impl Tally {
             ),
         ));
         rows.push(("failovers", self.failovers.to_string()));
-        rows.extend(self.rare_rows());
+        if !self.rare_events.is_empty() {
+            rows.extend(self.rare_rows());
+        }
         rows.extend(
             self.troubles
                 .iter()
                 .take(SHOWN)
-                .map(|it| ("not counted", it.in_words())),
+                .map(|it| ("untested", it.in_words())),
         );
         let reason = match self.outcome() {
             RunOutcome::Pass | RunOutcome::Violation => return rows,

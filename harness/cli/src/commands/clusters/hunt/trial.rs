@@ -58,7 +58,7 @@ impl<'a> Trials<'a> {
         let arguments = ground.arguments;
         let runner = Runner {
             announces: false,
-            ..Runner::new(Runs::new(&arguments.output), &arguments.limits)
+            ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
         };
         Trials {
             ground,
