@@ -51,8 +51,8 @@ impl<S: Rng> Chance<S> {
     }
 
     /// From `min` to `max`, both included, where each doubling is as likely as any other. A range
-    /// that begins at 0 is drawn as if it began at 1. No floating point is involved, so the result is
-    /// the same on every machine.
+    /// that begins at 0 is drawn as if it began at 1. No floating point is involved, so the result
+    /// is the same on every machine.
     pub fn log_uniform(&mut self, min: u64, max: u64) -> u64 {
         let shift = u128::from(min == 0);
         let (from, to) = (u128::from(min) + shift, u128::from(max) + shift + 1);

@@ -1,7 +1,7 @@
 //! Draws the runs of a search that knows no bug.
 //!
-//! Each seed fills what the scenario leaves open: the size of the cluster, settings, workload, kinds
-//! of faults, and chains of strikes. What the scenario says stays as it is.
+//! Each seed fills what the scenario leaves open: the size of the cluster, settings, workload,
+//! kinds of faults, and chains of strikes. What the scenario says stays as it is.
 
 mod chains;
 mod failover;

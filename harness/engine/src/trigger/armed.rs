@@ -1,7 +1,8 @@
 //! The triggers of one run: events in, decisions to strike out.
 //!
-//! A trigger on `calm` opens an *episode*, mostly with a strike at the leader. The cluster then does
-//! what it rarely does, and the triggers on rare events strike at exactly that, which makes a chain.
+//! A trigger on `calm` opens an *episode*, mostly with a strike at the leader. The cluster then
+//! does what it rarely does, and the triggers on rare events strike at exactly that, which makes a
+//! chain.
 
 use std::collections::BTreeMap;
 use std::mem::discriminant;

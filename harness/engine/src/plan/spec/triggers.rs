@@ -23,9 +23,9 @@ impl RunSpec {
         planned.chain(strikes).max().unwrap_or_default()
     }
 
-    /// The plan without triggers, which lists the strikes of one of its runs at their times. Each can
-    /// then be left out by itself. If the [calls are listed](crate::Plan::scripted) too, the simulated
-    /// lab makes the same run again.
+    /// The plan without triggers, which lists the strikes of one of its runs at their times. Each
+    /// can then be left out by itself. If the [calls are listed](crate::Plan::scripted) too, the
+    /// simulated lab makes the same run again.
     #[must_use]
     pub fn pinned(&self, log: &StrikeLog) -> RunSpec {
         let mut spec = self.clone();

@@ -10,7 +10,7 @@ use testimony_report::RunOutcome;
 
 use super::ground::Ground;
 use super::tally::Tally;
-use super::trial::{Trial, Trials};
+use super::trial::{HuntRunner, HuntedRun};
 use crate::shell::args::HuntArguments;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -84,7 +84,7 @@ pub(super) fn run(ground: &mut Ground<'_>) -> Result<Tally, Failure> {
 }
 
 fn work(ground: &Ground<'_>, search: &Mutex<Search<'_>>) {
-    let mut trials = Trials::new(ground, false);
+    let mut trials = HuntRunner::new(ground, false);
     let next_seed = || lock(search).next_seed();
     while let Some(seed) = next_seed() {
         let draft = ground.hunt.draft(seed).map_err(Failure::usage);
@@ -108,7 +108,7 @@ impl Search<'_> {
     fn measure(&mut self, ground: &mut Ground<'_>) -> Result<(), Failure> {
         for draft in ground.hunt.first_runs(MEASURING_SEED) {
             terminal::progress("measuring how long the cluster takes to replace its leader");
-            let trial = Trials::new(ground, true).run(ground.plan(draft)?)?;
+            let trial = HuntRunner::new(ground, true).run(ground.plan(draft)?)?;
             let failover = trial.failover;
             let is_finding = trial.assessed.outcome == RunOutcome::Violation;
             self.tally.has_answered |= trial.summary.completed() > 0;
@@ -148,7 +148,7 @@ impl Search<'_> {
         100.0 * of_time.unwrap_or(0.0).max(of_seeds.unwrap_or(0.0))
     }
 
-    fn count(&mut self, trial: Trial) {
+    fn count(&mut self, trial: HuntedRun) {
         let (seed, is_recorded) = (trial.plan.seed, trial.recording.is_some());
         let line = format!("seed {seed} ({}): {}", Style::of(seed), trial.in_brief());
         let causes = self.tally.causes.len();

@@ -8,7 +8,7 @@ use testimony_engine::trigger::RareCounts;
 use testimony_engine::{Plan, RunSpec};
 use testimony_report::{RunOutcome, counted};
 
-use super::trial::Trial;
+use super::trial::HuntedRun;
 use crate::shell::failure::Failure;
 
 /// A hunt passes only if at most one in so many runs is broken or undecided.
@@ -86,7 +86,7 @@ impl Tally {
         }
     }
 
-    pub(super) fn add(&mut self, trial: Trial) {
+    pub(super) fn add(&mut self, trial: HuntedRun) {
         self.operations += trial.summary.completed();
         self.has_answered |= self.operations > 0;
         self.failovers += trial.summary.leader_changes;
@@ -181,13 +181,14 @@ impl Tally {
 
     pub(super) fn to_json(&self) -> String {
         #[derive(Serialize)]
-        struct Answer<'a> {
+        struct TallyJson<'a> {
             outcome: &'a str,
             #[serde(flatten)]
             tally: &'a Tally,
         }
         let (outcome, tally) = (self.outcome().name(), self);
-        serde_json::to_string(&Answer { outcome, tally }).expect("it is words and numbers") + "\n"
+        serde_json::to_string(&TallyJson { outcome, tally }).expect("it is words and numbers")
+            + "\n"
     }
 
     pub(super) fn to_text(&self) -> String {

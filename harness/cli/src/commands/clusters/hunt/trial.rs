@@ -18,7 +18,7 @@ use crate::running::simulation;
 use crate::shell::failure::Failure;
 
 /// What one run came to.
-pub(super) struct Trial {
+pub(super) struct HuntedRun {
     pub(super) plan: Plan,
     pub(super) assessed: Assessed,
     pub(super) summary: RunSummary,
@@ -30,7 +30,7 @@ pub(super) struct Trial {
     pub(super) is_interrupted: bool,
 }
 
-impl Trial {
+impl HuntedRun {
     /// Its outcome with the reason, or else with what it did.
     pub(super) fn in_brief(&self) -> String {
         if let Some((kind, what)) = &self.assessed.cause {
@@ -46,13 +46,13 @@ impl Trial {
 }
 
 /// Makes runs, one after the other.
-pub(super) struct Trials<'a> {
+pub(super) struct HuntRunner<'a> {
     ground: &'a Ground<'a>,
     runner: Runner<'a>,
     measures: bool,
 }
 
-impl<'a> Trials<'a> {
+impl<'a> HuntRunner<'a> {
     /// If it `measures`, each trial tells the time to replace a leader.
     pub(super) fn new(ground: &'a Ground<'a>, measures: bool) -> Self {
         let arguments = ground.arguments;
@@ -60,7 +60,7 @@ impl<'a> Trials<'a> {
             announces: false,
             ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
         };
-        Trials {
+        HuntRunner {
             ground,
             runner,
             measures,
@@ -71,8 +71,8 @@ impl<'a> Trials<'a> {
     ///
     /// # Errors
     /// If the user has to change something, so that no other run would do better.
-    pub(super) fn run(&mut self, plan: Plan) -> Result<Trial, Failure> {
-        let mut trial = Trial {
+    pub(super) fn run(&mut self, plan: Plan) -> Result<HuntedRun, Failure> {
+        let mut trial = HuntedRun {
             plan,
             assessed: Assessed::broken(&"it did not run"),
             summary: RunSummary::default(),
@@ -92,7 +92,7 @@ impl<'a> Trials<'a> {
         Ok(trial)
     }
 
-    fn simulate(&self, trial: &mut Trial) -> Result<(), Failure> {
+    fn simulate(&self, trial: &mut HuntedRun) -> Result<(), Failure> {
         let run = sim::run(&trial.plan, SimOptions::default());
         let mut run = run.map_err(|error| Failure::Broken(error.into()))?;
         let files = &run.simulated;
@@ -106,7 +106,7 @@ impl<'a> Trials<'a> {
         Ok(())
     }
 
-    fn record(&mut self, trial: &mut Trial) -> Result<(), Failure> {
+    fn record(&mut self, trial: &mut HuntedRun) -> Result<(), Failure> {
         let judged = self.runner.perform(&trial.plan)?;
         let report = judged.report();
         if let Some(run) = &report.run {
