@@ -61,25 +61,25 @@ pub struct Answers {
 }
 
 /// How far behind answers were. An answer is *stale* if its value had surely been replaced when the
-/// operation was called: the value had been there (its maker, or somebody who saw it, had ended),
-/// after that an update was called, and that update had taken effect (it, or somebody who saw its
-/// value, had ended). Each stale answer contradicts linearizability by itself, with at most four
-/// other operations. Not every violation has a stale answer; reads that contradict each other do
-/// not show which of them is the stale one.
+/// operation was called: the value had been there (its update, or a read of it, had ended), after
+/// that an update was called, and that update had taken effect (it, or a read of its value, had
+/// ended). Each stale answer contradicts linearizability by itself, with at most four other
+/// operations. Not every violation has a stale answer; reads that contradict each other do not show
+/// which of them is the stale one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Staleness {
     /// The stale answers, worst first: by lag, then by versions, then in the order of calls.
     pub reads: Vec<StaleRead>,
     /// Their lags in buckets, from the least lag to the greatest; none if no answer is stale.
     pub histogram: Vec<Bucket>,
-    /// The worst of them and who replaced its value: two operations of the history, the stale one
-    /// last.
+    /// The operation that replaced the value of the worst stale answer, and that answer's
+    /// operation.
     pub worst: Vec<Operation<Call, Told>>,
 }
 
 /// Elements of logs and sets that the last whole read of their key does not show, though they were
-/// surely there before it was called, and nobody removes them. In the end of a run, when all is
-/// healed, these are lost.
+/// surely there before it was called, and no operation removes them. In the end of a run, when all
+/// is healed, these are lost.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Missing {
     /// How many are missing.
@@ -128,7 +128,7 @@ pub enum Delta {
     Least(u64),
     /// At least this much: some answers could not be asked about.
     AtLeast(u64),
-    /// No Δ is enough: an answer shows a value that nobody had asked to make by then.
+    /// No Δ is enough: an answer shows a value whose update had not been called by then.
     Never,
 }
 
@@ -176,7 +176,7 @@ pub enum Answer {
         /// A short proof.
         example: Box<Example>,
     },
-    /// Nobody can tell.
+    /// The history does not settle it.
     Unknown {
         /// Why not.
         why: Doubt,
@@ -185,19 +185,19 @@ pub enum Answer {
     },
 }
 
-/// Why nobody can tell whether a promise was kept.
+/// Why a history does not settle whether a promise was kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doubt {
     /// No process did on one key what it takes to break it.
     NothingToTest,
     /// It was not seen broken, but so many answers could not be asked about.
     AnswersNotAsked(u64),
-    /// Not all of read your writes, monotonic reads and this one can hold, and which of them does
-    /// not is for a reader of versions to say who sees the system inside.
+    /// Read your writes, monotonic reads and this one cannot all hold, and only a view inside the
+    /// system could show which of them is broken.
     ReadsContradict,
     /// Swaps contradict each other, so that no version is older than another.
     NoOrder,
-    /// Of a counter nobody sees which adds are in a sum.
+    /// A counter's sum does not show which adds are in it.
     SumsOnly,
     /// To find out takes too long.
     TooLong,

@@ -24,7 +24,8 @@ pub(crate) struct Findings<'a> {
     pub(crate) spans: &'a [Span],
     answers: Answers,
     stale: Vec<StaleRead>,
-    /// The operation numbers of the worst stale answer: who replaced its value, and itself.
+    /// The numbers of the operation that replaced the worst stale answer's value, and of that
+    /// answer.
     worst: Option<((u64, u64), [u32; 2])>,
     missing: Missing,
     pub(crate) delta: LeastDelta,

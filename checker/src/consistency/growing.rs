@@ -1,10 +1,9 @@
 //! One key of a log or of a set: an object of which each answer shows some elements there, and
 //! others not there yet.
 //!
-//! An *entry* is an element that is there for good once it is there, and of which it is known who
-//! puts it there: in a log what one append appends, in a set what is never removed. All else is
-//! hidden: answers about it are counted, and nothing is claimed to hold that they could have
-//! broken.
+//! An *entry* is an element that stays once it is there, and whose update is known: in a log what
+//! one append appends, in a set what is never removed. All else is hidden: answers about it are
+//! counted, and nothing is claimed to hold that they could have broken.
 
 mod behind;
 mod places;
@@ -19,14 +18,14 @@ use crate::spec::partition::narrow;
 /// An element that is there for good once it is there.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Entry {
-    /// When the first of those who may have put it there was called.
+    /// When the first update was called that may have put it there.
     pub(crate) start: Moment,
-    /// When it was surely there: somebody who put it there, or who saw it, had ended. [`NEVER`] if
-    /// nobody knows that.
+    /// When it was surely there: its update, or an operation that saw it, had ended. [`NEVER`] if
+    /// that is not known.
     pub(crate) effect: Moment,
     /// The act whose end that was.
     pub(crate) effect_by: u32,
-    /// Who put it there, if only one can have.
+    /// The update that put it there, if only one can have.
     pub(crate) maker: Option<u32>,
 }
 
@@ -51,8 +50,8 @@ pub(crate) enum Observation {
     Nothing,
     /// Something of hidden elements only.
     Hidden,
-    /// What nobody had asked to put there by then, or what no such object answers; and whether it
-    /// would be wrong at any time.
+    /// An element whose update had not been called by then, or what no such object answers; and
+    /// whether it would be wrong at any time.
     Wrong { ever: bool },
     /// This.
     Shown(Shown),
@@ -83,7 +82,8 @@ pub(crate) struct Growing {
     pub(crate) entries: Vec<Entry>,
     /// Of a log how many elements it starts with. A set has no order.
     pub(crate) log: Option<u64>,
-    /// Stale answers about elements of a set that are also removed; `None` if nobody looked.
+    /// Stale answers about elements of a set that are also removed; `None` if they were not
+    /// examined.
     pub(crate) toggled: Option<Vec<Stale>>,
 }
 

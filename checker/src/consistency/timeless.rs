@@ -40,7 +40,7 @@ pub(super) enum Timeless {
     Broken(Vec<u32>),
     /// There is none either.
     BrokenToo,
-    /// Nobody knows.
+    /// The search did not decide it.
     Open,
 }
 

@@ -183,10 +183,10 @@ fn count_bursts(lines: &mut [Line]) {
 
 /// The process that each operation goes by in the file.
 ///
-/// A process that goes on after an unknown outcome counts as a new one, which may still be tied
-/// to what the old one completed at the same time. Only a process of the same name says so. Where
-/// shrinking gave such a tie up, the two operations are concurrent: the later one then needs a name
-/// that nobody else has, since no process calls while its call is open.
+/// A process that goes on after an unknown outcome counts as a new one, which may still be tied to
+/// what the old one completed at the same time. Only a process of the same name says so. Where
+/// shrinking gave such a tie up, the two operations are concurrent: the later one then needs an
+/// unused name, since no process calls while its call is open.
 fn processes(operations: &[Operation<Call, Answer>]) -> Vec<u64> {
     let taken: HashSet<u64> = operations.iter().map(|op| op.process).collect();
     let mut unused = (0..).filter(|name| !taken.contains(name));
@@ -209,7 +209,7 @@ fn processes(operations: &[Operation<Call, Answer>]) -> Vec<u64> {
     of
 }
 
-/// The calls and answers, and for each operation of unknown outcome the news that nobody knows.
+/// The calls and answers, and the `info` event of each operation of unknown outcome.
 fn lines(
     found: &Counterexample,
     operations: &[Operation<Call, Answer>],
@@ -362,7 +362,7 @@ fn completion(
     }
 }
 
-/// That nobody knows what became of an operation.
+/// The `info` event of an operation of unknown outcome.
 fn news(
     operation: &Operation<Call, Answer>,
     call: &Event,

@@ -19,7 +19,7 @@ use crate::words::phrase::{self, Instants};
 use records::Records;
 pub(crate) use records::node;
 
-/// Operations that nobody saw are shown if there are no more of them.
+/// Operations whose effect was never seen are shown if there are no more of them than this.
 const UNSEEN_MAX: usize = 3;
 /// Operations shown at most; the file of the counterexample has them all.
 const OPERATIONS_MAX: usize = 60;
@@ -38,7 +38,7 @@ type Recorded = Operation<Call, Answer>;
 pub(crate) struct Shown {
     /// Its number in the drawing and the table, from 1.
     pub(crate) number: usize,
-    /// Who called.
+    /// The calling process.
     pub(crate) process: u64,
     /// What was asked.
     pub(crate) call: Call,
@@ -88,7 +88,8 @@ pub(crate) struct Scene {
     pub(crate) letter: &'static str,
     /// The operations in the order of their calls.
     pub(crate) operations: Vec<Shown>,
-    /// How many operations are not shown since their outcome is open and nobody saw their value.
+    /// How many operations are not shown since their outcome is open and no answer shows their
+    /// value.
     pub(crate) unseen: usize,
     /// How many more are not shown since there are too many.
     pub(crate) hidden: usize,
@@ -311,8 +312,8 @@ fn seen(operation: &Recorded) -> impl Iterator<Item = &Value> {
     values.into_iter().flatten()
 }
 
-/// Whether the operation may never have happened and, if it did, nobody saw what it did: an open
-/// read, or an open write of a whole value that no answer shows.
+/// Whether the operation may never have happened and, if it did, left no trace: an open read, or an
+/// open write of a whole value that no answer shows.
 fn is_unseen(operation: &Recorded, seen: &HashSet<&Value>) -> bool {
     if operation.outcome != Outcome::Unknown {
         return false;

@@ -1,6 +1,6 @@
 //! Which promises a log or a set keeps.
 //!
-//! What an answer shows is which updates whoever answered had carried out, and of a log in which
+//! An answer shows which updates the answering replica had carried out, and for a log in which
 //! order. That is what the session guarantees of Terry et al. speak of, so nothing needs to be
 //! inferred from times:
 //!
@@ -58,7 +58,7 @@ struct Put {
     seen: usize,
 }
 
-/// A session, as those who see what it put there have to.
+/// The updates of a session, in the order in which their readers have to see them.
 #[derive(Default)]
 struct SessionTrail {
     puts: Vec<Put>,
@@ -124,7 +124,7 @@ impl<'a> SessionJudge<'a> {
         }
     }
 
-    /// Counts the answers that could have broken a promise without anybody noticing.
+    /// Counts the answers that could have broken a promise unnoticed.
     fn hide(&mut self) {
         let partial = self.key.log.is_some() && self.places.is_none();
         let hides = |act: &&Act| match &act.sight {
@@ -235,8 +235,8 @@ impl<'a> SessionJudge<'a> {
         }
     }
 
-    /// Notes what whoever sees an entry has to see before it. Places that are told contradict it by
-    /// themselves.
+    /// Notes the entries that a reader of an entry has to see before it. Places that are told
+    /// contradict it by themselves.
     fn puts(&mut self, number: u32, trail: &mut SessionTrail) {
         let Some(entry) = self.act(number).entry else {
             return;

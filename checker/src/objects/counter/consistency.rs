@@ -161,7 +161,7 @@ impl CounterKey {
     /// reads* if it is below what its session had found. If all adds are of one amount and tell
     /// nothing, a sum is a number of adds: which ones may be chosen so that its session's own are
     /// among them if there are enough, or those that were chosen before. Otherwise, and for the
-    /// other two promises, nobody can tell.
+    /// other two promises, the history does not settle it.
     pub(super) fn judge(&self, name: &Option<Value>, tally: &mut Tally) -> bool {
         let mut adds = self.acts.iter().filter(|act| act.amount > 0);
         let unit = adds.next().map_or(1, |act| act.amount);
@@ -194,7 +194,7 @@ impl CounterKey {
     }
 
     /// The first answer of a session that is below what the session had added, with the adds; and
-    /// the first that is below what it had found, with who found that.
+    /// the first that is below what it had found, with the operation that found that.
     fn went_back(&self, session: &[u32], tally: &mut Tally) -> Vec<(usize, Vec<u32>)> {
         let (mut own, mut most) = (0, None);
         let mut adds: Vec<u32> = Vec::new();
@@ -229,7 +229,7 @@ impl CounterKey {
             .collect()
     }
 
-    /// The first adds that make more than was found, and who found it.
+    /// The first adds that make more than was found, and the operation that found it.
     fn more_than(&self, found: i128, adds: &[u32], number: u32) -> Vec<u32> {
         let mut sum = 0;
         let enough = adds.iter().take_while(|&&add| {

@@ -14,7 +14,7 @@ use crate::spec::partition::narrow;
 
 type Op = Operation<KeyedInput<LogInput>, LogOutput>;
 
-/// Who can have appended an element.
+/// The operations that can have appended an element.
 #[derive(Clone, Copy)]
 enum Appender {
     One(u32),

@@ -99,7 +99,7 @@ impl<'a> SetIndex<'a> {
                 added.entry(element).or_insert(operation.called);
             }
         }
-        // Who was told that it was not there may have been told wrong, unless it cannot have been.
+        // An answer that it was not there may be wrong, unless it cannot have been there.
         let was_there = |element: &Value, by: &Op| {
             let added = added
                 .get(element)

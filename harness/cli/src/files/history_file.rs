@@ -260,7 +260,7 @@ impl HistoryFile {
         self.history.model()
     }
 
-    /// Reads the whole recording again, for who needs every event.
+    /// Reads the whole recording again, for the report of a run, which needs every event.
     pub(crate) fn recall_all(&mut self) -> Result<(), Failure> {
         let bytes = self.source.bytes().context("it cannot be read again");
         let recording = self.understood.read(&bytes.map_err(Failure::Broken)?);

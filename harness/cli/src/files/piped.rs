@@ -2,8 +2,8 @@
 //!
 //! A violation is explained from the whole history, and what is too hard to follow is checked as a
 //! whole; but a pipe says everything once. So a packed copy goes to the folder for temporary files
-//! (`TMPDIR`), a tenth of the length or less. Nobody else sees it, and it is gone with the program,
-//! however that ends.
+//! (`TMPDIR`), a tenth of the length or less. No other program sees it, and it is gone with this
+//! one, however that ends.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -20,10 +20,10 @@ use crate::shell::terminal;
 /// How many chunks are read ahead of the verdict.
 const AHEAD: usize = 16;
 
-/// Packing has to keep up with who writes the history.
+/// Packing has to keep up with the program that writes the history.
 const LEVEL: i32 = 1;
 
-/// Standard input, read by a thread of its own, so that nobody has to wait for more of it.
+/// Standard input, read by a thread of its own, so that the check never waits for more of it.
 pub(crate) struct Piped {
     chunks: Receiver<io::Result<Vec<u8>>>,
     copy: Option<zstd::Encoder<'static, File>>,
@@ -49,7 +49,7 @@ impl Piped {
         mut patience: Duration,
         mut take: impl FnMut(&[u8]) -> Result<bool, Failure>,
     ) -> Result<bool, Failure> {
-        // Whoever writes without a pause would keep others from being heard.
+        // A writer that never pauses would otherwise keep the caller from seeing Ctrl-C.
         for number in 0..AHEAD {
             let chunk = match self.chunks.recv_timeout(patience) {
                 Ok(chunk) => chunk.context("standard input cannot be read"),
@@ -90,7 +90,7 @@ impl Piped {
     }
 }
 
-/// Reads until the end, or until nobody listens.
+/// Reads until the end, or until the receiver is dropped.
 fn hand_on(mut input: impl Read, chunks: &SyncSender<io::Result<Vec<u8>>>) {
     loop {
         let mut chunk = vec![0; CHUNK];

@@ -24,7 +24,7 @@ pub(crate) enum Source {
     File(PathBuf),
     /// What standard input gave.
     Kept(Kept),
-    /// What it gave to somebody who followed it.
+    /// A copy of what standard input gave while it was followed.
     Copied(DiskCopy),
     /// So many lines of another source, which may be growing.
     Start(Box<Source>, u64),

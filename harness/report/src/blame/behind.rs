@@ -1,8 +1,9 @@
-//! Who was behind, by what the systems themselves told with their answers.
+//! Finds the answer that lagged behind, from the progress that the system reported with its
+//! answers.
 //!
-//! Values and times say that some answer is wrong, and often not which. A system that tells how far
-//! it was ([`Reach`]) settles it: who is asked later and was not as far is behind. That chooses
-//! among true sentences and adds one. It finds no violation, and excuses none.
+//! Values and times say that some answer is wrong, and often not which. A system that reports its
+//! progress ([`Reach`]) settles it: a later answer with less progress is behind. That chooses among
+//! true sentences and adds one. It finds no violation, and excuses none.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -27,8 +28,8 @@ struct Pair<'a> {
     then: &'a Told<'a>,
 }
 
-/// Lets an explanation blame who was behind, if the recording tells. `events` are at least those of
-/// the counterexample.
+/// Lets an explanation blame the answer that was behind, if the recording shows it. `events` are at
+/// least those of the counterexample.
 pub fn sharpen(found: &mut Counterexample, events: &[Event]) {
     let Some((accused, sentence)) = blamed(found, events) else {
         return;
@@ -41,8 +42,8 @@ pub fn sharpen(found: &mut Counterexample, events: &[Event]) {
     explanation.sentences.push(sentence);
 }
 
-/// Who was furthest behind, by the index of the call, and what is to be said of it; of histories
-/// that have parted nobody can say who was behind.
+/// The answer that was furthest behind, by the index of its call, and a sentence about it. Where
+/// histories have diverged, neither can be called behind.
 fn blamed(found: &Counterexample, events: &[Event]) -> Option<(Option<u64>, String)> {
     let told = told(found, events);
     let pairs = pairs(&found.explanation, &told);
@@ -73,8 +74,8 @@ fn told<'a>(found: &'a Counterexample, events: &'a [Event]) -> BTreeMap<u64, Tol
     told.collect()
 }
 
-/// The pairs that an explanation is about. Others say little: who misses a change may be right
-/// about an object that it left alone.
+/// The pairs that an explanation is about. Others say little: a node that misses a change may be
+/// right about an object that it left alone.
 fn pairs<'a>(explanation: &Explanation, told: &'a BTreeMap<u64, Told<'a>>) -> Vec<Pair<'a>> {
     let accusations = explanation.accusations.iter();
     let accusations = accusations.map(|it| (it.than, it.operation));
@@ -121,7 +122,7 @@ impl Pair<'_> {
 }
 
 impl Told<'_> {
-    /// Who answered.
+    /// The node that answered.
     fn who(&self) -> String {
         match self.relayed {
             true => format!("a replica asked through {}", self.node),

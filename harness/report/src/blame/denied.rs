@@ -1,9 +1,10 @@
 //! Updates that were recorded as failed, and whose values were seen all the same.
 //!
-//! What failed did not happen, so nobody looks there for the value that nobody wrote; and yet it is
-//! the likeliest place. Most who record a time-out as a failure do so by mistake, and would search
-//! a correct system for a phantom. An update is blamed where nothing else that can have happened
-//! explains what was seen. Where values repeat it is only said that it would explain the rest.
+//! A failed update counts as not having happened, so the checker does not look there for a value
+//! that was never written. Yet it is the likeliest source. A time-out is mostly recorded as a
+//! failure by mistake, and the user would then search a correct system for a bug. An update is
+//! blamed where nothing else that can have happened explains what was seen. Where values repeat it
+//! is only said that it would explain the rest.
 
 mod makers;
 mod retrial;
@@ -184,7 +185,7 @@ pub(crate) fn events<'a>(
     pairs
 }
 
-/// Who called, as the recording says it.
+/// The calling process, as the recording names it.
 pub(super) fn process(operation: &Operation<Call, Answer>, events: &[Event]) -> u64 {
     let call = events
         .iter()

@@ -31,7 +31,7 @@ pub(crate) enum Kept {
     Holds(String),
     /// An example.
     Broken(String),
-    /// Why nobody can tell.
+    /// Why the history does not settle it.
     Unknown(String),
 }
 
@@ -120,7 +120,7 @@ fn deed(operation: &Operation<Call, Told>) -> String {
     phrase::operation(&operation.input, &operation.outcome, VALUE_MAX)
 }
 
-/// The same, with who called it.
+/// The same, with its process.
 fn said(operation: &Operation<Call, Told>) -> String {
     format!("{} by p{}", deed(operation), operation.process)
 }
@@ -149,7 +149,7 @@ fn example_in_words(example: &Example) -> String {
     format!("{}: {fit}", words.join("; "))
 }
 
-/// That nobody looked, and why.
+/// That the history was not examined, and why.
 pub(crate) fn not_examined(why: &str) -> String {
     format!("Not examined: {}.", phrase::printable(why))
 }
@@ -236,7 +236,7 @@ fn lacking(number: u64, counted: Counted) -> String {
     format!("{} behind", phrase::counted(number, noun))
 }
 
-/// Not only values that nobody had written: also a sum that no additions make, and a comparison
+/// Not only values that were never written: also a sum that no additions make, and a comparison
 /// that found what it asked for and yet did not match.
 fn unexplained(number: u64) -> String {
     if number == 0 {
@@ -303,7 +303,7 @@ pub(crate) fn lag(lag: u64, unit: Unit) -> String {
 pub(crate) enum Consistency {
     /// What was found.
     Examined(Box<Examined>),
-    /// Why nobody looked.
+    /// Why the history was not examined.
     NotExamined { not_examined: String },
 }
 

@@ -1,8 +1,8 @@
 //! What went on inside a simulated cluster, in numbered sentences.
 //!
-//! A run has thousands of turns; told are those that matter to a person who wants to know how it
-//! came to what was found: who leads, what is broken and mended, which operations were called and
-//! what they were answered, and how many messages were lost meanwhile.
+//! A run has thousands of turns. The story tells those that explain the finding: which node leads,
+//! which faults are injected and healed, which operations were called and what they were answered,
+//! and how many messages were lost meanwhile.
 
 mod cast;
 
@@ -205,7 +205,7 @@ fn joined(turns: Vec<Turn>) -> Vec<Turn> {
     joined
 }
 
-/// As many turns as anybody reads: what weighs little goes first, then the middle.
+/// Shortens the story to a readable length: the least important turns go first, then the middle.
 fn shortened(mut turns: Vec<Turn>) -> Vec<Turn> {
     for least in [Weight::Remark, Weight::Loss, Weight::Campaign] {
         if turns.len() > SENTENCES_MAX {

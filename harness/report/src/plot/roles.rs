@@ -1,4 +1,4 @@
-//! Who led when: a lane for each node, drawn from what the nodes said of themselves.
+//! Draws which node led when: a lane for each node, from what the nodes said of themselves.
 
 use std::collections::{BTreeMap, BTreeSet};
 

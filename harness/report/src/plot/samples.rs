@@ -12,7 +12,7 @@ pub(crate) enum Ending {
     Ok,
     /// Certainly did not happen.
     Failed,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 

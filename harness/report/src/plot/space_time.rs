@@ -1,4 +1,4 @@
-//! Who told whom what, and when: a row for each node and each process, an arrow for each message.
+//! Draws the messages over time: a row for each node and each process, an arrow for each message.
 //!
 //! As in Lamport's drawings, but with time from left to right. Time is elastic (see
 //! [`crate::plot::elastic`]): the order is exact, and pauses in which nothing happens are short.

@@ -59,8 +59,8 @@ pub(crate) fn faults(recording: &Recording) -> Vec<Band> {
     bands
 }
 
-/// Whether somebody with a name breaks things. A client with a name, which is not judged, calls and
-/// is answered; a nemesis only tells.
+/// Whether a named process injects faults. A client with a name, which is not judged, calls and is
+/// answered; a nemesis only tells.
 fn is_nemesis(name: &str, events: &[&Event]) -> bool {
     name.contains("nemesis") || events.iter().all(|event| event.kind == Kind::Info)
 }

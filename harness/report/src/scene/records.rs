@@ -96,7 +96,7 @@ impl<'a> Records<'a> {
         node(operation, |index| self.events.get(&index).copied())
     }
 
-    /// Why nothing was done, or nobody knows, as the recording says it.
+    /// Why the operation failed or its outcome is unknown, as the recording says it.
     fn error(&self, operation: &Recorded) -> Option<String> {
         let event = self.events.get(&operation.end?.index)?;
         let error = event.error.as_ref().map(phrase::plainly);

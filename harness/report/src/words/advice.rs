@@ -12,7 +12,7 @@ pub(crate) const AFTER_BROKEN: &str = "Nothing can be concluded about the system
 pub(crate) const AFTER_INTERRUPTED: &str = "One order of the operations explains every answer until \
     then. The rest of the plan did not run, so this is not a pass.";
 
-/// Why nobody knows, in sentences.
+/// Why the verdict is undecided, in sentences.
 pub(crate) fn why_undecided(exhausted: &Exhausted) -> String {
     let key = exhausted.key.as_ref();
     let key = key

@@ -1,11 +1,11 @@
-//! What systems tell of how far they were says whom an explanation blames.
+//! The progress that a system reports decides which answer an explanation blames.
 
 use testimony_checker::{Budget, Explanation, Verdict, check_recorded};
 use testimony_history::{Model, ReadOptions, read};
 use testimony_report::behind;
 
 /// Two concurrent writes, and reads that saw the first and then the second. Which read is wrong
-/// depends on which write came last, and that nobody can tell by values and times.
+/// depends on which write came last, and values and times do not show that.
 const TWO_READS: &str = r#"
 "process":0,"type":"invoke","f":"write","value":1
 "process":1,"type":"invoke","f":"write","value":2

@@ -147,7 +147,8 @@ fn calls_of_one_process_that_are_tied_no_more_survive() {
     ));
 }
 
-/// One line of a made-up register history: who, what, and how long after the last line.
+/// One line of a made-up register history: the process, the event, and how long after the last
+/// line.
 type Step = (usize, u8, i64, u64);
 
 /// Turns choices into a well-formed history: a process that is idle calls, a busy one returns.

@@ -137,8 +137,8 @@ fn a_violation_without_stale_reads_claims_nothing() {
     insta::assert_snapshot!(&text[from..to]);
 }
 
-/// A counterexample names the elements that matter, and its offsets count without the others.
-/// Nobody shall take that for what was recorded.
+/// A counterexample names the elements that matter, and its offsets count without the others. The
+/// report must not pass that off as what was recorded.
 #[test]
 fn a_log_is_told_as_it_was_recorded() {
     let append = |element| (Function::Append, Some(element), None, Some(element));

@@ -1,9 +1,9 @@
 //! The least Δ by which reads would have to be called earlier for the zones of no two versions to
 //! conflict.
 //!
-//! All who made or saw a version stand together in every order, so of two versions A and B
-//! everything of A comes first, or everything of B. A cannot come first if somebody of A was called
-//! after somebody of B had ended. If neither can come first there is no order, and if no two
+//! The operations that made or saw a version stand together in every order, so of two versions A
+//! and B everything of A comes first, or everything of B. A cannot come first if an operation of A
+//! was called after one of B had ended. If neither can come first there is no order, and if no two
 //! versions conflict so, there is one (Gibbons and Korach 1997, section 4). Calling reads earlier
 //! only takes conflicts away, so the least Δ is found by bisection.
 
@@ -17,7 +17,7 @@ use crate::consistency::time::{Moment, NEVER};
 struct VersionZone {
     /// When its maker was called.
     made: Moment,
-    /// When the last of those who saw it was called.
+    /// When the last operation that saw it was called.
     last_read: Moment,
     /// When the first of all of them had ended.
     first_end: Moment,
@@ -82,7 +82,7 @@ fn zones(key: &KeyVersions) -> Vec<VersionZone> {
     zones
 }
 
-/// What a compare-and-set of unknown outcome saw, if somebody saw what it made.
+/// What a compare-and-set of unknown outcome saw, if an operation saw what it made.
 fn seen_unnoticed(key: &KeyVersions, deed: &RegisterEffect) -> Option<u32> {
     match (deed.end, deed.made, deed.sight) {
         (None, Some(made), VersionObservation::Version(version)) => {

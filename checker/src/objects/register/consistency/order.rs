@@ -7,7 +7,7 @@ const LOOKS_MAX: usize = 1 << 18;
 /// From how many nodes of a circle a shorter one is looked for.
 const ATTEMPTS_MAX: usize = 24;
 
-/// Who asks for an edge: up to two deeds.
+/// The deeds that require an edge, two at most.
 pub(super) type Because = [Option<u32>; 2];
 
 /// A directed graph, collected edge by edge.

@@ -81,8 +81,8 @@ impl SessionQuestion<'_> {
         self.with_proofs(deeds)
     }
 
-    /// The deeds, in the order of their calls, and for each of unknown outcome who shows that it
-    /// took effect: somebody who saw its value, or what was made from it.
+    /// The deeds, in the order of their calls, and for each of unknown outcome the operation that
+    /// shows its effect: one that saw its value, or a value made from it.
     fn with_proofs(&self, mut deeds: Vec<u32>) -> Vec<u32> {
         let mut at = 0;
         while let Some(&deed) = deeds.get(at) {
@@ -110,7 +110,7 @@ impl SessionQuestion<'_> {
         deeds
     }
 
-    /// Who made the versions at these places of a block.
+    /// The updates that made the versions at these places of a block.
     fn makers(&self, blocks: &VersionBlocks, block: u32, places: RangeInclusive<u32>) -> Vec<u32> {
         let versions = blocks.of.iter().zip(&self.versions.versions);
         versions

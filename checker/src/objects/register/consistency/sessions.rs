@@ -130,7 +130,7 @@ impl Tally {
 
 /// Which promises a key surely keeps.
 fn kept(versions: &KeyVersions) -> [bool; PROMISES] {
-    // Somebody may have been said to see what an update of unknown outcome cannot have made.
+    // An operation may have been said to see what an update of unknown outcome cannot have made.
     if versions.unattributed() > 0 {
         return [false; PROMISES];
     }

@@ -1,10 +1,10 @@
 //! How long ago the value of an answer had been replaced.
 //!
 //! A version that only one operation can have made is there once, without a gap: from its maker to
-//! the next update. If it was surely there at some moment, because its maker or somebody who saw it
-//! had ended, an update called after that moment comes later in every order that real time allows.
-//! So once that update has surely taken effect the version has been replaced, and whoever asks
-//! after that must not see it.
+//! the next update. If it was surely there at some moment, because its update or a read of it had
+//! ended, an update called after that moment comes later in every order that real time allows. So
+//! once that update has surely taken effect the version has been replaced, and no later call may
+//! see it.
 //!
 //! What others merely read is no evidence that a version was replaced: their answers may be the
 //! stale ones. That a value was seen at all is evidence that it had been made.

@@ -1,4 +1,4 @@
-//! The versions of one key: which operation made each, who saw it, and by when it was there.
+//! The versions of one key: which operation made each, which saw it, and by when it was there.
 
 use std::sync::Arc;
 
@@ -66,8 +66,8 @@ pub(super) struct Version {
     pub(super) maker: Option<u32>,
     /// When its maker was called.
     pub(super) start: Moment,
-    /// When it was surely there: its maker, or somebody who saw it, had ended. [`NEVER`] if nobody
-    /// knows that.
+    /// When it was surely there: its update, or an operation that saw it, had ended. [`NEVER`] if
+    /// that is not known.
     pub(super) effect: Moment,
     /// The deed whose end that was.
     pub(super) effect_by: u32,
@@ -229,7 +229,7 @@ impl KeyVersions {
     }
 }
 
-/// Who can have made a value.
+/// The updates that can have made a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Maker {
     One(u32),
@@ -245,7 +245,7 @@ struct Makers {
     appended: FxHashMap<Arc<str>, Maker>,
     /// The lengths of those texts.
     lengths: Vec<usize>,
-    /// The whole text that an append made, once somebody saw it.
+    /// The whole text that an append made, once an operation has seen it.
     grown: FxHashMap<u32, Arc<str>>,
     appends: u32,
     /// Whether an append found something that cannot be attributed.
@@ -351,7 +351,7 @@ impl Makers {
         }
     }
 
-    /// The version with this value, if that is known without anybody seeing it now.
+    /// The version with this value, if earlier operations have shown it.
     fn named(&self, value: &Value) -> VersionObservation {
         match (self.maker_of(value), value) {
             (Some((Maker::One(version), None)), _) => VersionObservation::Version(version),
@@ -406,8 +406,8 @@ impl Makers {
         }
     }
 
-    /// Who can have made what an append finds where the text starts with its own: no value, or an
-    /// empty one.
+    /// The updates that can have made what an append finds where the text starts with its own: no
+    /// value, or an empty one.
     fn maker_of_nothing(&self) -> Maker {
         let empty = Value::str("");
         let mut makers = [&Value::Null, &empty]
@@ -419,7 +419,8 @@ impl Makers {
         }
     }
 
-    /// Who can have made a value; of an append also how much of the text was there before it.
+    /// The updates that can have made a value; of an append also how much of the text was there
+    /// before it.
     fn maker_of(&self, value: &Value) -> Option<(Maker, Option<usize>)> {
         let mut found = self.direct.get(value).map(|&maker| (maker, None));
         if let Value::Str(text) = value {
@@ -453,7 +454,7 @@ impl Makers {
             || self.direct.contains_key(&Value::str(text))
     }
 
-    /// Whether some append made, or found, what nobody can name.
+    /// Whether some append made, or found, a text that is not known.
     fn appended_in_vain(&self) -> bool {
         self.rootless || usize::try_from(self.appends).is_ok_and(|all| self.grown.len() < all)
     }

@@ -1,8 +1,8 @@
 //! How long ago what an answer says of elements that come and go had been true.
 //!
-//! An answer is stale if somebody had made it untrue before it was asked for, and nobody can have
-//! made it true again since. That somebody found it untrue is not enough: he may be the one who was
-//! behind.
+//! An answer is stale if an update had made it untrue before it was asked for, and no update can
+//! have made it true again since. That another operation found it untrue is not enough: that one
+//! may have been the stale one.
 
 use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Value};
@@ -19,12 +19,13 @@ const MOST: usize = 100_000_000;
 #[derive(Default)]
 struct ElementToggles {
     from_start: bool,
-    /// Who may have taken it out, and put it in: the call, and the latest end of these so far.
+    /// The updates that may have taken it out, and put it in: the call, and the latest end of these
+    /// so far.
     changes: [Vec<(Moment, Moment)>; 2],
-    /// The same of those who were told that it was so already, and may have been told wrong.
+    /// The same of updates that were told that it was so already, which may have been wrong.
     doubtful: [Vec<(Moment, Moment)>; 2],
-    /// Who took it out, and put it in, for certain: the call, the first end of these and later
-    /// ones, and whose that is.
+    /// The updates that certainly took it out, and put it in: the call, the first end of these and
+    /// later ones, and the update with that end.
     made: [Vec<(Moment, Moment, u32)>; 2],
 }
 
@@ -111,7 +112,7 @@ impl<'a> Toggles<'a> {
         }
     }
 
-    /// Everybody knows the first end of all that were called later.
+    /// Each entry holds the first end of all that were called later.
     fn settle(&mut self) {
         for made in self.all.iter_mut().flat_map(|toggle| &mut toggle.made) {
             let mut first = (NEVER, 0);
@@ -124,7 +125,7 @@ impl<'a> Toggles<'a> {
 
     fn stale(&self, &(read, operation, (start, end)): &Effect<'_>) -> Option<Stale> {
         let end = end?;
-        // Nobody doubts an answer for its own sake.
+        // An operation is never the reason to doubt its own answer.
         let doubts = !says(operation, false);
         let since = |(element, there): (usize, bool)| {
             let toggle = &self.all[element];
@@ -148,8 +149,8 @@ impl<'a> Toggles<'a> {
 }
 
 impl ElementToggles {
-    /// When the last of those had ended who may have made it so by the end of an answer. `None` if
-    /// it had never been so: that is wrong, but not stale.
+    /// When the last update ended that may have made it so by the end of an answer. `None` if it
+    /// had never been so: that is wrong, but not stale.
     fn changed(&self, there: bool, by: Moment, doubts: bool) -> Option<Moment> {
         let latest = |changes: &[(Moment, Moment)]| {
             let called = changes.partition_point(|change| change.0 <= by);
@@ -161,8 +162,8 @@ impl ElementToggles {
         certain.max(doubtful).max(from_start)
     }
 
-    /// Since when it had surely not been so when an answer was asked for, if nobody can have made
-    /// it so after `latest`, and who shows that.
+    /// Since when it had surely not been so when an answer was asked for, if no update can have
+    /// made it so after `latest`, and the operation that shows that.
     fn untrue(&self, there: bool, asked: Moment, latest: Moment) -> Option<(Moment, u32)> {
         let made = &self.made[usize::from(!there)];
         let later = made.partition_point(|deed| deed.0 <= latest);

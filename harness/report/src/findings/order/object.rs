@@ -99,7 +99,7 @@ impl Object {
         }
     }
 
-    /// What the object is after an operation, unless that says it: who writes 5 leaves 5.
+    /// What the object is after an operation, unless the operation shows it, as a write of 5 does.
     pub(super) fn after(&self, operation: &Operation<Call, Answer>) -> Option<String> {
         let f = &operation.input.f;
         match self {

@@ -72,7 +72,8 @@ impl Cast {
         self.ended.contains(&(process.to_owned(), time))
     }
 
-    /// Whether somebody takes part: every node does, and every process with such an operation.
+    /// Whether a node or a process takes part: every node does, and every process with such an
+    /// operation.
     pub(crate) fn has(&self, name: &str) -> bool {
         !name.starts_with('p') || self.called.iter().any(|(process, _)| process == name)
     }

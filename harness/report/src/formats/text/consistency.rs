@@ -48,7 +48,7 @@ fn examined(page: &mut Screen, examination: &Examination) {
     }
 }
 
-/// Promises of which nobody can tell for the same reason share a line.
+/// Promises that are undecided for the same reason share a line.
 fn by_reason(unknown: Vec<(&'static str, String)>) -> Vec<(String, Vec<&'static str>)> {
     let mut lines: Vec<(String, Vec<&'static str>)> = Vec::new();
     for (name, why) in unknown {

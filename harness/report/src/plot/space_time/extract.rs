@@ -1,4 +1,4 @@
-//! What of a story is drawn: a window around the contradiction, who takes part in it, and the
+//! What of a story is drawn: a window around the contradiction, its nodes and processes, and the
 //! messages that matter most.
 
 use std::collections::BTreeMap;
@@ -15,8 +15,7 @@ use crate::words::phrase;
 const ARROWS_MAX: usize = 240;
 /// A run with so many messages is drawn whole.
 const WHOLE: usize = 240;
-/// What is drawn around the contradiction at least, and before something that nobody called, in
-/// nanoseconds.
+/// What is drawn around the contradiction at least, and before a broken invariant, in nanoseconds.
 const AROUND: u64 = 20_000_000;
 const BEFORE: u64 = 1_000_000_000;
 /// Faults named at most.
@@ -73,7 +72,7 @@ pub(super) struct Extract {
 }
 
 impl Extract {
-    /// Nothing if there is no story, or nothing in it that anybody looks for.
+    /// Nothing if there is no story, or no violation in it to draw.
     pub(super) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Option<Self> {
         let cast = Cast::of(report, run.story);
         let (window, whole) = window(report, run.story, &cast)?;
