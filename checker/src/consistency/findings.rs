@@ -10,7 +10,7 @@ use super::growing::Growing;
 use super::staleness::{Stale, histogram};
 use super::tally::{SEQUENTIAL, Tally};
 use super::time::{Moment, Span};
-use super::timeless::{Decider, Timeless, TimelessSearch};
+use super::timeless::{Timeless, TimelessDecider, TimelessSearch};
 use crate::sorting::Sorting;
 use crate::spec::decode::{Decode, Decoded, decode};
 
@@ -37,7 +37,7 @@ impl<'a> Findings<'a> {
     pub(crate) fn new(
         history: &'a RecordedHistory,
         spans: &'a [Span],
-        decide: Decider<'a>,
+        decide: TimelessDecider<'a>,
     ) -> Self {
         Findings {
             history,

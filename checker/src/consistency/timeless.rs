@@ -21,11 +21,12 @@ const HARD_STEPS: u64 = 20_000;
 
 /// Judges a history, and counts the steps. An illegal history gets no verdict unless the flag asks
 /// for its counterexample.
-pub(crate) type Decider<'a> = &'a dyn Fn(&RecordedHistory, &Budget, bool) -> (Option<Verdict>, u64);
+pub(crate) type TimelessDecider<'a> =
+    &'a dyn Fn(&RecordedHistory, &Budget, bool) -> (Option<Verdict>, u64);
 
 /// The searches, over all keys.
 pub(super) struct TimelessSearch<'a> {
-    decide: Decider<'a>,
+    decide: TimelessDecider<'a>,
     steps_left: u64,
     /// Whether a key was found that has no such order. One example is enough: to make one small
     /// takes far longer than to find another.
@@ -45,7 +46,7 @@ pub(super) enum Timeless {
 }
 
 impl<'a> TimelessSearch<'a> {
-    pub(super) fn new(decide: Decider<'a>) -> Self {
+    pub(super) fn new(decide: TimelessDecider<'a>) -> Self {
         TimelessSearch {
             decide,
             steps_left: STEPS_MAX,

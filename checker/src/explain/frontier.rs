@@ -57,10 +57,10 @@ pub(crate) fn explain<S: Eq + Hash, I, O>(
 }
 
 /// The state after an operation, all by number, so that the rest is compiled once for all models.
-type Step<'a> = &'a dyn Fn(u32, usize) -> Option<u32>;
+type NextState<'a> = &'a dyn Fn(u32, usize) -> Option<u32>;
 
 fn by_numbers<I, O>(
-    model: Step<'_>,
+    model: NextState<'_>,
     operations: &[Operation<I, O>],
     sentence: &dyn Fn(usize) -> String,
     step: &dyn Fn(usize) -> String,
@@ -125,7 +125,7 @@ fn by_numbers<I, O>(
 /// What an operation could have been answered from: the states in which any order lets it take
 /// effect, if they are few and it is illegal in each. `reached` are all configurations.
 fn states_refusing<I, O>(
-    model: Step<'_>,
+    model: NextState<'_>,
     operations: &[Operation<I, O>],
     reached: &Reached,
     op: usize,
@@ -176,7 +176,7 @@ fn way(order: &[usize], step: impl Fn(usize) -> String, state: &str) -> String {
 
 /// The order with the most completed operations, and the fewest unknown ones among those.
 fn longest<I, O>(
-    model: Step<'_>,
+    model: NextState<'_>,
     operations: &[Operation<I, O>],
     tried: &mut Reached,
     most: usize,
@@ -210,7 +210,7 @@ fn longest<I, O>(
 }
 
 fn followed_by<I, O>(
-    model: Step<'_>,
+    model: NextState<'_>,
     operations: &[Operation<I, O>],
     attempt: &PartialOrdering,
     op: usize,

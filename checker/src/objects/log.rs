@@ -18,9 +18,9 @@ use crate::decide::hints::Hints;
 use crate::explain::wording::{NameAnchor, Wording};
 use crate::online::follow::Follow;
 use crate::shrink::reductions::Reductions;
+use crate::spec::operations::Recorded;
 use decide::LogHints;
 use model::{Log, LogState};
-use shrink::folding::Recorded;
 
 impl Object for Log {
     fn wording(_kind: Kind) -> Wording {

@@ -18,9 +18,9 @@ use crate::decide::hints::Hints;
 use crate::explain::wording::{NameAnchor, Wording};
 use crate::online::follow::Follow;
 use crate::shrink::reductions::Reductions;
+use crate::spec::operations::Recorded;
 use decide::SetHints;
 use model::{Set, SetInput, SetOutput, SetState};
-use shrink::late_start::Recorded;
 
 impl Object for Set {
     fn wording(_kind: Kind) -> Wording {

@@ -14,7 +14,7 @@
 mod closure;
 
 use super::follow::Follow;
-use super::machine::{Label, Migration, Steps};
+use super::machine::{MachineLabel, Migration, Steps};
 use super::rows;
 use super::rows::{NONE, Rows};
 use closure::Closure;
@@ -56,9 +56,9 @@ pub(super) struct Frontier {
 #[derive(Clone, Debug)]
 struct Slot {
     op: u64,
-    label: Label,
+    label: MachineLabel,
     /// The same where another returns first.
-    ahead: Label,
+    ahead: MachineLabel,
     pure: bool,
     /// The event of its return.
     returns: u64,
@@ -72,7 +72,7 @@ struct Slot {
 /// other can, so a count says which were used.
 #[derive(Clone, Debug)]
 struct FrontierClass {
-    label: Label,
+    label: MachineLabel,
     available: u32,
     after: Option<usize>,
     /// Whether others may join it.
@@ -109,7 +109,13 @@ impl Frontier {
     }
 
     /// An operation is called that must happen, and returns at the event `returns`.
-    pub(super) fn call(&mut self, machine: &mut dyn Steps, link: Link, label: Label, returns: u64) {
+    pub(super) fn call(
+        &mut self,
+        machine: &mut dyn Steps,
+        link: Link,
+        label: MachineLabel,
+        returns: u64,
+    ) {
         let after = link.after.and_then(|after| self.slot_of(after));
         let slot = self.free_slot();
         let linked = link.before_another || after.is_some();
@@ -133,7 +139,12 @@ impl Frontier {
     }
 
     /// An operation is called that may happen at any later time, or never.
-    pub(super) fn call_optional(&mut self, machine: &dyn Steps, after: Option<u64>, label: Label) {
+    pub(super) fn call_optional(
+        &mut self,
+        machine: &dyn Steps,
+        after: Option<u64>,
+        label: MachineLabel,
+    ) {
         if machine.is_pure(label) {
             return;
         }

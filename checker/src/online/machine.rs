@@ -8,9 +8,9 @@ use super::follow::{Follow, Place};
 use crate::search::table::Interner;
 
 /// A state's number.
-pub(super) type StateId = u32;
+pub(super) type MachineState = u32;
 /// The number of an operation's input and answer.
-pub(super) type Label = u32;
+pub(super) type MachineLabel = u32;
 
 const ILLEGAL: u32 = u32::MAX;
 
@@ -23,8 +23,8 @@ pub(super) struct Machine<M: Follow> {
     labels: Interner<(M::Input, Option<M::Output>)>,
     pure: Vec<bool>,
     states: Interner<M::State>,
-    steps: FxHashMap<(StateId, Label), u32>,
-    needs: FxHashMap<(StateId, Label), Arc<[Label]>>,
+    steps: FxHashMap<(MachineState, MachineLabel), u32>,
+    needs: FxHashMap<(MachineState, MachineLabel), Arc<[MachineLabel]>>,
     /// How many were taken, also those that were known.
     taken: u64,
     /// Bytes that the states own, as the model counts them.
@@ -56,7 +56,7 @@ impl<M: Follow> Machine<M> {
         }
     }
 
-    pub(super) fn label(&mut self, input: &M::Input, seen: Option<&M::Output>) -> Label {
+    pub(super) fn label(&mut self, input: &M::Input, seen: Option<&M::Output>) -> MachineLabel {
         let (label, new) = self.labels.intern((input.clone(), seen.cloned()));
         if new {
             self.pure.push(self.model.is_pure(input, seen));
@@ -70,12 +70,12 @@ impl<M: Follow> Machine<M> {
         input: &M::Input,
         place: Place,
         seen: Option<&M::Output>,
-    ) -> Label {
+    ) -> MachineLabel {
         let input = self.model.placed(input, place);
         self.label(&input, seen)
     }
 
-    fn compute(&mut self, state: StateId, label: Label) -> u32 {
+    fn compute(&mut self, state: MachineState, label: MachineLabel) -> u32 {
         let (input, seen) = self.labels.get(label);
         let next = self
             .model
@@ -85,7 +85,7 @@ impl<M: Follow> Machine<M> {
         next
     }
 
-    fn state(&mut self, state: M::State) -> StateId {
+    fn state(&mut self, state: M::State) -> MachineState {
         let bytes = self.model.state_bytes(&state);
         let (number, new) = self.states.intern(state);
         if new {
@@ -101,7 +101,7 @@ impl<M: Follow> Machine<M> {
 
     /// The memory in use, in bytes.
     pub(super) fn bytes(&self) -> usize {
-        let step = size_of::<(StateId, Label, u32)>() + 1;
+        let step = size_of::<(MachineState, MachineLabel, u32)>() + 1;
         let label = size_of::<(M::Input, Option<M::Output>)>();
         self.owned
             + self.states.bytes()
@@ -118,22 +118,22 @@ impl<M: Follow> Machine<M> {
 /// A machine without its model's types, so that a frontier is compiled once for all models.
 pub(super) trait Steps {
     /// An operation that happens for the sake of others that return before it.
-    fn ahead(&mut self, label: Label) -> Label;
+    fn ahead(&mut self, label: MachineLabel) -> MachineLabel;
     /// Whether it can matter to another operation that one happens before it.
-    fn matters(&self, label: Label, other: Label) -> bool;
+    fn matters(&self, label: MachineLabel, other: MachineLabel) -> bool;
     /// What has to happen before an operation, if that can be said.
-    fn needs(&mut self, state: StateId, label: Label) -> Option<Arc<[Label]>>;
+    fn needs(&mut self, state: MachineState, label: MachineLabel) -> Option<Arc<[MachineLabel]>>;
     /// Whether an operation has the input of one that is needed.
-    fn asks(&self, label: Label, need: Label) -> bool;
-    fn is_pure(&self, label: Label) -> bool;
+    fn asks(&self, label: MachineLabel, need: MachineLabel) -> bool;
+    fn is_pure(&self, label: MachineLabel) -> bool;
     /// The state after an operation, or `None` where it is illegal.
-    fn step(&mut self, state: StateId, label: Label) -> Option<StateId>;
+    fn step(&mut self, state: MachineState, label: MachineLabel) -> Option<MachineState>;
     /// Bytes that a state takes, on average.
     fn bytes_of_a_state(&self) -> usize;
 }
 
 impl<M: Follow> Steps for Machine<M> {
-    fn ahead(&mut self, label: Label) -> Label {
+    fn ahead(&mut self, label: MachineLabel) -> MachineLabel {
         let (input, seen) = self.labels.get(label);
         match M::ahead(input, seen.as_ref()) {
             Some((input, seen)) => self.label(&input, seen.as_ref()),
@@ -141,30 +141,30 @@ impl<M: Follow> Steps for Machine<M> {
         }
     }
 
-    fn matters(&self, label: Label, other: Label) -> bool {
+    fn matters(&self, label: MachineLabel, other: MachineLabel) -> bool {
         M::matters(&self.labels.get(label).0, &self.labels.get(other).0)
     }
 
-    fn needs(&mut self, state: StateId, label: Label) -> Option<Arc<[Label]>> {
+    fn needs(&mut self, state: MachineState, label: MachineLabel) -> Option<Arc<[MachineLabel]>> {
         if let Some(needs) = self.needs.get(&(state, label)) {
             return Some(Arc::clone(needs));
         }
         let (input, seen) = self.labels.get(label);
         let needs = M::needs(self.states.get(state), input, seen.as_ref())?;
-        let needs: Arc<[Label]> = needs.iter().map(|need| self.label(need, None)).collect();
+        let needs: Arc<[MachineLabel]> = needs.iter().map(|need| self.label(need, None)).collect();
         self.needs.insert((state, label), Arc::clone(&needs));
         Some(needs)
     }
 
-    fn asks(&self, label: Label, need: Label) -> bool {
+    fn asks(&self, label: MachineLabel, need: MachineLabel) -> bool {
         self.labels.get(label).0 == self.labels.get(need).0
     }
 
-    fn is_pure(&self, label: Label) -> bool {
+    fn is_pure(&self, label: MachineLabel) -> bool {
         self.pure[label as usize]
     }
 
-    fn step(&mut self, state: StateId, label: Label) -> Option<StateId> {
+    fn step(&mut self, state: MachineState, label: MachineLabel) -> Option<MachineState> {
         self.taken += 1;
         let next = match self.steps.get(&(state, label)) {
             Some(&next) => next,
@@ -182,8 +182,8 @@ impl<M: Follow> Steps for Machine<M> {
 pub(super) struct Migration<'m, M: Follow> {
     from: &'m Machine<M>,
     to: Machine<M>,
-    states: FxHashMap<StateId, StateId>,
-    labels: FxHashMap<Label, Label>,
+    states: FxHashMap<MachineState, MachineState>,
+    labels: FxHashMap<MachineLabel, MachineLabel>,
 }
 
 impl<'m, M: Follow> Migration<'m, M> {
@@ -199,7 +199,7 @@ impl<'m, M: Follow> Migration<'m, M> {
     }
 
     /// The new number of a state.
-    pub(super) fn state(&mut self, old: StateId) -> StateId {
+    pub(super) fn state(&mut self, old: MachineState) -> MachineState {
         let Migration {
             from, to, states, ..
         } = self;
@@ -209,7 +209,7 @@ impl<'m, M: Follow> Migration<'m, M> {
     }
 
     /// The new number of a label.
-    pub(super) fn label(&mut self, old: Label) -> Label {
+    pub(super) fn label(&mut self, old: MachineLabel) -> MachineLabel {
         let Migration {
             from, to, labels, ..
         } = self;

@@ -23,7 +23,7 @@ const LIMITS: StreamLimits = StreamLimits {
 };
 
 /// A call or a return, by position and then calls first, of an operation by number.
-type Event = (Position, bool, u32);
+type ReplayEvent = (Position, bool, u32);
 
 /// The end of the shortest illegal prefix of operations, if a stream finds one before it gives up.
 /// O(n log n) time, and that of the search for each event.
@@ -65,8 +65,8 @@ fn is_completed(op: &Operation<Call, Answer>) -> bool {
 }
 
 /// The events of operations that are in the order of their calls.
-fn events(operations: &[Operation<Call, Answer>]) -> Vec<Event> {
-    let mut events: Vec<Event> = Vec::with_capacity(2 * operations.len());
+fn events(operations: &[Operation<Call, Answer>]) -> Vec<ReplayEvent> {
+    let mut events: Vec<ReplayEvent> = Vec::with_capacity(2 * operations.len());
     for (number, op) in operations.iter().enumerate() {
         events.push((op.called, false, narrow(number)));
         events.extend(op.returned.map(|returned| (returned, true, narrow(number))));

@@ -227,11 +227,11 @@ fn saw(value: i64) -> Outcome<Answer> {
 }
 
 /// A register, told of one operation after the other.
-struct Register(WatchedKeys<Cell>);
+struct FedRegister(WatchedKeys<Cell>);
 
-impl Register {
+impl FedRegister {
     fn new() -> Self {
-        Register(WatchedKeys::new(Cell::default(), StreamLimits::default()))
+        FedRegister(WatchedKeys::new(Cell::default(), StreamLimits::default()))
     }
 
     fn call(&mut self, call: &Call) -> Ticket {
@@ -263,7 +263,7 @@ impl Register {
 
 #[test]
 fn a_value_that_was_overwritten_long_ago_is_forgotten_and_may_not_be_read() {
-    let mut register = Register::new();
+    let mut register = FedRegister::new();
     for value in 0..1000 {
         register.wrote(value);
         assert!(register.0.size().events < 8);
@@ -276,7 +276,7 @@ fn a_value_that_was_overwritten_long_ago_is_forgotten_and_may_not_be_read() {
 
 #[test]
 fn a_value_that_was_overwritten_may_be_written_again_without_a_search() {
-    let mut register = Register::new();
+    let mut register = FedRegister::new();
     for value in 0..1000 {
         register.wrote(value % 5);
         register.read(value % 5);
@@ -289,7 +289,7 @@ fn a_value_that_was_overwritten_may_be_written_again_without_a_search() {
 
 #[test]
 fn a_value_that_is_written_while_it_may_still_be_there_is_left_to_the_search() {
-    let mut register = Register::new();
+    let mut register = FedRegister::new();
     register.wrote(1);
     register.wrote(2);
     register.read(2);
@@ -304,7 +304,7 @@ fn a_value_that_is_written_while_it_may_still_be_there_is_left_to_the_search() {
 
 #[test]
 fn a_write_that_hangs_holds_nothing_and_may_be_read_at_any_time() {
-    let mut register = Register::new();
+    let mut register = FedRegister::new();
     let hanging = register.call(&write(-1));
     for value in 0..1000 {
         register.wrote(value);
@@ -321,7 +321,7 @@ fn a_write_that_hangs_holds_nothing_and_may_be_read_at_any_time() {
 #[test]
 fn a_read_that_hangs_is_held_against_all_that_it_may_have_seen() {
     for (seen, legal) in [(500, true), (999, true), (5000, false)] {
-        let mut register = Register::new();
+        let mut register = FedRegister::new();
         let hanging = register.call(&read());
         for value in 0..1000 {
             register.wrote(value);

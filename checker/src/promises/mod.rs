@@ -79,7 +79,7 @@ pub struct Inquiry<'a> {
 }
 
 /// Why a promise was not shown to hold, and in which part of the history.
-type Found<'h> = Result<(), (Failure, &'h RecordedHistory)>;
+type Attempted<'h> = Result<(), (Failure, &'h RecordedHistory)>;
 
 impl<'a> Inquiry<'a> {
     /// Finds the linearizable keys. Each key starts as `initial`.
@@ -231,7 +231,7 @@ impl<'a> Inquiry<'a> {
             .then(|| self.conclude(promise, self.find(promise, false)))
     }
 
-    fn conclude(&self, promise: Promise, found: Found<'_>) -> Judgement {
+    fn conclude(&self, promise: Promise, found: Attempted<'_>) -> Judgement {
         self.note(promise, &found);
         let verdict = match found {
             Ok(()) if self.is_linearizable() => Verdict::Linearizable(self.witness.clone()),
@@ -299,7 +299,7 @@ impl<'a> Inquiry<'a> {
         }
     }
 
-    fn note(&self, promise: Promise, found: &Found<'_>) -> Standing {
+    fn note(&self, promise: Promise, found: &Attempted<'_>) -> Standing {
         let standing = match found {
             Ok(()) => Standing::Holds,
             Err((Failure::Broken(_), _)) => Standing::Broken,
@@ -341,7 +341,7 @@ impl<'a> Inquiry<'a> {
             }
     }
 
-    fn find(&self, promise: Promise, is_asked: bool) -> Found<'_> {
+    fn find(&self, promise: Promise, is_asked: bool) -> Attempted<'_> {
         if let Some(problem) = promise
             .fitting(self.total.model)
             .err()

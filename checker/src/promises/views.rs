@@ -27,7 +27,7 @@ use rules::PromiseRules;
 use sight::{Repair, Sight};
 
 /// Whether the effects of some updates, in order, give an operation's answer.
-type Replay = Box<dyn Fn(&[u32], u32) -> bool>;
+type ViewReplay = Box<dyn Fn(&[u32], u32) -> bool>;
 
 /// Decides a promise, starting from a likely order of all operations. A session guarantee takes
 /// the operations of one key. Sequential consistency keeps `pairs` instead of sessions, if given.
@@ -59,7 +59,7 @@ pub(super) fn decide(
     Ok(search.verify()?)
 }
 
-fn replay<B: Decode>(initial: Option<&Value>, all: &[Recorded]) -> Result<Replay, String> {
+fn replay<B: Decode>(initial: Option<&Value>, all: &[Recorded]) -> Result<ViewReplay, String> {
     let object = B::starting_as(initial)?;
     let mut decoded = Vec::with_capacity(all.len());
     for op in all {
@@ -93,7 +93,7 @@ struct ViewSearch<'a> {
     rules: PromiseRules<'a>,
     graph: ViewGraph<'a>,
     choices: ViewChoices,
-    replay: Replay,
+    replay: ViewReplay,
 }
 
 impl ViewSearch<'_> {

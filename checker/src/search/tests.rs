@@ -172,10 +172,10 @@ fn agree<B: Object>(history: &RecordedHistory, faulty: bool, seed: u64) -> usize
     decided.len()
 }
 
-type Count = History<CounterInput, CounterOutput>;
+type Increments = History<CounterInput, CounterOutput>;
 
 /// So many increments open at once, of which so many never return, and then a read.
-fn increments(returning: usize, unknown: usize, read: i128) -> Count {
+fn increments(returning: usize, unknown: usize, read: i128) -> Increments {
     let mut history = History::builder();
     let open: Vec<_> = (0..returning + unknown)
         .map(|process| history.invoke(process as u64, CounterInput::Add(1)))

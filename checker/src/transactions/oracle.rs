@@ -9,7 +9,7 @@ use testimony_history::{
 };
 
 /// A set of transactions, a bit for each.
-type Set = u64;
+type Subset = u64;
 
 /// So often a transaction is put behind others before the oracle gives up: enough for any eight.
 const TRIES: u32 = 120_000;
@@ -20,7 +20,7 @@ const FEW: usize = 12;
 /// Whether the transactions, in the order of their calls, keep a level; `None` if they have too
 /// many orders.
 pub fn holds(transactions: &[Transaction], level: Level) -> Option<bool> {
-    if transactions.len() > Set::BITS as usize {
+    if transactions.len() > Subset::BITS as usize {
         return None;
     }
     let mut oracle = Oracle {
@@ -83,14 +83,14 @@ struct Oracle<'a> {
     level: Level,
     order: Vec<usize>,
     /// By transaction in the order: those that it must not miss.
-    pasts: Vec<Set>,
+    pasts: Vec<Subset>,
     tries: u32,
 }
 
 /// What a read shows of the commits before it.
 struct View {
-    saw: Set,
-    missed: Set,
+    saw: Subset,
+    missed: Subset,
     has_own_writes: bool,
 }
 
@@ -176,7 +176,7 @@ impl Oracle<'_> {
         }
     }
 
-    fn earlier(&self, is_member: &dyn Fn(usize) -> bool) -> Set {
+    fn earlier(&self, is_member: &dyn Fn(usize) -> bool) -> Subset {
         self.order
             .iter()
             .filter(|&&it| is_member(it))
@@ -185,7 +185,7 @@ impl Oracle<'_> {
     }
 
     /// The past of a transaction, if it can commit next.
-    fn admit(&self, next: usize) -> Option<Set> {
+    fn admit(&self, next: usize) -> Option<Subset> {
         let (rule, micros) = (self.level.rule(), &self.micros[next]);
         if rule == Rule::ReadUncommitted {
             return (self.earlier(&|it| self.appends_before(next, it)) == 0).then_some(0);
@@ -211,7 +211,7 @@ impl Oracle<'_> {
             let mut writes = micros.iter().filter(|micro| !micro.verb.reads());
             writes.any(|write| !written(&self.micros[it], &write.key).is_empty())
         });
-        let with_pasts = |set: Set| {
+        let with_pasts = |set: Subset| {
             let members = self.order.iter().filter(|&it| set >> it & 1 == 1);
             members.fold(set, |all, &it| all | self.pasts[it])
         };
@@ -228,7 +228,7 @@ impl Oracle<'_> {
                     .map(|it| 1 << it)
                     .sum()
             }
-            Rule::RepeatableRead | Rule::Serializable => Set::MAX,
+            Rule::RepeatableRead | Rule::Serializable => Subset::MAX,
             Rule::ReadUncommitted | Rule::ReadCommitted | Rule::MonotonicView => 0,
         };
         (past & missed == 0).then_some(past)

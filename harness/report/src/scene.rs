@@ -11,11 +11,11 @@ use std::collections::HashSet;
 
 use testimony_checker::{ConfirmedBy, Counterexample, CycleEdge, Why};
 use testimony_history::{
-    Answer, Call, Function, Model, Naming, Operation, Origin, Outcome, Position, Recording, Value,
+    Answer, Call, Function, Model, Naming, Origin, Outcome, Position, Recording, Value,
 };
 
 use crate::scene::band::Band;
-use crate::words::phrase::{self, Instants};
+use crate::words::phrase::{self, Instants, Recorded};
 use records::Records;
 pub(crate) use records::node;
 
@@ -29,9 +29,6 @@ const SOURCES_MAX: usize = 12;
 const FAULTS_MAX: usize = 8;
 /// A fault that ended so long before the contradiction still counts as around it, in nanoseconds.
 const AFTERMATH: u64 = 1_000_000_000;
-
-/// An operation of a counterexample.
-type Recorded = Operation<Call, Answer>;
 
 /// One operation as it is shown.
 #[derive(Clone, Debug)]
@@ -452,7 +449,7 @@ mod tests {
     }
 
     fn open(f: Function, value: Option<Value>) -> Recorded {
-        Operation {
+        Recorded {
             process: 0,
             input: Call {
                 f,

@@ -29,9 +29,9 @@ pub(crate) fn objects<B: Decode>(
 }
 
 /// All of an operation but what it means: instead it says its number.
-type Numbered = Operation<usize, ()>;
+type NumberedRow = Operation<usize, ()>;
 
-fn operation(history: &CompactHistory, number: usize) -> Numbered {
+fn operation(history: &CompactHistory, number: usize) -> NumberedRow {
     let row = &history.rows()[number];
     let links = history.links();
     let link = links.binary_search_by_key(&number, |&(later, _)| later as usize);
@@ -67,17 +67,17 @@ impl<B: Decode> Meaning<usize, ()> for InColumns<'_, B> {
         self.object.init()
     }
 
-    fn is_on(&self, operation: &Numbered, key: &Option<Value>) -> bool {
+    fn is_on(&self, operation: &NumberedRow, key: &Option<Value>) -> bool {
         let id = self.history.rows()[operation.input].key;
         (id != ValueId::ABSENT).then(|| self.history.values().get(id)) == *key
     }
 
-    fn advance(&self, state: &mut B::State, operation: &Numbered) -> bool {
+    fn advance(&self, state: &mut B::State, operation: &NumberedRow) -> bool {
         decode_row::<B>(self.history, operation.input)
             .is_ok_and(|(input, seen)| self.object.advance(state, &input, seen.as_ref()))
     }
 
-    fn describe(&self, operation: &Numbered) -> String {
+    fn describe(&self, operation: &NumberedRow) -> String {
         match decode_row::<B>(self.history, operation.input) {
             Ok((input, seen)) => self.object.describe(&input, seen.as_ref()),
             Err(problem) => problem,

@@ -24,7 +24,7 @@ const MOST_CONFIGURATIONS: usize = 100_000;
 const MOST_STEPS: u64 = 20_000_000;
 
 /// A state, and a bit for each open operation that has happened.
-type Configuration = (u32, u128);
+type Candidate = (u32, u128);
 
 /// What is possible after a return.
 struct Cut {
@@ -43,7 +43,7 @@ struct Sweep<'a> {
     budget: &'a Budget,
     called: usize,
     open: Vec<usize>,
-    configurations: Vec<Configuration>,
+    configurations: Vec<Candidate>,
     steps: u64,
 }
 

@@ -39,10 +39,10 @@ fn drawn(kind: Kind, operations: usize, rng: &mut impl Rng) -> Schedule {
     }
 }
 
-type Part<B> = Partition<<B as Model>::Input, <B as Model>::Output>;
+type PartitionOf<B> = Partition<<B as Model>::Input, <B as Model>::Output>;
 
 /// The model and the only partition, simplified as before a search; nothing where that settles it.
-fn prepared<B: Object>(initial: &Value, history: &RecordedHistory) -> Option<(B, Part<B>)> {
+fn prepared<B: Object>(initial: &Value, history: &RecordedHistory) -> Option<(B, PartitionOf<B>)> {
     let model = B::starting_as(Some(initial)).unwrap();
     let mut part = decode_by_key::<B>(history).unwrap().pop()?;
     let simplified = B::hints().simplify(&model, &part.ops, &Budget::for_tests());
@@ -140,11 +140,11 @@ fn a_log_that_has_an_order_is_never_refuted() {
     never_refutes_what_has_an_order(&[Kind::Log], seeds(200, 100));
 }
 
-type Count = History<CounterInput, CounterOutput>;
+type CounterHistory = History<CounterInput, CounterOutput>;
 
 /// Five processes add 1, 2 or 3 and read, so many outcomes stay unknown, and some late reads have
 /// missed the last adds.
-fn counting(operations: usize, unknown: usize, rng: &mut impl Rng) -> Count {
+fn counting(operations: usize, unknown: usize, rng: &mut impl Rng) -> CounterHistory {
     let mut history = History::builder();
     let (mut sum, mut process) = (0_i128, 5);
     let mut open: Vec<(u64, _, CounterInput, Option<i128>)> = Vec::new();

@@ -19,7 +19,7 @@ use crate::consistency::time::{Moment, Span};
 use crate::spec::decode::{Decode, Decoded};
 use crate::spec::keyed::KeyedInput;
 
-type Op = Operation<KeyedInput<CounterInput>, CounterOutput>;
+type KeyedCounterOp = Operation<KeyedInput<CounterInput>, CounterOutput>;
 
 /// An operation that may have happened.
 #[derive(Clone, Copy, Debug)]
@@ -246,7 +246,7 @@ impl CounterKey {
     }
 }
 
-fn amount(operation: &Op) -> i128 {
+fn amount(operation: &KeyedCounterOp) -> i128 {
     match operation.input.input {
         CounterInput::Add(amount) => amount,
         CounterInput::Read => 0,
@@ -254,7 +254,7 @@ fn amount(operation: &Op) -> i128 {
 }
 
 /// The value that a completed operation found.
-fn found(operation: &Op) -> Option<i128> {
+fn found(operation: &KeyedCounterOp) -> Option<i128> {
     match &operation.outcome {
         Outcome::Completed(CounterOutput::Value(value)) => Some(value - amount(operation)),
         Outcome::Completed(CounterOutput::Done) | Outcome::Failed | Outcome::Unknown => None,

@@ -4,9 +4,8 @@ use std::collections::HashSet;
 
 use testimony_history::{Function, Value};
 
-use super::shrink::folding::Recorded;
 use crate::objects::guesses::Guesses;
-use crate::spec::operations::answer;
+use crate::spec::operations::{Recorded, answer};
 
 /// The elements before the first that somebody appended.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {

@@ -12,7 +12,7 @@ use crate::spec::decode::{Decode, Decoded};
 use crate::spec::keyed::KeyedInput;
 use crate::spec::partition::narrow;
 
-type Op = Operation<KeyedInput<LogInput>, LogOutput>;
+type KeyedLogOp = Operation<KeyedInput<LogInput>, LogOutput>;
 
 /// The operations that can have appended an element.
 #[derive(Clone, Copy)]
@@ -102,7 +102,13 @@ impl<'a> LogIndex<'a> {
     }
 
     /// What a completed operation saw.
-    fn sight(&mut self, operation: &Op, end: Moment, list: u32, initial: u64) -> Observation {
+    fn sight(
+        &mut self,
+        operation: &KeyedLogOp,
+        end: Moment,
+        list: u32,
+        initial: u64,
+    ) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
             return Observation::Nothing;
         };
@@ -184,7 +190,7 @@ impl<'a> LogIndex<'a> {
 }
 
 /// The entry that an act says to be at an offset.
-fn place(act: &Act, operation: &Op, sight: &Observation) -> Option<(u32, u64)> {
+fn place(act: &Act, operation: &KeyedLogOp, sight: &Observation) -> Option<(u32, u64)> {
     let Observation::Shown(shown) = sight else {
         return None;
     };

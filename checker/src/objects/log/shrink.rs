@@ -11,7 +11,7 @@ use testimony_history::{Answer, Call, Value};
 
 use super::model::Log;
 use crate::shrink::reductions::{Anchor, Folded, Lead, Reductions, Relaxed};
-use folding::Recorded;
+use crate::spec::operations::Recorded;
 
 impl Reductions for Log {
     fn weaker(&self, operation: &Recorded) -> Option<Relaxed<Call, Answer>> {

@@ -63,17 +63,17 @@ use crate::online::StreamSize;
 use crate::online::follow::{Earlier, FastPath, Fate, Handover, Judged};
 use crate::sorting::Sorting;
 use crate::spec::verdict::Reason;
-use line::{Line, Moment, WrittenZone};
+use line::{Line, RegisterMoment, WrittenZone};
 
 /// A register whose values are told apart by when they were written.
 pub(crate) struct ZonedRegister {
     /// The last event.
-    now: Moment,
+    now: RegisterMoment,
     /// The number of the next operation.
     next: u64,
     open: FxHashMap<u64, Doing>,
     /// The reads that were called since the oldest open one, and when.
-    reads: VecDeque<(u64, Moment)>,
+    reads: VecDeque<(u64, RegisterMoment)>,
     /// The values that may be there, now or later.
     values: FxHashMap<Value, Written>,
     line: Line,
@@ -84,11 +84,11 @@ pub(crate) struct ZonedRegister {
 #[derive(Clone, Debug)]
 enum Doing {
     Read {
-        called: Moment,
+        called: RegisterMoment,
     },
     Write {
         value: Value,
-        called: Moment,
+        called: RegisterMoment,
         /// Whether the value was read, so that the write happened.
         seen: bool,
     },
@@ -99,9 +99,9 @@ enum Doing {
 struct Written {
     /// The write, if it is open.
     writer: Option<u64>,
-    called: Moment,
+    called: RegisterMoment,
     /// When its zone began, if anybody knows that it was written.
-    began: Option<Moment>,
+    began: Option<RegisterMoment>,
 }
 
 /// An operation that stands for some of a register's past, with when it happened.
@@ -110,9 +110,9 @@ pub(crate) struct Past {
     did: Did,
     /// Its number, if it is open.
     op: Option<u64>,
-    called: Moment,
+    called: RegisterMoment,
     /// If it neither returned nor is open, its outcome is unknown.
-    returned: Option<Moment>,
+    returned: Option<RegisterMoment>,
 }
 
 /// What an operation of the past did.
@@ -157,11 +157,11 @@ impl ZonedRegister {
         self.line.bytes()
             + self.open.capacity() * size_of::<(u64, Doing)>()
             + self.values.capacity() * size_of::<(Value, Written)>()
-            + self.reads.capacity() * size_of::<(u64, Moment)>()
+            + self.reads.capacity() * size_of::<(u64, RegisterMoment)>()
     }
 
     /// A read that was called at a moment has seen a value.
-    fn saw(&mut self, value: &Value, called: Moment) -> Judged {
+    fn saw(&mut self, value: &Value, called: RegisterMoment) -> Judged {
         let Some(written) = self.values.get_mut(value) else {
             return Judged::Illegal;
         };
@@ -185,7 +185,7 @@ impl ZonedRegister {
     }
 
     /// A write has returned. If its value was read, that says nothing new.
-    fn wrote(&mut self, op: u64, value: &Value, called: Moment) -> Judged {
+    fn wrote(&mut self, op: u64, value: &Value, called: RegisterMoment) -> Judged {
         let now = self.now + 1;
         if let Some(written) = self.ended(op, value)
             && written.began.is_none()
@@ -278,7 +278,7 @@ impl ZonedRegister {
 }
 
 impl Past {
-    fn done(did: Did, called: Moment, returned: Moment) -> Self {
+    fn done(did: Did, called: RegisterMoment, returned: RegisterMoment) -> Self {
         Past {
             did,
             op: None,

@@ -3,10 +3,9 @@
 use rustc_hash::FxHashSet;
 use testimony_history::{Function, Value};
 
-use super::shrink::late_start::Recorded;
 use crate::objects::guesses::{Guesses, makers};
 use crate::sorting::sorted_once;
-use crate::spec::operations::answer;
+use crate::spec::operations::{Recorded, answer};
 
 /// An element was there at first if it was seen before any call that adds it.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {

@@ -14,9 +14,9 @@ use crate::consistency::time::Span;
 use crate::spec::decode::{Decode, Decoded};
 use crate::spec::keyed::KeyedInput;
 use crate::spec::partition::narrow;
-use toggles::Effect;
+use toggles::ToggleEffect;
 
-pub(super) type Op = Operation<KeyedInput<SetInput>, SetOutput>;
+pub(super) type KeyedSetOp = Operation<KeyedInput<SetInput>, SetOutput>;
 
 /// What there is to look up.
 struct SetIndex<'a> {
@@ -87,12 +87,12 @@ impl Growing {
 }
 
 /// Whether a completed operation was told this.
-pub(super) fn says(operation: &Op, was: bool) -> bool {
+pub(super) fn says(operation: &KeyedSetOp, was: bool) -> bool {
     operation.outcome == Outcome::Completed(SetOutput::Was(was))
 }
 
 impl<'a> SetIndex<'a> {
-    fn of(initial: &'a [Value], operations: impl Iterator<Item = &'a Op> + Clone) -> Self {
+    fn of(initial: &'a [Value], operations: impl Iterator<Item = &'a KeyedSetOp> + Clone) -> Self {
         let mut added: FxHashMap<&Value, Position> = FxHashMap::default();
         for operation in operations.clone() {
             if let SetInput::Add(element) = &operation.input.input {
@@ -100,7 +100,7 @@ impl<'a> SetIndex<'a> {
             }
         }
         // An answer that it was not there may be wrong, unless it cannot have been there.
-        let was_there = |element: &Value, by: &Op| {
+        let was_there = |element: &Value, by: &KeyedSetOp| {
             let added = added
                 .get(element)
                 .is_some_and(|&at| Some(at) <= by.returned);
@@ -123,7 +123,7 @@ impl<'a> SetIndex<'a> {
     }
 
     /// The stale answers about those that may have been removed.
-    fn stale(&self, initial: &[Value], deeds: &[Effect<'_>]) -> Option<Vec<Stale>> {
+    fn stale(&self, initial: &[Value], deeds: &[ToggleEffect<'_>]) -> Option<Vec<Stale>> {
         let toggle = |&element: &&'a Value| (element, initial.binary_search(element).is_ok());
         let mut removed: Vec<(&Value, bool)> = self.removed.iter().map(toggle).collect();
         removed.sort_unstable();
@@ -131,7 +131,7 @@ impl<'a> SetIndex<'a> {
     }
 
     /// What a completed operation saw.
-    fn sight(&self, operation: &Op) -> Observation {
+    fn sight(&self, operation: &KeyedSetOp) -> Observation {
         let Outcome::Completed(output) = &operation.outcome else {
             return Observation::Nothing;
         };

@@ -14,9 +14,8 @@ use testimony_history::{Answer, Call, Function, Outcome, Position, Value};
 use super::model::Set;
 use crate::shrink::reductions::{Anchor, GIVEN, Lead, OVERWRITES, Reductions, Relaxed};
 use crate::spec::decode::is_pure;
-use crate::spec::operations::{answer, filter, returned_value, unanswered};
+use crate::spec::operations::{Recorded, answer, filter, returned_value, unanswered};
 use crate::spec::values::canonical;
-use late_start::Recorded;
 
 impl Reductions for Set {
     fn weaker(&self, operation: &Recorded) -> Option<Relaxed<Call, Answer>> {

@@ -138,13 +138,13 @@ fn concludes(mix: &Mix, history: &RecordedHistory, linearizable: bool) {
 
 /// How many histories an algorithm decided each way, and how many it declined.
 #[derive(Default, Debug)]
-struct Tally {
+struct AlgorithmTally {
     linearizable: usize,
     illegal: usize,
     declined: usize,
 }
 
-impl Tally {
+impl AlgorithmTally {
     /// Whether this share of the histories was decided.
     fn decides(&self, share: f64) -> bool {
         let decided = self.linearizable + self.illegal;
@@ -193,7 +193,7 @@ fn agrees(
     initial: &Value,
     share: f64,
 ) {
-    let mut tally = Tally::default();
+    let mut tally = AlgorithmTally::default();
     for seed in 0..count() / 8 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let told = told[rng.random_range(0..told.len())];
@@ -209,7 +209,7 @@ fn agrees(
             tally.judge(&mix, &history, algorithm, seed, truth);
         }
     }
-    let mut wide = Tally::default();
+    let mut wide = AlgorithmTally::default();
     for seed in 0..count() / 800 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let told = told[rng.random_range(0..told.len())];

@@ -25,7 +25,7 @@ pub(crate) fn initial(kind: Kind, rng: &mut ChaCha8Rng) -> Value {
 }
 
 /// What is asked and answered.
-type Effect = (Function, Option<Value>, Answer);
+type Exchange = (Function, Option<Value>, Answer);
 
 fn small(rng: &mut ChaCha8Rng) -> Value {
     Value::from(rng.random_range(0..3_i32))
@@ -55,7 +55,7 @@ fn perhaps(rng: &mut ChaCha8Rng) -> Value {
 }
 
 /// A call and its answer, from a few values, so that many histories are nearly legal.
-fn deed(kind: Kind, rng: &mut ChaCha8Rng) -> Effect {
+fn deed(kind: Kind, rng: &mut ChaCha8Rng) -> Exchange {
     let first = rng.random_range(0..5) < 2;
     let number = rng.random_range(0..3) == 0;
     match (kind, first) {
@@ -85,7 +85,7 @@ fn deed(kind: Kind, rng: &mut ChaCha8Rng) -> Effect {
     }
 }
 
-fn cell_deed(rng: &mut ChaCha8Rng) -> Effect {
+fn cell_deed(rng: &mut ChaCha8Rng) -> Exchange {
     let text = |rng: &mut ChaCha8Rng| Value::str(["a", "b", "ab", "ba"][rng.random_range(0..4)]);
     let pair = |rng: &mut ChaCha8Rng| Value::list([small(rng), small(rng)]);
     match rng.random_range(0..16) {
@@ -135,7 +135,7 @@ fn cell_deed(rng: &mut ChaCha8Rng) -> Effect {
     }
 }
 
-fn set_deed(rng: &mut ChaCha8Rng) -> Effect {
+fn set_deed(rng: &mut ChaCha8Rng) -> Exchange {
     let element = Some(small(rng));
     match rng.random_range(0..4) {
         0 => (Function::Remove, element, told(perhaps(rng))),

@@ -5,16 +5,16 @@ use std::ops::Range;
 use testimony_history::{Model as Kind, Value};
 
 use super::folded::is_explained;
-use crate::objects::log::shrink::folding::Recorded;
+use crate::spec::operations::Recorded;
 
 /// How often there was something to see.
 #[derive(Debug, Default)]
-pub(crate) struct Tally {
+pub(crate) struct ExcerptTally {
     explained: u32,
     clashes: u32,
 }
 
-impl Tally {
+impl ExcerptTally {
     /// Whatever explains all explains what is left at some places.
     pub(crate) fn compare(
         &mut self,

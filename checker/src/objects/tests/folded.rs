@@ -6,10 +6,10 @@ use testimony_history::{Function, History, Model as Kind, Outcome, RecordedHisto
 
 use crate::check::oracle::judge_recorded;
 use crate::objects::for_object;
-use crate::objects::log::shrink::folding::*;
 use crate::objects::object::Object;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::decode::Decode;
+use crate::spec::operations::Recorded;
 use crate::spec::operations::select;
 
 /// A dozen operations of a few processes, of few different values and with ties, on an object that

@@ -178,8 +178,8 @@ fn mutexes_keep_the_law_in_its_wider_sense() {
 /// A model that breaks its word in each possible way is found out.
 #[test]
 fn breaches_of_the_law_are_found() {
-    struct Liar(u8);
-    impl Model for Liar {
+    struct LawBreaker(u8);
+    impl Model for LawBreaker {
         type Input = ();
         type Output = ();
         type State = u8;
@@ -197,7 +197,7 @@ fn breaches_of_the_law_are_found() {
             self.0 == 2 && seen.is_some()
         }
     }
-    let found = |liar| breach(&Liar(liar), &[0], &[()], &[()]);
+    let found = |liar| breach(&LawBreaker(liar), &[0], &[()], &[()]);
     assert_eq!(found(0), Some(Breach::UnseenIsIllegal(0, (), ())));
     assert_eq!(found(1), Some(Breach::UnseenLeadsElsewhere(0, (), ())));
     assert_eq!(found(2), Some(Breach::PureChangesState(0, (), Some(()))));

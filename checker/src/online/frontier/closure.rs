@@ -14,7 +14,7 @@
 //!   selection of the changes that are open.
 
 use super::{Bounds, Frontier, FrontierClass, Slot, TooMany, absorb, may_happen};
-use crate::online::machine::{Label, StateId, Steps};
+use crate::online::machine::{MachineLabel, MachineState, Steps};
 use crate::online::rows;
 use crate::online::rows::{NONE, Rows};
 
@@ -31,12 +31,12 @@ pub(super) struct Closure<'f> {
     /// Those in which it has.
     next: Rows,
     /// For each slot, and then for each class, to which others it matters; as far as asked.
-    reasons: Vec<Option<Reasons>>,
+    reasons: Vec<Option<Relevance>>,
     steps: u64,
 }
 
 /// To which other operations one matters that happens before them.
-struct Reasons {
+struct Relevance {
     slots: Vec<u32>,
     /// Whether an optional one is among them.
     optional: bool,
@@ -117,7 +117,7 @@ impl<'f> Closure<'f> {
     }
 
     /// What an open operation does now.
-    fn label(&self, number: usize, slot: &Slot) -> Label {
+    fn label(&self, number: usize, slot: &Slot) -> MachineLabel {
         if slot.pure || number == self.returning {
             slot.label
         } else {
@@ -205,7 +205,7 @@ impl<'f> Closure<'f> {
     }
 
     /// Meets needs one by one, each in every way there is.
-    fn meet(&mut self, row: &[u32], needs: &[Label]) {
+    fn meet(&mut self, row: &[u32], needs: &[MachineLabel]) {
         let Some((&need, others)) = needs.split_first() else {
             let mut row = row.to_vec();
             row[0] = NONE;
@@ -238,7 +238,7 @@ impl<'f> Closure<'f> {
 
     /// A configuration with the state after an operation, unless that is illegal or there was too
     /// much already.
-    fn after(&mut self, row: &[u32], label: Label) -> Option<Vec<u32>> {
+    fn after(&mut self, row: &[u32], label: MachineLabel) -> Option<Vec<u32>> {
         self.steps += 1;
         let next = self.machine.step(rows::state(row), label)?;
         let mut after = row.to_vec();
@@ -248,7 +248,7 @@ impl<'f> Closure<'f> {
 
     /// Whether it can matter to another open operation that one happens before it. Its own number
     /// is that of its slot, or comes after all slots if it is optional.
-    fn has_reason(&mut self, row: &[u32], own: usize, label: Label) -> bool {
+    fn has_reason(&mut self, row: &[u32], own: usize, label: MachineLabel) -> bool {
         let returning = self.slots[self.returning].as_ref();
         if returning.is_some_and(|returning| self.machine.matters(label, returning.label)) {
             return true;
@@ -265,7 +265,7 @@ impl<'f> Closure<'f> {
             .is_some_and(|reasons| reasons.optional || !rows::have_all(row, &reasons.slots))
     }
 
-    fn reasons_of(&self, own: usize, label: Label) -> Reasons {
+    fn reasons_of(&self, own: usize, label: MachineLabel) -> Relevance {
         let mut slots = vec![0; self.seen.mask_words()];
         for (number, slot) in self.slots.iter().enumerate() {
             let other = slot.as_ref().filter(|_| number != own);
@@ -274,7 +274,7 @@ impl<'f> Closure<'f> {
             }
         }
         let mut classes = (self.slots.len()..).zip(self.classes);
-        Reasons {
+        Relevance {
             slots,
             optional: classes
                 .any(|(number, class)| number != own && self.machine.matters(label, class.label)),
@@ -283,13 +283,13 @@ impl<'f> Closure<'f> {
 
     /// Whether an operation that now leads to `next` would have been illegal, or would have led
     /// elsewhere, in the state `before`.
-    fn differs(&mut self, label: Label, before: StateId, next: StateId) -> bool {
+    fn differs(&mut self, label: MachineLabel, before: MachineState, next: MachineState) -> bool {
         self.machine.step(before, label) != Some(next)
     }
 
     /// Whether some operation can follow the next one of a class, which leads to `next`, that could
     /// not have come before it to the same effect.
-    fn affects_another(&mut self, row: &[u32], class: usize, next: StateId) -> bool {
+    fn affects_another(&mut self, row: &[u32], class: usize, next: MachineState) -> bool {
         let state = rows::state(row);
         let (slots, classes) = (self.slots, self.classes);
         for (number, slot) in slots.iter().enumerate() {
@@ -314,9 +314,9 @@ impl<'f> Closure<'f> {
 
     fn is_affected(
         &mut self,
-        label: Label,
+        label: MachineLabel,
         pure: bool,
-        (before, next): (StateId, StateId),
+        (before, next): (MachineState, MachineState),
     ) -> bool {
         self.steps += 1;
         let Some(after) = self.machine.step(next, label) else {

@@ -24,9 +24,9 @@ const STATES: usize = 4;
 
 /// For each input and state, the next state. Of three inputs one is pure, and one overwrites.
 #[derive(Debug)]
-struct Table(Vec<[Option<usize>; STATES]>);
+struct StepTable(Vec<[Option<usize>; STATES]>);
 
-impl Model for Table {
+impl Model for StepTable {
     type Input = usize;
     type Output = ();
     type State = usize;
@@ -48,7 +48,7 @@ impl Model for Table {
     }
 }
 
-fn table(rng: &mut ChaCha8Rng) -> Table {
+fn table(rng: &mut ChaCha8Rng) -> StepTable {
     let row = |input: usize| {
         std::array::from_fn(|state| {
             let is_legal = state == input / 3 || rng.random_bool(0.15);
@@ -59,11 +59,11 @@ fn table(rng: &mut ChaCha8Rng) -> Table {
             }
         })
     };
-    Table((0..3 * STATES).map(row).collect())
+    StepTable((0..3 * STATES).map(row).collect())
 }
 
 /// Operations around the moments of a run that is legal but for about one of them, with ties.
-fn history(model: &Table, count: u32, rng: &mut ChaCha8Rng) -> History<usize, ()> {
+fn history(model: &StepTable, count: u32, rng: &mut ChaCha8Rng) -> History<usize, ()> {
     let (mut state, width, unknown) = (
         0,
         rng.random_range(1..8),
@@ -102,7 +102,7 @@ fn history(model: &Table, count: u32, rng: &mut ChaCha8Rng) -> History<usize, ()
 }
 
 fn lazily(
-    model: &Table,
+    model: &StepTable,
     history: &History<usize, ()>,
     budget: &Budget,
     patience: u64,
@@ -118,7 +118,11 @@ fn lazily(
 }
 
 /// Orders are replayed, and `is_legal` judges the rest. Without patience, windows refute many.
-fn agrees(usual: u64, sizes: Range<u32>, is_legal: impl Fn(&Table, &History<usize, ()>) -> bool) {
+fn agrees(
+    usual: u64,
+    sizes: Range<u32>,
+    is_legal: impl Fn(&StepTable, &History<usize, ()>) -> bool,
+) {
     let (mut legal, mut illegal, mut undecided) = (0, 0, 0);
     for seed in seeds(usual, 40_000 / usual) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
@@ -229,7 +233,7 @@ fn each_limit_ends_it() {
 
 #[test]
 fn a_write_that_depends_on_the_state_is_caught() {
-    let model = Table(vec![[None; STATES], [1, 2, 3, 0].map(Some)]);
+    let model = StepTable(vec![[None; STATES], [1, 2, 3, 0].map(Some)]);
     let answer = lazily(&model, &writes(2, true), &Budget::for_tests(), PATIENCE);
     assert!(matches!(
         answer,

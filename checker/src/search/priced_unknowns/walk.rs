@@ -29,7 +29,7 @@ pub(super) enum WalkEnd {
 }
 
 /// Which of the operations that must happen have happened, by slot, and the state.
-type Place = (StateId, u128);
+type WalkPlace = (StateId, u128);
 
 /// An operation that must happen, was called, and has not returned.
 #[derive(Clone, Copy)]
@@ -76,11 +76,11 @@ pub(super) struct Walk<'a, 'm> {
     offered: Vec<u32>,
     /// By class, the optional operation that was called last.
     latest: Vec<u32>,
-    here: FxHashMap<Place, Way>,
+    here: FxHashMap<WalkPlace, Way>,
     /// Places that are to be gone on from.
-    queue: BinaryHeap<Reverse<(Way, Place)>>,
+    queue: BinaryHeap<Reverse<(Way, WalkPlace)>>,
     /// Places past the next return.
-    next: FxHashMap<Place, Way>,
+    next: FxHashMap<WalkPlace, Way>,
     trails: Trails,
     steps: u64,
     stored: u64,
@@ -233,7 +233,7 @@ impl<'a, 'm> Walk<'a, 'm> {
     }
 
     /// Lets each open operation happen.
-    fn go_on(&mut self, (state, done): Place, way: Way) {
+    fn go_on(&mut self, (state, done): WalkPlace, way: Way) {
         for at in 0..self.open.len() {
             let open = self.open[at];
             if open.may_happen(done)
@@ -257,7 +257,7 @@ impl<'a, 'm> Walk<'a, 'm> {
     }
 
     /// Keeps a way to a place, if there is no cheaper one.
-    fn reach(&mut self, (state, mut done): Place, way: Way) {
+    fn reach(&mut self, (state, mut done): WalkPlace, way: Way) {
         self.steps += 1;
         for at in 0..self.open.len() {
             let open = self.open[at];
@@ -289,7 +289,7 @@ impl<'a, 'm> Walk<'a, 'm> {
         }
     }
 
-    fn is_cheaper(&self, place: Place, cost: i64) -> bool {
+    fn is_cheaper(&self, place: WalkPlace, cost: i64) -> bool {
         self.here.get(&place).is_none_or(|known| cost < known.cost)
     }
 
@@ -315,7 +315,7 @@ impl<'a, 'm> Walk<'a, 'm> {
 
     fn bytes(&self) -> u64 {
         let ways = self.here.capacity() + self.next.capacity() + self.queue.capacity();
-        let known = ways * size_of::<(Way, Place)>() + self.trails.bytes();
+        let known = ways * size_of::<(Way, WalkPlace)>() + self.trails.bytes();
         (known * 2 + self.automaton.bytes() + self.window.bytes()) as u64
     }
 }

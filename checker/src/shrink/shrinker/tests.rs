@@ -16,10 +16,10 @@ use crate::spec::operations::Recorded;
 const SEEDS: u64 = 20_000;
 
 /// What some steps make of operations that have an order.
-type Steps = fn(&Shrinker<'_, Call, Answer>) -> Vec<Vec<Recorded>>;
+type Weakened = fn(&Shrinker<'_, Call, Answer>) -> Vec<Vec<Recorded>>;
 
 /// Takes steps from each history that has an order; how many they were.
-fn still_explained<B: Object>(kind: Kind, steps: Steps) -> usize {
+fn still_explained<B: Object>(kind: Kind, steps: Weakened) -> usize {
     let mut taken = 0;
     for seed in 0..SEEDS {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);

@@ -8,12 +8,10 @@ use std::collections::BTreeSet;
 use testimony_checker::Counterexample;
 use testimony_engine::power::{FailedRestart, Outage};
 use testimony_engine::workload::steps;
-use testimony_history::{Answer, Call, CompactHistory, Event, Operation, Outcome};
+use testimony_history::{CompactHistory, Event, Outcome};
 
 use super::denied::process;
-use crate::words::phrase::{self, Instants};
-
-type Recorded = Operation<Call, Answer>;
+use crate::words::phrase::{self, Instants, Recorded};
 
 /// Characters of a value in a sentence.
 const VALUE_MAX: usize = 48;

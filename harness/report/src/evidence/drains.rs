@@ -1,9 +1,9 @@
 //! The dequeues of a drain as a drain again: only so does a file say that they came in turn, and
 //! all between its call and its return.
 
-use testimony_history::{Answer, Call, Operation, Outcome, Value};
+use testimony_history::{Answer, Outcome, Value};
 
-type Recorded = Operation<Call, Answer>;
+use crate::words::phrase::Recorded;
 
 /// The operations, in which those that were recorded as one drain are one.
 pub(super) fn joined(operations: &[Recorded]) -> Vec<Recorded> {

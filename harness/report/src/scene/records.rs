@@ -12,9 +12,9 @@ use testimony_history::{
     Answer, Event, Function, Kind, Model, Order, Outcome, Position, Process, Recording, Value,
 };
 
-use super::Recorded;
 use crate::blame::denied;
 use crate::words::phrase;
+use crate::words::phrase::Recorded;
 
 /// Notes about operations that were left out: without them the table would not add up.
 const OF_OTHERS: [&str; 4] = [SUMMED_UP, OVERWRITES, LATEST, JOINED];

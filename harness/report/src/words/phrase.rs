@@ -4,7 +4,10 @@ use std::sync::Arc;
 
 pub use testimony_engine::number::counted;
 pub(crate) use testimony_engine::number::{count, plural};
-use testimony_history::{Answer, Call, Function, Outcome, Value};
+use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
+
+/// An operation as it was recorded.
+pub(crate) type Recorded = Operation<Call, Answer>;
 
 /// Longest key shown in a sentence, in characters.
 const KEY_MAX: usize = 32;

@@ -11,9 +11,9 @@ mod tests;
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::{Answer, Call, Function, Operation, Outcome, Value};
 
-use super::folding::{Recorded, is_append};
+use super::folding::is_append;
 use crate::sorting::Sorting;
-use crate::spec::operations::{returned_value, select};
+use crate::spec::operations::{Recorded, returned_value, select};
 use crate::spec::values::{canonical, distinct, items};
 
 /// The elements that can be left out; first those that can go while offsets are kept.

@@ -13,8 +13,8 @@ use std::ops::Range;
 
 use testimony_history::{Function, Outcome, Value};
 
-use super::folding::{Recorded, is_append, offset, value, whole};
-use crate::spec::operations::{open, select};
+use super::folding::{is_append, offset, value, whole};
+use crate::spec::operations::{Recorded, open, select};
 pub(crate) use clash::clash;
 
 /// The offsets behind `start` that answers speak of. O(n).

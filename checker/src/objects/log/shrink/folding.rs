@@ -14,14 +14,12 @@
 //! nobody saw any element, but offsets were told, all appends that were told nothing are alike.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
+use testimony_history::{Answer, Call, Function, Outcome, Position, Value};
 
 use crate::shrink::reductions::{ELIDED, Folded};
 use crate::sorting::Sorting;
-use crate::spec::operations::{answer, result};
+use crate::spec::operations::{Recorded, answer, result};
 use crate::spec::values::canonical;
-
-pub(crate) type Recorded = Operation<Call, Answer>;
 
 /// Folds the operations of a log that starts with `start` elements. O(n log n).
 pub(super) fn folded(start: usize, operations: &[Recorded]) -> Option<Folded<Call, Answer>> {

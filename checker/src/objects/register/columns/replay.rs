@@ -40,14 +40,14 @@ pub(crate) fn registers(
 struct PartReplay<'a> {
     history: &'a CompactHistory,
     keys: &'a Keys,
-    registers: Vec<Register>,
+    registers: Vec<RegisterReplay>,
     /// A bit for each operation that has had its turn.
     placed: Vec<u64>,
 }
 
 /// What happened to a register.
 #[derive(Clone)]
-struct Register {
+struct RegisterReplay {
     /// The value that had to be there before; absent if any would do.
     needed: ValueId,
     /// The value that is there afterwards; absent if nothing happened.
@@ -56,8 +56,8 @@ struct Register {
     last_call: u32,
 }
 
-impl Register {
-    const UNTOUCHED: Register = Register {
+impl RegisterReplay {
+    const UNTOUCHED: RegisterReplay = RegisterReplay {
         needed: ValueId::ABSENT,
         left: ValueId::ABSENT,
         first_return: u32::MAX,
@@ -70,7 +70,7 @@ impl<'a> PartReplay<'a> {
         PartReplay {
             history,
             keys,
-            registers: vec![Register::UNTOUCHED; keys.len() as usize],
+            registers: vec![RegisterReplay::UNTOUCHED; keys.len() as usize],
             placed: vec![0; history.len().div_ceil(64)],
         }
     }
@@ -116,7 +116,7 @@ impl<'a> PartReplay<'a> {
             }
             *placed |= more;
         }
-        let touched = |(_, then): &(_, &Register)| then.left != ValueId::ABSENT;
+        let touched = |(_, then): &(_, &RegisterReplay)| then.left != ValueId::ABSENT;
         let registers = self.registers.iter_mut().zip(&piece.registers);
         for (now, then) in registers.filter(touched) {
             let fits = then.needed == ValueId::ABSENT || then.needed == now.left;

@@ -92,7 +92,7 @@ pub(crate) struct KeyVersions {
     pub(super) values: Vec<Value>,
 }
 
-type Op = Operation<KeyedInput<CellInput>, CellOutput>;
+type KeyedCellOp = Operation<KeyedInput<CellInput>, CellOutput>;
 
 impl KeyVersions {
     /// The key whose operations have these numbers, in the order of their calls.
@@ -284,7 +284,13 @@ impl Makers {
     }
 
     /// Notes the version that an operation makes, if it is an update.
-    fn add(&mut self, op: &Op, deed: u32, start: Moment, end: Option<Moment>) -> Option<u32> {
+    fn add(
+        &mut self,
+        op: &KeyedCellOp,
+        deed: u32,
+        start: Moment,
+        end: Option<Moment>,
+    ) -> Option<u32> {
         let made = made(op)?;
         let version = narrow(self.versions.len());
         let several = |maker: &mut Maker| *maker = Maker::Several;
@@ -320,7 +326,7 @@ impl Makers {
     }
 
     /// What an operation saw, or sees if it takes effect.
-    fn sight(&mut self, op: &Op) -> VersionObservation {
+    fn sight(&mut self, op: &KeyedCellOp) -> VersionObservation {
         let seen = match &op.outcome {
             testimony_history::Outcome::Completed(output) => Some(output),
             _ => None,
@@ -462,7 +468,7 @@ impl Makers {
 
 /// What an operation makes, if it takes effect. A compare-and-set of a value with itself makes
 /// nothing.
-fn made(op: &Op) -> Option<Made<'_>> {
+fn made(op: &KeyedCellOp) -> Option<Made<'_>> {
     const NOTHING: &Value = &Value::Null;
     let told_no = matches!(
         op.outcome,

@@ -22,7 +22,7 @@ const INITIAL: u32 = 0;
 
 /// What an operation does or says, as far as blocks go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Part {
+pub(super) enum BlockRole {
     /// It is one of a block: it makes or sees its value.
     OfBlock,
     /// It leaves nothing; `found` if it says that there was something.
@@ -54,7 +54,7 @@ pub(super) struct Block {
 /// A cell as blocks, and what else happens to it.
 pub(super) struct Blocks {
     /// What each operation is.
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<BlockRole>,
     pub(super) all: Vec<Block>,
     /// The operations of each block in their order, one block after the other.
     pub(super) members: Vec<u32>,
@@ -91,7 +91,7 @@ struct Builder<'a> {
     /// The value that each operation sees, and the one that it makes.
     sees: Vec<u32>,
     makes: Vec<u32>,
-    parts: Vec<Part>,
+    parts: Vec<BlockRole>,
     blocks: Vec<Block>,
     members: Vec<u32>,
 }
@@ -156,7 +156,7 @@ impl<'a> Builder<'a> {
             let makes = self.makes[number];
             let unseen = makes != NONE && !self.made[makes as usize].seen;
             if unseen && self.ops[number].returned.is_none() {
-                *part = Part::Dropped;
+                *part = BlockRole::Dropped;
             }
         }
         let timeline = Timeline::of(self.ops);
@@ -165,22 +165,22 @@ impl<'a> Builder<'a> {
     }
 
     /// Understands an operation.
-    fn part(&mut self, number: usize) -> Result<Part, NoBlocks> {
+    fn part(&mut self, number: usize) -> Result<BlockRole, NoBlocks> {
         let ops = self.ops;
         let part = match (&ops[number].input, &ops[number].seen) {
             (CellInput::Read, Some(CellOutput::Value(value))) => self.sees_value(number, value),
-            (CellInput::Contains, Some(CellOutput::Was(true))) => Part::SawSomething,
+            (CellInput::Contains, Some(CellOutput::Was(true))) => BlockRole::SawSomething,
             (CellInput::Contains | CellInput::Remove, Some(CellOutput::Was(false))) => {
-                Part::SawNothing
+                BlockRole::SawNothing
             }
-            (CellInput::Remove, Some(CellOutput::Was(true))) => Part::Removes { found: true },
+            (CellInput::Remove, Some(CellOutput::Was(true))) => BlockRole::Removes { found: true },
             (CellInput::Remove, Some(CellOutput::Done) | None)
             | (CellInput::Write(Value::Null), Some(CellOutput::Done) | None) => {
-                Part::Removes { found: false }
+                BlockRole::Removes { found: false }
             }
             (CellInput::Write(value), Some(CellOutput::Done) | None) => {
                 self.makes[number] = self.number(value);
-                Part::OfBlock
+                BlockRole::OfBlock
             }
             (CellInput::Cas(old, _), Some(CellOutput::NotSwapped(Some(actual)))) => {
                 if actual == old {
@@ -191,24 +191,29 @@ impl<'a> Builder<'a> {
             (CellInput::Cas(old, new), Some(CellOutput::Swapped) | None) => {
                 self.swaps(number, old, new)?
             }
-            (CellInput::Contains, Some(CellOutput::Done)) => Part::Blind,
-            (CellInput::Read | CellInput::Contains, None) => Part::Dropped,
+            (CellInput::Contains, Some(CellOutput::Done)) => BlockRole::Blind,
+            (CellInput::Read | CellInput::Contains, None) => BlockRole::Dropped,
             _ => return Err(NoBlocks::NotCovered),
         };
         Ok(part)
     }
 
-    fn sees_value(&mut self, number: usize, value: &'a Value) -> Part {
+    fn sees_value(&mut self, number: usize, value: &'a Value) -> BlockRole {
         if *value == Value::Null {
-            return Part::SawNothing;
+            return BlockRole::SawNothing;
         }
         let value = self.number(value);
         self.sees[number] = value;
         self.made[value as usize].seen = true;
-        Part::OfBlock
+        BlockRole::OfBlock
     }
 
-    fn swaps(&mut self, number: usize, old: &'a Value, new: &'a Value) -> Result<Part, NoBlocks> {
+    fn swaps(
+        &mut self,
+        number: usize,
+        old: &'a Value,
+        new: &'a Value,
+    ) -> Result<BlockRole, NoBlocks> {
         let swapped = self.ops[number].seen.is_some();
         if *old == Value::Null || *new == Value::Null {
             return Err(NoBlocks::NotCovered);
@@ -217,7 +222,7 @@ impl<'a> Builder<'a> {
             return Ok(if swapped {
                 self.sees_value(number, old)
             } else {
-                Part::Dropped
+                BlockRole::Dropped
             });
         }
         let (old, new) = (self.number(old), self.number(new));
@@ -228,7 +233,7 @@ impl<'a> Builder<'a> {
             self.made[old as usize].seen = true;
             self.made[new as usize].seen = true;
         }
-        Ok(Part::OfBlock)
+        Ok(BlockRole::OfBlock)
     }
 
     /// Finds out who made what was seen, and which value follows which.

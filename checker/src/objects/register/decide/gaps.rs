@@ -22,7 +22,7 @@ use std::collections::BinaryHeap;
 use testimony_history::Value;
 
 use super::CellOp;
-use super::blocks::{Block, Blocks, Built, Part, build};
+use super::blocks::{Block, BlockRole, Blocks, Built, build};
 use crate::decide::hints::PartitionResult;
 use crate::decide::timeline::{Event, NEVER, Point, Timeline};
 use crate::spec::partition::narrow;
@@ -189,12 +189,12 @@ impl GapFiller<'_> {
     fn call(&mut self, op: u32) {
         let by_return = Reverse((self.timeline.returns[op as usize], op));
         match self.blocks.parts[op as usize] {
-            Part::OfBlock | Part::Dropped => {}
-            Part::Blind => self.happens(op),
-            Part::Removes { .. } => self.removals.push(by_return),
-            Part::SawNothing if self.present => self.saw_nothing.push(by_return),
-            Part::SawSomething if !self.present => self.saw_something.push(op),
-            Part::SawNothing | Part::SawSomething => self.happens(op),
+            BlockRole::OfBlock | BlockRole::Dropped => {}
+            BlockRole::Blind => self.happens(op),
+            BlockRole::Removes { .. } => self.removals.push(by_return),
+            BlockRole::SawNothing if self.present => self.saw_nothing.push(by_return),
+            BlockRole::SawSomething if !self.present => self.saw_something.push(op),
+            BlockRole::SawNothing | BlockRole::SawSomething => self.happens(op),
         }
     }
 
@@ -203,13 +203,13 @@ impl GapFiller<'_> {
             return Ok(());
         }
         match self.blocks.parts[op as usize] {
-            Part::OfBlock | Part::Blind | Part::Dropped => Ok(()),
-            Part::Removes { .. } | Part::SawNothing if self.certain.is_some() => {
+            BlockRole::OfBlock | BlockRole::Blind | BlockRole::Dropped => Ok(()),
+            BlockRole::Removes { .. } | BlockRole::SawNothing if self.certain.is_some() => {
                 Err(Stuck::Contradiction)
             }
-            Part::Removes { .. } | Part::SawNothing => self.remove(),
-            Part::SawSomething if self.uncertain.is_empty() => Err(Stuck::NotCovered),
-            Part::SawSomething => {
+            BlockRole::Removes { .. } | BlockRole::SawNothing => self.remove(),
+            BlockRole::SawSomething if self.uncertain.is_empty() => Err(Stuck::NotCovered),
+            BlockRole::SawSomething => {
                 self.guessed = true;
                 self.bury();
                 Ok(())
@@ -223,7 +223,7 @@ impl GapFiller<'_> {
             return Err(Stuck::Contradiction);
         };
         self.bury();
-        if self.blocks.parts[op as usize] == (Part::Removes { found: true }) && !self.present {
+        if self.blocks.parts[op as usize] == (BlockRole::Removes { found: true }) && !self.present {
             return Err(Stuck::NotCovered);
         }
         self.happens(op);

@@ -7,16 +7,16 @@ use std::collections::vec_deque::Iter;
 use testimony_history::Value;
 
 /// A moment in the register's time. No two events have one moment.
-pub(crate) type Moment = u64;
+pub(crate) type RegisterMoment = u64;
 
 /// The zone of a value that an operation is known to have written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct WrittenZone {
     /// The first return of an operation that wrote or read it. It never changes, and names the
     /// zone.
-    pub(super) f: Moment,
+    pub(super) f: RegisterMoment,
     /// The last call of such an operation.
-    pub(super) s: Moment,
+    pub(super) s: RegisterMoment,
     pub(super) value: Value,
 }
 
@@ -25,11 +25,11 @@ pub(super) struct WrittenZone {
 pub(super) struct Line {
     zones: VecDeque<WrittenZone>,
     /// No operation that was called earlier can still say what it read.
-    horizon: Moment,
+    horizon: RegisterMoment,
     /// The last call in a zone that began before the horizon, and the zone.
-    last: (Moment, Moment),
+    last: (RegisterMoment, RegisterMoment),
     /// The last call in any other such zone.
-    second: Moment,
+    second: RegisterMoment,
 }
 
 impl Line {
@@ -62,7 +62,7 @@ impl Line {
 
     /// Adds the zone of a value that is first known to be there now. It is in nobody's way: nothing
     /// has been called after now.
-    pub(super) fn begin(&mut self, now: Moment, last_call: Moment, value: Value) {
+    pub(super) fn begin(&mut self, now: RegisterMoment, last_call: RegisterMoment, value: Value) {
         self.zones.push_back(WrittenZone {
             f: now,
             s: last_call,
@@ -77,7 +77,7 @@ impl Line {
     /// the earlier ones it was compared before. Until there is a conflict, those of them that began
     /// after `f` have an operation that was open at `f`, and the others began while one operation
     /// of this zone was open. So the time is O(operations open at once), amortized.
-    pub(super) fn extend(&mut self, f: Moment, called: Moment) -> bool {
+    pub(super) fn extend(&mut self, f: RegisterMoment, called: RegisterMoment) -> bool {
         let at = self.began_before(f);
         let last_call = self.zones[at].s;
         if called <= last_call {
@@ -101,7 +101,11 @@ impl Line {
     }
 
     /// Moves the horizon, and forgets the zones of values that cannot be there any more.
-    pub(super) fn move_horizon(&mut self, horizon: Moment, mut forget: impl FnMut(WrittenZone)) {
+    pub(super) fn move_horizon(
+        &mut self,
+        horizon: RegisterMoment,
+        mut forget: impl FnMut(WrittenZone),
+    ) {
         for at in self.began_before(self.horizon)..self.began_before(horizon) {
             let WrittenZone { f, s, .. } = self.zones[at];
             self.note(f, s);
@@ -125,7 +129,7 @@ impl Line {
     }
 
     /// The last call in a zone that began before the horizon is this, at least.
-    fn note(&mut self, f: Moment, called: Moment) {
+    fn note(&mut self, f: RegisterMoment, called: RegisterMoment) {
         if f == self.last.1 {
             self.last.0 = self.last.0.max(called);
         } else if called > self.last.0 {
@@ -137,7 +141,7 @@ impl Line {
     }
 
     /// How many zones began before a moment.
-    fn began_before(&self, moment: Moment) -> usize {
+    fn began_before(&self, moment: RegisterMoment) -> usize {
         self.zones.partition_point(|zone| zone.f < moment)
     }
 }

@@ -14,16 +14,16 @@ use crate::spec::budget::Budget;
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
 
-type CellOp = Op<CellInput, CellOutput>;
+type RegisterOp = Op<CellInput, CellOutput>;
 
 /// The operations of one register, and how many values there are.
 #[derive(Debug, Default)]
-struct Rows {
+struct ZoneRows {
     rows: Vec<ZoneRow>,
     values: usize,
 }
 
-impl Rows {
+impl ZoneRows {
     fn push(&mut self, called: u32, returned: u32, saw: u32, made: u32) {
         self.rows.push(ZoneRow {
             called: called + 1,
@@ -82,7 +82,7 @@ impl Rows {
     }
 }
 
-impl Times for Rows {
+impl Times for ZoneRows {
     fn called(&self, row: u32) -> u32 {
         self.rows[row as usize].called
     }
@@ -94,7 +94,7 @@ impl Times for Rows {
 
 /// A register under random load: each operation takes effect at a moment between its call and its
 /// return, so there is an order; then some saw something else after all.
-fn register(operations: u32, width: u32, lies: f64, rng: &mut impl Rng) -> Rows {
+fn register(operations: u32, width: u32, lies: f64, rng: &mut impl Rng) -> ZoneRows {
     let mut spans: Vec<(u32, u32, u32)> = (0..operations)
         .map(|at| {
             let called = 10 * at + rng.random_range(0..10);
@@ -139,8 +139,8 @@ fn register(operations: u32, width: u32, lies: f64, rng: &mut impl Rng) -> Rows 
 }
 
 /// No operations yet, of one register with so many values.
-fn with_values(values: u32) -> Rows {
-    Rows {
+fn with_values(values: u32) -> ZoneRows {
+    ZoneRows {
         rows: Vec::new(),
         values: values as usize,
     }
@@ -168,7 +168,7 @@ fn places(spans: &[(u32, u32, u32)], tied: bool) -> Vec<(u32, u32)> {
 }
 
 /// The rows as operations of a cell.
-fn ops(rows: &Rows, chosen: &[u32], weakened: &[u32]) -> Vec<CellOp> {
+fn ops(rows: &ZoneRows, chosen: &[u32], weakened: &[u32]) -> Vec<RegisterOp> {
     let value = |id: u32| Value::Int(i64::from(id));
     let op = |&number: &u32| {
         let ZoneRow {
@@ -200,7 +200,7 @@ fn ops(rows: &Rows, chosen: &[u32], weakened: &[u32]) -> Vec<CellOp> {
     chosen.iter().map(op).collect()
 }
 
-fn has_order(ops: &[CellOp]) -> bool {
+fn has_order(ops: &[RegisterOp]) -> bool {
     let budget = Budget::for_tests();
     let limits = Limits {
         steps: budget.steps,
@@ -216,7 +216,7 @@ fn has_order(ops: &[CellOp]) -> bool {
 }
 
 /// Replays an order and believes nothing.
-fn explains(ops: &[CellOp], order: &[u32]) -> bool {
+fn explains(ops: &[RegisterOp], order: &[u32]) -> bool {
     let model = Cell::new(Value::Int(0));
     let (mut state, mut latest) = (model.init(), 0);
     let mut seen = BTreeMap::new();
@@ -236,7 +236,7 @@ fn explains(ops: &[CellOp], order: &[u32]) -> bool {
 }
 
 /// Judges and checks what is said; whether there is an order.
-fn judged(rows: &Rows, seed: u64) -> bool {
+fn judged(rows: &ZoneRows, seed: u64) -> bool {
     let all: Vec<u32> = (0..).zip(&rows.rows).map(|(number, _)| number).collect();
     let whole = ops(rows, &all, &[]);
     let zoned = rows.judge();
@@ -304,7 +304,7 @@ fn long_registers_are_judged_as_by_the_search() {
 }
 
 /// The rows of two registers in the order of their calls. Times of the second are a little later.
-fn side_by_side(one: &Rows, other: &Rows) -> (Rows, Vec<(u32, u32)>) {
+fn side_by_side(one: &ZoneRows, other: &ZoneRows) -> (ZoneRows, Vec<(u32, u32)>) {
     let mut all: Vec<(ZoneRow, (u32, u32))> = Vec::new();
     for (register, rows) in [(0, one), (1, other)] {
         for (number, row) in (0..).zip(&rows.rows) {
@@ -321,7 +321,7 @@ fn side_by_side(one: &Rows, other: &Rows) -> (Rows, Vec<(u32, u32)>) {
     all.sort_by_key(|(row, _)| row.called);
     let (rows, numbers) = all.into_iter().unzip();
     let values = one.values.max(other.values);
-    (Rows { rows, values }, numbers)
+    (ZoneRows { rows, values }, numbers)
 }
 
 #[test]

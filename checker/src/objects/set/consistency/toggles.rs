@@ -7,7 +7,7 @@
 use rustc_hash::FxHashMap;
 use testimony_history::{Outcome, Value};
 
-use super::{Op, says};
+use super::{KeyedSetOp, says};
 use crate::consistency::staleness::Stale;
 use crate::consistency::time::{Moment, NEVER};
 use crate::objects::set::model::{SetInput, SetOutput};
@@ -30,11 +30,11 @@ struct ElementToggles {
 }
 
 /// An operation that completed, or may have happened: its number and its span.
-pub(super) type Effect<'a> = (u32, &'a Op, (Moment, Option<Moment>));
+pub(super) type ToggleEffect<'a> = (u32, &'a KeyedSetOp, (Moment, Option<Moment>));
 
 /// The stale answers about elements that come and go, in the order of their calls; `None` if there
 /// are too many to look at. O(answers · elements · log n).
-pub(super) fn stale(elements: &[(&Value, bool)], deeds: &[Effect<'_>]) -> Option<Vec<Stale>> {
+pub(super) fn stale(elements: &[(&Value, bool)], deeds: &[ToggleEffect<'_>]) -> Option<Vec<Stale>> {
     let reads = deeds
         .iter()
         .filter(|deed| deed.1.input.input == SetInput::Read);
@@ -72,7 +72,7 @@ impl<'a> Toggles<'a> {
     }
 
     /// Takes note of an operation, in the order of calls.
-    fn see(&mut self, &(source, operation, (start, end)): &Effect<'_>) {
+    fn see(&mut self, &(source, operation, (start, end)): &ToggleEffect<'_>) {
         let (element, there) = match &operation.input.input {
             SetInput::Add(element) => (element, 1),
             SetInput::Remove(element) => (element, 0),
@@ -93,7 +93,7 @@ impl<'a> Toggles<'a> {
     }
 
     /// What a completed operation found of each element.
-    fn found(&self, operation: &Op) -> Box<dyn Iterator<Item = (usize, bool)> + '_> {
+    fn found(&self, operation: &KeyedSetOp) -> Box<dyn Iterator<Item = (usize, bool)> + '_> {
         let Outcome::Completed(output) = &operation.outcome else {
             return Box::new(std::iter::empty());
         };
@@ -123,7 +123,7 @@ impl<'a> Toggles<'a> {
         }
     }
 
-    fn stale(&self, &(read, operation, (start, end)): &Effect<'_>) -> Option<Stale> {
+    fn stale(&self, &(read, operation, (start, end)): &ToggleEffect<'_>) -> Option<Stale> {
         let end = end?;
         // An operation is never the reason to doubt its own answer.
         let doubts = !says(operation, false);

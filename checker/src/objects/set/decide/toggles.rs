@@ -51,12 +51,16 @@ pub(super) fn toggle(
 }
 
 /// The places of the events of each element, one element after the other.
-struct ByElement {
+struct EventsByElement {
     starts: Vec<u32>,
     places: Vec<u32>,
 }
 
-fn events_by_element(elements: &Elements<'_>, chosen: &[bool], timeline: &Timeline) -> ByElement {
+fn events_by_element(
+    elements: &Elements<'_>,
+    chosen: &[bool],
+    timeline: &Timeline,
+) -> EventsByElement {
     let element = |event: &Event| {
         let (Event::Call(op) | Event::Return(op)) = *event;
         elements
@@ -79,10 +83,10 @@ fn events_by_element(elements: &Elements<'_>, chosen: &[bool], timeline: &Timeli
             *at += 1;
         }
     }
-    ByElement { starts, places }
+    EventsByElement { starts, places }
 }
 
-impl ByElement {
+impl EventsByElement {
     fn range(&self, element: usize) -> std::ops::Range<usize> {
         self.starts[element] as usize..self.starts[element + 1] as usize
     }

@@ -8,12 +8,10 @@
 //! removal, the right one last, unless one that was open came last. The rest goes on as before.
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Answer, Call, Function, Operation, Outcome, Position, Value};
+use testimony_history::{Function, Outcome, Position, Value};
 
-use crate::spec::operations::{select, unanswered};
+use crate::spec::operations::{Recorded, select, unanswered};
 use crate::spec::values::canonical;
-
-pub(crate) type Recorded = Operation<Call, Answer>;
 
 /// The operations of a set since a moment, and those that tell what it can have been by then. O(n).
 pub(super) fn since(

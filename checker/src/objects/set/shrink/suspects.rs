@@ -5,7 +5,7 @@
 use rustc_hash::FxHashMap;
 use testimony_history::{Call, Function, Outcome, Position, Value};
 
-use super::late_start::Recorded;
+use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
 use crate::spec::values::canonical;
 

@@ -9,8 +9,8 @@ use std::ops::Range;
 use rustc_hash::FxHashMap;
 use testimony_history::{Function, Position, Value};
 
-use crate::objects::log::shrink::folding::{Recorded, is_append, offset, whole};
-use crate::spec::operations::answer;
+use crate::objects::log::shrink::folding::{is_append, offset, whole};
+use crate::spec::operations::{Recorded, answer};
 
 /// An element that was seen at an offset by some time.
 #[derive(Clone, Copy)]

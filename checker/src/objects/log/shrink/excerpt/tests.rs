@@ -5,7 +5,7 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{Model as Kind, RecordedHistory};
 
 use super::*;
-use crate::objects::tests::excerpts::Tally;
+use crate::objects::tests::excerpts::ExcerptTally;
 use crate::objects::tests::folded::{drawn, is_explained};
 use crate::spec::values::items;
 
@@ -24,7 +24,7 @@ fn partly_told(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
 
 #[test]
 fn whatever_explains_a_log_explains_its_excerpts() {
-    let mut tally = Tally::default();
+    let mut tally = ExcerptTally::default();
     for seed in 0..6_000 {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (initial, history) = drawn(Kind::Log, rng);

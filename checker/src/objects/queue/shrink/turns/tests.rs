@@ -5,12 +5,12 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::Model as Kind;
 
 use super::*;
-use crate::objects::tests::excerpts::Tally;
+use crate::objects::tests::excerpts::ExcerptTally;
 use crate::objects::tests::folded::drawn;
 
 #[test]
 fn whatever_explains_a_queue_explains_some_of_its_turns() {
-    let mut tally = Tally::default();
+    let mut tally = ExcerptTally::default();
     for seed in 0..20_000 {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (initial, history) = drawn(Kind::Queue, rng);

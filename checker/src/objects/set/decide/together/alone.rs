@@ -29,7 +29,7 @@ struct LoneElement<'a> {
 
 /// When an operation happens: from one place to another.
 #[derive(Clone, Copy)]
-struct Span {
+struct PlaceSpan {
     op: u32,
     from: u32,
     until: u32,
@@ -77,12 +77,12 @@ impl<'a> Alone<'a> {
             .map(|(s, &l)| (l, s.read))
             .collect();
         for (number, element) in (0..).zip(&self.elements) {
-            let spans = element.members.iter().map(|&op| Span {
+            let spans = element.members.iter().map(|&op| PlaceSpan {
                 op,
                 from: at(self.timeline.calls[op as usize]),
                 until: at(self.timeline.returns[op as usize]),
             });
-            let spans: Vec<Span> = spans.collect();
+            let spans: Vec<PlaceSpan> = spans.collect();
             let looks = self.looks(number, &spans, sights, &looks);
             let (spans, found) = self.search(number, spans, looks);
             let SearchAnswer::Order(order) = found.answer else {
@@ -104,12 +104,12 @@ impl<'a> Alone<'a> {
     /// Looks for an element for which there is no order.
     pub(super) fn refute(&self, found: &mut Found) {
         for number in 0..narrow(self.elements.len()) {
-            let span = |op: u32| Span {
+            let span = |op: u32| PlaceSpan {
                 op,
                 from: self.timeline.calls[op as usize],
                 until: self.timeline.returns[op as usize],
             };
-            let spans: Vec<Span> = self.elements[number as usize]
+            let spans: Vec<PlaceSpan> = self.elements[number as usize]
                 .members
                 .iter()
                 .map(|&op| span(op))
@@ -131,16 +131,16 @@ impl<'a> Alone<'a> {
     fn telling(
         &self,
         element: u32,
-        spans: &[Span],
-        reads: impl Iterator<Item = Span>,
-    ) -> Vec<Span> {
+        spans: &[PlaceSpan],
+        reads: impl Iterator<Item = PlaceSpan>,
+    ) -> Vec<PlaceSpan> {
         let mut events: Vec<u32> = spans
             .iter()
             .flat_map(|span| [span.from, span.until])
             .collect();
         events.sort_unstable();
         let mut told = [NONE; 2];
-        let tells = |read: &Span| {
+        let tells = |read: &PlaceSpan| {
             let after = events.partition_point(|&event| event < read.from);
             if after != events.partition_point(|&event| event < read.until) {
                 return true;
@@ -155,10 +155,10 @@ impl<'a> Alone<'a> {
     fn looks(
         &self,
         element: u32,
-        spans: &[Span],
+        spans: &[PlaceSpan],
         sights: &[WholeRead],
         looks: &[u32],
-    ) -> Vec<Span> {
+    ) -> Vec<PlaceSpan> {
         let mut events: Vec<u32> = spans
             .iter()
             .flat_map(|span| [span.from, span.until])
@@ -172,7 +172,7 @@ impl<'a> Alone<'a> {
         let alike = |one: usize, other: usize| all.get(one) == all.get(other);
         let inner = |at: usize| at > 0 && alike(at - 1, at) && alike(at, at + 1);
         let outer = (0..sights.len()).filter(|&at| !inner(at));
-        let span = |at: usize| Span {
+        let span = |at: usize| PlaceSpan {
             op: sights[at].read,
             from: looks[at],
             until: looks[at],
@@ -187,7 +187,12 @@ impl<'a> Alone<'a> {
     }
 
     /// Searches one element; returns what was searched as well.
-    fn search(&self, number: u32, mut spans: Vec<Span>, reads: Vec<Span>) -> (Vec<Span>, Found) {
+    fn search(
+        &self,
+        number: u32,
+        mut spans: Vec<PlaceSpan>,
+        reads: Vec<PlaceSpan>,
+    ) -> (Vec<PlaceSpan>, Found) {
         let element = &self.elements[number as usize];
         let Some(value) = element.value else {
             // Nothing is done to it.
@@ -195,7 +200,7 @@ impl<'a> Alone<'a> {
         };
         spans.extend(reads);
         spans.order_by(|span| span.from);
-        let op = |span: &Span| {
+        let op = |span: &PlaceSpan| {
             let op = &self.ops[span.op as usize];
             let read = self.reads.seen(span.op).is_some();
             let was = SetOutput::Was(self.saw(span.op, number));

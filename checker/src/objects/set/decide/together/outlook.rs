@@ -38,7 +38,7 @@ struct Outlook {
 
 /// What is open after an event of an element.
 #[derive(Clone, Debug, Default)]
-struct Moment {
+struct OpenAfterEvent {
     /// Operations that must happen: the slot, what is done, and the place of the return. Who
     /// returns first is first.
     open: Vec<(u32, SetEffect, u32)>,
@@ -52,7 +52,7 @@ struct Moment {
 pub(super) struct Outlooks {
     known: Interner<Outlook>,
     /// The moments of each element, the first before all of its events.
-    moments: Vec<Vec<Moment>>,
+    moments: Vec<Vec<OpenAfterEvent>>,
     /// Places of calls that can make an element be missing, and be there.
     makers: Vec<[Vec<u32>; 2]>,
     after: FxHashMap<u32, u32>,
@@ -68,7 +68,7 @@ impl Outlooks {
     pub(super) fn of(ops: &[SetOp], elements: &Elements<'_>, timeline: &Timeline) -> Option<Self> {
         let mut outlooks = Outlooks {
             known: Interner::new(),
-            moments: vec![vec![Moment::default()]; elements.count()],
+            moments: vec![vec![OpenAfterEvent::default()]; elements.count()],
             makers: vec![Default::default(); elements.count()],
             after: FxHashMap::default(),
             seen: FxHashMap::default(),
@@ -219,7 +219,7 @@ impl Outlooks {
     }
 }
 
-impl Moment {
+impl OpenAfterEvent {
     /// Every way that some ways lead to by what is open, sorted; or as many as are worth knowing.
     fn all_from(&self, mut open: Vec<ElementPath>) -> Vec<ElementPath> {
         let mut all: FxHashMap<(bool, u64), Vec<[u16; 2]>> = FxHashMap::default();
