@@ -1,6 +1,8 @@
 //! What an examination answers.
 
-use testimony_history::{Answer as Told, Call, Operation, Value};
+use testimony_history::{Answer as Told, Call, Operation, Promise, Value};
+
+use crate::spec::verdict::Standing;
 
 /// What a history is besides not linearizable.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -161,6 +163,19 @@ pub struct Guarantees {
     pub writes_follow_reads: Answer,
 }
 
+impl Guarantees {
+    /// Each answer with the promise that [`promises`](crate::promises) judges in depth.
+    pub fn by_promise(&self) -> [(Promise, &Answer); 5] {
+        [
+            (Promise::Sequential, &self.sequential_consistency),
+            (Promise::ReadYourWrites, &self.read_your_writes),
+            (Promise::MonotonicReads, &self.monotonic_reads),
+            (Promise::MonotonicWrites, &self.monotonic_writes),
+            (Promise::WritesFollowReads, &self.writes_follow_reads),
+        ]
+    }
+}
+
 /// Whether a promise was kept.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Answer {
@@ -183,6 +198,17 @@ pub enum Answer {
         /// How many pairs were tested all the same.
         tested: u64,
     },
+}
+
+impl Answer {
+    /// The answer without its evidence.
+    pub fn standing(&self) -> Standing {
+        match self {
+            Answer::Holds { .. } => Standing::Holds,
+            Answer::Broken { .. } => Standing::Broken,
+            Answer::Unknown { .. } => Standing::Undecided,
+        }
+    }
 }
 
 /// Why a history does not settle whether a promise was kept.

@@ -1,13 +1,15 @@
 //! The decider of each promise agrees with its definition, on histories and on counterexamples.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use testimony_checker::examination::examine;
 use testimony_checker::promises::Inquiry;
-use testimony_checker::{Budget, Reason, Verdict};
-use testimony_history::{Model, Promise};
+use testimony_checker::{Budget, Reason, Standing, Verdict};
+use testimony_history::{Model, Promise, RecordedHistory, Value};
 
 use crate::promised::definitions::keeps;
-use crate::promised::{clock_error, history};
+use crate::promised::{clock_error, history, rounds};
 use crate::seeds::seeds;
 
 fn agrees_with_the_definitions(model: Model) {
@@ -97,4 +99,79 @@ fn promises_of_queues_are_judged_as_defined() {
 #[test]
 fn promises_of_locks_are_judged_as_defined() {
     agrees_with_the_definitions(Model::Mutex);
+}
+
+/// Each promise that both the quick examination and its decider settle, with their two answers.
+fn both(model: Model, initial: &Value, history: &RecordedHistory) -> Vec<(Promise, [Standing; 2])> {
+    let examination = examine(model, Some(initial), history).expect("it is covered");
+    let inquiry = Inquiry::of(model, Some(initial), history, &Budget::for_tests());
+    let mut both = Vec::from_iter(
+        examination
+            .guarantees
+            .by_promise()
+            .map(|(promise, answer)| {
+                (
+                    promise,
+                    [answer.standing(), inquiry.judge(promise).verdict.standing()],
+                )
+            }),
+    );
+    both.retain(|it| !it.1.contains(&Standing::Undecided));
+    both
+}
+
+/// The two define the session guarantees alike as long as every answer shows updates that had
+/// returned; `docs/reference/staleness.md` lists how they differ otherwise.
+#[test]
+fn the_examination_and_the_promises_agree_on_one_key() {
+    let mut seen = BTreeSet::new();
+    for model in [Model::Register, Model::Counter, Model::Set, Model::Log] {
+        for seed in seeds(60, 4) {
+            let (initial, history) = rounds(model, seed);
+            for (promise, [quick, decided]) in both(model, &initial, &history) {
+                assert_eq!(
+                    quick, decided,
+                    "{model}, {promise}, seed {seed}:\n{history:?}"
+                );
+                seen.insert((promise.to_string(), quick.name()));
+            }
+        }
+    }
+    assert_eq!(
+        seen.len(),
+        10,
+        "each of five promises held and broke: {seen:?}"
+    );
+}
+
+/// Only a promise follows a session past an unknown outcome, so it may find more.
+#[test]
+fn both_decide_sequential_consistency_alike_on_any_history_of_one_key() {
+    let mut seen = BTreeSet::new();
+    for model in [
+        Model::CasRegister,
+        Model::Kv,
+        Model::Counter,
+        Model::Set,
+        Model::Log,
+    ] {
+        for seed in seeds(60, 5) {
+            let (initial, history) = history(model, seed);
+            let all = history.operations();
+            if all.iter().any(|it| it.input.key != all[0].input.key) {
+                continue;
+            }
+            let goes_on = all
+                .iter()
+                .any(|it| history.client(it.process) != it.process);
+            if let [(Promise::Sequential, [quick, decided]), ..] =
+                both(model, &initial, &history)[..]
+            {
+                let agrees = quick == decided || (goes_on && decided == Standing::Broken);
+                assert!(agrees, "{model}, seed {seed}:\n{history:?}");
+                seen.insert(quick.name());
+            }
+        }
+    }
+    assert_eq!(seen.len(), 2, "it held and broke");
 }

@@ -222,3 +222,47 @@ pub(crate) fn history(model: Model, seed: u64) -> (Value, RecordedHistory) {
     let paired = Recording::from_events(header, events).history(model);
     (initial, paired.expect("the events pair").0)
 }
+
+/// An initial value, and a history of one key in rounds: some clients update at once, each with a
+/// new value, or some read at once, each from a replica that has missed some earlier updates.
+pub(crate) fn rounds(model: Model, seed: u64) -> (Value, RecordedHistory) {
+    let random = &mut ChaCha8Rng::seed_from_u64(seed);
+    let (initial, update) = match model {
+        Model::Register => (Value::Null, F::Write),
+        Model::Counter => (Value::Int(0), F::Add),
+        Model::Set => (Value::list([]), F::Add),
+        _ => (Value::list([]), F::Append),
+    };
+    let (mut history, mut updates) = (RecordedHistory::builder(), Vec::new());
+    for _ in 0..random.random_range(3..7) {
+        let (reads, mut open) = (random.random_bool(0.5), Vec::new());
+        for process in 0..3 {
+            if random.random_bool(0.5) {
+                continue;
+            }
+            let (f, value) = match reads {
+                true => (F::Read, None),
+                false => (update.clone(), Some(Value::Int(1 << updates.len()))),
+            };
+            let (call, mut answer) = (
+                Call {
+                    f,
+                    key: None,
+                    value,
+                },
+                Answer::default(),
+            );
+            if reads {
+                let seen = Vec::from_iter(updates.iter().filter(|_| random.random_bool(0.75)));
+                answer = reply(model, &initial, &seen, &call);
+            } else {
+                updates.push(call.clone());
+            }
+            open.push((history.invoke(process, call), answer));
+        }
+        for (call, answer) in open {
+            history.complete(call, answer);
+        }
+    }
+    (initial, history.finish())
+}

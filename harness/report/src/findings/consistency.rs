@@ -2,11 +2,12 @@
 
 use serde::Serialize;
 use serde_json::value::Value as Json;
+use testimony_checker::Standing;
 use testimony_checker::examination::{
     Answer, Bucket, Counted, Delta, Doubt, Examination, Example, Guarantees, Missing, StaleRead,
     Unit,
 };
-use testimony_history::{Answer as Told, Call, Function, Operation};
+use testimony_history::{Answer as Told, Call, Function, Operation, Promise};
 
 use crate::words::phrase::{self, json};
 
@@ -17,77 +18,37 @@ const VALUE_MAX: usize = 32;
 /// Operations of an example that are told.
 const EXAMPLE_MAX: usize = 4;
 
-/// A promise and what became of it.
-pub(crate) struct Promise {
-    /// What it is called.
-    pub(crate) name: &'static str,
-    /// Whether it was kept.
-    pub(crate) kept: Kept,
-}
-
-/// Whether a promise was kept, with a few words.
-pub(crate) enum Kept {
-    /// How often it was tested.
-    Holds(String),
-    /// An example.
-    Broken(String),
-    /// Why the history does not settle it.
-    Unknown(String),
-}
-
-/// All promises, the strongest first.
-pub(crate) fn promises(guarantees: &Guarantees) -> [Promise; 5] {
-    named(guarantees).map(|(_, name, answer)| Promise {
-        name,
-        kept: kept(answer),
+/// All promises, the strongest first: a name, its standing, and how often it was tested, an example
+/// that breaks it, or why it is undecided.
+pub(crate) fn promises(guarantees: &Guarantees) -> [(String, Standing, String); 5] {
+    guarantees.by_promise().map(|(promise, answer)| {
+        let name = match promise {
+            Promise::Sequential => {
+                "sequential consistency per key (real time left aside)".to_owned()
+            }
+            other => other.to_string().replace('-', " "),
+        };
+        (name, answer.standing(), because(answer))
     })
 }
 
-/// The names for programs and for people.
-fn named(guarantees: &Guarantees) -> [(&'static str, &'static str, &Answer); 5] {
-    [
-        (
-            "sequential_consistency",
-            "sequential consistency per key (real time left aside)",
-            &guarantees.sequential_consistency,
-        ),
-        (
-            "read_your_writes",
-            "read your writes",
-            &guarantees.read_your_writes,
-        ),
-        (
-            "monotonic_reads",
-            "monotonic reads",
-            &guarantees.monotonic_reads,
-        ),
-        (
-            "monotonic_writes",
-            "monotonic writes",
-            &guarantees.monotonic_writes,
-        ),
-        (
-            "writes_follow_reads",
-            "writes follow reads",
-            &guarantees.writes_follow_reads,
-        ),
-    ]
+/// The word for a standing. These reports were released with `unknown` for undecided.
+pub(crate) fn word(standing: Standing) -> &'static str {
+    match standing {
+        Standing::Undecided => "unknown",
+        other => other.name(),
+    }
 }
 
-fn kept(answer: &Answer) -> Kept {
+fn because(answer: &Answer) -> String {
     match answer {
-        Answer::Holds { tested } => {
-            Kept::Holds(format!("tested by {}", phrase::counted(*tested, "step")))
+        Answer::Holds { tested } => format!("tested by {}", phrase::counted(*tested, "step")),
+        Answer::Broken { keys, example } if *keys > 1 => {
+            let more = phrase::counted(keys - 1, "more key");
+            format!("{} (and on {more})", example_in_words(example))
         }
-        Answer::Broken { keys, example } => {
-            let on = if *keys > 1 {
-                format!(" (and on {})", phrase::counted(keys - 1, "more key"))
-            } else {
-                String::new()
-            };
-            Kept::Broken(format!("{}{on}", example_in_words(example)))
-        }
-        Answer::Unknown { why, .. } => Kept::Unknown(doubt(*why)),
+        Answer::Broken { example, .. } => example_in_words(example),
+        Answer::Unknown { why, .. } => doubt(*why),
     }
 }
 
@@ -386,7 +347,6 @@ impl Consistency {
 impl Examined {
     fn of(examination: &Examination) -> Self {
         let answers = examination.answers;
-        let guarantees = named(&examination.guarantees);
         let (bound, value) = match examination.delta {
             Delta::Least(delta) => ("exact", Some(delta)),
             Delta::AtLeast(delta) => ("at-least", Some(delta)),
@@ -415,9 +375,11 @@ impl Examined {
                 of: examination.missing.of,
             }),
             delta: DeltaSaid { bound, value },
-            guarantees: guarantees
-                .iter()
-                .map(|(word, _, answer)| ((*word).to_owned(), answered(answer)))
+            guarantees: examination
+                .guarantees
+                .by_promise()
+                .map(guarantee)
+                .into_iter()
                 .collect(),
         }
     }
@@ -450,17 +412,24 @@ fn stale(examination: &Examination) -> Stale {
     }
 }
 
-fn answered(answer: &Answer) -> Json {
-    match answer {
-        Answer::Holds { tested } => serde_json::json!({"answer": "holds", "tested": tested}),
+/// A field of `guarantees`. `promise` and `standing` are the words of `other_promises`.
+fn guarantee((promise, answer): (Promise, &Answer)) -> (String, Json) {
+    let mut object = match answer {
+        Answer::Holds { tested } => serde_json::json!({"tested": tested}),
         Answer::Broken { keys, example } => {
-            let operations = example.operations.iter();
-            let example: Vec<u64> = operations.map(|operation| operation.call.index).collect();
-            serde_json::json!({"answer": "broken", "keys": keys, "example": example})
+            let example = Vec::from_iter(example.operations.iter().map(|it| it.call.index));
+            serde_json::json!({"keys": keys, "example": example})
         }
         Answer::Unknown { why, tested } => {
-            let why = doubt(*why);
-            serde_json::json!({"answer": "unknown", "tested": tested, "why": why})
+            serde_json::json!({"tested": tested, "why": doubt(*why)})
         }
-    }
+    };
+    object["answer"] = word(answer.standing()).into();
+    object["promise"] = promise.to_string().into();
+    object["standing"] = answer.standing().name().into();
+    let field = match promise {
+        Promise::Sequential => "sequential_consistency".to_owned(),
+        other => other.to_string().replace('-', "_"),
+    };
+    (field, object)
 }

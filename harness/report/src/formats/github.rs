@@ -6,9 +6,10 @@ mod page;
 
 use std::fmt::Write as _;
 
+use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
-use crate::findings::consistency::{Kept, Promise, not_examined, promises, staleness};
+use crate::findings::consistency::{not_examined, promises, staleness, word};
 use crate::findings::errors::HEADS;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
@@ -172,13 +173,18 @@ fn consistency(out: &mut String, examination: &Examination) {
         plain(&staleness(examination).join(" "))
     );
     let _ = writeln!(out, "| promise | |\n|---|---|");
-    for Promise { name, kept } in promises(&examination.guarantees) {
-        let said = match kept {
-            Kept::Holds(said) => format!("✅ holds: {}", plain(&said)),
-            Kept::Broken(said) => format!("❌ broken: {}", plain(&said)),
-            Kept::Unknown(said) => format!("❔ unknown: {}", plain(&said)),
+    for (name, standing, because) in promises(&examination.guarantees) {
+        let sign = match standing {
+            Standing::Holds => "✅",
+            Standing::Broken => "❌",
+            Standing::Undecided => "❔",
         };
-        let _ = writeln!(out, "| {name} | {said} |");
+        let _ = writeln!(
+            out,
+            "| {name} | {sign} {}: {} |",
+            word(standing),
+            plain(&because)
+        );
     }
     out.push('\n');
 }

@@ -1,9 +1,10 @@
 //! How bad an illegal history is and what still holds, on a page.
 
 use maud::{Markup, html};
+use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
-use crate::findings::consistency::{Kept, Promise, delta, not_examined, promises, staleness};
+use crate::findings::consistency::{delta, not_examined, promises, staleness, word};
 use crate::formats::html::page::section;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::staleness::staleness as drawn;
@@ -47,17 +48,13 @@ fn table(examination: &Examination) -> Markup {
             table {
                 thead { tr { th { "Promise" } th { "Kept?" } th { "Because" } } }
                 tbody {
-                    @for Promise { name, kept } in promises(&examination.guarantees) {
+                    @for (name, standing, because) in promises(&examination.guarantees) {
                         tr {
                             th scope="row" { (name) }
-                            @match kept {
-                                Kept::Holds(why) => { td { "holds" } td.words { (why) } }
-                                Kept::Broken(why) => {
-                                    td { span.bad { "broken" } }
-                                    td.words { (why) }
-                                }
-                                Kept::Unknown(why) => { td { "unknown" } td.words { (why) } }
-                            }
+                            @if standing == Standing::Broken {
+                                td { span.bad { (word(standing)) } }
+                            } @else { td { (word(standing)) } }
+                            td.words { (because) }
                         }
                     }
                 }

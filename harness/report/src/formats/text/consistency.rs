@@ -1,9 +1,10 @@
 //! How bad an illegal history is and what still holds, on a terminal.
 
+use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
 use crate::findings::consistency::{
-    Kept, UNTESTED, delta, delta_tells_more, not_examined, promises, staleness,
+    UNTESTED, delta, delta_tells_more, not_examined, promises, staleness,
 };
 use crate::formats::text::blocks::Screen;
 
@@ -27,13 +28,11 @@ fn examined(page: &mut Screen, examination: &Examination) {
     }
     wrapped(page, "how bad", &sentences.join(" "));
     let (mut holds, mut unknown) = (Vec::new(), Vec::new());
-    for promise in promises(&examination.guarantees) {
-        match promise.kept {
-            Kept::Holds(_) => holds.push(promise.name),
-            Kept::Broken(example) => {
-                wrapped(page, "broken", &format!("{}: {example}", promise.name));
-            }
-            Kept::Unknown(why) => unknown.push((promise.name, why)),
+    for (name, standing, because) in promises(&examination.guarantees) {
+        match standing {
+            Standing::Holds => holds.push(name),
+            Standing::Broken => wrapped(page, "broken", &format!("{name}: {because}")),
+            Standing::Undecided => unknown.push((name, because)),
         }
     }
     if !holds.is_empty() {
@@ -49,8 +48,8 @@ fn examined(page: &mut Screen, examination: &Examination) {
 }
 
 /// Promises that are undecided for the same reason share a line.
-fn by_reason(unknown: Vec<(&'static str, String)>) -> Vec<(String, Vec<&'static str>)> {
-    let mut lines: Vec<(String, Vec<&'static str>)> = Vec::new();
+fn by_reason(unknown: Vec<(String, String)>) -> Vec<(String, Vec<String>)> {
+    let mut lines: Vec<(String, Vec<String>)> = Vec::new();
     for (name, why) in unknown {
         match lines.iter_mut().find(|(known, _)| *known == why) {
             Some((_, names)) => names.push(name),
