@@ -6,7 +6,8 @@ use testimony_checker::stream::Tickets;
 use testimony_checker::transactions::{Follower, Question};
 use testimony_checker::{Stream, StreamLimits, StreamVerdict, Violation};
 use testimony_history::{
-    EventReader, Format, Header, Level, Model, OnlinePairing, Paired, PlacedEvent, Property, Value,
+    Event, EventReader, Format, Function, Header, Kind, Level, Micro, Model, OnlinePairing, Paired,
+    PlacedEvent, Property, Value,
 };
 
 use crate::files::compression;
@@ -24,7 +25,8 @@ pub(crate) struct Live {
     /// What there is from the header on.
     judge: Option<Judge>,
     /// Operations that completed.
-    pub(crate) completed: u64,
+    completed: u64,
+    shows_an_update: bool,
 }
 
 struct Judge {
@@ -49,6 +51,8 @@ pub(crate) struct LiveEnd {
     pub(crate) operations: u64,
     pub(crate) completed: u64,
     pub(crate) keys: usize,
+    /// Whether an answer showed an update. If none did, the history may have tested nothing.
+    pub(crate) shows_an_update: bool,
 }
 
 impl Live {
@@ -60,6 +64,7 @@ impl Live {
             reader: EventReader::new(),
             judge: None,
             completed: 0,
+            shows_an_update: false,
         }
     }
 
@@ -78,6 +83,8 @@ impl Live {
         }
         self.reader.feed(bytes);
         while let Some(event) = self.next_event(bytes)? {
+            let initial = self.reader.header().and_then(|it| it.initial.as_ref());
+            self.shows_an_update = self.shows_an_update || shows_an_update(&event.event, initial);
             let judge = self.judge()?;
             let pushed = judge.pairing.push(event, &mut judge.paired);
             self.tell(pushed)?;
@@ -143,6 +150,7 @@ impl Live {
             property: judge.property,
             operations: judge.pairing.operations(),
             completed: self.completed,
+            shows_an_update: self.shows_an_update,
             keys,
             verdict,
         })
@@ -229,6 +237,25 @@ fn follower(
         follower.give_up();
     }
     Ok(OnlineCheck::Transactions(Box::new(follower)))
+}
+
+/// Whether an answer differs from what an untouched object gives. In doubt it does not, which only
+/// costs a full check.
+fn shows_an_update(event: &Event, initial: Option<&Value>) -> bool {
+    let is_new = |value: &Value| {
+        let is_empty = matches!(value, Value::List(elements) if elements.is_empty());
+        !is_empty && !matches!(value, Value::Null | Value::Int(0)) && Some(value) != initial
+    };
+    match (&event.f, &event.value) {
+        _ if event.kind != Kind::Ok => false,
+        (Function::Txn, Some(steps)) => {
+            let mut steps = Micro::decode(steps).into_iter().flatten();
+            steps.any(|step| step.verb.reads() && is_new(&step.value))
+        }
+        (Function::Read | Function::Dequeue, Some(value)) => is_new(value),
+        (Function::Cas, _) => event.swapped != Some(false),
+        (f, _) => *f == Function::Acquire || event.result.as_ref().is_some_and(is_new),
+    }
 }
 
 fn no_model(name: &str) -> Failure {

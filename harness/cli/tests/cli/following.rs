@@ -103,6 +103,30 @@ fn a_history_that_goes_quiet_passes_if_it_is_asked_to_end() {
 }
 
 #[test]
+fn a_pass_is_written_to_the_junit_file() {
+    let words = ["--until-quiet", "300ms", "--junit", "junit.xml"];
+    let (folder, child) = followed(&history(50, false), &words);
+    answer_of(child).exits_with(0);
+    let xml = fs::read_to_string(folder.path().join("junit.xml")).expect("it was written");
+    assert!(
+        xml.contains("tests=\"1\" failures=\"0\" errors=\"0\""),
+        "{xml}"
+    );
+}
+
+#[test]
+fn writes_that_are_never_read_are_no_pass_whether_followed_or_not() {
+    let text = history(50, false);
+    let writes = text
+        .split_inclusive('\n')
+        .filter(|line| !line.contains("read"));
+    let writes = String::from_iter(writes);
+    for words in [&["check", "-"][..], &["check", "--follow", "-"]] {
+        piped(&writes, words).exits_with(4);
+    }
+}
+
+#[test]
 fn ctrl_c_ends_it_with_what_is_known() {
     let folder = folder();
     // Only the last byte is missing to a violation, so it is not one yet.

@@ -10,7 +10,7 @@ use serde_json::{Value as Json, json};
 use testimony_checker::StreamVerdict;
 use testimony_history::Model;
 use testimony_report::junit::Case;
-use testimony_report::{RunOutcome, completes_too_few, verdict_name};
+use testimony_report::{MANY, RunOutcome, completes_too_few, verdict_name};
 
 use crate::commands::histories::check::Answers;
 use crate::commands::histories::elle;
@@ -48,7 +48,10 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let followed = Followed::to_its_end(path.display().to_string(), &mut input, arguments)?;
     let mut answers = Answers::default();
     // The online check has to keep up, and keeps no evidence. The full check may take its time.
-    let is_decided = !followed.has_doubts && followed.end.verdict == StreamVerdict::Linearizable;
+    let end = &followed.end;
+    let is_tested = end.shows_an_update || end.operations < MANY || end.completed == 0;
+    let is_decided =
+        end.verdict == StreamVerdict::Linearizable && is_tested && !followed.has_doubts;
     match (!is_decided).then(|| input.into_source()).flatten() {
         Some(source) => answers.take(&followed.check_fully(source, arguments)?, arguments),
         None => answers.add(followed.answer(arguments)),
