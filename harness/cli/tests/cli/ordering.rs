@@ -196,3 +196,23 @@ fn elles_other_names_are_taken() {
         &[r#""valid?":true"#],
     );
 }
+
+#[test]
+fn an_order_across_keys_that_stays_open_is_noted_in_text_and_json() {
+    let read = (0, 3, 4, "ok", "'f':'read','key':'b' -> 'value':null");
+    let write = (0, 1, 2, "ok", "'f':'write','key':'a','value':1");
+    // One call more than the search across keys takes.
+    let later = |at: u32| {
+        (
+            1,
+            100 * at,
+            100 * at + 1,
+            "ok",
+            "'f':'read','key':'a' -> 'value':1",
+        )
+    };
+    let calls = Vec::from_iter([write, read].into_iter().chain((1..20_000).map(later)));
+    let text = history(SKEWED, &calls);
+    checks(&text, "", 0, &["each key is linearizable"]);
+    checks(&text, "--json", 0, &[r#""across_keys":"undecided""#]);
+}

@@ -6,7 +6,7 @@ mod run;
 use serde::{Serialize, Serializer};
 use serde_json::value::Value as Json;
 use testimony_checker::{
-    Counterexample, CycleEdge, Judgement, Kept, Note, PassLog, ShrinkLog, Verdict,
+    Counterexample, CycleEdge, Judgement, Kept, Note, PassLog, ShrinkLog, Standing, Verdict,
 };
 use testimony_history::{Event, Property, Recording};
 
@@ -56,6 +56,9 @@ struct Judged<'a> {
     other_promises: Option<Json>,
     #[serde(skip_serializing_if = "Option::is_none")]
     undelivered: Option<Json>,
+    /// Present if the keys pass one by one, and no order across them was found or ruled out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    across_keys: Option<&'static str>,
     operations: usize,
     partitions: usize,
     #[serde(flatten)]
@@ -209,6 +212,9 @@ fn judged<'a>(report: &'a Report<'_>, judgement: &'a Judgement) -> Judged<'a> {
                 "excused": counts.excused,
             })
         }),
+        across_keys: detail
+            .is_open_across_keys
+            .then_some(Standing::Undecided.name()),
         operations: judgement.operations,
         partitions: judgement.partitions,
         timings: report.timings.map(seconds),

@@ -32,7 +32,9 @@ impl Report<'_> {
             name: self.name.clone(),
             seconds: timings.parse + timings.check + timings.explain,
             outcome,
-            message: String::from_iter((outcome != RunOutcome::Pass).then(|| self.reason())),
+            message: String::from_iter(
+                (outcome != RunOutcome::Pass).then(|| self.harm_and_reason()),
+            ),
             text: self.to_text(Layout::new(false)),
             properties: Vec::new(),
         };

@@ -20,6 +20,14 @@ pub(crate) struct Harm {
     pub(crate) headline: String,
 }
 
+impl Report<'_> {
+    /// The reason for the outcome, after the harm if there is any.
+    pub(crate) fn harm_and_reason(&self) -> String {
+        let harm = Harm::of(self).map(|harm| harm.headline + ". ");
+        harm.unwrap_or_default() + &self.reason()
+    }
+}
+
 impl Harm {
     /// None unless the history is illegal and its harm can be counted.
     pub(crate) fn of(report: &Report<'_>) -> Option<Self> {

@@ -344,7 +344,8 @@ fn a_run_as_a_test_case() {
     junit::write("testimony", &[case], &mut xml).unwrap();
     let xml = String::from_utf8(xml).unwrap();
     assert!(
-        xml.contains("<failure type=\"violation\" message=\"p3 read k17=1 at 19.131 s"),
+        xml.contains("<failure type=\"violation\" message=\"6 of 7 reads were stale")
+            && xml.contains("413 ms. p3 read k17=1 at 19.131 s"),
         "{xml}"
     );
     assert!(

@@ -82,7 +82,7 @@ impl Report<'_> {
         if self.outcome() == RunOutcome::Pass {
             return String::new();
         }
-        let (reason, folder, again) = (self.reason(), &self.name, &self.command);
+        let (reason, folder, again) = (self.harm_and_reason(), &self.name, &self.command);
         let message = format!("{reason}\nFolder: {folder}\nAgain: {again}");
         command("error", &format!("Testimony: {}", self.title()), &message)
     }
