@@ -81,7 +81,7 @@ impl ViewChoices {
             .any(|it| matches!(it, EdgeReason::Guessed(_)));
         match free[..] {
             [only] if is_certain => {
-                graph.insert(only, EdgeReason::Proved(self.learn(graph, clause)))
+                graph.insert(only, EdgeReason::Proved(self.learn(graph, clause)));
             }
             [first, ..] if may_guess => self.guess(graph, first, owner),
             [_, ..] => return Ok(ClauseStep::Nothing),

@@ -131,7 +131,7 @@ impl Checked {
             (Verdict::Illegal(found), _) => {
                 write_to(&folder.join("counterexample.jsonl"), |out| {
                     properties::write_counterexample(found, detail, file, out)
-                })?
+                })?;
             }
             _ => {}
         }

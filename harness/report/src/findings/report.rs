@@ -165,7 +165,7 @@ impl<'a> Report<'a> {
         run.spoilers().next().or_else(shortcoming)
     }
 
-    /// Whether too little was tested to conclude anything. Then no level or promise is said to hold.
+    /// Whether too little was tested to say that any level or promise holds.
     pub(crate) fn is_broken(&self) -> bool {
         self.outcome() == RunOutcome::Broken
     }

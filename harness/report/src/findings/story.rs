@@ -43,8 +43,8 @@ enum Weight {
 }
 
 impl Report<'_> {
-    /// What happened inside the nodes, in at most forty numbered sentences. There are none if the lab
-    /// could not see it. O(moments).
+    /// What happened inside the nodes, in at most forty numbered sentences. There are none if the
+    /// lab could not see it. O(moments).
     pub fn story(&self) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
         let turns = shortened(joined(turns(moments, &Cast::of(self, moments))));

@@ -337,7 +337,7 @@ fn bar(scene: &Scene, axis: &Axis, number: usize, middle: f64) -> Markup {
     }
 }
 
-/// A bar without a right edge: nobody knows when it ended, or whether.
+/// A bar without a right edge: the operation may never have ended.
 fn open_bar(sheet: Sheet, shown: &Shown, from: f64, to: f64, top: f64) -> Markup {
     let solid = from + (to - from) * 0.4;
     let fade = if shown.marked { "fade-marked" } else { "fade" };
@@ -363,7 +363,7 @@ fn open_bar(sheet: Sheet, shown: &Shown, from: f64, to: f64, top: f64) -> Markup
     }
 }
 
-/// Everything about an operation, for who points at it.
+/// Everything about an operation, for its tooltip.
 fn title(scene: &Scene, shown: &Shown) -> String {
     let (from, to) = scene.span(shown);
     let unit = if scene.is_timed() { " s" } else { "" };

@@ -150,7 +150,7 @@ impl KeyVersions {
                 VersionObservation::Several => answers.ambiguous += 1,
                 VersionObservation::Unmade => answers.unexplained += 1,
                 VersionObservation::Version(_) if self.seen(deed).is_none() => {
-                    answers.unexplained += 1
+                    answers.unexplained += 1;
                 }
                 VersionObservation::Version(_) => answers.asked += 1,
             }

@@ -165,7 +165,7 @@ impl Followed {
             if live.violation().is_some() || is_last || is_quiet || input.is_over() {
                 break;
             }
-            // A program that writes into the pipe gets the same Ctrl-C, and may write a little more.
+            // The writer of a pipe gets the same Ctrl-C, and may write a little more.
             is_last = interrupted(&interrupts, input.pause());
         }
         let has_doubts = live

@@ -1,4 +1,4 @@
-//! The operations that a story tells and draws: those of the counterexample, or all if they are few.
+//! The operations of a story: those of the counterexample, or all if they are few.
 
 use std::collections::BTreeSet;
 
