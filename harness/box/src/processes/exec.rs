@@ -70,7 +70,7 @@ fn rewrite_auxiliary_vector(machine: &mut Machine, process: Tracee, stack: u64) 
             [libc::AT_NULL, _] => return Ok(()),
             [libc::AT_SYSINFO_EHDR, _] => process.put(at + WORD_BYTES, &[ADDRESS])?,
             [libc::AT_RANDOM, bytes] => {
-                process.write(bytes, &machine.random(process, RANDOM_BYTES)?)?
+                process.write(bytes, &machine.random(process, RANDOM_BYTES)?)?;
             }
             _ => {}
         }
