@@ -25,6 +25,7 @@ const PAGES: &[(&str, &str)] = pages![
     "concepts/labs",
     "concepts/faults",
     "concepts/workloads",
+    "concepts/findings",
     "concepts/properties",
     "guides/your-system",
     "guides/http",

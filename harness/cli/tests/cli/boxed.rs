@@ -18,13 +18,13 @@ use crate::harness::Harness;
 use crate::program::{Answer, command, file, testimony, text_of, typed, wait_for};
 
 /// The interpreter itself: a version manager's script in front of it would take seconds.
-const PYTHON: &str = "/usr/bin/python3";
+pub(crate) const PYTHON: &str = "/usr/bin/python3";
 
 /// One fault of each kind that the box has a part in.
 const FAULTS: &str = include_str!("boxed/faults.toml");
 
 /// An empty folder; `None`, said aloud, where the box or Python is missing.
-fn workplace() -> Option<TempDir> {
+pub(crate) fn workplace() -> Option<TempDir> {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let said = testimony(folder.path(), &["doctor"]).stdout;
     if !said.contains("The virtual lab works here.") {

@@ -108,7 +108,7 @@ fn nodes_that_ended_by_themselves_are_told_first_and_in_a_line() {
                     nodes = 3\ntime = \"1s\"\nrecovery = \"500ms\"\nnemesis = \"none\"\n";
     fs::write(folder.path().join("node.py"), STUMBLING).unwrap();
     fs::write(folder.path().join("scenario.toml"), scenario).unwrap();
-    let answer = testimony(folder.path(), &["run", "scenario.toml"]).exits_with(4);
+    let answer = testimony(folder.path(), &["run", "scenario.toml"]).exits_with(1);
     let reason = "  n2 and n3 ended by themselves: KeyError: ";
     let first = answer.stdout.lines().find(|line| line.starts_with("  "));
     assert!(

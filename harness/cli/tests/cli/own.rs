@@ -3,6 +3,7 @@
 mod clients;
 mod clusters;
 mod damage;
+mod findings;
 mod keys;
 mod quoting;
 mod slowness;
