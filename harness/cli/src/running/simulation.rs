@@ -1,8 +1,9 @@
 //! One run in the simulated lab, and the files that it leaves.
 
 use testimony_engine::Plan;
+use testimony_engine::finding::Finding;
 use testimony_engine::trigger::StrikeLog;
-use testimony_lab::sim::{self, SimOptions, Simulated};
+use testimony_lab::sim::{self, SimOptions, SimRun, Simulated};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::simulated::{self, Assessed};
@@ -26,23 +27,26 @@ pub(crate) fn perform(plan: &Plan, folder: &RunFolder) -> Result<RunEnd, Failure
     if let Some(strikes) = run.strikes {
         terminal::survive(folder.write(StrikeLog::FILE, strikes.to_json().as_bytes()));
     }
+    if !run.findings.is_empty() {
+        terminal::survive(folder.write(Finding::FILE, &Finding::to_lines(&run.findings)));
+    }
     terminal::survive(folder.write("injections.jsonl", &ended.injections));
     terminal::survive(folder.write("status.jsonl", &ended.status));
     terminal::survive(folder.write("story.jsonl", &ended.story));
-    Ok(run_end(ended))
+    Ok(run_end(ended, run.findings))
 }
 
 /// Judges a simulated run that has no folder.
-pub(crate) fn judge(plan: &Plan, mut ended: Simulated, limits: &Limits) -> Assessed {
-    let history = std::mem::take(&mut ended.history);
-    simulated::judge(plan, history, run_end(ended), limits)
+pub(crate) fn judge(plan: &Plan, mut run: SimRun, limits: &Limits) -> Assessed {
+    let history = std::mem::take(&mut run.simulated.history);
+    simulated::judge(plan, history, run_end(run.simulated, run.findings), limits)
 }
 
 /// What the harness knows of a simulated run.
-pub(crate) fn run_end(ended: Simulated) -> RunEnd {
+fn run_end(ended: Simulated, findings: Vec<Finding>) -> RunEnd {
     RunEnd {
         summary: ended.summary,
-        findings: Vec::new(),
+        findings,
         deaths: ended.deaths,
         stopped_early: None,
         called_in: None,

@@ -69,6 +69,7 @@ impl Conductor {
         match signal {
             Signal::Injected { injection } => self.monitor.injected(self.now, *injection),
             Signal::Healed { injection } => self.monitor.healed(self.now, *injection),
+            Signal::Interrupted => self.monitor.interrupted(self.now),
             Signal::Status(status) => self.monitor.status(self.now, status),
             _ => {}
         }

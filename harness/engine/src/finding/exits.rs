@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
 use super::faults::{Faults, reaches};
 use super::output::{is_panic, printable, reason, without_numbers};
@@ -18,6 +19,9 @@ const SIGNALS_FROM_OUTSIDE: [i32; 7] = [1, 2, 3, 9, 15, 24, 25];
 const SIGNAL_BASE: i32 = 128;
 /// A shell exits with these if it cannot run a program.
 const NOT_EXECUTED: [i32; 2] = [126, 127];
+
+/// How long a server may take to exit on a signal.
+const SHUTDOWN: Duration = Duration::from_secs(10);
 
 /// Words in a log, in lower case, that blame the machine, and what they say about it.
 const OF_THE_MACHINE: [(&[&str], &str); 6] = [
@@ -112,10 +116,23 @@ impl Ended {
         }
         let why = match self.blames_the_machine() {
             Some(why) => format!("{why}, so the system may not be at fault."),
+            None if it.faults.has_survived_a_kill(&self.node) => {
+                "The lab's kill had failed, so its earlier process may be in the way.".to_owned()
+            }
             None if it.rules.crash => return None,
             None => "The scenario does not count crashes as findings.".to_owned(),
         };
         Some((Severity::Broken, why))
+    }
+
+    /// A server may exit cleanly on the signal that interrupts the run at this time.
+    pub(super) fn doubt_near(&mut self, interrupt: Nanos) {
+        let apart = self.time.since(interrupt).max(interrupt.since(self.time));
+        if apart <= SHUTDOWN && self.exit.is_some_and(|exit| exit.code == Some(0)) {
+            let why = "The run was interrupted at that time, perhaps by the same signal.";
+            self.excuse
+                .get_or_insert((Severity::Broken, why.to_owned()));
+        }
     }
 
     fn explanation(&self, it: &Circumstances<'_>) -> Option<&'static str> {

@@ -26,6 +26,7 @@ pub(super) struct Faults {
 #[derive(Clone, Debug)]
 struct Open {
     action: Action,
+    asked_at: Nanos,
     is_verified: bool,
     healing_since: Option<Nanos>,
 }
@@ -38,6 +39,7 @@ impl Faults {
         }
         let open = Open {
             action: action.clone(),
+            asked_at: now,
             is_verified: false,
             healing_since: None,
         };
@@ -61,11 +63,17 @@ impl Faults {
         is_first.then_some(&open.action)
     }
 
-    /// The heal was seen. Returns how long it took.
-    pub(super) fn healed(&mut self, now: Nanos, injection: u64) -> Option<Duration> {
+    /// The heal was seen. Returns how long it took, and how long the fault has held the nodes up.
+    pub(super) fn healed(&mut self, now: Nanos, injection: u64) -> Option<[Duration; 2]> {
         let open = self.open.remove(&injection)?;
+        // A node may wait until its clock is past the time that it has seen.
+        let jump = match open.action {
+            Action::Skew { jump_ms, .. } => Duration::from_millis(jump_ms.unsigned_abs()),
+            _ => Duration::ZERO,
+        };
+        let lasted = now.since(open.asked_at).max(jump);
         self.remember(now, open.action);
-        Some(now.since(open.healing_since?))
+        Some([now.since(open.healing_since?), lasted])
     }
 
     fn remember(&mut self, now: Nanos, action: Action) {
@@ -92,6 +100,14 @@ impl Faults {
                 action,
                 Action::FailDisk { .. } | Action::FillDisk { .. } | Action::LockDisk { .. }
             ) && action.lives().contains(node)
+        })
+    }
+
+    /// Whether the lab has failed to end the node, so that its old processes may still be there.
+    pub(super) fn has_survived_a_kill(&self, node: &NodeName) -> bool {
+        self.open.values().any(|open| {
+            let has_failed = open.healing_since.is_some() && !open.is_verified;
+            has_failed && open.action.restarts() && open.action.lives().contains(node)
         })
     }
 

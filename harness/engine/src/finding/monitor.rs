@@ -41,6 +41,7 @@ pub struct Monitor {
     ended: Vec<Ended>,
     /// The nodes to start again after an explained exit, and when.
     restarts: BTreeMap<NodeName, Nanos>,
+    interrupted_at: Option<Nanos>,
     panics: Vec<Finding>,
     patience: Patience,
     /// When a fault last began or ended, or an update last completed, in the time of faults.
@@ -133,6 +134,7 @@ impl Monitor {
             since,
             is_retry,
         });
+        self.interrupted_at.inspect(|at| ended.doubt_near(*at));
         let is_explained = is_explained(&ended);
         if is_explained && !self.faults.damaged.contains(node) {
             let delay = RESTART_DELAY * u32::from(is_retry);
@@ -289,9 +291,16 @@ impl Monitor {
     }
 
     pub(crate) fn healed(&mut self, now: Nanos, injection: u64) {
-        let took = self.faults.healed(now, injection);
-        self.patience.measure(took.unwrap_or_default());
+        let [took, lasted] = self.faults.healed(now, injection).unwrap_or_default();
+        self.patience.measure(took);
+        self.patience.measure_fault(lasted);
         self.disturb(now);
+    }
+
+    /// The run was interrupted. A signal to the whole job may have reached the nodes too.
+    pub(crate) fn interrupted(&mut self, now: Nanos) {
+        self.interrupted_at = Some(now);
+        self.ended.iter_mut().for_each(|it| it.doubt_near(now));
     }
 
     /// An update through this node has completed.

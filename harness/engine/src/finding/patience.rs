@@ -32,6 +32,9 @@ pub enum Scheduling {
 pub(super) struct Patience {
     /// The longest start, heal or failover.
     longest: Duration,
+    /// The longest fault. TCP and most clients double their pauses, so after its heal they may
+    /// wait as long again.
+    longest_fault: Duration,
     /// The sum of the times in which the harness or an awaited node was starved.
     lost: Duration,
     /// When the lab last reported anything.
@@ -50,6 +53,10 @@ impl Patience {
         self.longest = self.longest.max(took);
     }
 
+    pub(super) fn measure_fault(&mut self, lasted: Duration) {
+        self.longest_fault = self.longest_fault.max(lasted);
+    }
+
     pub(super) fn lose(&mut self, span: Duration) {
         self.lost += span;
     }
@@ -64,7 +71,8 @@ impl Patience {
 
     /// How long to wait before a stall or a divergence is a finding, in whole seconds.
     pub(super) fn limit(&self, least: Option<Duration>) -> Duration {
-        let measured = self.longest.saturating_mul(MULTIPLE).as_secs();
+        let measured = self.longest.saturating_mul(MULTIPLE);
+        let measured = measured.max(self.longest_fault.saturating_mul(2)).as_secs();
         least.unwrap_or(LEAST).max(Duration::from_secs(measured))
     }
 

@@ -124,6 +124,18 @@ fn a_fault_explains_only_the_exits_that_it_can_cause() {
 }
 
 #[test]
+fn an_exit_after_a_failed_kill_or_at_an_interrupt_accuses_nothing() {
+    let (mut monitor, nodes) = (usual(), [n(2)].into());
+    monitor.injecting(at(2), 1, &Action::Kill { nodes });
+    monitor.healing(at(2), 1);
+    exit(&mut monitor, 3, 2, 1, "the database is locked");
+    exit(&mut monitor, 4, 1, 0, "");
+    monitor.interrupted(at(5));
+    exit(&mut monitor, 6, 3, 0, "");
+    assert_eq!(severities(&monitor), [Broken; 2]);
+}
+
+#[test]
 fn an_expected_exit_is_followed_by_one_restart() {
     let rules = "expected_exits = [{ code = 3, log = 'fenced' }]";
     let mut monitor = cluster(rules, Required::default());
@@ -209,6 +221,15 @@ fn patience_follows_the_slowest_restart_and_skips_starved_time() {
     monitor.healed(at(23), 1);
     let at_first = |second| [Scheduling::Unhindered, Scheduling::Starved][usize::from(second <= 7)];
     assert_eq!(wait_for_n2(&mut monitor, true, at_first), 207);
+
+    let mut monitor = usual();
+    inject(&mut monitor, &isolate(2));
+    monitor.healing(at(92), 1);
+    monitor.healed(at(92), 1);
+    assert_eq!(
+        wait_for_n2(&mut monitor, true, |_| Scheduling::Unhindered),
+        180
+    );
 
     let mut monitor = usual();
     wait_for_n2(&mut monitor, true, |_| Scheduling::Starved);

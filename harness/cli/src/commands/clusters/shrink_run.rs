@@ -16,7 +16,7 @@ use testimony_engine::trigger::StrikeLog;
 use testimony_engine::workload::steps;
 use testimony_engine::{LabKind, Plan, RunSpec, Script};
 use testimony_history::{Event, Kind, Process};
-use testimony_lab::sim::{SimOptions, simulate};
+use testimony_lab::sim::{self, SimOptions};
 use testimony_report::{RunOutcome, counted};
 
 use crate::files::run_folder::RunFolder;
@@ -223,10 +223,12 @@ impl<'a> SimulatedTrials<'a> {
     fn finding(&self, plan: &Plan) -> Option<String> {
         // Nodes that disagree may do much work for nothing, of which nobody wants to know more.
         let options = SimOptions {
-            until_breach: self.finding.starts_with("invariant"),
+            until_breach: [FindingKind::Invariant, FindingKind::Divergence]
+                .iter()
+                .any(|kind| self.finding.starts_with(kind.name())),
             ..SimOptions::default()
         };
-        let ended = simulate(plan, options).ok()?;
+        let ended = sim::run(plan, options).ok()?;
         simulation::judge(plan, ended, self.limits).signature
     }
 }

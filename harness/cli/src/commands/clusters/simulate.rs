@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use indicatif::ProgressBar;
 use testimony_engine::{Draft, LabKind, Plan, TargetInfo};
-use testimony_lab::sim::{SimOptions, simulate};
+use testimony_lab::sim::{self, SimOptions};
 use testimony_report::RunOutcome;
 use testimony_systems::targets;
 
@@ -191,7 +191,7 @@ impl<'a> Crew<'a> {
         let scenario = self.arguments.scenario.as_deref();
         let ran = plan(self.draft, self.info, seed, scenario).map_err(|it| Assessed::broken(&it));
         let ran = ran.and_then(|plan| {
-            let ended = simulate(&plan, SimOptions::default());
+            let ended = sim::run(&plan, SimOptions::default());
             let ended = ended.map_err(|error| Assessed::broken(&error))?;
             let (operations, length) = (ended.summary.completed(), ended.costs.length.into());
             let assessed = simulation::judge(&plan, ended, &self.arguments.limits);

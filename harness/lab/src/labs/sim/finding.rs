@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use testimony_consensus::replica::StartError;
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{Nanos, RunSummary, Site};
+use testimony_engine::{Nanos, RunSummary, Site, finding};
 use thiserror::Error;
 
 /// A simulated run, with what [`Simulated`] has no field for.
@@ -14,6 +14,8 @@ use thiserror::Error;
 pub struct SimRun {
     /// Its summary and its files.
     pub simulated: Simulated,
+    /// What it found about its nodes.
+    pub findings: Vec<finding::Finding>,
     /// What its triggers saw and did, if the plan has any.
     pub strikes: Option<StrikeLog>,
 }
@@ -31,7 +33,7 @@ pub struct Simulated {
     pub status: Vec<u8>,
     /// The bytes of `story.jsonl`; empty if no story was asked for.
     pub story: Vec<u8>,
-    /// The first thing that must hold across all nodes and did not.
+    /// The first thing that must hold across all nodes and did not, or the first panic.
     pub breach: Option<Finding>,
     /// Nodes that could not start again. A run with any of them is broken.
     pub deaths: Vec<String>,

@@ -12,6 +12,7 @@ use std::time::Duration;
 use testimony_consensus::NodeId;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
+use testimony_engine::finding::{self, FindingKind, Stream};
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
@@ -346,6 +347,9 @@ impl<'a> World<'a> {
 
     /// Nodes that executed equally many commands have the same state.
     fn compare_states(&mut self) {
+        if !self.conductor.monitor().rules().divergence {
+            return;
+        }
         let cores = self.cores;
         let states: Vec<_> = (0..self.nodes.len())
             .map(|place| cores.state(place))
@@ -362,15 +366,37 @@ impl<'a> World<'a> {
         });
         if let Some((one, other, applied)) = differ {
             let (one, other) = (&self.names[one], &self.names[other]);
-            self.breached(Breach {
-                invariant: "State Machine Safety",
-                what: format!("{one} and {other} have applied {applied} and differ"),
-            });
+            let what = format!("{one} and {other} have applied {applied} and differ");
+            let (kind, nodes) = (FindingKind::Divergence, vec![one.clone(), other.clone()]);
+            let finding = finding::Finding::new(kind, self.now, nodes, format!("{what}."));
+            self.conductor
+                .monitor()
+                .report(finding.because("at equal positions"));
+            let invariant = "State Machine Safety";
+            self.note_breach(Breach { invariant, what });
         }
     }
 
-    /// Keeps the first thing that did not hold; the run goes on, for clients may see it too.
+    /// The audit has seen an invariant broken. Later breaches mostly follow from the first.
     pub(super) fn breached(&mut self, breach: Breach) {
+        if self.breach.is_none() {
+            let finding = finding::Finding::of_invariant(self.now, breach.invariant, &breach.what);
+            self.conductor.monitor().report(finding);
+        }
+        self.note_breach(breach);
+    }
+
+    /// A node has panicked or cannot start, for the reason in `log`.
+    pub(super) fn ended_by_itself(&mut self, place: usize, log: &str) {
+        let (monitor, node) = (self.conductor.monitor(), &self.names[place]);
+        for line in log.lines() {
+            monitor.logged(self.now, node, Stream::Stderr, line);
+        }
+        monitor.exited(self.now, node, None);
+    }
+
+    /// Keeps the first breach for the story. The run goes on, since clients may see it too.
+    pub(super) fn note_breach(&mut self, breach: Breach) {
         if self.breach.is_some() {
             return;
         }
@@ -419,7 +445,12 @@ impl<'a> World<'a> {
             costs: self.costs,
         };
         let strikes = self.conductor.strike_log();
-        Ok(SimRun { simulated, strikes })
+        let findings = self.conductor.monitor().findings();
+        Ok(SimRun {
+            simulated,
+            findings,
+            strikes,
+        })
     }
 
     /// Tells the triggers what a supervisor of a real server would see of a node.

@@ -101,8 +101,7 @@ impl<'a> HuntRunner<'a> {
         }
         trial.summary = files.summary.clone();
         trial.strikes = run.strikes.take().unwrap_or_default();
-        trial.assessed =
-            simulation::judge(&trial.plan, run.simulated, &self.ground.arguments.limits);
+        trial.assessed = simulation::judge(&trial.plan, run, &self.ground.arguments.limits);
         Ok(())
     }
 

@@ -337,6 +337,7 @@ impl World<'_> {
                 continue;
             }
             if let Err(error) = self.start(place) {
+                self.ended_by_itself(place, &format!("cannot start: {}", error.reason));
                 self.deaths.push(error.to_string());
                 return Err(error.to_string());
             }

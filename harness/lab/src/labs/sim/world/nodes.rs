@@ -154,7 +154,9 @@ impl<'a> World<'a> {
             self.cores.step(input, &mut steps);
             if let Some(cause) = &steps.panic {
                 let breach = node.panicked(cause.as_ref());
-                self.breached(breach);
+                let why = breach.what.split_once(": ").map_or("", |(_, why)| why);
+                self.ended_by_itself(place, &format!("panic: {why}"));
+                self.note_breach(breach);
                 return self.crash(place);
             }
         }
