@@ -326,10 +326,10 @@ pub(crate) struct ShrinkArguments {
     /// Where to write the smaller history. [default: standard output]
     #[arg(long, short)]
     pub(crate) output: Option<PathBuf>,
-    /// For a run in the sim or virtual lab: try at most this many smaller plans.
+    /// For a run in the sim or virtual lab, or with a finding: try at most this many smaller plans.
     #[arg(long, value_name = "N", default_value_t = SHRINK_TRIES)]
     pub(crate) tries: u64,
-    /// For such a run: stop after this time. [default: 2m; virtual lab: 10m]
+    /// For such a run: stop after this time. [default: 10m; sim lab: 2m]
     #[arg(long, value_parser = humantime::parse_duration)]
     pub(crate) within: Option<Duration>,
     /// For such a run: create the smaller run's folder here.

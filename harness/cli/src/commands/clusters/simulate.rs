@@ -193,7 +193,10 @@ impl<'a> Crew<'a> {
         let ran = ran.and_then(|plan| {
             let ended = sim::run(&plan, SimOptions::default());
             let ended = ended.map_err(|error| Assessed::broken(&error))?;
-            let (operations, length) = (ended.summary.completed(), ended.costs.length.into());
+            let (operations, length) = (
+                ended.simulated.summary.completed(),
+                ended.simulated.costs.length.into(),
+            );
             let assessed = simulation::judge(&plan, ended, &self.arguments.limits);
             Ok((assessed, operations, length))
         });

@@ -199,3 +199,55 @@ fn a_correct_server_that_takes_a_minute_to_start_passes() {
     let run = "run --lab virtual --nodes 1 --time 2s --rate 20 --seed 1 --nemesis none";
     typed(folder, run).exits_with(0);
 }
+
+#[test]
+fn a_simulated_cluster_that_blocks_has_stalled_unless_that_is_switched_off() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    let scenario = "target = 'two-phase-commit'\nlab = 'sim'\nseed = 1\nnodes = 3\nrate = 20\n\
+                    time = '3s'\nrecovery = '3s'\nfinal_reads = '1s'\nnemesis = 'lose-leader'\n";
+    file(folder, SCENARIO, scenario);
+    typed(folder, "run").exits_with(1);
+    assert_eq!(verdict(folder)["finding"], "unavailable");
+    assert!(text_of(folder, "runs/latest/findings.jsonl").contains(r#""kind":"stall""#));
+    // The folders of earlier releases have no such file.
+    std::fs::remove_file(folder.join("runs/latest/findings.jsonl")).expect("it is there");
+    typed(folder, "report runs/latest").exits_with(1);
+    file(
+        folder,
+        SCENARIO,
+        format!("{scenario}findings.stall = false"),
+    );
+    typed(folder, "run").exits_with(4);
+}
+
+#[test]
+fn a_rule_that_would_check_nothing_is_refused() {
+    for (keys, tables, why) in [
+        ("findings.expected_exits = [{}]", "", "needs a `code`"),
+        ("findings.crashes = false", "", "unknown field `crashes`"),
+        ("require_progress = '0s'", "", "require_progress"),
+        ("", "[system.replica]", "exactly one of"),
+        ("", "[system.replica]\nclient = true", "[system.client]"),
+    ] {
+        let Some(folder) = server("pass", keys) else {
+            return;
+        };
+        let folder = folder.path();
+        file(folder, SCENARIO, text_of(folder, SCENARIO) + tables);
+        typed(folder, "run --dry-run")
+            .exits_with(2)
+            .complains(&[why]);
+    }
+}
+
+#[test]
+fn the_simulator_sees_two_leaders_without_its_audit() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let scenario = "target = 'multi-paxos'\nbug = 'paxos-reused-round'\nsim.audit = false";
+    file(folder.path(), SCENARIO, scenario);
+    let seed = "simulate scenario.toml --seeds 0..1 --time 15s --rate 20 --keep 0";
+    typed(folder.path(), seed)
+        .exits_with(1)
+        .says(&["two-leaders: n1 and n3 both led in term"]);
+}
