@@ -54,14 +54,14 @@ impl Leaders {
     /// Takes the state of a simulated node, which is read in one piece.
     pub(super) fn seen_exactly(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
         if let Some(claim) = Claim::of(now, node, status) {
-            self.count(claim);
+            self.count(&claim);
         }
     }
 
     /// The node has stepped down or died.
     pub(super) fn end_claim(&mut self, node: &NodeName) {
         if let Some(claim) = self.present.remove(node).filter(|it| it.is_repeated) {
-            self.count(claim);
+            self.count(&claim);
         }
     }
 
@@ -76,12 +76,12 @@ impl Leaders {
         self.found.as_ref()
     }
 
-    fn count(&mut self, claim: Claim) {
+    fn count(&mut self, claim: &Claim) {
         let known = self.counted.entry(claim.term).or_insert(claim.clone());
         if known.node == claim.node {
             known.until = claim.until;
         } else if self.found.is_none() {
-            let mut both = [&*known, &claim];
+            let mut both = [&*known, claim];
             both.sort_by_key(|it| it.from);
             let [first, second] = both;
             let text = format!(
