@@ -11,7 +11,7 @@ use crate::program::{file, text_of, typed};
 const BRIEF: &str = "target = 'raft'\ntime = '4s'\nrate = 20\n";
 
 fn json(text: &str) -> Value {
-    serde_json::from_str(text).unwrap()
+    serde_json::from_str(text).expect("it is JSON")
 }
 
 fn injections(folder: &Path) -> Vec<Value> {
