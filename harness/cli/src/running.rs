@@ -9,7 +9,6 @@ pub(crate) mod progress;
 pub(crate) mod runner;
 pub(crate) mod scenario_file;
 pub(crate) mod secrets;
-pub(crate) mod session;
 pub(crate) mod simulation;
 pub(crate) mod stop_on_violation;
 pub(crate) mod virtual_lab;

@@ -1,5 +1,7 @@
 //! Starts the lab that a plan names. A new lab needs one arm in [`launch`].
 
+pub(super) mod session;
+
 use std::sync::Arc;
 
 use anyhow::{Context, anyhow};
@@ -8,10 +10,10 @@ use testimony_lab::{external, maelstrom};
 use testimony_systems::scenario::OwnTarget;
 
 use crate::files::run_folder::{RunEnd, RunFolder};
-use crate::running::session::{self, Session, Threads};
 use crate::running::simulation;
 use crate::shell::chance;
 use crate::shell::failure::Failure;
+use session::{Session, Threads};
 
 /// How a plan is run.
 pub(crate) enum Launch {

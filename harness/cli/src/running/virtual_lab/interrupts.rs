@@ -8,7 +8,7 @@ use testimony_box::Caller;
 use testimony_engine::Plan;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use crate::running::session::forward_interrupts;
+use crate::running::labs::session::forward_interrupts;
 use crate::running::stop_on_violation::Interrupter;
 use crate::shell::terminal;
 

@@ -119,7 +119,7 @@ pub(crate) fn run(
 /// The first Ctrl-C ends the run early, with heal and final reads; the second at once. So do the
 /// signals of `timeout`, of a job that is cancelled and of a terminal that is closed: a cluster of
 /// the user's own would stay broken else.
-pub(super) async fn forward_interrupts(interrupter: Interrupter) {
+pub(crate) async fn forward_interrupts(interrupter: Interrupter) {
     let signals = [
         SignalKind::interrupt(),
         SignalKind::terminate(),
