@@ -307,8 +307,11 @@ impl NemesisDraft {
 
 /// The table form of a nemesis in a file.
 #[derive(Deserialize)]
-#[serde(deny_unknown_fields, default)]
-#[derive(Default)]
+#[serde(
+    remote = "NemesisDraft",
+    deny_unknown_fields,
+    default = "NemesisDraft::default"
+)]
 struct NemesisTable {
     kinds: Option<BTreeSet<FaultKind>>,
     weights: BTreeMap<FaultKind, u32>,
@@ -317,29 +320,6 @@ struct NemesisTable {
     gap: Option<SpanRange>,
     overlap: Option<u32>,
     swarm: Option<bool>,
-}
-
-impl From<NemesisTable> for NemesisDraft {
-    fn from(table: NemesisTable) -> Self {
-        let NemesisTable {
-            kinds,
-            weights,
-            duration,
-            durations,
-            gap,
-            overlap,
-            swarm,
-        } = table;
-        NemesisDraft {
-            kinds,
-            weights,
-            duration,
-            durations,
-            gap,
-            overlap,
-            swarm,
-        }
-    }
 }
 
 impl<'de> Deserialize<'de> for NemesisDraft {
@@ -362,6 +342,6 @@ impl<'de> Visitor<'de> for WordsOrTable {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<NemesisDraft, A::Error> {
-        NemesisTable::deserialize(MapAccessDeserializer::new(map)).map(NemesisDraft::from)
+        NemesisTable::deserialize(MapAccessDeserializer::new(map))
     }
 }
