@@ -3,7 +3,7 @@
 use std::io;
 use std::net::Ipv4Addr;
 
-use super::netlink::{Message, Netlink};
+use super::netlink::{Netlink, NetlinkMessage};
 
 const SOCK_DIAG_BY_FAMILY: u16 = 20;
 const SOCK_DESTROY: u16 = 21;
@@ -37,7 +37,7 @@ impl SocketId {
 pub(crate) fn reset(sockets: &Netlink, remote: Ipv4Addr) -> io::Result<usize> {
     let open = list(sockets, remote)?;
     for id in &open {
-        match sockets.command(request(Message::order(SOCK_DESTROY), id)) {
+        match sockets.command(request(NetlinkMessage::order(SOCK_DESTROY), id)) {
             // It has ended meanwhile by itself.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) if error.kind() == io::ErrorKind::Unsupported => {
@@ -60,7 +60,7 @@ pub(crate) fn list(sockets: &Netlink, remote: Ipv4Addr) -> io::Result<Vec<Socket
     let any = SocketId([0; SocketId::BYTES]);
     let mut found = Vec::new();
     sockets.dump(
-        request(Message::question(SOCK_DIAG_BY_FAMILY), &any),
+        request(NetlinkMessage::question(SOCK_DIAG_BY_FAMILY), &any),
         |answer| {
             found.extend(SocketId::of(answer).filter(|id| id.remote() == remote));
         },
@@ -69,7 +69,7 @@ pub(crate) fn list(sockets: &Netlink, remote: Ipv4Addr) -> io::Result<Vec<Socket
 }
 
 /// Family, protocol, no extras, the states that are meant, and the socket.
-fn request(mut message: Message, id: &SocketId) -> Message {
+fn request(mut message: NetlinkMessage, id: &SocketId) -> NetlinkMessage {
     message.bytes(&[AF_INET, IPPROTO_TCP, 0, 0]);
     message.bytes(&CONNECTED.to_ne_bytes());
     message.bytes(&id.0);

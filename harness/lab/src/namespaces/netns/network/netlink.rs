@@ -41,7 +41,7 @@ const ANSWER_BYTES: usize = 64 * 1024;
 pub(crate) struct Netlink(OwnedFd);
 
 /// One question or command, grown from front to back.
-pub(crate) struct Message(Vec<u8>);
+pub(crate) struct NetlinkMessage(Vec<u8>);
 
 impl Netlink {
     /// For links and addresses of this thread's namespace.
@@ -66,7 +66,7 @@ impl Netlink {
 
     /// Makes a bridge and brings it up.
     pub(crate) fn add_bridge(&self, name: &str, index: u32) -> io::Result<()> {
-        let mut message = Message::link(RTM_NEWLINK, CREATE | EXCLUSIVE, index, IFF_UP);
+        let mut message = NetlinkMessage::link(RTM_NEWLINK, CREATE | EXCLUSIVE, index, IFF_UP);
         message.text(IFLA_IFNAME, name);
         message.nest(IFLA_LINKINFO, |info| info.text(INFO_KIND, "bridge"));
         self.command(message)
@@ -81,7 +81,7 @@ impl Netlink {
         (peer_name, peer_index): (&str, u32),
         peer_space: BorrowedFd<'_>,
     ) -> io::Result<()> {
-        let mut message = Message::link(RTM_NEWLINK, CREATE | EXCLUSIVE, index, IFF_UP);
+        let mut message = NetlinkMessage::link(RTM_NEWLINK, CREATE | EXCLUSIVE, index, IFF_UP);
         message.text(IFLA_IFNAME, name);
         if let Some(bridge) = bridge {
             message.number(IFLA_MASTER, bridge);
@@ -101,17 +101,17 @@ impl Netlink {
 
     /// Brings a link up.
     pub(crate) fn bring_up(&self, index: u32) -> io::Result<()> {
-        self.command(Message::link(RTM_NEWLINK, 0, index, IFF_UP))
+        self.command(NetlinkMessage::link(RTM_NEWLINK, 0, index, IFF_UP))
     }
 
     /// Removes a link; the other end of a cable goes with it.
     pub(crate) fn remove(&self, index: u32) -> io::Result<()> {
-        self.command(Message::link(RTM_DELLINK, 0, index, 0))
+        self.command(NetlinkMessage::link(RTM_DELLINK, 0, index, 0))
     }
 
     /// Gives a link an address in a network of 256.
     pub(crate) fn add_address(&self, index: u32, address: Ipv4Addr) -> io::Result<()> {
-        let mut message = Message::new(RTM_NEWADDR, ACKNOWLEDGE | CREATE | EXCLUSIVE);
+        let mut message = NetlinkMessage::new(RTM_NEWADDR, ACKNOWLEDGE | CREATE | EXCLUSIVE);
         message.bytes(&[AF_INET, 24, 0, 0]);
         message.bytes(&index.to_ne_bytes());
         message.attribute(IFA_LOCAL, &address.octets());
@@ -120,16 +120,24 @@ impl Netlink {
     }
 
     /// Sends a command and waits until it is carried out.
-    pub(crate) fn command(&self, message: Message) -> io::Result<()> {
+    pub(crate) fn command(&self, message: NetlinkMessage) -> io::Result<()> {
         self.exchange(message, |_, _| {})
     }
 
     /// Asks for all there are; `each` gets the body of every answer.
-    pub(crate) fn dump(&self, message: Message, mut each: impl FnMut(&[u8])) -> io::Result<()> {
+    pub(crate) fn dump(
+        &self,
+        message: NetlinkMessage,
+        mut each: impl FnMut(&[u8]),
+    ) -> io::Result<()> {
         self.exchange(message, |_, body| each(body))
     }
 
-    fn exchange(&self, message: Message, mut each: impl FnMut(u16, &[u8])) -> io::Result<()> {
+    fn exchange(
+        &self,
+        message: NetlinkMessage,
+        mut each: impl FnMut(u16, &[u8]),
+    ) -> io::Result<()> {
         send(&self.0, &message.finished(), SendFlags::empty())?;
         let mut buffer = vec![0; ANSWER_BYTES];
         loop {
@@ -147,25 +155,25 @@ impl Netlink {
     }
 }
 
-impl Message {
+impl NetlinkMessage {
     fn link(kind: u16, flags: u16, index: u32, up: u32) -> Self {
-        let mut message = Message::new(kind, ACKNOWLEDGE | flags);
+        let mut message = NetlinkMessage::new(kind, ACKNOWLEDGE | flags);
         message.link_body(index, up);
         message
     }
 
     /// A question for all there are of a kind.
     pub(crate) fn question(kind: u16) -> Self {
-        Message::new(kind, DUMP)
+        NetlinkMessage::new(kind, DUMP)
     }
 
     /// A command that is acknowledged.
     pub(crate) fn order(kind: u16) -> Self {
-        Message::new(kind, ACKNOWLEDGE)
+        NetlinkMessage::new(kind, ACKNOWLEDGE)
     }
 
     fn new(kind: u16, flags: u16) -> Self {
-        let mut message = Message(vec![0; HEADER_BYTES]);
+        let mut message = NetlinkMessage(vec![0; HEADER_BYTES]);
         message.0[4..6].copy_from_slice(&kind.to_ne_bytes());
         message.0[6..8].copy_from_slice(&(REQUEST | flags).to_ne_bytes());
         message
@@ -245,7 +253,7 @@ mod tests {
 
     #[test]
     fn an_attribute_has_its_length_without_its_padding() {
-        let mut message = Message::new(RTM_NEWLINK, 0);
+        let mut message = NetlinkMessage::new(RTM_NEWLINK, 0);
         message.text(IFLA_IFNAME, "br0");
         message.text(IFLA_IFNAME, "eth0");
         let bytes = message.finished();
@@ -265,8 +273,8 @@ mod tests {
 
     #[test]
     fn messages_that_come_together_are_told_apart() {
-        let one = Message::order(7).finished();
-        let both = [one.clone(), Message::order(8).finished()].concat();
+        let one = NetlinkMessage::order(7).finished();
+        let both = [one.clone(), NetlinkMessage::order(8).finished()].concat();
         let (kind, body, behind) = first(&both).unwrap();
         assert_eq!((kind, body.len(), behind.len()), (7, 0, one.len()));
         assert_eq!(first(behind).unwrap().0, 8);
