@@ -9,6 +9,7 @@ mod proxy;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
+use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
 use testimony_engine::{Link, NodeName};
@@ -28,6 +29,9 @@ pub struct Links {
     addresses: BTreeMap<Link, SocketAddr>,
     _listeners: JoinSet<()>,
 }
+
+// Released programs may hold it across `catch_unwind`.
+const _: fn(&Links) -> &(dyn UnwindSafe + RefUnwindSafe) = |links| links;
 
 /// A link was named that joins no two nodes of this cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -74,6 +74,10 @@ pub(crate) struct Counters {
 
 struct Watcher<T>(Box<dyn Fn(T) + Send + Sync>);
 
+// `Links` was released as unwind safe. A watcher only passes on what it is told.
+impl<T> std::panic::UnwindSafe for Watcher<T> {}
+impl<T> std::panic::RefUnwindSafe for Watcher<T> {}
+
 impl<T> std::fmt::Debug for Watcher<T> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Watcher")
