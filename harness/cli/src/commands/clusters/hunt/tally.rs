@@ -220,7 +220,8 @@ impl Tally {
         rows.push((
             "runs",
             format!(
-                "{}: {passed} passed, {violations} with a finding, {undecided} undecided, {broken} broken",
+                "{}: {passed} passed, {violations} with a finding, {undecided} undecided, \
+                 {broken} broken",
                 self.runs
             ),
         ));
