@@ -192,7 +192,7 @@ impl<M: StateMachine> TwoPhaseCommit<M> {
     ) {
         match message {
             TwoPhaseMessage::Prepare { transaction, after } => {
-                self.prepare(transaction, after, outputs)
+                self.prepare(transaction, after, outputs);
             }
             TwoPhaseMessage::Prepared { number } => self.voted(from, number, outputs),
             TwoPhaseMessage::Outcome { number, commits } => self.end(number, commits, outputs),

@@ -36,7 +36,7 @@ impl<M: StateMachine> PrimaryBackup<M> {
             }
             BackupMessage::State { bytes, .. } => self.replace(&bytes, outputs),
             BackupMessage::Missing { first, .. } if self.leads() => {
-                self.resend(from, first, outputs)
+                self.resend(from, first, outputs);
             }
             BackupMessage::Missing { .. } | BackupMessage::Passed { .. } => {}
         }
