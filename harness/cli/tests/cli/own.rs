@@ -153,7 +153,7 @@ fn an_operation_that_is_not_described_is_not_made() {
     let words = ["run", SCENARIO, "--workload", "append"];
     testimony(folder.path(), &words)
         .exits_with(2)
-        .complains(&["scenario.toml, line 20", "invokes `contains`"]);
+        .complains(&["scenario.toml, line 21", "invokes `contains`"]);
 }
 
 #[test]

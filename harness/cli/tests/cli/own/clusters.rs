@@ -64,7 +64,7 @@ fn a_table_that_would_be_ignored_is_refused() {
         ("[system.upgrade]", "changes nothing"),
         ("[system.first]\nclients = false", "belong in"),
         ("[system.connection]\nhttps = true", "connects by itself"),
-        ("[system.setup]\njoin = '{vai-ip}'", "line 22"),
+        ("[system.setup]\njoin = '{vai-ip}'", "line 23"),
         ("[system.setpu]", "`setup`"),
     ];
     each(&cases, |folder, tables, words| {
