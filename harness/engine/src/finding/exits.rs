@@ -248,16 +248,16 @@ fn sentence(nodes: &[NodeName], alike: &[&Ended]) -> String {
     } else {
         "themselves"
     };
-    let who = format!("{} ended by {by}", listed(nodes));
+    let ended = format!("{} ended by {by}", listed(nodes));
     let mut reasons = alike.iter().filter_map(|it| reason(&it.lines));
     let reason = match reasons.next() {
         Some(first) if reasons.all(|other| other == first) => Some(first),
         first => first.map(|first| without_numbers(&first)),
     };
     match (reason, alike[0].exit) {
-        (Some(reason), Some(exit)) => format!("{who}: {reason} ({exit})."),
-        (Some(reason), None) => format!("{who}: {reason}."),
-        (None, Some(exit)) => format!("{who} with {exit} and said nothing on standard error."),
-        (None, None) => format!("{who}."),
+        (Some(reason), Some(exit)) => format!("{ended}: {reason} ({exit})."),
+        (Some(reason), None) => format!("{ended}: {reason}."),
+        (None, Some(exit)) => format!("{ended} with {exit} and said nothing on standard error."),
+        (None, None) => format!("{ended}."),
     }
 }
