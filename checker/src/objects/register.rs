@@ -10,6 +10,7 @@ mod needs;
 mod online;
 mod rows;
 mod shrink;
+mod spelling;
 pub(crate) mod zones;
 
 use testimony_history::{Model as Kind, Value};

@@ -9,6 +9,7 @@ mod clusters;
 mod gaps;
 mod states;
 mod sums;
+mod texts;
 mod unneeded;
 mod unnoticed;
 mod writers;
@@ -24,6 +25,7 @@ use crate::spec::budget::Budget;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Algorithm;
 use sums::without_sums;
+use texts::without_appends;
 use unneeded::without_unneeded;
 use unnoticed::without_unnoticed;
 use writers::{Unwritten, close_writers};
@@ -38,6 +40,10 @@ const ROUNDS: usize = 20;
 
 impl Hints<Cell> for CellHints {
     fn decide(&self, model: &Cell, ops: &[CellOp]) -> Option<Decided> {
+        if appends(ops) {
+            let swaps = without_appends(model.initial(), ops)?;
+            return clusters::decide(&Value::Int(texts::FIRST), &swaps);
+        }
         let ops = &*without_sums(model.initial(), ops)?;
         clusters::decide(model.initial(), ops)
             .or_else(|| gaps::judge(model.initial(), ops).decided(Algorithm::CellGreedy, ops))

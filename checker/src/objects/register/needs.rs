@@ -1,5 +1,6 @@
 //! The needs of answers about a register, or one key of a map.
 
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use rustc_hash::FxHashMap;
@@ -7,6 +8,7 @@ use testimony_history::Value;
 
 use crate::consistency::need::{Ending, Need, Reader};
 use crate::objects::register::model::{Cell, CellInput as In, CellOutput as Out};
+use crate::objects::register::spelling::{Speller, Spelling, text};
 use crate::sorting::sorted_once;
 use crate::spec::decode::{Decode, decode_one};
 use crate::spec::operations::Recorded;
@@ -25,9 +27,7 @@ struct Values {
     initial: Value,
     updates: Rc<[u32]>,
     writers: FxHashMap<Value, Vec<u32>>,
-    appenders: FxHashMap<Vec<u8>, Vec<u32>>,
-    /// The lengths of the appended texts.
-    lengths: Vec<usize>,
+    speller: RefCell<Speller>,
     /// Whether it is added to, or an append may find no text or leave no trace.
     is_mixed: bool,
 }
@@ -40,22 +40,23 @@ impl Values {
             updates: updates.clone(),
             ..Values::default()
         };
+        let speller = key.speller.get_mut();
         for &op in updates.iter() {
             match decode_one::<Cell>(&all[op as usize])?.0 {
                 In::Write(new) | In::Cas(_, new) => key.writers.entry(new).or_default().push(op),
                 In::Remove => key.writers.entry(Value::Null).or_default().push(op),
-                In::Append(text) if !text.is_empty() => {
-                    key.appenders
-                        .entry(text.as_bytes().to_vec())
-                        .or_default()
-                        .push(op);
-                }
+                In::Append(text) if !text.is_empty() => speller.may_append(text.as_bytes(), op),
                 _ => key.is_mixed = true,
             }
         }
-        key.lengths = sorted_once(key.appenders.keys().map(Vec::len));
-        let values = key.writers.keys().chain([&key.initial]);
-        key.is_mixed |= values.map(text).any(|it| it.is_none()) && !key.lengths.is_empty();
+        if speller.has_appends() {
+            for value in key.writers.keys().chain([&key.initial]) {
+                match text(value) {
+                    Some(text) => speller.may_begin(text),
+                    None => key.is_mixed = true,
+                }
+            }
+        }
         Ok(key)
     }
 
@@ -73,11 +74,12 @@ impl Values {
             _ => return Ok(None),
         };
         let writers = self.writers.get(&value).map_or(&[][..], Vec::as_slice);
-        let bases = match (&value, is_equal, self.lengths.is_empty()) {
+        let has_appends = self.speller.borrow().has_appends();
+        let bases = match (&value, is_equal, has_appends) {
             _ if self.is_mixed => return Ok(Some(Need::Replay)),
-            (Value::Str(_), false, false) => return Ok(Some(Need::Replay)),
-            (Value::Str(whole), true, false) if !whole.is_empty() => {
-                return Ok(Some(self.spelling(whole.as_bytes())));
+            (Value::Str(_), false, true) => return Ok(Some(Need::Replay)),
+            (Value::Str(whole), true, true) if !whole.is_empty() => {
+                return Ok(Some(self.spelling(whole)));
             }
             (_, true, _) => writers.to_vec(),
             (_, false, _) => {
@@ -95,53 +97,22 @@ impl Values {
         })))
     }
 
-    /// Splits a text into a written beginning and appends, if only one split exists.
-    fn spelling(&self, whole: &[u8]) -> Need {
-        // From each offset on: the number of splits, up to 2, and the first piece of one.
-        let mut splits = vec![0; whole.len() + 1];
-        let mut pieces = vec![(0, 0); whole.len()];
-        splits[whole.len()] = 1;
-        for at in (0..whole.len()).rev() {
-            for end in self.lengths.iter().map(|length| at + length) {
-                if let Some(&rest @ 1..) = splits.get(end)
-                    && let Some(appenders) = self.appenders.get(&whole[at..end])
-                {
-                    splits[at] = (splits[at] + rest * appenders.len()).min(2);
-                    pieces[at] = (appenders[0], end);
-                }
-            }
-        }
-        let start = |value: &Value| {
-            let length = text(value).filter(|it| whole.starts_with(it))?.len();
-            (splits[length] > 0).then_some(length)
+    /// The need of a text on a key that is appended to.
+    fn spelling(&self, whole: &str) -> Need {
+        let (length, tail) = match self.speller.borrow_mut().spell(whole.as_bytes()) {
+            Spelling::Impossible => return Need::impossible(),
+            Spelling::Only(length, tail) => (length, tail),
+            Spelling::Several => return Need::Replay,
         };
-        let values = self.writers.keys().chain([&self.initial]);
-        let mut at = match sorted_once(values.filter_map(start))[..] {
-            [] => return Need::impossible(),
-            [only] if splits[only] == 1 => only,
-            _ => return Need::Replay,
-        };
-        let mut tail = Vec::new();
-        while let Some(&(appender, end)) = pieces.get(at) {
-            tail.push(appender);
-            at = end;
-        }
-        let bases = self.writers.iter().filter(|it| start(it.0).is_some());
+        let mut beginnings = vec![Value::str(&whole[..length])];
+        beginnings.extend((length == 0).then_some(Value::Null));
+        let bases = beginnings.iter().filter_map(|it| self.writers.get(it));
         Need::ending(Ending {
             among: self.updates.clone(),
-            bases: sorted_once(bases.flat_map(|it| it.1.clone())),
-            from_start: start(&self.initial).is_some(),
+            bases: sorted_once(bases.flatten().copied()),
+            from_start: beginnings.contains(&self.initial),
             tail,
         })
-    }
-}
-
-/// The text that an append continues.
-fn text(value: &Value) -> Option<&[u8]> {
-    match value {
-        Value::Null => Some(&[]),
-        Value::Str(text) => Some(text.as_bytes()),
-        _ => None,
     }
 }
 

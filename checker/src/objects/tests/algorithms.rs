@@ -474,6 +474,26 @@ fn cells_that_are_swapped_and_emptied_are_judged_as_by_brute_force() {
 }
 
 #[test]
+fn appended_texts_are_judged_as_by_brute_force() {
+    fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
+        let unique = Some(Value::str(&format!("{written} ")));
+        match die {
+            0..12 => (Function::Write, unique),
+            12..15 if written < 10 => (Function::Write, Some(Value::str(""))),
+            15..48 => (Function::Append, unique),
+            // These repeat, and spell each other and the initial text.
+            48..60 if written < 10 => (
+                Function::Append,
+                Some(["a", "ab", "b"][die as usize % 3].into()),
+            ),
+            _ => (Function::Read, None),
+        }
+    }
+    let initial = Value::str("a");
+    agrees(Kind::Kv, Algorithm::Zones, wish, &[0.0], &initial, 0.6);
+}
+
+#[test]
 fn queues_are_judged_as_by_brute_force() {
     fn wish(written: i64, die: u32) -> (Function, Option<Value>) {
         match die {

@@ -1,0 +1,117 @@
+//! Splits a text that was read into a written beginning and the appends that followed it.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_history::Value;
+
+/// The text that an append continues.
+pub(super) fn text(value: &Value) -> Option<&[u8]> {
+    match value {
+        Value::Null => Some(&[]),
+        Value::Str(text) => Some(text.as_bytes()),
+        _ => None,
+    }
+}
+
+/// How the updates of a key can have made a text.
+pub(super) enum Spelling {
+    Impossible,
+    /// The length of the beginning, and the appends in their order. One of them may occur twice.
+    Only(usize, Vec<u32>),
+    Several,
+}
+
+/// What is known of the first bytes of a text.
+#[derive(Clone, Copy, Default)]
+struct TextPrefix {
+    /// The number of its splits, up to 2.
+    splits: u8,
+    /// The last append of one split, and the length before it.
+    last: Option<(u32, usize)>,
+}
+
+/// The beginnings and the appends of one key.
+#[derive(Default)]
+pub(super) struct Speller {
+    beginnings: FxHashSet<Vec<u8>>,
+    /// By text: an operation that appends it, and their number up to 2.
+    appenders: FxHashMap<Vec<u8>, (u32, u8)>,
+    /// The lengths of the beginnings and of the appended texts, sorted.
+    lengths: [Vec<usize>; 2],
+    /// The last text, and its prefixes by length. The next read usually shares most of them.
+    whole: Vec<u8>,
+    prefixes: Vec<TextPrefix>,
+}
+
+impl Speller {
+    pub(super) fn may_begin(&mut self, text: &[u8]) {
+        self.beginnings.insert(text.to_vec());
+        note(&mut self.lengths[0], text.len());
+    }
+
+    /// Takes an append of a text that is not empty.
+    pub(super) fn may_append(&mut self, text: &[u8], op: u32) {
+        let known = self.appenders.entry(text.to_vec());
+        known.and_modify(|it| it.1 = 2).or_insert((op, 1));
+        note(&mut self.lengths[1], text.len());
+    }
+
+    pub(super) fn has_appends(&self) -> bool {
+        !self.appenders.is_empty()
+    }
+
+    /// Splits a text, once all beginnings and appends are known.
+    pub(super) fn spell(&mut self, whole: &[u8]) -> Spelling {
+        self.go_through(whole);
+        match self.prefixes[whole.len()].splits {
+            0 => Spelling::Impossible,
+            1 => {
+                let (mut length, mut appends) = (whole.len(), Vec::new());
+                while let Some((append, before)) = self.prefixes[length].last {
+                    appends.push(append);
+                    length = before;
+                }
+                appends.reverse();
+                Spelling::Only(length, appends)
+            }
+            _ => Spelling::Several,
+        }
+    }
+
+    /// Counts the splits of those prefixes that the last text did not have.
+    fn go_through(&mut self, whole: &[u8]) {
+        let mut shared = whole.len().min(self.whole.len());
+        if whole[..shared] != self.whole[..shared] {
+            let pairs = whole.iter().zip(&self.whole);
+            shared = pairs.take_while(|(a, b)| a == b).count();
+        }
+        self.whole.truncate(shared);
+        self.whole.extend(&whole[shared..]);
+        self.prefixes.truncate(shared + 1);
+        let new = self.prefixes.len()..whole.len() + 1;
+        self.prefixes.resize(new.end, TextPrefix::default());
+        let [beginnings, pieces] = &self.lengths;
+        for &end in beginnings.iter().filter(|it| new.contains(it)) {
+            self.prefixes[end].splits = self.beginnings.contains(&whole[..end]).into();
+        }
+        for start in new.start.saturating_sub(*pieces.last().unwrap_or(&0))..whole.len() {
+            let splits @ 1.. = self.prefixes[start].splits else {
+                continue;
+            };
+            let ends = pieces.iter().map(|length| start + length);
+            for end in ends.filter(|it| new.contains(it)) {
+                if let Some(&(append, count)) = self.appenders.get(&whole[start..end]) {
+                    self.prefixes[end] = TextPrefix {
+                        splits: (self.prefixes[end].splits + splits * count).min(2),
+                        last: Some((append, start)),
+                    };
+                }
+            }
+        }
+    }
+}
+
+fn note(lengths: &mut Vec<usize>, length: usize) {
+    if let Err(place) = lengths.binary_search(&length) {
+        lengths.insert(place, length);
+    }
+}
