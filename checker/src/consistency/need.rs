@@ -45,6 +45,15 @@ pub(crate) struct Ending {
     pub(crate) tail: Vec<u32>,
 }
 
+impl Ending {
+    /// The updates that every right view has, in their order.
+    pub(crate) fn shown(&self) -> impl DoubleEndedIterator<Item = u32> {
+        let is_only = self.bases.len() == 1 && !self.from_start;
+        let base = self.bases.first().filter(|_| is_only);
+        base.into_iter().chain(&self.tail).copied()
+    }
+}
+
 /// The amounts of the visible updates have a sum. An append to a log has the amount 1.
 pub(crate) struct Sum {
     pub(crate) total: i128,
@@ -55,6 +64,13 @@ pub(crate) struct Sum {
 }
 
 impl Need {
+    pub(crate) fn as_ending(&self) -> Option<&Ending> {
+        match self {
+            Need::Ending(ending) => Some(ending),
+            Need::Sum(_) | Need::Replay => None,
+        }
+    }
+
     pub(crate) fn impossible() -> Self {
         Need::Ending(Ending::default())
     }

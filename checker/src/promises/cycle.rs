@@ -6,7 +6,7 @@ use testimony_history::Promise;
 
 use super::attempt::predecessors;
 use super::needs::OperationFacts;
-use crate::consistency::need::{Ending, Need};
+use crate::consistency::need::Ending;
 use crate::spec::explanation::{CycleEdge, Why};
 use crate::spec::operations::{Recorded, precedes};
 
@@ -75,10 +75,8 @@ fn endings<'a>(
         .enumerate()
         .filter(|it| all[it.0].returned.is_some());
     completed.flat_map(|(op, facts)| {
-        facts.needs.iter().filter_map(move |need| match &**need {
-            Need::Ending(ending) => Some((op, ending)),
-            Need::Sum(_) | Need::Replay => None,
-        })
+        let needs = facts.needs.iter();
+        needs.filter_map(move |need| Some((op, need.as_ending()?)))
     })
 }
 
@@ -95,16 +93,7 @@ fn seen(promise: Promise, all: &[Recorded], facts: &[OperationFacts]) -> Reasons
         }
     }
     for (op, ending) in endings(all, facts) {
-        let base = ending
-            .bases
-            .first()
-            .filter(|_| ending.bases.len() == 1 && !ending.from_start);
-        for &source in ending
-            .tail
-            .iter()
-            .chain(base)
-            .filter(|&&it| it as usize != op)
-        {
+        for source in ending.shown().filter(|&it| it as usize != op) {
             reasons[source as usize][op].get_or_insert(Why::ReadsFrom);
         }
     }

@@ -26,8 +26,9 @@ use graph::{ViewEdge, ViewGraph};
 use rules::PromiseRules;
 use sight::{Repair, Sight};
 
-/// Whether the effects of some updates, in order, give an operation's answer.
-type ViewReplay = Box<dyn Fn(&[u32], u32) -> bool>;
+/// Whether the effects of some updates, in order, give an operation's answer. Unless they are its
+/// whole view (the flag), they are its end, and must give the answer whatever came before them.
+type ViewReplay = Box<dyn Fn(&[u32], bool, u32) -> bool>;
 
 /// Decides a promise, starting from a likely order of all operations. A session guarantee takes
 /// the operations of one key. Sequential consistency keeps `pairs` instead of sessions, if given.
@@ -43,6 +44,7 @@ pub(super) fn decide(
         all,
         facts: facts(attempt, all, &|_| true)?,
     };
+    let order = rules.with_sources_first(&order);
     let is_judged = |&op: &u32| {
         answer(&all[op as usize]).is_some() && !rules.facts[op as usize].needs.is_empty()
     };
@@ -76,15 +78,16 @@ fn replay<B: Decode>(initial: Option<&Value>, all: &[Recorded]) -> Result<ViewRe
             decode_one::<B>(&op)?,
         ));
     }
-    Ok(Box::new(move |view, op| {
+    Ok(Box::new(move |view, is_whole, op| {
         let effect = |update: u32| &decoded[update as usize].0;
         let first = view
             .iter()
             .rposition(|&it| object.overwrites(effect(it), None));
         let (mut state, (input, seen)) = (object.init(), &decoded[op as usize].1);
-        view[first.unwrap_or(0)..]
-            .iter()
-            .all(|&it| object.advance(&mut state, effect(it), None))
+        (is_whole || first.is_some() || object.overwrites(input, seen.as_ref()))
+            && view[first.unwrap_or(0)..]
+                .iter()
+                .all(|&it| object.advance(&mut state, effect(it), None))
             && object.advance(&mut state, input, seen.as_ref())
     }))
 }
@@ -156,7 +159,8 @@ impl ViewSearch<'_> {
                     }
                     Need::Replay => {
                         let view = sight.updates(true);
-                        flaws.extend((!(self.replay)(&view, op)).then(|| sight.anything()));
+                        let is_right = (self.replay)(&view, true, op);
+                        flaws.extend((!is_right).then(|| sight.anything()));
                         let grows = |op| matches!(function(op), Function::Append | Function::Add);
                         base = view.into_iter().rfind(|&it| !grows(it));
                     }
@@ -184,11 +188,11 @@ impl ViewSearch<'_> {
         for op in 0..narrow(self.rules.all.len()) {
             self.graph.attempt.may_go_on()?;
             let recorded = &self.rules.all[op as usize];
+            let gives =
+                |sight: Sight<'_>| (self.replay)(&sight.updates(true), sight.is_whole(), op);
             if answer(recorded).is_some_and(|it| *it != Answer::default())
-                && !(self.replay)(
-                    &Sight::of(&self.rules, &mut self.graph, op).updates(true),
-                    op,
-                )
+                && !gives(Sight::of(&self.rules, &mut self.graph, op))
+                && !gives(Sight::above(&self.rules, &mut self.graph, op, 0))
             {
                 let index = recorded.call.index;
                 return Err(Reason::EvidenceFailed(format!(

@@ -9,7 +9,7 @@ use testimony_checker::{Budget, Reason, Standing, Verdict};
 use testimony_history::{Model, Promise, RecordedHistory, Value};
 
 use crate::promised::definitions::keeps;
-use crate::promised::{clock_error, history, rounds};
+use crate::promised::{clock_error, history, replicated, rounds};
 use crate::seeds::seeds;
 
 fn agrees_with_the_definitions(model: Model) {
@@ -100,6 +100,28 @@ fn promises_of_queues_are_judged_as_defined() {
 #[test]
 fn promises_of_locks_are_judged_as_defined() {
     agrees_with_the_definitions(Model::Mutex);
+}
+
+#[test]
+fn the_work_on_unique_values_grows_with_the_length_of_a_history() {
+    for promise in [Promise::Sequential, Promise::Causal] {
+        let judge = |operations, has_bug| {
+            let history = replicated(promise, operations, has_bug);
+            Inquiry::of(Model::Kv, None, &history, &Budget::for_tests()).judge(promise)
+        };
+        let [short, long] = [1_000, 10_000].map(|operations| judge(operations, false));
+        assert!(matches!(&long.verdict, Verdict::Linearizable(it) if it.partitions.is_empty()));
+        assert!(
+            long.steps < 15 * short.steps,
+            "{promise}: {} and {}",
+            short.steps,
+            long.steps
+        );
+        let broken = judge(10_000, true);
+        let found = broken.verdict.counterexample().expect("a key was emptied");
+        let (shown, steps) = (found.operations.operations().len(), broken.steps);
+        assert!(shown <= 4 && steps < 2 * long.steps, "{shown}, {steps}");
+    }
 }
 
 /// Each promise that both the quick examination and its decider settle, with their two answers.

@@ -1,5 +1,7 @@
 //! An acyclic graph that keeps its nodes in a topological order while edges come and go.
 
+use std::collections::VecDeque;
+
 use crate::promises::attempt::Attempt;
 use crate::spec::partition::narrow;
 
@@ -32,6 +34,8 @@ pub(super) struct ViewGraph<'a> {
     reached: Vec<u32>,
     /// For each of those, the next node on the way to the start.
     onward: Vec<Option<(u32, EdgeReason)>>,
+    /// The edges that a walk has yet to follow.
+    waiting: [VecDeque<(ViewEdge, EdgeReason)>; 3],
 }
 
 impl<'a> ViewGraph<'a> {
@@ -48,11 +52,17 @@ impl<'a> ViewGraph<'a> {
             places,
             reached: Vec::new(),
             onward,
+            waiting: Default::default(),
         }
     }
 
     pub(super) fn place(&self, node: u32) -> u32 {
         self.places[node as usize]
+    }
+
+    /// The nodes from one place up to another.
+    pub(super) fn stretch(&self, from: u32, to: u32) -> &[u32] {
+        &self.order[from as usize..to as usize]
     }
 
     pub(super) fn has(&self, edge: ViewEdge) -> bool {
@@ -66,8 +76,8 @@ impl<'a> ViewGraph<'a> {
         edges.all(|(edge, _)| self.place(edge.from) < self.place(edge.to))
     }
 
-    /// Walks back from a node, down to a place. Guessed edges wait until no other is left, so that
-    /// a path rests on few guesses.
+    /// Walks back from a node, down to a place. Proved edges wait for the promised ones and guessed
+    /// edges for both, so that a path rests on few guesses and its proof names few operations.
     pub(super) fn walk(&mut self, start: u32, floor: u32, only_shown: bool) {
         for node in self.reached.drain(..) {
             self.onward[node as usize] = None;
@@ -77,10 +87,10 @@ impl<'a> ViewGraph<'a> {
             to: start,
             shows: true,
         };
-        let (mut waiting, mut taken) = ([vec![(first, EdgeReason::Promised)], Vec::new()], [0, 0]);
-        while let Some(line) = (0..2).find(|&line| taken[line] < waiting[line].len()) {
-            let (ViewEdge { from: node, to, .. }, ground) = waiting[line][taken[line]];
-            taken[line] += 1;
+        self.waiting.iter_mut().for_each(VecDeque::clear);
+        self.waiting[0].push_back((first, EdgeReason::Promised));
+        while let Some((edge, ground)) = self.waiting.iter_mut().find_map(VecDeque::pop_front) {
+            let ViewEdge { from: node, to, .. } = edge;
             if self.has_reached(node) {
                 continue;
             }
@@ -93,8 +103,12 @@ impl<'a> ViewGraph<'a> {
             for &(edge, ground) in &self.incoming[node as usize] {
                 let is_new = self.place(edge.from) >= floor && !self.has_reached(edge.from);
                 if is_new && (edge.shows || !only_shown) {
-                    waiting[usize::from(matches!(ground, EdgeReason::Guessed(_)))]
-                        .push((edge, ground));
+                    let line = match ground {
+                        EdgeReason::Promised => 0,
+                        EdgeReason::Proved(_) => 1,
+                        EdgeReason::Guessed(_) => 2,
+                    };
+                    self.waiting[line].push_back((edge, ground));
                 }
             }
         }

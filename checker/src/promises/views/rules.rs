@@ -7,6 +7,7 @@
 use testimony_history::{Contents, Promise};
 
 use super::graph::{EdgeReason, ViewEdge, ViewGraph};
+use crate::consistency::need::Ending;
 use crate::promises::attempt::{Attempt, predecessors};
 use crate::promises::joint::{Pair, in_real_time};
 use crate::promises::needs::OperationFacts;
@@ -50,6 +51,28 @@ impl PromiseRules<'_> {
     /// Whether one operation returned before another was invoked.
     pub(super) fn precedes(&self, first: u32, then: u32) -> bool {
         first < then && precedes(self.all, first as usize, then as usize)
+    }
+
+    /// The order with each operation behind its client's last one and behind the updates that its
+    /// answer shows. Edges would move them there one by one, an unknown write past all the rest.
+    pub(super) fn with_sources_first(&self, order: &[u32]) -> Vec<u32> {
+        let (before, mut is_met) = (predecessors(self.all), vec![false; order.len()]);
+        let mut open: Vec<(u32, bool)> = order.iter().rev().map(|&op| (op, false)).collect();
+        let mut sorted = Vec::with_capacity(order.len());
+        while let Some((op, is_ready)) = open.pop() {
+            if is_ready {
+                sorted.push(op);
+            } else if !std::mem::replace(&mut is_met[op as usize], true) {
+                open.push((op, true));
+                let needs = self.facts[op as usize].needs.iter();
+                let sources = needs
+                    .filter_map(|it| it.as_ending())
+                    .flat_map(Ending::shown);
+                let earlier = sources.rev().chain(before[op as usize]);
+                open.extend(earlier.map(|it| (it, false)));
+            }
+        }
+        sorted
     }
 
     /// The graph, with its operations as close to the given order as the promise allows.

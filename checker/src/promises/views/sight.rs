@@ -1,4 +1,10 @@
 //! Compares what an operation sees with what its answer needs, and lists the ways to repair it.
+//!
+//! An answer that rests on a write says nothing of the updates before that write. Only the stretch
+//! of the order from there to the operation is looked at, so a fresh read costs little in a history
+//! of any length.
+
+use std::rc::Rc;
 
 use testimony_history::Promise;
 
@@ -23,22 +29,51 @@ pub(super) struct Sight<'a> {
     graph: &'a ViewGraph<'a>,
     facts: &'a OperationFacts,
     op: u32,
+    /// The first place that is looked at.
+    floor: u32,
 }
 
 impl<'a> Sight<'a> {
+    /// The part of a view that its answer depends on.
     pub(super) fn of(rules: &'a PromiseRules<'a>, graph: &'a mut ViewGraph<'_>, op: u32) -> Self {
+        let floor = match &rules.facts[op as usize].needs[..] {
+            [] => graph.place(rules.view(op)),
+            [only] if let Some(ending) = only.as_ending().filter(|it| !it.from_start) => {
+                graph.attempt.visit(ending.bases.len() + ending.tail.len());
+                let sources = ending.bases.iter().chain(&ending.tail);
+                sources.map(|&it| graph.place(it)).min().unwrap_or(0)
+            }
+            _ => 0,
+        };
+        Sight::above(rules, graph, op, floor)
+    }
+
+    /// The part of a view from a place on.
+    pub(super) fn above(
+        rules: &'a PromiseRules<'a>,
+        graph: &'a mut ViewGraph<'_>,
+        op: u32,
+        floor: u32,
+    ) -> Self {
         let facts = &rules.facts[op as usize];
-        graph.attempt.visit(16 + 2 * facts.updates.len());
+        let whole = if floor == 0 { &facts.updates[..] } else { &[] };
+        graph.attempt.visit(16 + 2 * whole.len());
         if rules.promise != Promise::Sequential {
-            let floor = facts.updates.iter().map(|&it| graph.place(it)).min();
-            graph.walk(rules.view(op), floor.unwrap_or(u32::MAX), true);
+            let first = whole.iter().map(|&it| graph.place(it)).min();
+            let first = if floor == 0 { first } else { Some(floor) };
+            graph.walk(rules.view(op), first.unwrap_or(u32::MAX), true);
         }
         Sight {
             rules,
             graph,
             facts,
             op,
+            floor,
         }
+    }
+
+    pub(super) fn is_whole(&self) -> bool {
+        self.floor == 0
     }
 
     fn place(&self, node: u32) -> u32 {
@@ -52,15 +87,33 @@ impl<'a> Sight<'a> {
         }
     }
 
+    /// Those of some sorted updates of the key that it sees, from the floor on.
+    fn seen(&self, among: &[u32]) -> Vec<u32> {
+        let end = self.place(self.rules.view(self.op));
+        let stretch = self.graph.stretch(self.floor.min(end), end);
+        let visits = stretch.len().min(among.len());
+        self.graph.attempt.visit(visits);
+        if among.len() <= stretch.len() {
+            let recent = among.iter().filter(|&&it| self.place(it) >= self.floor);
+            return recent.copied().filter(|&it| self.sees(it)).collect();
+        }
+        let is_of_key = |it: &OperationFacts| Rc::ptr_eq(&it.updates, &self.facts.updates);
+        let is_seen = |&node: &u32| {
+            self.rules.facts.get(node as usize).is_some_and(is_of_key)
+                && self.sees(node)
+                && among.binary_search(&node).is_ok()
+        };
+        stretch.iter().copied().filter(is_seen).collect()
+    }
+
     /// The other updates of the key that it sees, or those that it does not, in order.
     pub(super) fn updates(&self, seen: bool) -> Vec<u32> {
-        let others = self
-            .facts
-            .updates
-            .iter()
-            .copied()
-            .filter(|&it| it != self.op);
-        let mut updates: Vec<u32> = others.filter(|&it| self.sees(it) == seen).collect();
+        let all = &self.facts.updates;
+        let mut updates = match seen {
+            true => self.seen(all),
+            false => all.iter().copied().filter(|&it| !self.sees(it)).collect(),
+        };
+        updates.retain(|&it| it != self.op);
         self.graph.attempt.visit(4 * updates.len());
         updates.order_by(|&it| self.place(it));
         updates
@@ -84,11 +137,15 @@ impl<'a> Sight<'a> {
         if !flaws.is_empty() {
             return flaws;
         }
+        let seen = self.seen(&need.among);
+        if need.from_start && need.bases.is_empty() && need.tail.is_empty() {
+            return Vec::from_iter(self.nearest(&seen).map(|it| vec![Repair::Hide(it)]));
+        }
         let first_intruder = |after: Option<u32>| {
             let floor = after.map(|it| self.place(it));
-            let later = need.among.iter().copied().filter(|&it| self.sees(it));
-            let later = later
-                .map(|it| (self.place(it), it))
+            let later = seen
+                .iter()
+                .map(|&it| (self.place(it), it))
                 .filter(|it| Some(it.0) > floor);
             let is_tail = |place| need.tail.binary_search_by_key(&place, |&it| self.place(it));
             later
@@ -112,8 +169,7 @@ impl<'a> Sight<'a> {
         if has_base && intruder.is_none() {
             return flaws;
         }
-        let seen = need.among.iter().filter(|&&it| self.sees(it));
-        let newest = seen.map(|&it| self.place(it)).max().unwrap_or(0);
+        let newest = seen.iter().map(|&it| self.place(it)).max().unwrap_or(0);
         let newest = need.tail.first().map_or(newest, |&it| self.place(it));
         let mut bases = need.bases.clone();
         self.graph.attempt.visit(16 * bases.len());
@@ -135,6 +191,21 @@ impl<'a> Sight<'a> {
                 .chain(bases.into_iter().map(cover))
                 .collect(),
         ]
+    }
+
+    /// Of some updates that must all be hidden, the one with the shortest proof if it cannot be.
+    /// Failing one of its own process, a total order takes the first, which hides all at once.
+    fn nearest(&self, seen: &[u32]) -> Option<u32> {
+        let process = |op: u32| self.rules.all[op as usize].process;
+        let is_total = self.rules.promise == Promise::Sequential;
+        seen.iter().copied().max_by_key(|&it| {
+            let place = if is_total {
+                !self.place(it)
+            } else {
+                self.place(it)
+            };
+            (process(it) == process(self.op), place)
+        })
     }
 
     /// On a key that only grows, an operation cannot see one that found more. The search would

@@ -6,8 +6,8 @@ pub(crate) mod definitions;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{
-    Answer, Call, Event, Function as F, Header, Kind, Model, Process, RecordedHistory, Recording,
-    Value,
+    Answer, Call, Event, Function as F, Header, Kind, Model, Process, Promise, RecordedHistory,
+    Recording, Value,
 };
 
 fn items(value: &Value) -> Vec<Value> {
@@ -265,4 +265,49 @@ pub(crate) fn rounds(model: Model, seed: u64) -> (Value, RecordedHistory) {
         }
     }
     (initial, history.finish())
+}
+
+/// A long history of ten keys and unique values, in which some writes have unknown outcomes. Each
+/// client has a replica, which now and then takes the later writes of the first one (`Sequential`,
+/// where every write goes there first) or of any other (`Causal`).
+pub(crate) fn replicated(promise: Promise, operations: i64, has_bug: bool) -> RecordedHistory {
+    let random = &mut ChaCha8Rng::seed_from_u64(1);
+    // By replica and key: the value, which also tells the later of two writes.
+    let (mut replicas, mut processes) = ([[None::<i64>; 10]; 5], [0, 1, 2, 3, 4]);
+    let (mut history, is_central) = (RecordedHistory::builder(), promise == Promise::Sequential);
+    for number in 0..operations {
+        let (client, mut key) = (random.random_range(0..5), random.random_range(0..10));
+        let other = replicas[if is_central {
+            0
+        } else {
+            random.random_range(0..5)
+        }];
+        let is_wrong = has_bug && number == operations * 9 / 10;
+        let writes = !is_wrong && random.random_bool(0.5);
+        if (writes && is_central) || random.random_bool(0.2) {
+            replicas[client] = std::array::from_fn(|it| replicas[client][it].max(other[it]));
+        }
+        if is_wrong {
+            (key, replicas[client][0]) = (0, None);
+        }
+        let call = Call {
+            f: if writes { F::Write } else { F::Read },
+            key: Some(Value::Int(key as i64)),
+            value: writes.then_some(Value::Int(number)),
+        };
+        let (op, mut answer) = (history.invoke(processes[client], call), Answer::default());
+        if writes {
+            replicas[client][key] = Some(number);
+            replicas[if is_central { 0 } else { client }][key] = Some(number);
+        } else {
+            answer.value = Some(replicas[client][key].map_or(Value::Null, Value::Int));
+        }
+        if writes && random.random_bool(0.01) {
+            history.unknown(op);
+            processes[client] += 5;
+        } else {
+            history.complete(op, answer);
+        }
+    }
+    history.finish()
 }
