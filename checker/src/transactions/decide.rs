@@ -4,6 +4,7 @@ mod cycles;
 mod dependencies;
 pub(super) mod flaw;
 mod graph;
+mod likely;
 pub(super) mod meter;
 mod replay;
 mod search;
@@ -22,16 +23,14 @@ use versions::Versions;
 /// Decides the levels of one history, and shares between them what it has recovered.
 pub(super) struct LevelDecider<'a> {
     pub(super) history: &'a Transactions,
-    has_real_time: bool,
     /// With the rows that predicates missed, and without.
     versions: [OnceCell<Versions<'a>>; 2],
 }
 
 impl<'a> LevelDecider<'a> {
-    pub(super) fn new(history: &'a Transactions, has_real_time: bool) -> Self {
+    pub(super) fn new(history: &'a Transactions) -> Self {
         LevelDecider {
             history,
-            has_real_time,
             versions: Default::default(),
         }
     }
@@ -66,7 +65,7 @@ impl<'a> LevelDecider<'a> {
         }
         meter.note(Algorithm::DependencyGraph);
         let mut graph = dependencies::certain(versions, level);
-        let guess = dependencies::likely_times(self.history, &graph, self.has_real_time);
+        let guess = likely::times(versions, &graph);
         let mut order = cycles::sort(&graph, &guess)?;
         match rule {
             Rule::ReadUncommitted | Rule::ReadCommitted => {}

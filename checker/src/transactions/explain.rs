@@ -89,7 +89,7 @@ pub(super) fn contradiction(
 }
 
 fn account(history: &Transactions, level: Level) -> Account {
-    let decider = LevelDecider::new(history, true);
+    let decider = LevelDecider::new(history);
     let versions = decider.versions(level.rule());
     let flaw = versions.flaws.against(level.rule()).next();
     let is_cycle = flaw.is_none_or(|it| it.kind.is_cycle());

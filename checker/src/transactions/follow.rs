@@ -337,7 +337,7 @@ fn decide(part: &[Transaction], level: Level) -> WindowFinding {
         stop: None,
         threads: 1,
     };
-    let decided = LevelDecider::new(&columns, true).decide(level, &mut Meter::new(&budget, STEPS));
+    let decided = LevelDecider::new(&columns).decide(level, &mut Meter::new(&budget, STEPS));
     match decided {
         Ok(order) if verify(&columns, level, &order).is_ok() => {
             WindowFinding::Holds(Box::new(columns), order)

@@ -48,7 +48,7 @@ fn family(level: Level) -> Family {
 
 impl<'a> Ladder<'a> {
     pub(super) fn new(history: &'a Transactions, question: &'a Question) -> Self {
-        let decider = LevelDecider::new(history, question.has_real_time);
+        let decider = LevelDecider::new(history);
         Ladder {
             decider,
             question,

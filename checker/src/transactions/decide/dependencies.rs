@@ -5,7 +5,6 @@
 //! in a row (Cerone and Gotsman, "Analysing Snapshot Isolation", 2016).
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::NEVER;
 use testimony_history::compact::transactions::NONE;
 use testimony_history::{Level, Precedence, Rule, Transactions, Verb};
 
@@ -136,26 +135,4 @@ fn link_versions(graph: &mut Graph, versions: &Versions<'_>, with_anti: bool) {
         graph.link(history.writer(last), graph.start(access.transaction));
         graph.link(all_read, access.transaction);
     }
-}
-
-/// When each node probably happened. Without real time, all sessions run at an even pace.
-pub(super) fn likely_times(history: &Transactions, graph: &Graph, has_real_time: bool) -> Vec<u32> {
-    let mut lengths = vec![1; history.sessions()];
-    for span in history.spans() {
-        lengths[span.session as usize] += 1;
-    }
-    let mut clocks = vec![0; history.sessions()];
-    let mut times = vec![0; graph.nodes().len()];
-    for (transaction, span) in (0..).zip(history.spans()) {
-        let session = span.session as usize;
-        clocks[session] += u32::MAX / lengths[session];
-        let time = match span.returned {
-            _ if !has_real_time => clocks[session],
-            NEVER => span.called,
-            returned => span.called.midpoint(returned),
-        };
-        times[transaction as usize] = time;
-        times[graph.start(transaction) as usize] = time;
-    }
-    times
 }

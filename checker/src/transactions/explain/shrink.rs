@@ -141,7 +141,7 @@ impl TransactionShrinker<'_> {
             ..*self.budget
         };
         let mut meter = Meter::new(&budget, EFFORT);
-        let (decider, rule) = (LevelDecider::new(&columns, true), self.level.rule());
+        let (decider, rule) = (LevelDecider::new(&columns), self.level.rule());
         let is_broken = match self.kind {
             Some(kind) => decider
                 .versions(rule)

@@ -212,6 +212,31 @@ fn long_histories_keep_the_level_of_their_database() {
 }
 
 #[test]
+fn blind_writes_without_real_time_are_ordered_whatever_the_order_of_the_lines() {
+    let workload = Workload {
+        unknown: 0.05,
+        ..Workload::registers(4_000, 1.0)
+    };
+    let text = std::io::read_to_string(workload.history(5)).unwrap();
+    let untimed = text.lines().filter_map(|it| it.split_once(r#""process":"#));
+    let mut lines: Vec<&str> = untimed.map(|it| it.1).collect();
+    let mut header = Header::default();
+    header.set("real-time", false.into());
+    let question = Question::new(&header, &[Level::Serializable]).unwrap();
+    let budget = Budget {
+        steps: 1_000_000,
+        ..Budget::for_tests()
+    };
+    for _ in ["in the order of time", "grouped by process"] {
+        let events = lines.iter().map(|it| format!("{{\"process\":{it}\n"));
+        let text = "{\"testimony\":1,\"model\":\"txn\"}\n".to_owned() + &String::from_iter(events);
+        let verdict = check(&scanned(text.as_bytes(), 1), &question, &budget).verdict;
+        assert!(matches!(verdict, Verdict::Linearizable(_)), "{verdict:?}");
+        lines.sort_by_key(|it| it.split(',').next());
+    }
+}
+
+#[test]
 fn a_search_beyond_its_budget_is_undecided() {
     let history = scanned(Workload::registers(2_000, 1.0).history(4), 1);
     let budgets = [
