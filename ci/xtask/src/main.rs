@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
-use crate::measure::{bench_table, build_cost, campaigns, costs, hunts, known_bugs, readme};
+use crate::measure::{bench_table, build_cost, campaigns, costs, hunts, known_bugs, readme, speed};
 use crate::rules::{layers, tidy};
 use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
@@ -91,6 +91,13 @@ enum Chore {
         #[arg(long)]
         full: bool,
     },
+    /// Time `testimony check` on large histories, and put the table into the documentation.
+    ///
+    /// TESTIMONY names the program; without it, a release is built.
+    Speed {
+        /// Only print the rows whose name or size has this text.
+        only: Option<String>,
+    },
 }
 
 fn main() -> ExitCode {
@@ -131,6 +138,7 @@ fn run(chore: &Chore) -> Result<ExitCode> {
         Chore::Matrix(matrix) => return Ok(exit_code(matrix.run())),
         Chore::Claim(claim) => return Ok(exit_code(claim.run())),
         Chore::BenchTable { full } => bench_table::write(*full),
+        Chore::Speed { only } => speed::write(&toolbox::program()?, only.as_deref()),
     };
     done.map(|()| ExitCode::SUCCESS)
 }

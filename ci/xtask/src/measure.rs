@@ -8,3 +8,4 @@ pub(crate) mod hunts;
 pub(crate) mod known_bugs;
 pub(crate) mod readme;
 mod region;
+pub(crate) mod speed;

@@ -1,0 +1,179 @@
+//! Times `testimony check` on large generated histories, and writes the table into the
+//! documentation.
+
+mod clients;
+mod stores;
+
+use std::fs;
+use std::path::Path;
+use std::process::Stdio;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+
+use super::region;
+use crate::toolbox;
+use clients::Generated;
+
+const PAGE: &str = "docs/results/benchmarks.md";
+const HEAD: &str = "| history | operations | verdict | time | CPU | memory | goal |\n\
+                    |---|--:|---|--:|--:|--:|---|";
+
+/// A history is checked so often, unless its runs have taken [`ENOUGH`]. The fastest one counts.
+const RUNS: usize = 3;
+const ENOUGH: Duration = Duration::from_secs(5);
+
+/// The name of a history, what makes it, and its sizes with their goals.
+type Series = (
+    &'static str,
+    fn(usize) -> Generated,
+    &'static [(usize, &'static str)],
+);
+
+const ONE_PASS: &[(usize, &str)] = &[(1_000_000, "2 s, 300 MB")];
+const VIEWS: &[(usize, &str)] = &[(100_000, "2 s"), (1_000_000, "15 times as long")];
+
+const SERIES: &[Series] = &[
+    ("eventual", stores::growing_set, ONE_PASS),
+    ("streams", stores::streams, ONE_PASS),
+    ("causal", stores::replicas, VIEWS),
+    (
+        "causal, broken",
+        |size| stores::with_stale_read(stores::replicas(size)),
+        &[(100_000, "")],
+    ),
+    ("sequential", stores::lagging_log, VIEWS),
+    (
+        "sequential, broken",
+        |size| stores::with_stale_read(stores::lagging_log(size)),
+        &[(100_000, "")],
+    ),
+    (
+        "1,000 registers",
+        stores::many_registers,
+        &[(100_000, "2 s")],
+    ),
+    (
+        "1,000 registers, by process",
+        |size| stores::many_registers(size).by_process(),
+        &[(100_000, "")],
+    ),
+    ("50 processes", stores::busy_registers, &[(10_000, "10 s")]),
+    (
+        "50 processes, by process",
+        |size| stores::busy_registers(size).by_process(),
+        &[(10_000, "")],
+    ),
+    ("appends", stores::text, &[(1_000, "10 ms")]),
+];
+
+/// One run of the program.
+struct TimedCheck {
+    code: Option<i32>,
+    time: Duration,
+    /// In seconds.
+    cpu: f64,
+    /// In bytes.
+    peak: u64,
+}
+
+/// Measures the rows whose name or size contains `only`, or all of them for the documentation.
+pub(crate) fn write(program: &Path, only: Option<&str>) -> Result<()> {
+    let folder = toolbox::root().join("target").join("speed");
+    fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
+    let (file, mut rows) = (folder.join("history.jsonl"), Vec::new());
+    for &(name, generate, sizes) in SERIES {
+        for &(size, goal) in sizes {
+            let start = format!("| {name} | {} |", with_commas(size));
+            if only.is_some_and(|word| !start.contains(word)) {
+                continue;
+            }
+            let history = generate(size);
+            history.save(&file).context("the history cannot be saved")?;
+            let run = fastest(program, &file)?;
+            let verdict = match (run.code, history.is_legal) {
+                (Some(0), true) => "legal",
+                (Some(1), false) => "illegal",
+                (Some(3), _) => "undecided",
+                (code, _) => bail!(
+                    "{name}: `testimony check {}` ended with {code:?}",
+                    file.display()
+                ),
+            };
+            let row = format!(
+                "{start} {verdict} | {:.3} s | {:.2} s | {} MB | {goal} |",
+                run.time.as_secs_f64(),
+                run.cpu,
+                run.peak.div_ceil(1_000_000)
+            );
+            toolbox::print(&row);
+            rows.push(row);
+        }
+    }
+    ensure!(!rows.is_empty(), "no row of {PAGE} has such a name");
+    match only {
+        Some(_) => Ok(()),
+        None => region::replace(PAGE, "speed", &format!("{HEAD}\n{}", rows.join("\n"))),
+    }
+}
+
+fn with_commas(number: usize) -> String {
+    match number / 1_000 {
+        0 => number.to_string(),
+        thousands => format!("{},{:03}", with_commas(thousands), number % 1_000),
+    }
+}
+
+fn fastest(program: &Path, file: &Path) -> Result<TimedCheck> {
+    let mut best = check(program, file)?;
+    let mut spent = best.time;
+    for _ in 1..RUNS {
+        if spent < ENOUGH {
+            let run = check(program, file)?;
+            spent += run.time;
+            best = std::cmp::min_by_key(best, run, |it| it.time);
+        }
+    }
+    Ok(best)
+}
+
+/// Linux forgets the peak of a process's memory when it ends, so a thread keeps asking for it.
+#[expect(clippy::disallowed_methods, reason = "it measures time")]
+fn check(program: &Path, file: &Path) -> Result<TimedCheck> {
+    let mut command = toolbox::command(program);
+    command.arg("check").arg(file).stdout(Stdio::null());
+    let (before, start) = (cpu_of_children()?, Instant::now());
+    let child = command.spawn();
+    let mut child = child.with_context(|| format!("{} could not be started", program.display()))?;
+    let (id, (running, ended)) = (child.id(), mpsc::channel::<()>());
+    let watcher = std::thread::spawn(move || {
+        let mut most = 0;
+        while ended.recv_timeout(Duration::from_millis(1)) == Err(RecvTimeoutError::Timeout) {
+            most = peak(id).unwrap_or(most);
+        }
+        most
+    });
+    let (code, time) = (child.wait()?.code(), start.elapsed());
+    drop(running);
+    Ok(TimedCheck {
+        code,
+        time,
+        cpu: cpu_of_children()? - before,
+        peak: watcher.join().ok().context("the memory was not watched")?,
+    })
+}
+
+fn peak(process: u32) -> Option<u64> {
+    let status = fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    let kibibytes = status.split_once("VmHWM:")?.1.split_whitespace().next()?;
+    Some(1024 * kibibytes.parse::<u64>().ok()?)
+}
+
+/// The user and system time of the programs that have ended, in seconds.
+fn cpu_of_children() -> Result<f64> {
+    let stat = fs::read_to_string("/proc/self/stat").context("this chore needs Linux's /proc")?;
+    let fields = stat.rsplit(") ").next().unwrap_or_default().split(' ');
+    let ticks: f64 = fields.skip(13).take(2).flat_map(str::parse::<f64>).sum();
+    Ok(ticks / 100.0)
+}

@@ -1,0 +1,221 @@
+//! Simulated stores. Each keeps the promise in its history's header.
+
+use std::collections::HashMap;
+
+use rand::RngExt;
+
+use super::clients::{Exchange, Generated, Turn};
+
+const CLIENTS: usize = 10;
+const KEYS: usize = 10;
+/// The share of outcomes that are unknown.
+const UNKNOWN: f64 = 0.005;
+
+fn json(value: Option<usize>) -> String {
+    value.map_or("null".to_owned(), |it| it.to_string())
+}
+
+/// A call whose answer repeats it.
+fn acknowledged(call: String) -> Exchange {
+    (call.clone(), call)
+}
+
+fn answered(call: String, field: &str, answer: &str) -> Exchange {
+    let answer = format!(r#"{call},"{field}":{answer}"#);
+    (call, answer)
+}
+
+fn write(key: usize, value: usize) -> Exchange {
+    acknowledged(format!(r#""f":"write","key":"k{key}","value":{value}"#))
+}
+
+fn read(key: usize, value: Option<usize>) -> Exchange {
+    answered(
+        format!(r#""f":"read","key":"k{key}""#),
+        "value",
+        &json(value),
+    )
+}
+
+/// A set that gets a new element from each call, and three final reads.
+pub(super) fn growing_set(calls: usize) -> Generated {
+    let mut elements = Vec::new();
+    let header = r#""model":"set","promise":"eventual 0s""#;
+    let history = Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |turn| {
+        elements.extend(turn.happens.then(|| turn.now.to_string()));
+        acknowledged(format!(r#""f":"add","value":{}"#, turn.now))
+    });
+    let all = format!("[{}]", elements.join(","));
+    history.then(vec![answered(r#""f":"read""#.to_owned(), "value", &all); 3])
+}
+
+/// Streams that all clients send to, and that one client each polls to the end.
+pub(super) fn streams(calls: usize) -> Generated {
+    let (mut streams, mut polled) = (vec![Vec::new(); KEYS], [0; KEYS]);
+    let mut poll = |key: usize, stream: &[usize]| {
+        let from = std::mem::replace(&mut polled[key], stream.len());
+        let messages = (from..stream.len()).map(|at| format!("[{at},{}]", stream[at]));
+        let call = format!(r#""f":"poll","key":"k{key}","value":{from}"#);
+        answered(
+            call,
+            "result",
+            &format!("[{}]", Vec::from_iter(messages).join(",")),
+        )
+    };
+    let header = r#""model":"stream","promise":"stream 0s""#;
+    let history = Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |turn| {
+        let key = turn.rng.random_range(0..KEYS);
+        if turn.is_known && turn.rng.random_bool(0.5) {
+            return poll(turn.client % KEYS, &streams[turn.client % KEYS]);
+        }
+        let offset = streams[key].len().to_string();
+        streams[key].extend(turn.happens.then_some(turn.now));
+        let call = format!(r#""f":"send","key":"k{key}","value":{}"#, turn.now);
+        answered(call, "result", &offset)
+    });
+    history.then((0..2 * KEYS).map(|it| poll(it / 2, &streams[it / 2])))
+}
+
+/// Three replicas of a map, which now and then take over each other's later writes.
+pub(super) fn replicas(calls: usize) -> Generated {
+    // By replica and key: the Lamport time of a write, and its value.
+    let mut replicas = [[None::<(usize, usize)>; KEYS]; 3];
+    let header = r#""model":"kv","promise":"causal""#;
+    Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |turn| {
+        let (other, key) = (
+            replicas[turn.rng.random_range(0..3)],
+            turn.rng.random_range(0..KEYS),
+        );
+        let own = &mut replicas[turn.client % 3];
+        if turn.rng.random_bool(0.15) {
+            *own = std::array::from_fn(|key| own[key].max(other[key]));
+        }
+        if turn.rng.random_bool(0.5) {
+            return read(key, own[key].map(|it| it.1));
+        }
+        let clock = own.iter().flatten().map(|it| it.0 + 1).max().unwrap_or(0);
+        if turn.happens {
+            own[key] = Some((clock, turn.now));
+        }
+        write(key, turn.now)
+    })
+}
+
+/// One log of writes, of which a process may see an old beginning, but never a shorter one again.
+#[derive(Default)]
+struct LaggingLog {
+    /// By key: the turn and the value of each write.
+    writes: HashMap<usize, Vec<(usize, usize)>>,
+    /// By process: the last turn that it has seen.
+    seen: HashMap<usize, usize>,
+}
+
+impl LaggingLog {
+    /// Lets the turn's process catch up to at most `lag` turns ago, and returns where it is.
+    fn catch_up(&mut self, turn: &mut Turn<'_>, lag: usize) -> usize {
+        let seen = self.seen.entry(turn.process).or_default();
+        *seen = turn
+            .now
+            .saturating_sub(turn.rng.random_range(0..=lag))
+            .max(*seen);
+        *seen
+    }
+
+    fn value(&self, key: usize, seen: usize) -> Option<usize> {
+        let mut writes = self.writes.get(&key)?.iter();
+        writes.rfind(|it| it.0 <= seen).map(|it| it.1)
+    }
+
+    fn write(&mut self, turn: &Turn<'_>, key: usize, value: usize) {
+        let writes = self.writes.entry(key).or_default();
+        writes.extend(turn.happens.then_some((turn.now, value)));
+    }
+}
+
+/// A map whose reads lag by up to eight calls of each client.
+pub(super) fn lagging_log(calls: usize) -> Generated {
+    let (header, mut log) = (
+        r#""model":"kv","promise":"sequential""#,
+        LaggingLog::default(),
+    );
+    Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |mut turn| {
+        let (key, writes) = (turn.rng.random_range(0..KEYS), turn.rng.random_bool(0.5));
+        let seen = log.catch_up(&mut turn, if writes { 0 } else { 8 * CLIENTS });
+        if !writes {
+            return read(key, log.value(key, seen));
+        }
+        log.write(&turn, key, turn.now);
+        write(key, turn.now)
+    })
+}
+
+/// At the end of a map's history, a process reads a value that it has overwritten.
+pub(super) fn with_stale_read(history: Generated) -> Generated {
+    let [old, new] = [1 << 30, 1 << 31];
+    let mut history = history.then([write(0, old), write(0, new), read(0, Some(old))]);
+    history.is_legal = false;
+    history
+}
+
+pub(super) fn many_registers(calls: usize) -> Generated {
+    registers((CLIENTS, calls, UNKNOWN), 1_000)
+}
+
+pub(super) fn busy_registers(calls: usize) -> Generated {
+    registers((50, calls, 0.05), 20)
+}
+
+/// Serializable transactions of one to four reads and blind writes. Those that only read lag by up
+/// to sixteen calls of each client.
+fn registers(crowd: (usize, usize, f64), keys: usize) -> Generated {
+    let header = r#""model":"txn","level":"serializable","real-time":false"#;
+    let mut log = LaggingLog::default();
+    Generated::of(header, crowd, &mut |mut turn| {
+        let count = turn.rng.random_range(1..=4);
+        let draw = |_| (turn.rng.random_range(0..keys), turn.rng.random_bool(0.5));
+        let steps: Vec<(usize, bool)> = (0..count).map(draw).collect();
+        let lag = if steps.iter().any(|it| it.1) {
+            0
+        } else {
+            16 * crowd.0
+        };
+        let (seen, mut both) = (log.catch_up(&mut turn, lag), [Vec::new(), Vec::new()]);
+        for (value, (key, writes)) in (4 * turn.now..).zip(steps) {
+            let (verb, values) = match writes {
+                true => ("w", [Some(value); 2]),
+                false => ("r", [None, log.value(key, seen)]),
+            };
+            if writes {
+                log.write(&turn, key, value);
+            }
+            for (steps, value) in both.iter_mut().zip(values) {
+                steps.push(format!(r#"["{verb}",{key},{}]"#, json(value)));
+            }
+        }
+        let fields = |steps: Vec<String>| format!(r#""f":"txn","value":[{}]"#, steps.join(","));
+        both.map(fields).into()
+    })
+}
+
+/// A linearizable text that thirty clients read and append to, and overwrite once in twenty calls.
+pub(super) fn text(calls: usize) -> Generated {
+    let mut text = String::new();
+    Generated::of(
+        r#""model":"kv","initial":"""#,
+        (30, calls, 0.0),
+        &mut |turn| {
+            let piece = format!("x {} {} y", turn.client, turn.now);
+            let f = match turn.rng.random_range(0..20) {
+                0 => "write",
+                1..10 => "append",
+                _ => {
+                    let call = r#""f":"read","key":"k0""#.to_owned();
+                    return answered(call, "value", &format!("{text:?}"));
+                }
+            };
+            text.truncate(if f == "write" { 0 } else { text.len() });
+            text.push_str(&piece);
+            acknowledged(format!(r#""f":"{f}","key":"k0","value":"{piece}""#))
+        },
+    )
+}
