@@ -18,6 +18,8 @@ const TRANSACTIONS: &str = "this is a Kafka transaction, and Testimony judges on
 #[derive(Default)]
 pub(super) struct Messages {
     is_kafka: bool,
+    /// Whether a client has called a function that streams lack.
+    is_other: bool,
 }
 
 impl Messages {
@@ -42,16 +44,20 @@ impl Messages {
                 }
             },
             Function::Assign if seeks(event) => event.value = None,
-            Function::Echo if event.kind == Kind::Ok => unwrap_echo(event),
-            Function::Other(word) if self.is_kafka && event.is_of_client() => {
-                if let "crash" | "debug-topic-partitions" = &**word {
-                    // They ask the system nothing, and a crashed client goes on as a new process.
-                    let why = Why::Skipped(event.f.name().into());
-                    ledger.count(Counted::LeftOut, why, placed.line);
-                    return Ok(false);
-                }
+            Function::Assign | Function::Subscribe => {}
+            // Half of Maelstrom's histories have a crash before their first send or poll.
+            Function::Other(word)
+                if matches!(&**word, "crash" | "debug-topic-partitions")
+                    && (self.is_kafka || !self.is_other)
+                    && event.is_of_client() =>
+            {
+                // They ask the system nothing, and a crashed client goes on as a new process.
+                let why = Why::Skipped(event.f.name().into());
+                ledger.count(Counted::LeftOut, why, placed.line);
+                return Ok(false);
             }
-            _ => {}
+            Function::Echo if event.kind == Kind::Ok => unwrap_echo(event),
+            _ => self.is_other = self.is_other || event.is_of_client(),
         }
         Ok(true)
     }
