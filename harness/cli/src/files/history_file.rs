@@ -171,6 +171,11 @@ impl HistoryFile {
         }
     }
 
+    /// Whether it is written as Jepsen writes its histories.
+    pub(crate) fn is_edn(&self) -> bool {
+        matches!(self.source.format(&self.understood), Ok(Format::Edn))
+    }
+
     /// The same file as it would be if more were said about it. It warns of nothing.
     pub(crate) fn read_otherwise(&self, say: impl FnOnce(&mut Reading)) -> Result<Self, Failure> {
         let mut reading = self.reading.clone();

@@ -172,6 +172,10 @@ fn options(reading: &Reading, sort_by_time: bool) -> Result<ReadOptions, Failure
         FailedCasArgument::Mismatch => FailedCas::Mismatch,
     };
     let keyed = match reading.keyed {
+        // The `set-full` of elle-cli knows no keys.
+        None if reading.is_elle_cli && reading.typed_promise() == Ok(Some(Promise::SetFull)) => {
+            Keyed::No
+        }
         None => Keyed::Detect,
         Some(YesOrNo::Yes) => Keyed::Yes,
         Some(YesOrNo::No) => Keyed::No,

@@ -143,6 +143,14 @@ impl Source {
         Ok(bytes)
     }
 
+    /// The format that was typed, or else the one that its start suggests.
+    pub(crate) fn format(&self, understood: &Understood) -> io::Result<Format> {
+        let mut start = Vec::new();
+        self.open()?.take(4096).read_to_end(&mut start)?;
+        let typed = understood.options.format;
+        Ok(typed.unwrap_or_else(|| Format::detect(&start)))
+    }
+
     /// Reads some events again, each with its line. It parses only those lines in JSON lines, and
     /// in a file that `is_by_lines`: each is known to hold one event.
     pub(crate) fn events(
@@ -156,10 +164,7 @@ impl Source {
         // The dequeues of a drain share its line, and only the first has its index.
         origins.dedup_by_key(|origin| origin.line);
         let lines: BTreeSet<u32> = origins.iter().map(|origin| origin.line).collect();
-        let mut start = Vec::new();
-        self.open()?.take(4096).read_to_end(&mut start)?;
-        let format = understood.options.format;
-        let format = format.unwrap_or_else(|| Format::detect(&start));
+        let format = self.format(understood)?;
         // Lines are told apart by `\n`, which a file in UTF-16 has elsewhere.
         if (format == Format::JsonLines || is_by_lines)
             && !understood.rereads()

@@ -52,6 +52,23 @@ fn set_full_does_not_pass_on_the_guess_that_pairs_have_a_key() {
     check(&history, "--model set-full", 3, &["`--keyed no`"]);
     check(&history, "--model set-full --keyed yes", 0, &[]);
     check(&history, "--model set-full --keyed no", 1, &[]);
+    check(&history, "--model set-full --output text", 1, &["false"]);
+}
+
+#[test]
+fn a_broadcast_that_comes_back_as_text_is_a_violation() {
+    let history = calls(&["0 broadcast 7", "0 read nil :final? true -> [\"7\"]"]);
+    check(&history, "", 1, &["never sent"]);
+}
+
+#[test]
+fn maelstroms_folder_suggests_the_model() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    std::fs::create_dir_all(folder.path().join("g-counter/1")).unwrap();
+    let name = "g-counter/1/history.edn";
+    file(folder.path(), name, calls(&["0 add 2", "1 read nil -> 2"]));
+    let answer = testimony(folder.path(), &["check", name]).exits_with(2);
+    answer.complains(&["--model g-counter"]);
 }
 
 #[test]
@@ -88,6 +105,10 @@ fn jepsens_kafka_histories_are_judged_as_streams() {
     check(&history("[0 2] [2 2]"), "", 1, &["holds two messages"]);
     check(&history("[0 1] [2 2] [3 2]"), "", 1, &["offsets 2 and 3"]);
     check(&history("[2 2] [0 1]"), "", 1, &["went backwards"]);
+    let crash = edn(&["2 invoke crash nil", "2 info crash nil"]);
+    check(&(crash.clone() + &history("[0 1] [2 2]")), "", 0, &[]);
+    let register = calls(&["0 write 1"]) + &crash;
+    check(&register, "--model register", 2, &["crash"]);
     let transaction = calls(&["0 txn [[:send 9 1] [:poll]]"]);
     check(&transaction, "", 2, &["Kafka transaction"]);
 }

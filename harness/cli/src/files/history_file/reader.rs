@@ -10,7 +10,7 @@ use testimony_history::{
 };
 
 use super::misspelt;
-use crate::files::reading::Understood;
+use crate::files::reading::{Understood, promising_model};
 use crate::files::source::Source;
 use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
@@ -127,9 +127,19 @@ pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
             Failure::usage(anyhow!(error).context(format!("{name} cannot be read")))
         }
         CompactError::Read(error) => refused(name, error),
-        CompactError::NoModel => Failure::usage(anyhow!("{name}: {error}; give --model")),
+        CompactError::NoModel => Failure::usage_with_hint(
+            anyhow!("{name}: {error}; give --model"),
+            workload_of(name).as_deref(),
+        ),
         error => Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint.as_deref()),
     }
+}
+
+/// Maelstrom stores a history as `WORKLOAD/TIME/history.edn`. With `--model counter`, that of a
+/// `g-counter` would have to be linearizable.
+fn workload_of(name: &str) -> Option<String> {
+    let folder = name.rsplit('/').nth(2)?;
+    promising_model(folder).map(|_| format!("its folder suggests --model {folder}"))
 }
 
 pub(crate) fn refused(name: &str, error: ReadError) -> Failure {

@@ -21,7 +21,9 @@ pub(super) fn excuse_in_one_pass(file: &HistoryFile, census: &Census) -> Option<
     }
     // 523 and "523" would explain a value that was never sent, and with it one that is lost.
     let may_be_misread = census.number("never sent") > 0;
-    if may_be_misread && !file.compares_text && file.history.values().spells_alike() {
+    // Jepsen's checkers of these promises tell them apart, and EDN holds what they were given.
+    let is_typed = || file.compares_text || file.is_edn();
+    if may_be_misread && !is_typed() && file.history.values().spells_alike() {
         return Some("523 and \"523\" are the same: `--as-text`");
     }
     unlearnt::calls(file)
