@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Streams and locks that the first node keeps; the others pass on what they are asked. Right.
+"""Streams, locks and transactions that the first node decides; the others ask it. Right.
 
 With --impatient a node that hears nothing from the first one decides by itself, which is wrong.
 With --ignore-renewals a lease ends on time although its renewal was acknowledged.
@@ -27,6 +27,8 @@ options = parser.parse_args()
 node = Node()
 streams: dict[str, list[int]] = defaultdict(list)
 committed: dict[str, int] = {}
+# What transactions read and write: lists or registers.
+store: dict[int, Any] = {}
 # For each lock: the owner of each hold, and when the hold expires.
 locks: dict[int, list[tuple[str, float]]] = defaultdict(list)
 # Requests of clients that were passed on, by the number they were passed on with.
@@ -67,8 +69,16 @@ def on_lock(body: Message) -> bool:
     return bool(own)
 
 
+def on_step(f: str, key: int, value: Any) -> list[Any]:
+    if f != "r":
+        store[key] = store.get(key, []) + [value] if f == "append" else value
+    return [f, key, store.get(key) if f == "r" else value]
+
+
 def decide(body: Message) -> Message:
     with deciding:
+        if body["type"] == "txn":
+            return {"type": "txn_ok", "txn": [on_step(*step) for step in body["txn"]]}
         if "owner" not in body:
             return dict(on_stream(body), type=body["type"] + "_ok")
         if on_lock(body):
@@ -102,7 +112,7 @@ def forwarded(message: Message) -> None:
 
 for kind in ("send", "poll", "commit_offsets", "list_committed_offsets"):
     node.on(kind, ask)
-for kind in ("acquire", "release", "renew"):
+for kind in ("acquire", "release", "renew", "txn"):
     node.on(kind, ask)
 node.on("forward", forward)
 node.on("forwarded", forwarded)

@@ -100,6 +100,8 @@ impl Conductor {
     /// A run of `plan` that has not begun. It begins with [`Signal::Started`].
     pub fn new(plan: &Plan) -> Self {
         let (plan, monitor) = &monitoring::prepare(plan);
+        let spec = RunSpec::of(plan);
+        let keys = spec.keys();
         Conductor {
             plan: plan.clone(),
             nodes: plan.node_names(),
@@ -108,7 +110,7 @@ impl Conductor {
             started_at: Nanos::ZERO,
             deadline: Nanos::ZERO,
             least_warm_up: None,
-            workload: Workload::new(plan.seed, &plan.workload),
+            workload: Workload::new(plan.seed, &plan.workload).limited(keys.max_txn_length),
             processes: Processes::new(plan),
             pace: Pace::new(plan),
             calls: Calls::new(plan),
@@ -122,7 +124,7 @@ impl Conductor {
             armed: None,
             interruptions: 0,
             ends_faults: false,
-            updates_until: RunSpec::of(plan).keys().updates_until,
+            updates_until: keys.updates_until,
             is_quiet: false,
             real_time: None,
             monitor: monitor.clone(),

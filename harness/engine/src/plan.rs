@@ -14,7 +14,8 @@ use testimony_history::Model;
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
-use crate::labs::LabKind;
+use crate::fault::Selector;
+use crate::labs::{LabKind, NodeSource};
 use crate::scenario::{External, OwnSystem};
 use crate::units::span;
 use crate::workload::WorkloadParams;
@@ -42,6 +43,12 @@ pub use target_info::{BugInfo, RunProfile, TargetInfo};
 
 /// The version of the file's format.
 pub(crate) const VERSION: u32 = 1;
+
+/// The setting of the Maelstrom lab that names the first node: `n1`, or `n0` as in Maelstrom.
+pub const FIRST_NODE: &str = "first-node";
+
+/// The most nodes: beyond it one machine is not the place.
+const NODES_MAX: u32 = 99;
 
 /// How much longer than its timeout a call may take before it is given up.
 pub(crate) const CALL_GRACE: Duration = Duration::from_secs(1);
@@ -129,9 +136,31 @@ impl Plan {
         LabKind::of(&self.lab)
     }
 
-    /// The names of the nodes: `n1`, `n2`, ...
+    /// The names of the nodes: `n1`, `n2`, ..., unless [`FIRST_NODE`] says `n0`.
     pub fn node_names(&self) -> Vec<NodeName> {
-        (1..=self.nodes).map(NodeName::numbered).collect()
+        (1..=self.nodes).map(|it| self.node(it)).collect()
+    }
+
+    /// The name of the `number`-th node, counted from 1.
+    pub(crate) fn node(&self, number: u32) -> NodeName {
+        let is_zero = self.settings.get(FIRST_NODE).is_some_and(|it| it == "n0");
+        let is_zero = is_zero && self.lab_kind().row().nodes == NodeSource::Stdio;
+        NodeName::numbered(number - u32::from(is_zero))
+    }
+
+    /// Faults are drawn for `n1`, `n2`, ... This gives their nodes the names of the plan.
+    pub(crate) fn name_nodes_of(&self, drawn: &mut [PlannedInjection]) {
+        if self.node(1) == NodeName::numbered(1) {
+            return;
+        }
+        let name = |it| (Selector::Node(NodeName::numbered(it)), self.node(it));
+        let names = BTreeMap::from_iter((1..=NODES_MAX).map(name));
+        let own = |it: &Selector| Some(names.get(it).cloned().map_or(it.clone(), Selector::Node));
+        for injection in drawn {
+            if let Some(fault) = injection.fault.renamed(own) {
+                injection.fault = fault;
+            }
+        }
     }
 
     /// The node that is a process's own: it asks that one more often than others, and is beside it
@@ -139,7 +168,7 @@ impl Plan {
     pub fn home(&self, process: ProcessId) -> NodeName {
         let slot = process.0 % u64::from(self.clients);
         let number = u32::try_from(slot % u64::from(self.nodes)).expect("less than a u32");
-        NodeName::numbered(number + 1)
+        self.node(number + 1)
     }
 
     /// What the history is judged as.

@@ -34,6 +34,14 @@ impl Workload {
         Workload((params.name.row().generator)(seed, params))
     }
 
+    /// The same workload, whose transactions have at most so many accesses.
+    pub(crate) fn limited(mut self, accesses: Option<u32>) -> Self {
+        if let Some(accesses) = accesses {
+            self.0.limit_length(accesses);
+        }
+        self
+    }
+
     /// The next operation of `process`, which must not have one open.
     pub fn next(&mut self, process: ProcessId, now: Nanos) -> Call {
         self.0.next(process, now)

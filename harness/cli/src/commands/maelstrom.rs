@@ -1,22 +1,23 @@
 //! `testimony maelstrom test`: Maelstrom's command line as a run in the Maelstrom lab.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Context;
 use clap::{Args, FromArgMatches};
+use testimony_engine::plan::FIRST_NODE;
 use testimony_engine::plan::isolation::LEVEL;
 use testimony_engine::plan::promise::PROMISE;
 use testimony_engine::{
-    Draft, FaultKind, NemesisDraft, RunSpec, SpanRange, WorkloadDraft, WorkloadKind,
+    Draft, FaultKind, Mix, NemesisDraft, SpanRange, WorkloadDraft, WorkloadKind,
 };
 use testimony_lab::maelstrom;
 use testimony_report::RunOutcome;
 
-use crate::files::runs::Runs;
-use crate::running::planning::resolved;
-use crate::running::runner::Runner;
-use crate::shell::args::{Limits, MaelstromTest};
+use crate::commands::clusters::run;
+use crate::running::output::Output;
+use crate::shell::args::{MaelstromTest, RunArguments};
 use crate::shell::failure::Failure;
 use crate::shell::{chance, terminal};
 
@@ -25,39 +26,34 @@ const QUIET_TIME: &str = "10s";
 
 pub(crate) fn test(arguments: &MaelstromTest) -> Result<RunOutcome, Failure> {
     remarks(arguments).for_each(|remark| terminal::tell(&format!("note: {remark}")));
-    let (draft, limits) = (draft(arguments)?, usual_limits()?);
-    let mut runner = Runner::new(Runs::new(&arguments.output_args), &limits);
-    for number in 0..arguments.test_count {
-        let seed = arguments.seed.map(|seed| seed.wrapping_add(number));
-        let draft = Draft {
-            seed: Some(seed.unwrap_or_else(chance::seed)),
-            ..draft.clone()
-        };
-        let plan = resolved(draft, &maelstrom::info(), None)?;
-        let plan = RunSpec::try_from(plan).map_err(Failure::usage)?;
-        maelstrom::check_settings(&plan).map_err(|why| Failure::usage(anyhow::anyhow!(why)))?;
-        let judged = runner.perform(&plan)?;
-        terminal::verdict(&judged.text());
-        if judged.outcome != RunOutcome::Pass || judged.is_interrupted() {
-            return Ok(judged.outcome);
-        }
-    }
-    Ok(RunOutcome::Pass)
+    let (draft, run) = (draft(arguments)?, run_arguments(arguments)?);
+    run::sweep(&run, &draft, None, &mut Output::new(&run))
 }
 
 /// Maelstrom's `--time-limit` is that of the run, so the checker keeps its defaults.
-fn usual_limits() -> Result<Limits, Failure> {
-    let matches = Limits::augment_args(clap::Command::new("limits")).get_matches_from(["limits"]);
-    Limits::from_arg_matches(&matches).map_err(Failure::usage)
+fn run_arguments(arguments: &MaelstromTest) -> Result<RunArguments, Failure> {
+    let usual = RunArguments::augment_args(clap::Command::new("run")).get_matches_from(["run"]);
+    let first = arguments.seed.unwrap_or_else(chance::seed);
+    let end = first.checked_add(arguments.test_count);
+    let end = end.context("--seed is too large for this --test-count: give a smaller one");
+    Ok(RunArguments {
+        seeds: Some(first..end.map_err(Failure::usage)?),
+        output_args: arguments.output_args.clone(),
+        json: arguments.json,
+        junit: arguments.junit.clone(),
+        ..RunArguments::from_arg_matches(&usual).map_err(Failure::usage)?
+    })
 }
 
 /// Where the run differs from what the options ask of Maelstrom.
 fn remarks(arguments: &MaelstromTest) -> impl Iterator<Item = String> {
-    let last = arguments.node_count;
+    let (numbers, rate) = (node_numbers(arguments), rate(arguments));
+    let names = numbers.clone().map(|number| format!("n{number}"));
+    let is_listed = arguments.node_count.is_none() && !arguments.nodes.is_empty();
     let remarks = [
-        last.map(|last| format!("the report calls the node n0 by the name n{last}")),
-        (arguments.max_txn_length.is_some_and(|it| it != 4))
-            .then(|| "--max-txn-length has no effect".to_owned()),
+        (is_listed && !names.eq(arguments.nodes.iter().cloned()))
+            .then(|| format!("the nodes are n{} to n{}", numbers.start, numbers.end - 1)),
+        (f64::from(rate) > arguments.rate).then(|| format!("--rate is rounded up to {rate}")),
         (arguments.log_stderr)
             .then(|| "each node's log is in the run's folder, as nodes/NAME/stderr".to_owned()),
         (arguments.log_net_send > 0).then(|| "messages are counted, but not logged".to_owned()),
@@ -65,8 +61,30 @@ fn remarks(arguments: &MaelstromTest) -> impl Iterator<Item = String> {
     remarks.into_iter().flatten()
 }
 
+/// Maelstrom counts from 0 with `--node-count`, and else has Jepsen's `n1` to `n5`.
+fn node_numbers(arguments: &MaelstromTest) -> Range<u32> {
+    let listed = u32::try_from(arguments.nodes.len()).unwrap_or(u32::MAX);
+    match (arguments.node_count, arguments.nodes.first()) {
+        (Some(count), _) => 0..count,
+        (None, Some(first)) if first == "n0" => 0..listed,
+        (None, Some(_)) => 1..listed.saturating_add(1),
+        (None, None) => 1..6,
+    }
+}
+
+/// A run without requests would test nothing.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "the cast saturates, and a plan refuses so high a rate"
+)]
+fn rate(arguments: &MaelstromTest) -> u32 {
+    (arguments.rate.ceil() as u32).max(1)
+}
+
 fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
-    let nodes = arguments.node_count.unwrap_or(5);
+    let numbers = node_numbers(arguments);
+    let nodes = numbers.end - numbers.start;
     let program = std::fs::canonicalize(&arguments.bin);
     let program = program.with_context(|| format!("--bin {}", arguments.bin.display()));
     let program = program.map_err(Failure::usage)?.display().to_string();
@@ -79,7 +97,7 @@ fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
             (each, true) => each.saturating_mul(nodes),
             (all, false) => all,
         }),
-        rate: Some(arguments.rate),
+        rate: Some(rate(arguments)),
         warm_up: Some(Duration::ZERO),
         time: Some(arguments.time_limit),
         // Maelstrom's `client.clj` and `workload/lin_kv.clj` have these.
@@ -88,20 +106,38 @@ fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
             _ => Duration::from_secs(5),
         }),
         settings: settings(arguments),
-        workload: Some(WorkloadDraft {
-            name: Some(arguments.workload),
-            keys: arguments.key_count,
-            operations_per_key: arguments.max_writes_per_key,
-            // In Maelstrom a client stays with its node.
-            roam: Some(0),
-            ..WorkloadDraft::default()
-        }),
+        workload: Some(workload(arguments)),
         nemesis: Some(nemesis(arguments, nodes)),
         ..Draft::default()
     };
-    let required = draft.change_keys(|keys| keys.require_availability = arguments.availability);
-    required.map_err(Failure::usage)?;
+    let changed = draft.change_keys(|keys| {
+        keys.require_availability = arguments.availability;
+        keys.max_txn_length = arguments
+            .workload
+            .is_transactional()
+            .then_some(arguments.max_txn_length);
+    });
+    changed.map_err(Failure::usage)?;
     Ok(draft)
+}
+
+fn workload(arguments: &MaelstromTest) -> WorkloadDraft {
+    let kind = arguments.workload;
+    let retires_keys = kind.is_transactional() || kind == WorkloadKind::Stream;
+    WorkloadDraft {
+        name: Some(kind),
+        keys: arguments.key_count,
+        operations_per_key: retires_keys.then_some(arguments.max_writes_per_key),
+        // In Maelstrom a client stays with its node.
+        roam: Some(0),
+        // Its transactions write registers without reading them first.
+        mix: (kind == WorkloadKind::RwRegister).then(|| Mix {
+            read: 50,
+            write: 50,
+            ..Mix::default()
+        }),
+        ..WorkloadDraft::default()
+    }
 }
 
 fn settings(arguments: &MaelstromTest) -> BTreeMap<String, String> {
@@ -117,7 +153,10 @@ fn settings(arguments: &MaelstromTest) -> BTreeMap<String, String> {
         ("latency", Some(format!("{}ms", arguments.latency))),
         ("latency-dist", Some(arguments.latency_dist.clone())),
         ("topology", Some(arguments.topology.clone())),
-        ("first-node", arguments.node_count.map(|_| "n0".to_owned())),
+        (
+            FIRST_NODE,
+            Some(format!("n{}", node_numbers(arguments).start)),
+        ),
         (PROMISE, promise),
         (LEVEL, level.map(|it| it.to_string())),
     ];

@@ -48,7 +48,10 @@ pub(crate) fn launch(
                 external::run(plan, target, options).await
             }))
         }
-        Some(LabKind::Maelstrom) => Launch::Direct(Session::new(Threads::Many, maelstrom::run)),
+        Some(LabKind::Maelstrom) => {
+            maelstrom::check_settings(spec).map_err(|why| Failure::usage(anyhow::anyhow!(why)))?;
+            Launch::Direct(Session::new(Threads::Many, maelstrom::run))
+        }
         Some(LabKind::Compose) => {
             // The runs of one command have the same file.
             static TOLD: Once = Once::new();

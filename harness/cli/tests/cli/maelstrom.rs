@@ -192,3 +192,23 @@ fn maelstroms_own_command_line_runs_a_workload() {
         .exits_with(2)
         .complains(&["grid"]);
 }
+
+#[test]
+fn the_folder_and_the_faults_have_the_names_that_the_programs_have() {
+    let Some(folder) = example("maelstrom") else {
+        return;
+    };
+    let words = "maelstrom test -w txn-list-append --bin central.py --node-count 2 --time-limit 2 \
+                 --rate 50 --max-txn-length 1 --nemesis partition --seed 1 -- --impatient";
+    testimony(folder.path(), &Vec::from_iter(words.split_whitespace())).exits_with(1);
+    let read = |file| fs::read_to_string(folder.path().join("runs/latest").join(file)).unwrap();
+    assert_eq!(read("nodes/n0/stderr"), "I am n0\n");
+    for file in ["history.jsonl", "injections.jsonl"] {
+        assert!(
+            read(file).contains("n0") && !read(file).contains("n2"),
+            "{file}"
+        );
+    }
+    let history = read("history.jsonl");
+    assert!(!history.contains("],[\"r\"") && !history.contains("],[\"append\""));
+}

@@ -266,7 +266,7 @@ impl Hunt {
         let usual = RunSpec::of(&self.usual);
         let may_be_quiet = usual.can_only_read() && usual.keys().updates_until.is_none();
         let ends_quietly = chance.percent(ENDS_QUIETLY) && may_be_quiet;
-        let stages = director.draw(
+        let mut stages = director.draw(
             draft.time.unwrap_or(room.min(TIME_MAX)),
             ends_quietly,
             chance,
@@ -274,6 +274,7 @@ impl Hunt {
         if stages.injections.is_empty() {
             return Ok(None);
         }
+        self.usual.name_nodes_of(&mut stages.injections);
         draft.time.get_or_insert(stages.end);
         draft.change_keys(|keys| {
             keys.updates_until = keys.updates_until.or(stages.updates_until);

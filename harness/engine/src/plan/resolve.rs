@@ -118,6 +118,7 @@ impl Plan {
         let most = nemesis::INJECTIONS_MAX;
         let drawn = nemesis::schedule_up_to(most, self.seed, &params, self.nodes, self.time);
         let mut drawn = drawn.ok_or_else(|| too_many_faults(self.time))?;
+        self.name_nodes_of(&mut drawn);
         let speaks_maelstrom = self.lab_kind().row().nodes == NodeSource::Stdio;
         if speaks_maelstrom && !named.contains(&FaultKind::LossyLinks) {
             nemesis::never_twice(&mut drawn);

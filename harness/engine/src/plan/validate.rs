@@ -5,16 +5,13 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::spec::RunSpec;
-use super::{PlanError, PlannedInjection};
+use super::{NODES_MAX, PlanError, PlannedInjection};
 use testimony_history::Function;
 
-use crate::cluster::node::NodeName;
 use crate::fault::{Fault, FaultKind, Selector};
 use crate::units::span;
 use crate::workload::WorkloadParams;
 
-/// The most nodes: beyond it one machine is not the place.
-const NODES_MAX: u32 = 99;
 /// The most client processes at a time.
 const CLIENTS_MAX: u32 = 1_000;
 /// The most operations per second.
@@ -56,6 +53,10 @@ impl RunSpec {
                 value: share.to_string(),
                 problem: "give a share from 0 to 1",
             });
+        }
+        if let Some(length) = self.keys.max_txn_length {
+            let steps = "a transaction has 1 to 1000 steps";
+            size("max_txn_length", length, 1..=1_000, steps)?;
         }
         size("rate", self.rate, 1..=RATE_MAX, rate)
     }
@@ -176,8 +177,8 @@ impl RunSpec {
                 Selector::Node(name) => self.node_names().contains(name),
             };
             if !known {
-                let last = NodeName::numbered(self.nodes);
-                let problem = format!("names `{selector}`, but the nodes are n1 to {last}");
+                let (first, last) = (self.node(1), self.node(self.nodes));
+                let problem = format!("names `{selector}`, but the nodes are {first} to {last}");
                 return Err(wrong(injection, &problem));
             }
         }

@@ -21,6 +21,9 @@ pub(super) trait Generator:
     /// A fault has ended or the leader has changed, so recent updates should be read soon.
     fn look_back(&mut self, _now: Nanos) {}
 
+    /// From now on no transaction has more accesses than this.
+    fn limit_length(&mut self, _accesses: u32) {}
+
     /// The keys that the final reads must read.
     fn final_keys(&self) -> &[Value];
 

@@ -57,7 +57,8 @@ pub(crate) fn sample(arguments: &RunArguments) -> Result<Plan, Failure> {
     plan(arguments, &draft, scenario.as_deref(), Turn::default())
 }
 
-fn sweep(
+/// Makes the runs of a draft, for the seeds that the arguments name.
+pub(crate) fn sweep(
     arguments: &RunArguments,
     draft: &Draft,
     scenario: Option<&Path>,

@@ -30,12 +30,22 @@ pub(crate) struct MaelstromTest {
     /// How many nodes, which are then called n0, n1, ... [default: n1 to n5]
     #[arg(long, value_name = "NUM")]
     pub(crate) node_count: Option<u32>,
+    /// The nodes by name, such as n1,n2,n3. --node-count wins over it.
+    #[arg(
+        long,
+        short,
+        alias = "node",
+        value_name = "NODE_LIST",
+        value_delimiter = ','
+    )]
+    #[arg(help_heading = heading::TARGET)]
+    pub(crate) nodes: Vec<String>,
     /// How long the clients work.
     #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = parse_seconds)]
     pub(crate) time_limit: Duration,
     /// Requests a second, over all clients.
     #[arg(long, default_value = "5", value_parser = parse_rate)]
-    pub(crate) rate: u32,
+    pub(crate) rate: f64,
     /// How many clients; `2n` is two for each node.
     #[arg(long, value_name = "NUMBER", default_value = "1n", value_parser = parse_concurrency)]
     pub(crate) concurrency: (u32, bool),
@@ -58,9 +68,12 @@ pub(crate) struct MaelstromTest {
     /// How many keys are in use at a time.
     #[arg(long, value_name = "INT", help_heading = heading::TARGET)]
     pub(crate) key_count: Option<u32>,
-    /// How many writes a key gets before a fresh one takes its place.
-    #[arg(long, value_name = "INT", help_heading = heading::TARGET)]
-    pub(crate) max_writes_per_key: Option<u32>,
+    /// How many writes a key of a transaction or a stream gets before a fresh one takes its place.
+    #[arg(long, value_name = "INT", default_value_t = 16, help_heading = heading::TARGET)]
+    pub(crate) max_writes_per_key: u32,
+    /// The most steps of a transaction.
+    #[arg(long, value_name = "INT", default_value_t = 4, help_heading = heading::TARGET)]
+    pub(crate) max_txn_length: u32,
     /// The share of the requests that has to succeed: `total`, or a number from 0 to 1.
     #[arg(long, value_name = "EXPECTED", value_parser = parse_availability)]
     #[arg(help_heading = heading::PROPERTY)]
@@ -76,9 +89,12 @@ pub(crate) struct MaelstromTest {
     /// The seed of the faults and the workload. [default: random]
     #[arg(long, help_heading = heading::SEARCH)]
     pub(crate) seed: Option<u64>,
-    /// Transactions here have up to four steps, which is Maelstrom's default.
-    #[arg(long, hide = true)]
-    pub(crate) max_txn_length: Option<u32>,
+    /// Also write a JUnit file.
+    #[arg(long, value_name = "FILE", help_heading = heading::OUTPUT)]
+    pub(crate) junit: Option<PathBuf>,
+    /// Print one JSON object instead of text.
+    #[arg(long, help_heading = heading::OUTPUT)]
+    pub(crate) json: bool,
     /// What a node logs is always kept in the run's folder.
     #[arg(long, hide = true)]
     pub(crate) log_stderr: bool,
@@ -97,11 +113,9 @@ fn parse_seconds(text: &str) -> Result<Duration, String> {
     span.ok_or_else(|| "give a number of seconds above zero, and at most one week".to_owned())
 }
 
-fn parse_rate(text: &str) -> Result<u32, String> {
-    let whole = text.strip_suffix(".0").unwrap_or(text);
-    whole
-        .parse()
-        .map_err(|_| "give a whole number of requests a second".to_owned())
+fn parse_rate(text: &str) -> Result<f64, String> {
+    let rate = text.parse().ok().filter(|it| *it >= 0.0);
+    rate.ok_or_else(|| "give a number of requests a second".to_owned())
 }
 
 /// The number, and whether it is for each node.

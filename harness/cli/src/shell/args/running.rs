@@ -255,7 +255,7 @@ pub(crate) struct Overrides {
 }
 
 // Where run folders go, and which of them are kept.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct OutputArgs {
     /// Where to create run folders.
     #[arg(long, default_value = "runs", help_heading = heading::OUTPUT)]

@@ -14,9 +14,9 @@ pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
         let place = plan.node_names().iter().position(|known| known == name)?;
         let place = u32::try_from(place).ok()? + 1;
         match place.cmp(&number) {
-            std::cmp::Ordering::Less => Some(NodeName::numbered(place)),
+            std::cmp::Ordering::Less => Some(plan.node(place)),
             std::cmp::Ordering::Equal => None,
-            std::cmp::Ordering::Greater => Some(NodeName::numbered(place - 1)),
+            std::cmp::Ordering::Greater => Some(plan.node(place - 1)),
         }
     };
     let selector = |selector: &Selector| match selector {
@@ -31,7 +31,7 @@ pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
         kept.map(|fault| injection.fault = fault).is_some()
     });
     for call in calls(&mut fewer) {
-        let neighbour = NodeName::numbered(number.min(nodes));
+        let neighbour = plan.node(number.min(nodes));
         call.node = renamed(&call.node).unwrap_or(neighbour);
     }
     Some(fewer)

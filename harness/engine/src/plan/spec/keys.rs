@@ -43,6 +43,8 @@ pub struct ScenarioKeys {
     pub require_progress: Option<Duration>,
     /// At least this share of all calls has to complete, from 0 to 1.
     pub require_availability: Option<f64>,
+    /// The most accesses to keys that a drawn transaction makes.
+    pub max_txn_length: Option<u32>,
     /// The rules by which the nodes' disks are stricter than ext4.
     #[serde(skip_serializing_if = "is_default")]
     pub disk: DiskRules,
@@ -79,6 +81,7 @@ impl ScenarioKeys {
         "require_recovery",
         "require_progress",
         "require_availability",
+        "max_txn_length",
         "disk",
         "updates_until",
         "findings",

@@ -15,7 +15,7 @@ use crate::workload::generator::Generator;
 use crate::workload::params::WorkloadParams;
 use crate::workload::steps;
 
-/// The most keys that a drawn transaction accesses.
+/// The most keys that a drawn transaction accesses, unless the plan names a number.
 const LENGTH_MAX: u64 = 4;
 /// How many retired keys one transaction reads.
 const SWEPT: usize = 8;
@@ -36,6 +36,9 @@ pub(in crate::workload) struct Transactions {
     /// How a key is updated.
     verb: Verb,
     shape: Shape,
+    /// The most accesses of a drawn transaction, and the most keys of one that reads keys back.
+    length_max: u64,
+    swept: usize,
     params: WorkloadParams,
     chance: Chance,
     live: Vec<LiveKey>,
@@ -76,6 +79,8 @@ impl Transactions {
         let mut this = Transactions {
             verb,
             shape,
+            length_max: LENGTH_MAX,
+            swept: SWEPT,
             params: params.clone(),
             chance: Chance::new(seed, "transactions"),
             live: Vec::new(),
@@ -118,15 +123,15 @@ impl Transactions {
             .unread
             .iter()
             .filter(|key| used.binary_search(key).is_err());
-        let keys: Vec<Value> = retired.take(SWEPT).cloned().collect();
-        (keys.len() == SWEPT).then_some(keys)
+        let keys: Vec<Value> = retired.take(self.swept).cloned().collect();
+        (keys.len() == self.swept).then_some(keys)
     }
 
     /// In a random order: two readers must be able to disagree on the order of two writes.
     fn read_live_keys(&mut self) -> Call {
         let mut keys: Vec<Value> = self.live.iter().map(|key| key.name.clone()).collect();
         self.chance.shuffle(&mut keys);
-        keys.truncate(SWEPT);
+        keys.truncate(self.swept);
         self.read(&keys)
     }
 
@@ -207,7 +212,7 @@ impl Generator for Transactions {
                 update => self.access(update, &mut micros),
             }
         } else {
-            for _ in 0..self.chance.between(1, LENGTH_MAX) {
+            for _ in 0..self.chance.between(1, self.length_max) {
                 let name = self.params.draw(&mut self.chance);
                 self.access(name, &mut micros);
             }
@@ -231,6 +236,10 @@ impl Generator for Transactions {
 
     fn look_back(&mut self, _now: Nanos) {
         self.looks_due = self.params.read_back;
+    }
+
+    fn limit_length(&mut self, accesses: u32) {
+        (self.length_max, self.swept) = (accesses.into(), SWEPT.min(accesses as usize));
     }
 
     fn final_keys(&self) -> &[Value] {

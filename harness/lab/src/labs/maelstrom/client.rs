@@ -67,7 +67,7 @@ impl MaelstromClient {
         body.insert("msg_id".to_owned(), self.number.into());
         let message = MaelstromMessage {
             src: self.name.clone(),
-            dest: self.network.name_of(node).to_owned(),
+            dest: node.to_string(),
             body,
         };
         if !self.network.call(&message) {

@@ -45,8 +45,6 @@ impl MessageCounts {
 pub(crate) struct MessageRouter {
     clock: Clock,
     nodes: Vec<NodeName>,
-    /// What the programs call them.
-    names: Vec<String>,
     settings: RouterSettings,
     state: Mutex<RouterState>,
     /// Something is to arrive earlier than all that was under way.
@@ -105,7 +103,6 @@ impl MessageRouter {
         };
         Arc::new(MessageRouter {
             clock: Clock::start(),
-            names: settings.names(&nodes),
             nodes,
             settings,
             state: Mutex::new(state),
@@ -113,17 +110,9 @@ impl MessageRouter {
         })
     }
 
-    /// What the programs call a node.
-    pub(crate) fn name_of<'a>(&'a self, node: &'a NodeName) -> &'a str {
-        let place = self.nodes.iter().position(|it| it == node);
-        place.map_or(node.as_str(), |place| &self.names[place])
-    }
-
-    /// What they call all nodes, in the order of their numbers.
+    /// The names of all nodes.
     pub(crate) fn everyone(&self) -> Vec<&str> {
-        let mut names: Vec<&str> = self.names.iter().map(String::as_str).collect();
-        names.sort_by_key(|name| (name.len(), *name));
-        names
+        self.nodes.iter().map(NodeName::as_str).collect()
     }
 
     /// The neighbours of each node, if the workload offers them.
@@ -268,7 +257,7 @@ impl MessageRouter {
     }
 
     fn place(&self, name: &str) -> Option<usize> {
-        self.names.iter().position(|it| it == name)
+        self.nodes.iter().position(|it| it.as_str() == name)
     }
 
     /// The state stays whole at every step, so a panic elsewhere does not spoil it.

@@ -187,7 +187,7 @@ impl MaelstromNode {
     }
 
     fn init(&self) -> MaelstromMessage {
-        let (name, names) = (self.network.name_of(&self.name), self.network.everyone());
+        let (name, names) = (self.name.as_str(), self.network.everyone());
         MaelstromMessage {
             src: DIRECTOR.to_owned(),
             dest: name.to_owned(),
@@ -327,7 +327,7 @@ impl Reader {
             "init_ok" if let Some(topology) = self.network.topology() => {
                 self.network.call(&MaelstromMessage {
                     src: DIRECTOR.to_owned(),
-                    dest: self.network.name_of(&self.name).to_owned(),
+                    dest: self.name.to_string(),
                     body: body(json!({
                         "type": "topology", "msg_id": TOPOLOGY, "topology": topology
                     })),

@@ -1,16 +1,17 @@
-//! The lab's `[settings]`: the latency of the network, the names of the nodes, and the topology
-//! that a broadcast is offered. They are Maelstrom's options of the same names.
+//! The lab's `[settings]`: the latency of the network, and the topology that a broadcast is
+//! offered. They are Maelstrom's options of the same names. The plan applies `first-node`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use testimony_engine::{Chance, NodeName, Plan, WorkloadKind, span};
+use testimony_engine::plan::FIRST_NODE;
+use testimony_engine::{Chance, Plan, WorkloadKind, span};
 
 const DEFAULTS: [(&str, &str); 4] = [
     ("latency", "0ms"),
     ("latency-dist", "constant"),
     ("topology", "grid"),
-    ("first-node", "n1"),
+    (FIRST_NODE, "n1"),
 ];
 
 /// A longer latency is a mistake, such as seconds in the place of milliseconds.
@@ -40,8 +41,6 @@ pub(crate) struct RouterSettings {
     distribution: Distribution,
     /// None unless the workload offers one.
     topology: Option<Topology>,
-    /// Whether the nodes know the last of them as `n0`, so that their names count from zero.
-    counts_from_zero: bool,
 }
 
 impl RouterSettings {
@@ -67,6 +66,9 @@ impl RouterSettings {
                 "grid, line, total, tree2, tree3 or tree4",
             ))?,
         };
+        if !matches!(first, "n0" | "n1") {
+            return Err(refuse(FIRST_NODE, first, "n0 or n1"));
+        }
         let mean = span::parse(latency).ok().filter(|it| *it <= LATENCY_MAX);
         Ok(RouterSettings {
             latency: mean.ok_or_else(|| refuse("latency", latency, "a duration up to 1h"))?,
@@ -81,20 +83,7 @@ impl RouterSettings {
                 ))?,
             },
             topology: (plan.workload.name == WorkloadKind::Broadcast).then_some(topology),
-            counts_from_zero: match first {
-                "n0" | "n1" => first == "n0",
-                other => Err(refuse("first-node", other, "n0 or n1"))?,
-            },
         })
-    }
-
-    /// What the programs call each node.
-    pub(super) fn names(&self, nodes: &[NodeName]) -> Vec<String> {
-        let mut names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
-        if let Some(last) = names.last_mut().filter(|_| self.counts_from_zero) {
-            "n0".clone_into(last);
-        }
-        names
     }
 
     /// How much longer than usual the next message between servers takes.
