@@ -1,6 +1,6 @@
 //! The values of a history, each kept once.
 
-use std::hash::BuildHasher;
+use std::hash::{BuildHasher, Hash};
 
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
@@ -39,8 +39,9 @@ pub struct Values {
     others: Vec<Value>,
     /// The numbers of small integers from 0 on.
     small: Vec<ValueId>,
-    /// The numbers of all other values, by their hashes.
-    table: HashTable<ValueId>,
+    /// The numbers of all other values, with their hashes: to hash a million lists again whenever
+    /// the table grows would take as long as to read them.
+    table: HashTable<(ValueId, u32)>,
     /// How many integers are in the table.
     large: usize,
 }
@@ -102,18 +103,24 @@ impl Values {
     /// Whether any text is written as one of the numbers, such as `"523"` and 523. O(n) in the
     /// length of all that are no integers.
     pub fn spells_alike(&self) -> bool {
-        self.others.iter().any(|value| self.is_spelled(value))
+        let is_numeral = |it: &Value| matches!(it, Value::Str(it) if it.parse::<i64>().is_ok());
+        let has_numerals = self.others.iter().any(is_numeral);
+        self.others
+            .iter()
+            .any(|it| self.is_spelled(it, has_numerals))
     }
 
-    fn is_spelled(&self, value: &Value) -> bool {
+    fn is_spelled(&self, value: &Value, has_numerals: bool) -> bool {
         match value {
             Value::Str(text) => match text.parse::<i64>() {
                 Ok(integer) => self.find_integer(integer).is_some(),
                 Err(_) => self.find(&Value::Number(text.clone())).is_some(),
             },
-            Value::List(parts) => parts.iter().any(|part| self.is_spelled(part)),
+            Value::List(parts) => parts.iter().any(|part| self.is_spelled(part, has_numerals)),
             // An integer in a list need be nowhere else.
-            Value::Int(integer) => self.find(&Value::str(&integer.to_string())).is_some(),
+            Value::Int(integer) if has_numerals => {
+                self.find(&Value::str(&integer.to_string())).is_some()
+            }
             _ => false,
         }
     }
@@ -158,13 +165,19 @@ impl Values {
             return None;
         }
         // One that is small by now may have come before it was.
-        let same = |id: &ValueId| self.plain[id.at()] == integer && self.other(*id).is_none();
-        self.table.find(hash_integer(integer), same).copied()
+        let same = |id: ValueId| self.plain[id.at()] == integer && self.other(id).is_none();
+        self.find_hashed(hash(&integer), same)
     }
 
-    fn find_other(&self, hash: u64, value: &Value) -> Option<ValueId> {
-        let same = |id: &ValueId| self.other(*id) == Some(value);
-        self.table.find(hash, same).copied()
+    fn find_other(&self, hash: u32, value: &Value) -> Option<ValueId> {
+        self.find_hashed(hash, |id| self.other(id) == Some(value))
+    }
+
+    fn find_hashed(&self, hash: u32, same: impl Fn(ValueId) -> bool) -> Option<ValueId> {
+        let found = self
+            .table
+            .find(widened(hash), |it| it.1 == hash && same(it.0));
+        found.map(|it| it.0)
     }
 
     fn add_integer(&mut self, integer: i64) -> ValueId {
@@ -180,13 +193,13 @@ impl Values {
             }
             _ => {
                 self.large += 1;
-                self.enter(hash_integer(integer), id);
+                self.enter(hash(&integer), id);
             }
         }
         id
     }
 
-    fn add_other(&mut self, hash: u64, value: Value) -> ValueId {
+    fn add_other(&mut self, hash: u32, value: Value) -> ValueId {
         let place = i64::from(index32(self.others.len()));
         self.others.push(value);
         let id = self.add(place, true);
@@ -206,43 +219,26 @@ impl Values {
         ValueId(id)
     }
 
-    fn enter(&mut self, hash_: u64, id: ValueId) {
-        let Values {
-            plain,
-            is_other,
-            others,
-            table,
-            ..
-        } = self;
-        let rehash = |id: &ValueId| match other(plain, is_other, others, *id) {
-            None => hash_integer(plain[id.at()]),
-            Some(other) => hash(other),
-        };
-        table.insert_unique(hash_, id, rehash);
+    fn enter(&mut self, hash: u32, id: ValueId) {
+        self.table
+            .insert_unique(widened(hash), (id, hash), |it| widened(it.1));
     }
 
     fn other(&self, id: ValueId) -> Option<&Value> {
-        other(&self.plain, &self.is_other, &self.others, id)
+        let bits = self.is_other[id.at() / 64];
+        let place = || usize::try_from(self.plain[id.at()]).expect("places are small");
+        (bits >> (id.0 % 64) & 1 == 1).then(|| &self.others[place()])
     }
 }
 
-fn other<'a>(
-    plain: &[i64],
-    is_other: &[u64],
-    others: &'a [Value],
-    id: ValueId,
-) -> Option<&'a Value> {
-    let bits = is_other[id.at() / 64];
-    let place = || usize::try_from(plain[id.at()]).expect("places are small");
-    (bits >> (id.0 % 64) & 1 == 1).then(|| &others[place()])
+fn hash(value: &impl Hash) -> u32 {
+    let wide = FxBuildHasher.hash_one(value);
+    ((wide ^ wide << 32) >> 32) as u32
 }
 
-fn hash(value: &Value) -> u64 {
-    FxBuildHasher.hash_one(value)
-}
-
-fn hash_integer(integer: i64) -> u64 {
-    FxBuildHasher.hash_one(integer)
+/// The table looks at the lowest and at the highest bits of a hash.
+fn widened(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
 }
 
 #[cfg(test)]

@@ -30,6 +30,8 @@ pub(crate) struct Scanner {
     places: HashTable<u32>,
     /// The place of the latest of them. A completion mostly has the key of the call before it.
     latest: u32,
+    /// The items so far of the lists that are being read.
+    items: Vec<Value>,
     batch: Batch,
 }
 
@@ -251,7 +253,7 @@ impl Scanner {
                 1 << 6
             }
             b"result" => {
-                row.result = self.value(cursor)?;
+                row.result = self.value_or_list(cursor)?;
                 1 << 7
             }
             b"actual" => {
@@ -287,6 +289,34 @@ impl Scanner {
         let place = index32(self.batch.pairs.len());
         self.batch.pairs.push([first, second]);
         Some(Datum::Pair(place))
+    }
+
+    fn value_or_list(&mut self, cursor: &mut LineCursor<'_>) -> Option<Datum> {
+        if cursor.peek()? != b'[' {
+            return self.value(cursor);
+        }
+        self.items.clear();
+        let list = self.list(cursor, true)?;
+        Some(self.hold(list))
+    }
+
+    /// A list of plain values or, if it `nests`, of such lists too, as polls and watches return.
+    fn list(&mut self, cursor: &mut LineCursor<'_>, nests: bool) -> Option<Value> {
+        let first = self.items.len();
+        cursor.at += 1;
+        while cursor.peek()? != b']' {
+            if self.items.len() > first {
+                cursor.eat(b',')?;
+                cursor.skip_spaces();
+            }
+            let item = match cursor.peek()? {
+                b'[' if nests => self.list(cursor, false)?,
+                _ => self.value(cursor).map(|it| self.batch.value(it))?,
+            };
+            self.items.push(item);
+        }
+        cursor.at += 1;
+        Some(Value::list(self.items.drain(first..)))
     }
 
     fn value(&mut self, cursor: &mut LineCursor<'_>) -> Option<Datum> {
