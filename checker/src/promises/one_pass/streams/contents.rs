@@ -1,6 +1,6 @@
 //! Which message stands at which offset, by the acknowledged sends and by all polls.
 
-use std::collections::hash_map::Entry;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
@@ -46,10 +46,10 @@ pub(super) struct StreamContents<'a> {
     pub(super) names: Vec<Arc<str>>,
     numbers: FxHashMap<Arc<str>, u32>,
     of_keys: FxHashMap<ValueId, u32>,
-    pub(super) sent: FxHashMap<(u32, ValueId), Sent>,
-    pub(super) stored: FxHashMap<Address, Stored>,
-    /// The keys of `stored`, in order.
-    addresses: Vec<Address>,
+    /// Trees, since messages and offsets come nearly in order. In hash tables every look missed the
+    /// cache.
+    pub(super) sent: BTreeMap<(u32, ValueId), Sent>,
+    pub(super) stored: BTreeMap<Address, Stored>,
 }
 
 impl<'a> StreamContents<'a> {
@@ -61,9 +61,8 @@ impl<'a> StreamContents<'a> {
             names: Vec::new(),
             numbers: FxHashMap::default(),
             of_keys: FxHashMap::default(),
-            sent: FxHashMap::default(),
-            stored: FxHashMap::default(),
-            addresses: Vec::new(),
+            sent: BTreeMap::new(),
+            stored: BTreeMap::new(),
         };
         let rows = || (0..).zip(history.rows());
         for (op, it) in rows().filter(|it| it.1.action == Action::Send) {
@@ -88,8 +87,6 @@ impl<'a> StreamContents<'a> {
         for (op, _) in rows().filter(|it| it.1.action == Action::Poll && it.1.fate.happened()) {
             streams.take_poll(op, inspection)?;
         }
-        streams.addresses = streams.stored.keys().copied().collect();
-        streams.addresses.sort_unstable();
         Ok(streams)
     }
 
@@ -113,9 +110,7 @@ impl<'a> StreamContents<'a> {
 
     /// The first offset from `address` on, and below `end`, at which a message is known to stand.
     pub(super) fn first_between(&self, address: Address, end: i64) -> Option<i64> {
-        let next = self
-            .addresses
-            .get(self.addresses.partition_point(|it| *it < address))?;
+        let (next, _) = self.stored.range(address..).next()?;
         (next.0 == address.0 && next.1 < end).then_some(next.1)
     }
 
@@ -288,8 +283,7 @@ impl<'a> StreamContents<'a> {
             .stored
             .iter()
             .filter(|it| it.0.0 == stream && it.1.message == message);
-        let mut copies: Vec<([i64; 1], u32)> = copies.map(|it| ([it.0.1], it.1.shown_by)).collect();
-        copies.sort_unstable();
+        let copies: Vec<([i64; 1], u32)> = copies.map(|it| ([it.0.1], it.1.shown_by)).collect();
         let shown: Vec<Shown<'_>> = copies.iter().map(|it| (it.1, &it.0[..])).collect();
         let offsets: Vec<String> = copies.iter().map(|it| it.0[0].to_string()).collect();
         self.excerpt(stream, &shown, None).told(format!(
