@@ -61,7 +61,7 @@ impl Decider<'_> {
                     (decided, _) => decided,
                 }
             }
-            promise => views::decide(attempt, promise, all, self.likely_order(all), None),
+            promise => views::decide(attempt, promise, all, &self.likely_order(all), None),
         }
     }
 
@@ -86,7 +86,7 @@ impl Decider<'_> {
             return Ok(());
         }
         let order = self.likely_order(all);
-        views::decide(attempt, Promise::Sequential, all, order, Some(pairs))
+        views::decide(attempt, Promise::Sequential, all, &order, Some(pairs))
     }
 
     /// A backdated read leaves the chain of its client's links, so its order is tested afterwards.

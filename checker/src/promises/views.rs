@@ -36,7 +36,7 @@ pub(super) fn decide(
     attempt: &Attempt<'_>,
     promise: Promise,
     all: &[Recorded],
-    order: Vec<u32>,
+    order: &[u32],
     pairs: Option<&[Pair]>,
 ) -> Result<(), Failure> {
     let rules = PromiseRules {
@@ -44,7 +44,7 @@ pub(super) fn decide(
         all,
         facts: facts(attempt, all, &|_| true)?,
     };
-    let order = rules.with_sources_first(&order);
+    let order = rules.with_sources_first(order);
     let is_judged = |&op: &u32| {
         answer(&all[op as usize]).is_some() && !rules.facts[op as usize].needs.is_empty()
     };

@@ -1,14 +1,12 @@
 //! Guesses when each transaction happened. The search for an order of versions starts from that
 //! guess, and is quick if it is right to within the transactions that ran at once.
 
-use testimony_history::Transactions;
 use testimony_history::compact::NEVER;
 use testimony_history::compact::transactions::NONE;
 
 use super::cycles::topological;
 use super::dependencies::link_sessions;
 use super::graph::{FROM, Graph, TO};
-use super::spines::reads;
 use super::versions::Versions;
 
 /// The order of the file is used if so many reads follow their write for each that precedes it.
@@ -17,7 +15,7 @@ const FOLLOWING: usize = 16;
 /// When each node of a graph probably happened.
 pub(super) fn times(versions: &Versions<'_>, graph: &Graph) -> Vec<u32> {
     let history = versions.history;
-    let derived = (!is_in_order(history)).then(|| from_reads(versions));
+    let derived = (!is_in_order(versions)).then(|| from_reads(versions));
     let mut times = vec![0; graph.nodes().len()];
     for (transaction, span) in (0..).zip(history.spans()) {
         let time = match (&derived, span.returned) {
@@ -32,17 +30,18 @@ pub(super) fn times(versions: &Versions<'_>, graph: &Graph) -> Vec<u32> {
 }
 
 /// Each read of what another transaction wrote: the writer and the reader.
-fn sources(history: &Transactions) -> impl Iterator<Item = (u32, u32)> {
-    let all = reads(history).map(|(reader, read)| (history.writer(read.version), reader));
+fn sources(versions: &Versions<'_>) -> impl Iterator<Item = (u32, u32)> {
+    let reads = versions.accesses.iter().filter(|it| it.found != NONE);
+    let all = reads.map(|it| (versions.history.writer(it.found), it.transaction));
     all.filter(|&(writer, reader)| writer != NONE && writer != reader)
 }
 
 /// Whether the file is about in the order of time, whatever its header says. If its lines are
 /// grouped by process, half of the reads come before their writes.
-fn is_in_order(history: &Transactions) -> bool {
+fn is_in_order(versions: &Versions<'_>) -> bool {
     let (mut following, mut preceding) = (0, 0);
-    for (writer, reader) in sources(history) {
-        let [write, read] = [writer, reader].map(|it| history.spans()[it as usize]);
+    for (writer, reader) in sources(versions) {
+        let [write, read] = [writer, reader].map(|it| versions.history.spans()[it as usize]);
         following += usize::from(write.called < read.called && write.session != read.session);
         preceding += usize::from(read.returned < write.called);
     }
@@ -60,7 +59,7 @@ fn from_reads(versions: &Versions<'_>) -> Option<Vec<u32>> {
     let members: Vec<u32> = history.numbers().filter(is_committed).collect();
     let mut graph = Graph::new(history.numbers().end, false);
     link_sessions(&mut graph, history, &members);
-    sources(history).for_each(|(writer, reader)| graph.link(writer, reader));
+    sources(versions).for_each(|(writer, reader)| graph.link(writer, reader));
     let sorted = topological(&graph, &[])?;
     let move_down = |times: &mut [u32]| {
         for &node in &sorted {
