@@ -3,9 +3,9 @@
 
 Usage: transactions.py history.jsonl witness.jsonl
 
-It executes the order on an empty database and compares every answer. That proves every form of
-serializability, snapshot isolation and read committed. Exits with 1 if the order is wrong, and
-with 2 for another level.
+It executes the order on the first values of the header and compares every answer. That proves every
+form of serializability, snapshot isolation and read committed. Exits with 1 if the order is wrong,
+and with 2 for another level or for an excerpt.
 """
 
 import json
@@ -45,6 +45,8 @@ def paired(events: list[Json], clock_error: int) -> dict[int, Json]:
 
 
 def matches(predicate: object, value: object) -> bool:
+    if predicate is None or value is None:
+        return False
     if not isinstance(predicate, list):
         return True
     if len(predicate) == 2:
@@ -52,29 +54,52 @@ def matches(predicate: object, value: object) -> bool:
     return isinstance(value, int) and bool(value % predicate[1] == predicate[2])
 
 
-def execute(txn: Json, database: Json, past: set[str], initial: object) -> tuple[Json, set[str]]:
+def rows(told: Any) -> list[Any]:
+    """Pairs of a key and a value. In a map, "7" is the key 7."""
+    if not isinstance(told, dict):
+        return list(told or [])
+    return [[int(k) if re.fullmatch("-?[0-9]+", k) else k, v] for k, v in told.items()]
+
+
+def execute(txn: Json, database: Json, past: Any, initial: object) -> tuple[Json, set[str]]:
     """The new values of a transaction, and the keys that it used. It may read the `past` too."""
     writes: Json = {}
     keys: set[str] = set()
-    own: set[str] = set()
-    steps = txn["value"] if txn["f"] == "txn" else [[txn["f"], txn["key"], txn.get("value")]]
+    own: Json = {}
+    is_txn = txn["f"] == "txn"
+    place = txn.get("key") if is_txn else None
+
+    def placed(name: object) -> str:
+        return text(name if place is None else [place, name])
+
+    steps = txn["value"] if is_txn else [[txn["f"], txn["key"], txn.get("value")]]
     for word, name, *rest in steps:
-        verb, key, value = str(word).lstrip(":"), text(name), rest[0] if rest else None
-        if verb in ("append", "w", "write", "set", "put", "insert"):
-            old = writes.get(key) or database.get(key) or []
-            writes[key] = [*old, value] if verb == "append" else value
-            own.add(text([key, writes[key]]))
+        verb, key, value = str(word).lstrip(":"), placed(name), rest[0] if rest else None
+        if verb in ("append", "w", "write", "set", "put", "insert", "delete", "remove"):
+            if verb == "append":
+                start = initial if isinstance(initial, list) else []
+                value = [*(writes.get(key) or database.get(key) or start), value]
+            writes[key] = None if verb in ("delete", "remove") else value
+            own.setdefault(key, []).append(writes[key])
         elif txn["type"] == "ok":
-            answers = {key: value}
+            now, answers = database | writes, {key: value}
             if verb == "rp":
-                answers = {k: None for k, v in (database | writes).items() if matches(name, v)}
-                answers |= {text(k): v for k, v in value or []}
+                near = (k for k in now if place is None or json.loads(k)[:1] == [place])
+                answers = {k: None for k in near if matches(name, now[k])}
+                answers |= {placed(k): v for k, v in rows(value)}
             for row, answer in answers.items():
-                found, state = writes.get(row, database.get(row)), text([row, answer])
-                is_initial = answer in (None, [], initial)
-                is_old = bool(past) and (is_initial or state in past or state in own)
-                is_current = is_initial if found is None else answer == found
-                require(is_current or is_old, txn, f"would read {text(found)} from {row}")
+                states = [now.get(row)]
+                if past is not None:
+                    states += past.get(row, [None]) + own.get(row, [])
+                is_absent = answer in (None, [], initial)
+                is_left_out = verb == "rp" and answer is None
+                fits = (
+                    it == answer
+                    or (it is None and is_absent)
+                    or (is_left_out and not matches(name, it))
+                    for it in states
+                )
+                require(any(fits), txn, f"would read {text(states[0])} from {row}")
             keys.update(answers)
     return writes, keys.union(writes)
 
@@ -84,10 +109,10 @@ def require(condition: bool, txn: Json, problem: str) -> None:
         sys.exit(f"refused: {text(txn.get('value'))} of process {txn['process']} {problem}")
 
 
-def verify(calls: dict[int, Json], level: str, order: list[int], initial: object) -> None:
+def verify(calls: dict[int, Json], level: str, order: list[int], header: Json) -> None:
     has_sessions = level.startswith("strong-") or level == "strict-serializable"
-    database: Json = {}
-    past = {"the initial state"} if level.endswith("read-committed") else set()
+    database = {text(key): value for key, value in rows(header.get("initial-by-key"))}
+    past = {k: [v] for k, v in database.items()} if level.endswith("read-committed") else None
     locked: set[str] = set()
     latest_call: dict[str, int] = {}
     latest_own: dict[str, int] = {}
@@ -98,7 +123,7 @@ def verify(calls: dict[int, Json], level: str, order: list[int], initial: object
         if txn["stage"] == 0:
             is_early = has_sessions and txn["after"] and txn["after"]["stage"] < 2
             require(not is_early, txn, "overtakes its session")
-            txn["writes"], txn["clocks"] = execute(txn, database, past, initial)
+            txn["writes"], txn["clocks"] = execute(txn, database, past, header.get("initial"))
             require(locked.isdisjoint(txn["writes"]), txn, "overlaps another writer")
             locked.update(txn["writes"])
             if level != "strict-per-key":
@@ -113,7 +138,9 @@ def verify(calls: dict[int, Json], level: str, order: list[int], initial: object
             is_late = any(latest_call[k] > txn["returned"] for k in txn["clocks"])
             require(not is_late, txn, "returned before an earlier one was called")
             database |= txn["writes"]
-            past.update(text(state) for state in txn["writes"].items() if past)
+            if past is not None:
+                for key, value in txn["writes"].items():
+                    past.setdefault(key, [None]).append(value)
             locked.difference_update(txn["writes"])
     for txn in calls.values():
         require(txn["type"] != "ok" or txn["stage"] == 2, txn, "never commits")
@@ -130,7 +157,10 @@ def main() -> int:
         print(f"executing an order cannot prove {witness['level']}", file=sys.stderr)
         return 2
     calls = paired(events, header.get("clock-error", 0))
-    verify(calls, witness["level"], witness["order"], header.get("initial"))
+    if header.get("excerpt"):
+        print("an excerpt lacks transactions of the order", file=sys.stderr)
+        return 2
+    verify(calls, witness["level"], witness["order"], header)
     print(f"verified: {witness['level']}")
     return 0
 

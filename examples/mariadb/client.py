@@ -18,6 +18,8 @@ class Sql:
         self.sql.execute("SET autocommit = 1, tx_isolation = %s", [node.isolation])
 
     def step(self, verb: str, key: str, value: int) -> object:
+        if verb == "delete":
+            return self.sql.execute("DELETE FROM t.kv WHERE k = %s", [key])
         if verb != "r":
             upsert = f"INSERT t.kv VALUES (%s, %s) ON DUPLICATE KEY UPDATE v = {NEW[verb]}"
             return self.sql.execute(upsert, [key, value])

@@ -7,6 +7,7 @@
 //! are dense and given in the order of first appearance, so that a judge may use them as indices.
 //! Any part can be had as ordinary operations again.
 
+pub mod absences;
 mod first_values;
 pub(crate) mod origins;
 mod row;

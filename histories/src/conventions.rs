@@ -59,6 +59,8 @@ pub struct Conventions {
     pub(crate) drops_extras: bool,
     /// Whether objects start with a value other than null.
     pub(crate) starts_filled: bool,
+    /// Whether the file is a part of a longer history.
+    pub(crate) is_excerpt: bool,
     /// Whether transactions may be read into columns of their own.
     pub(crate) takes_transactions: bool,
     /// How many threads read, the calling one included. 0 means 1.
@@ -135,6 +137,16 @@ impl Conventions {
         }
     }
 
+    /// The transactions are a part of a longer history, so a process may start with a completion.
+    /// It becomes the header's `excerpt`.
+    #[must_use]
+    pub fn excerpt(self) -> Self {
+        Conventions {
+            is_excerpt: true,
+            ..self
+        }
+    }
+
     /// Lets [`read_compact_by`](crate::read_compact_by) return the usual histories of transactions
     /// as [`Transactions`](crate::Transactions) and without operations, which takes far less
     /// memory.
@@ -172,6 +184,7 @@ impl Conventions {
         // Such a format states every outcome.
         let is_of_silence = |it: &Entry| matches!(it, Entry::Outcome(word, _) if word.is_empty());
         !self.columns.is_empty()
+            || self.is_excerpt
             || !self.reading.entries().iter().all(is_of_silence)
             || self.not_clients.iter().any(is_number)
     }

@@ -74,7 +74,7 @@ pub use intake::{
 };
 pub use models::function::Function;
 pub use models::level::{Level, Precedence, Rule};
-pub use models::micro::{Micro, Predicate, Transfer, Verb};
+pub use models::micro::{FirstValues, Micro, Predicate, Transfer, Verb};
 pub use models::promise::Promise;
 pub use models::property::Property;
 pub use models::row::Contents;

@@ -1,6 +1,6 @@
 //! What is asked of a history of transactions, and what is found.
 
-use testimony_history::{Header, Level, Precedence, Value};
+use testimony_history::{FirstValues, Header, Level, Precedence, Value};
 
 use crate::spec::explanation::Why;
 use crate::spec::verdict::{Counterexample, Standing};
@@ -91,6 +91,8 @@ pub struct Contradiction {
     pub dependencies: Vec<Dependency>,
     /// The erased history, and its words. They call its transactions T1, T2, ... in their order.
     pub evidence: Counterexample,
+    /// What the keys of the erased history start as, unless null stands for that.
+    pub first_values: FirstValues,
 }
 
 /// That one transaction must come before another.

@@ -135,6 +135,7 @@ fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<
         ..Explanation::default()
     };
     Some(Contradiction {
+        first_values: testimony_history::FirstValues::new(),
         levels: WEAKEST.to_vec(),
         name,
         anomalies: vec![name.replace(' ', "-")],

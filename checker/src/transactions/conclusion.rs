@@ -114,10 +114,9 @@ fn contradictions(
 ) -> Result<Vec<Contradiction>, String> {
     let mut found: Vec<(Contradiction, Vec<Transaction>)> = Vec::new();
     for &level in levels {
-        if let Some(earlier) = found
-            .iter_mut()
-            .find(|it| it.1.len() <= FEW && oracle::holds(&it.1, level) == Some(false))
-        {
+        if let Some(earlier) = found.iter_mut().find(|(found, part)| {
+            part.len() <= FEW && oracle::holds_from(&found.first_values, part, level) == Some(false)
+        }) {
             earlier.0.levels.push(level);
         } else if let Some(suspects) = ladder.refutation(level) {
             found.push(explain::contradiction(

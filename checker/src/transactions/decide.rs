@@ -1,5 +1,6 @@
 //! Decides whether a history keeps one level.
 
+pub(super) mod attribution;
 mod cycles;
 mod dependencies;
 pub(super) mod flaw;
@@ -45,6 +46,18 @@ impl<'a> LevelDecider<'a> {
     /// An order of commits that keeps the level. For snapshot isolation it has each transaction
     /// twice: its start, and then its commit.
     pub(super) fn decide(&self, level: Level, meter: &mut Meter<'_>) -> Result<Vec<u32>, Setback> {
+        let order = self.decide_steps(level, meter)?;
+        if !self.history.has_open_reads() || level.rule() == Rule::ReadUncommitted {
+            return Ok(order);
+        }
+        let decide = |history: &Transactions, meter: &mut Meter<'_>| {
+            LevelDecider::new(history).decide_steps(level, meter)
+        };
+        attribution::order(self.history, level, &order, &decide, meter)
+    }
+
+    /// The same without the open reads.
+    fn decide_steps(&self, level: Level, meter: &mut Meter<'_>) -> Result<Vec<u32>, Setback> {
         let (rule, precedence) = (level.rule(), level.precedence());
         meter.check()?;
         meter.spend(self.history.spans().len());

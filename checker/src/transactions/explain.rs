@@ -1,12 +1,13 @@
 //! From a broken level to a few transactions that brute force refutes, and their words.
 
+mod cases;
 mod circle;
 mod facts;
 mod flaws;
 mod shrink;
 mod words;
 
-use testimony_history::{History, Level, Outcome, RecordedHistory, Transaction, Transactions};
+use testimony_history::{History, Level, RecordedHistory, Transaction, Transactions};
 
 use super::assessment::{Contradiction, Dependency};
 use super::decide::LevelDecider;
@@ -29,13 +30,14 @@ pub(super) fn contradiction(
     suspects: &[Vec<u32>],
     budget: &Budget,
 ) -> Result<(Contradiction, Vec<Transaction>), String> {
-    let part = shrink::shrink(decider.versions(level.rule()), level, suspects, budget);
-    let confirmed_by = match oracle::holds(&part, level) {
+    let (part, first_values) =
+        shrink::shrink(decider.versions(level.rule()), level, suspects, budget);
+    let confirmed_by = match oracle::holds_from(&first_values, &part, level) {
         Some(true) => return Err(format!("brute force finds that {level} holds")),
         Some(false) => ConfirmedBy::Oracle,
         None => ConfirmedBy::Finder,
     };
-    let columns = Transactions::of(&part).map_err(|error| error.to_string())?;
+    let columns = Transactions::starting_as(&first_values, &part).map_err(|it| it.to_string())?;
     let Account {
         name,
         anomalies,
@@ -43,15 +45,7 @@ pub(super) fn contradiction(
         mut sentences,
         dependencies,
     } = account(&columns, level);
-    for (number, _) in (0..)
-        .zip(&part)
-        .filter(|it| it.1.outcome == Outcome::Unknown)
-    {
-        let name = words::t(number);
-        sentences.push(format!(
-            "The outcome of {name} is unknown, but a read shows its write."
-        ));
-    }
+    sentences.extend(words::circumstances(&columns));
     let mut others = anomalies.clone();
     others.retain(|it| it.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s'));
     let known_as = format!(" ({})", others.join(", ")).replace(" ()", "");
@@ -83,12 +77,26 @@ pub(super) fn contradiction(
             anomalies,
             dependencies,
             evidence,
+            first_values,
         },
         part,
     ))
 }
 
 fn account(history: &Transactions, level: Level) -> Account {
+    let by_cases = || cases::account(history, level, &|case| plain_account(case, level));
+    let told = plain_account(history, level).or_else(by_cases);
+    told.unwrap_or_else(|| Account {
+        name: "no order of writes",
+        anomalies: Vec::new(),
+        gist: format!("every order of these writes closes a cycle that {level} forbids"),
+        sentences: Vec::new(),
+        dependencies: Vec::new(),
+    })
+}
+
+/// A flaw or a cycle that needs no open read.
+fn plain_account(history: &Transactions, level: Level) -> Option<Account> {
     let decider = LevelDecider::new(history);
     let versions = decider.versions(level.rule());
     let flaw = versions.flaws.against(level.rule()).next();
@@ -97,14 +105,7 @@ fn account(history: &Transactions, level: Level) -> Account {
     let cycle = (is_cycle && is_short)
         .then(|| circle::account(versions, level))
         .flatten();
-    let told = cycle.or_else(|| flaw.map(|flaw| flaws::account(history, flaw)));
-    told.unwrap_or_else(|| Account {
-        name: "no order of writes",
-        anomalies: Vec::new(),
-        gist: format!("every order of these writes closes a cycle that {level} forbids"),
-        sentences: Vec::new(),
-        dependencies: Vec::new(),
-    })
+    cycle.or_else(|| flaw.map(|flaw| flaws::account(history, flaw)))
 }
 
 fn as_recorded(part: &[Transaction]) -> RecordedHistory {

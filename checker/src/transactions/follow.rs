@@ -7,7 +7,7 @@
 
 mod settled;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::intake::micros_of;
 use testimony_history::{
     Level, Micro, Origin, Outcome, Paired, Position, Transaction, Transactions, Value, Verb,
@@ -46,6 +46,9 @@ pub struct Follower {
     /// Whether an answer showed a write; otherwise nothing was tested.
     is_tested: bool,
     eraser: Eraser,
+    has_queries: bool,
+    /// The rows that were inserted; `None` once one may have changed.
+    rows: Option<FxHashSet<Value>>,
     /// Whether an operation could not be read, so that only a full check can say anything.
     has_given_up: bool,
     violation: Option<Violation>,
@@ -71,6 +74,8 @@ impl Follower {
             settled: Some(SettledDatabase::default()),
             has_blind_writes: false,
             eraser: Eraser::default(),
+            has_queries: false,
+            rows: Some(FxHashSet::default()),
             has_given_up: false,
             is_tested: false,
             violation: None,
@@ -124,7 +129,7 @@ impl Follower {
                 ..
             } => {
                 let input = micros_of(&call, None).ok().filter(|it| !it.is_empty())?;
-                self.note_kinds(&input);
+                self.note_kinds(&input)?;
                 self.open.insert(operation, self.now);
                 self.window.push(Transaction {
                     process,
@@ -153,6 +158,7 @@ impl Follower {
                         let told = micros_of(&call, Some(&answer)).ok();
                         // Writes that no call announces look like garbage while they are open.
                         ended.input = told.filter(|it| it.len() <= ended.input.len())?;
+                        (!ended.input.iter().any(Micro::deletes)).then_some(())?;
                         Outcome::Completed(())
                     }
                     Outcome::Failed => Outcome::Failed,
@@ -163,8 +169,18 @@ impl Follower {
         Some(())
     }
 
-    fn note_kinds(&mut self, micros: &[Micro]) {
+    /// `None` if a read that finds nothing may have a cause that has left the window.
+    fn note_kinds(&mut self, micros: &[Micro]) -> Option<()> {
         for (at, micro) in micros.iter().enumerate() {
+            match (micro.verb, &mut self.rows) {
+                (Verb::Delete, _) => return None,
+                (Verb::Select, _) => self.has_queries = true,
+                (Verb::Insert, Some(rows)) if !rows.contains(&micro.key) => {
+                    rows.insert(micro.key.clone());
+                }
+                (Verb::Insert | Verb::Write, rows) => *rows = None,
+                (Verb::Read | Verb::Append, _) => {}
+            }
             match (micro.verb, &micro.value) {
                 (Verb::Read | Verb::Append, _) => {}
                 (Verb::Select, _) => self.settled = None,
@@ -178,6 +194,7 @@ impl Follower {
                 }
             }
         }
+        (!self.has_queries || self.rows.is_some()).then_some(())
     }
 
     /// Judges what it has been told.

@@ -89,7 +89,7 @@ impl<'a> Survey<'a> {
     /// level was asked for, only strict serializability passes and only read uncommitted fails.
     pub fn conclude(self, budget: &Budget) -> (Judgement, Assessment) {
         let history = self.ladder.decider.history;
-        let operations = history.spans().len();
+        let operations = history.spans().len() - history.stand_ins();
         let (verdict, assessment) = match history.audits() {
             Some(audits) => bank::assess(audits, operations, self.ladder.question),
             None => conclusion::conclude(&self.ladder, self.is_whole, budget),

@@ -2,11 +2,14 @@
 //! and shares no code with the algorithms or with the columns that they read.
 //!
 //! From read committed on, every answer is a state that the commits before its transaction gave
-//! the key. The levels differ in which of those commits a read must not miss.
+//! the key. If several states would give it, as after deletes, each is tried. The levels differ in
+//! which of those commits a read must not miss.
 
 use testimony_history::{
-    Level, Micro, Outcome, Precedence, Predicate, Rule, Transaction, Value, Verb,
+    FirstValues, Level, Micro, Outcome, Precedence, Rule, Transaction, Value, Verb,
 };
+
+use crate::sorting::sorted_once;
 
 /// A set of transactions, a bit for each.
 type Subset = u64;
@@ -20,15 +23,23 @@ const FEW: usize = 12;
 /// Whether the transactions, in the order of their calls, keep a level; `None` if they have too
 /// many orders.
 pub fn holds(transactions: &[Transaction], level: Level) -> Option<bool> {
+    holds_from(&FirstValues::new(), transactions, level)
+}
+
+/// The same for keys with first values.
+pub fn holds_from(first: &FirstValues, transactions: &[Transaction], level: Level) -> Option<bool> {
     if transactions.len() > Subset::BITS as usize {
         return None;
     }
+    let by_rows = transactions
+        .iter()
+        .map(|it| by_rows(it, transactions, first));
+    let (micros, statements) = by_rows.map(|it| it.into_iter().unzip()).unzip();
     let mut oracle = Oracle {
         all: transactions,
-        micros: transactions
-            .iter()
-            .map(|it| by_rows(it, transactions))
-            .collect(),
+        first,
+        micros,
+        statements,
         level,
         order: Vec::new(),
         pasts: vec![0; transactions.len()],
@@ -38,48 +49,60 @@ pub fn holds(transactions: &[Transaction], level: Level) -> Option<bool> {
             TRIES / 20
         },
     };
-    if oracle.reads().any(|read| !oracle.is_made_of_writes(read)) {
+    let is_garbage = |of: usize| {
+        let mut reads = oracle.micros[of].iter().enumerate();
+        reads.any(|(at, it)| it.verb.reads() && !oracle.is_made_of_writes(of, at))
+    };
+    if (0..transactions.len()).any(is_garbage) {
         return Some(false);
     }
     oracle.extend()
 }
 
-/// The writes and the answered reads. A predicate reads each row that it missed or found.
-fn by_rows(transaction: &Transaction, all: &[Transaction]) -> Vec<Micro> {
-    let is_answered = transaction.outcome == Outcome::Completed(());
+/// The writes and the answered reads, each with the place of its statement. A predicate reads each
+/// row that it found, and null from each that it left out although one of its values matches.
+fn by_rows(of: &Transaction, all: &[Transaction], first: &FirstValues) -> Vec<(Micro, usize)> {
     let mut micros = Vec::new();
-    for micro in transaction
-        .input
-        .iter()
-        .filter(|it| is_answered || !it.verb.reads())
-    {
-        let (Verb::Select, Some(predicate)) = (micro.verb, Predicate::of(&micro.key)) else {
-            micros.push(micro.clone());
-            continue;
+    for (at, micro) in of.input.iter().enumerate() {
+        let is_void = match of.outcome {
+            Outcome::Completed(()) => false,
+            Outcome::Unknown => micro.verb.reads(),
+            Outcome::Failed => micro.verb.reads() || (micro.verb == Verb::Write && micro.deletes()),
         };
-        let found = micro.rows().unwrap_or_default();
-        for row in all
-            .iter()
-            .filter(|it| it.outcome != Outcome::Failed)
-            .flat_map(|it| &it.input)
+        if is_void || micro.verb != Verb::Select {
+            micros.extend((!is_void).then(|| (micro.clone(), at)));
+            continue;
+        }
+        let mut rows = micro.rows().unwrap_or_default();
+        let possible = all.iter().filter(|it| it.outcome != Outcome::Failed);
+        let writes = possible.flat_map(|it| &it.input);
+        let writes = writes.filter(|it| matches!(it.verb, Verb::Insert | Verb::Write));
+        let is_row = |(key, value): &(&Value, &Value)| {
+            let mut micros = all.iter().flat_map(|it| &it.input);
+            !matches!(value, Value::List(_))
+                || micros.any(|it| it.key == **key && !it.verb.reads() && it.verb != Verb::Append)
+        };
+        for (key, value) in writes
+            .map(|it| (&it.key, &it.value))
+            .chain(first)
+            .filter(is_row)
         {
-            let is_row = matches!(row.verb, Verb::Insert | Verb::Write);
-            if is_row && predicate.admits(&row.value) && found.iter().all(|it| it.0 != row.key) {
-                micros.push(Micro::new(Verb::Select, row.key.clone(), Value::Null));
+            if micro.selects(key, value) && rows.iter().all(|it| it.0 != *key) {
+                rows.push((key.clone(), Value::Null));
             }
         }
-        micros.extend(
-            found
-                .into_iter()
-                .map(|(key, value)| Micro::new(Verb::Select, key, value)),
-        );
+        let read = |(key, value)| (Micro::new(Verb::Select, key, value), at);
+        micros.extend(rows.into_iter().map(read));
     }
     micros
 }
 
 struct Oracle<'a> {
     all: &'a [Transaction],
+    first: &'a FirstValues,
     micros: Vec<Vec<Micro>>,
+    /// For each of the micro-operations: the recorded one that it is a part of.
+    statements: Vec<Vec<usize>>,
     level: Level,
     order: Vec<usize>,
     /// By transaction in the order: those that it must not miss.
@@ -108,25 +131,58 @@ impl Oracle<'_> {
 
     fn is_register(&self, key: &Value) -> bool {
         let mut micros = self.micros.iter().flatten();
-        micros.any(|it| matches!(it.verb, Verb::Write | Verb::Insert) && it.key == *key)
+        micros.any(|it| !it.verb.reads() && it.verb != Verb::Append && it.key == *key)
+            || self
+                .first
+                .get(key)
+                .is_some_and(|it| !matches!(it, Value::List(_)))
     }
 
-    fn shown<'m>(&self, read: &'m Micro) -> Vec<&'m Value> {
-        match &read.value {
+    /// The elements of a list, or the value of a register.
+    fn state<'m>(&self, key: &Value, value: &'m Value) -> Vec<&'m Value> {
+        match value {
             Value::Null => Vec::new(),
-            Value::List(elements) if !self.is_register(&read.key) => elements.iter().collect(),
+            Value::List(elements) if !self.is_register(key) => elements.iter().collect(),
             value => vec![value],
         }
     }
 
-    fn is_made_of_writes(&self, read: &Micro) -> bool {
-        let shown = self.shown(read);
-        let is_written = |it| {
-            self.micros
-                .iter()
-                .any(|of| written(of, &read.key).contains(it))
-        };
-        (0..shown.len()).all(|at| is_written(&shown[at]) && !shown[..at].contains(&shown[at]))
+    fn shown<'m>(&self, read: &'m Micro) -> Vec<&'m Value> {
+        self.state(&read.key, &read.value)
+    }
+
+    fn first_state(&self, key: &Value) -> Vec<&Value> {
+        self.first
+            .get(key)
+            .map_or(Vec::new(), |it| self.state(key, it))
+    }
+
+    /// Whether a read that is answered with null finds nothing in a register with this value.
+    fn hides(&self, of: usize, at: usize, value: &Value) -> bool {
+        let (read, statement) = (&self.micros[of][at], self.statements[of][at]);
+        *value == Value::Null
+            || (read.verb == Verb::Select
+                && !self.all[of].input[statement].selects(&read.key, value))
+    }
+
+    /// Whether some writes, committed or not, could make an answer of the first state.
+    fn is_made_of_writes(&self, of: usize, at: usize) -> bool {
+        let read = &self.micros[of][at];
+        let (shown, first) = (self.shown(read), self.first_state(&read.key));
+        let writes = |writer: usize| written(&self.micros[writer], &read.key);
+        let is_written = |it| (0..self.all.len()).any(|writer| writes(writer).contains(it));
+        let is_register = self.is_register(&read.key);
+        if is_register && shown.is_empty() {
+            let others = (0..self.all.len()).filter(|&it| it != of).flat_map(writes);
+            let mut values = others.chain(written(&self.micros[of][..at], &read.key));
+            return first.iter().all(|it| self.hides(of, at, it))
+                || values.any(|it| self.hides(of, at, it));
+        }
+        let is_new = |at: usize| is_written(&shown[at]) && !shown[..at].contains(&shown[at]);
+        match shown.starts_with(&first) {
+            true => (first.len()..shown.len()).all(is_new),
+            false => is_register && is_new(0),
+        }
     }
 
     fn extend(&mut self) -> Option<bool> {
@@ -150,15 +206,14 @@ impl Oracle<'_> {
             if owed().any(|other| self.precedes(other, next)) {
                 continue;
             }
-            let Some(past) = self.admit(next) else {
-                continue;
-            };
-            self.pasts[next] = past;
-            self.order.push(next);
-            if self.extend()? {
-                return Some(true);
+            for past in self.admit(next)? {
+                self.pasts[next] = past;
+                self.order.push(next);
+                if self.extend()? {
+                    return Some(true);
+                }
+                self.order.pop();
             }
-            self.order.pop();
         }
         Some(false)
     }
@@ -184,28 +239,46 @@ impl Oracle<'_> {
             .sum()
     }
 
-    /// The past of a transaction, if it can commit next.
-    fn admit(&self, next: usize) -> Option<Subset> {
+    /// The pasts with which a transaction can commit next; `None` if there are too many choices.
+    fn admit(&mut self, next: usize) -> Option<Vec<Subset>> {
         let (rule, micros) = (self.level.rule(), &self.micros[next]);
         if rule == Rule::ReadUncommitted {
-            return (self.earlier(&|it| self.appends_before(next, it)) == 0).then_some(0);
+            let is_first = self.earlier(&|it| self.appends_before(next, it)) == 0;
+            return Some(Vec::from_iter(is_first.then_some(0)));
         }
-        let (mut saw, mut missed) = (0, 0);
+        // What earlier statements saw, what all reads saw, and what they missed.
+        let (mut choices, mut statement) = (vec![(0, 0, 0)], None);
         for (at, read) in micros.iter().enumerate().filter(|it| it.1.verb.reads()) {
-            if rule == Rule::RepeatableRead
+            let is_new = statement.replace(self.statements[next][at]) != statement;
+            let is_phantom = rule == Rule::RepeatableRead
                 && read.verb == Verb::Select
-                && read.value == Value::Null
-            {
-                continue;
-            }
-            let view = self.view(read, &written(&micros[..at], &read.key))?;
+                && read.value == Value::Null;
             let may_miss_own = matches!(rule, Rule::ReadCommitted | Rule::ConsistentView);
-            let goes_back = rule == Rule::MonotonicView && view.missed & saw != 0;
-            if goes_back || !(view.has_own_writes || may_miss_own) {
-                return None;
+            let mut views = self.views(next, at);
+            views.retain(|it| it.has_own_writes || may_miss_own || is_phantom);
+            let mut longer = Vec::new();
+            for (before, saw, missed) in choices {
+                let before = if is_new { saw } else { before };
+                for view in &views {
+                    let owed = if is_phantom { 0 } else { view.missed };
+                    if rule != Rule::MonotonicView || owed & before == 0 {
+                        longer.push((before, saw | view.saw, missed | owed));
+                    }
+                }
             }
-            (saw, missed) = (saw | view.saw, missed | view.missed);
+            choices = sorted_once(longer);
+            let more = u32::try_from(choices.len().saturating_sub(1)).ok()?;
+            self.tries = self.tries.checked_sub(more)?;
         }
+        let pasts = choices
+            .into_iter()
+            .filter_map(|it| self.past(next, it.1, it.2));
+        Some(sorted_once(pasts))
+    }
+
+    /// The past of a transaction, if it can commit next after its reads saw and missed these.
+    fn past(&self, next: usize, saw: Subset, missed: Subset) -> Option<Subset> {
+        let (rule, micros) = (self.level.rule(), &self.micros[next]);
         let direct = saw | self.earlier(&|it| self.precedes(it, next));
         let overwritten = self.earlier(&|it| {
             let mut writes = micros.iter().filter(|micro| !micro.verb.reads());
@@ -234,18 +307,31 @@ impl Oracle<'_> {
         (past & missed == 0).then_some(past)
     }
 
-    /// Finds the answer among the committed states of its key, or behind them among its own.
-    fn view(&self, read: &Micro, own: &[&Value]) -> Option<View> {
+    /// Finds an answer among the committed states of its key, or behind them among its own.
+    fn views(&self, of: usize, at: usize) -> Vec<View> {
+        let read = &self.micros[of][at];
         let (shown, is_register) = (self.shown(read), self.is_register(&read.key));
+        let own = written(&self.micros[of][..at], &read.key);
         let writes = |it: usize| written(&self.micros[it], &read.key);
         let committed = self.order.iter().map(|&it| (1 << it, writes(it)));
         let mut changes = committed
             .filter(|it| !it.1.is_empty())
             .chain(own.iter().map(|it| (0, vec![*it])));
-        let (mut state, mut saw, mut missed) =
-            (Vec::new(), 0, self.earlier(&|it| !writes(it).is_empty()));
-        while state != shown {
-            let (writer, values) = changes.next()?;
+        let (mut state, mut views) = (self.first_state(&read.key), Vec::new());
+        let (mut saw, mut missed) = (0, self.earlier(&|it| !writes(it).is_empty()));
+        loop {
+            let change = changes.next();
+            let is_hidden = || state.iter().all(|it| self.hides(of, at, it));
+            if state == shown || (is_register && shown.is_empty() && is_hidden()) {
+                views.push(View {
+                    saw,
+                    missed,
+                    has_own_writes: own.is_empty() || change.is_none(),
+                });
+            }
+            let Some((writer, values)) = change else {
+                return views;
+            };
             state.extend(values);
             (saw, missed) = (saw | writer, missed & !writer);
             if is_register {
@@ -253,12 +339,6 @@ impl Oracle<'_> {
                 saw = writer;
             }
         }
-        let has_own_writes = own.is_empty() || own.last() == shown.last();
-        Some(View {
-            saw,
-            missed,
-            has_own_writes,
-        })
     }
 
     /// Whether a list has an element of one before the other's. Lists whose answers disagree show

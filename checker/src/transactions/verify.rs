@@ -114,6 +114,9 @@ impl Database<'_> {
     }
 
     fn execute(&mut self, transaction: u32, compares: bool) -> bool {
+        if compares && self.history.has_open_reads() && !self.finds_nothing(transaction) {
+            return false;
+        }
         self.history.steps(transaction).iter().all(|step| {
             let (current, version) = (&mut self.current[step.key()], step.version);
             if !step.reads() {
@@ -134,13 +137,35 @@ impl Database<'_> {
         })
     }
 
+    /// Whether the open reads of a transaction find nothing, as they did.
+    fn finds_nothing(&self, transaction: u32) -> bool {
+        let history = self.history;
+        history.open_reads(transaction).all(|(_, absence)| {
+            let key = absence.step.key();
+            let before = &history.steps(transaction)[..absence.place as usize];
+            let own = before.iter().rfind(|it| !it.reads() && it.key() == key);
+            let current = own.map(|it| it.version).or(self.current[key]);
+            current.is_some_and(|it| history.explains(absence, it))
+                || match self.rule {
+                    Rule::ReadUncommitted => true,
+                    Rule::Snapshot | Rule::Serializable => false,
+                    Rule::RepeatableRead if !absence.step.is_left_out() => false,
+                    _ => history
+                        .causes(absence)
+                        .any(|it| self.has_existed[it as usize]),
+                }
+        })
+    }
+
     fn commit(&mut self, transaction: u32) -> bool {
         let span = self.history.spans()[transaction as usize];
         self.stages[transaction as usize] = 2;
+        let history = self.history;
+        let open = || history.open_reads(transaction).map(|it| &it.1.step);
         match self.precedence {
             Precedence::Free | Precedence::Session => true,
             Precedence::RealTime => self.latest_call <= span.returned,
-            Precedence::PerKey => self.history.steps(transaction).iter().all(|step| {
+            Precedence::PerKey => history.steps(transaction).iter().chain(open()).all(|step| {
                 let latest = &mut self.latest_calls[step.key()];
                 *latest = span.called.max(*latest);
                 let place = (self.history.client(transaction), step.key());

@@ -54,6 +54,10 @@ pub fn contradiction_lines(found: &Contradiction, recording: &Recording) -> Stri
         recording.header.initial.as_ref(),
     );
     header.set_level(found.levels[0]);
+    // It has its own first values, and the writers that an excerpt lacked.
+    header.initial.take_if(|_| !found.first_values.is_empty());
+    header.set_first_values(found.first_values.clone());
+    header.extra.retain(|(key, _)| **key != *"excerpt");
     let evidence = Recording::from_events(header, events(&found.evidence, recording));
     let mut bytes = Vec::new();
     testimony_history::write(&evidence, Format::JsonLines, &mut bytes).expect("memory takes it");

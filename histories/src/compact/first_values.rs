@@ -1,24 +1,26 @@
 //! Transactions on keys that held something before the history began.
 
+use super::ValueId;
 use super::transactions::{NONE, Step, Transactions};
 use crate::events::place::index32;
 use crate::models::micro::Verb;
 use crate::value::Value;
 
 impl Transactions {
-    /// Gives each key a first value of its own, and returns the keys that got one, with that value.
-    ///
-    /// A register starts as the first value read that no transaction wrote, and a list as the
-    /// unwritten elements at its head. A key gets none if a read found it without them. From then
-    /// on a read of the first value is a read of the initial state. O(n).
-    pub fn assume_first_values(&mut self) -> Vec<(Value, Value)> {
+    /// The first values that the answers suggest. See [`Transactions::assume_first_values`].
+    pub(crate) fn suggested_first_values(&self) -> Vec<(Value, Value)> {
         let seeds = self.seeds();
         let seeded = (0..seeds.len()).filter(|&key| seeds[key] != NONE);
         let first_values = seeded.map(|key| {
             let read = Step::new(Verb::Read, index32(key), seeds[key]);
             (self.name(key), self.micro(read).value)
         });
-        let first_values = first_values.collect();
+        first_values.collect()
+    }
+
+    /// Makes each read of a suggested first value a read of the initial state.
+    pub(crate) fn start_as_suggested(&mut self) {
+        let seeds = self.seeds();
         let mut initial = vec![NONE; self.versions.len()];
         for (key, &seed) in self.keys.iter().zip(&seeds) {
             let mut version = seed;
@@ -35,7 +37,6 @@ impl Transactions {
                 *version = start;
             }
         }
-        first_values
     }
 
     /// By key: the version that it started as, or [`NONE`].
@@ -46,9 +47,14 @@ impl Transactions {
         for key in &self.keys {
             heads[key.initial as usize] = key.initial;
         }
-        for read in self.steps.iter().filter(|it| it.reads()) {
+        for read in self
+            .steps
+            .iter()
+            .filter(|it| it.reads() && !it.is_left_out())
+        {
             let (key, seed) = (self.keys[read.key()], &mut seeds[read.key()]);
-            if read.version as usize >= heads.len() {
+            let is_stated = self.versions[key.initial as usize].value != ValueId::NULL;
+            if is_stated || read.version as usize >= heads.len() {
                 *seed = Some(NONE);
             } else if key.is_list {
                 let head = self.head(read.version, &mut heads);

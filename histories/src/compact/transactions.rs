@@ -6,12 +6,13 @@
 
 use rustc_hash::FxHashMap;
 
+use super::absences::Absences;
 use super::origins::Origins;
 use super::{Fate, NEVER, ValueId, Values};
 use crate::events::event::{Answer, Call};
 use crate::events::place::index32;
 use crate::models::function::Function;
-use crate::models::micro::{Micro, Verb};
+use crate::models::micro::{FirstValues, Micro, Verb};
 use crate::operations::history::{Operation, Outcome, Position};
 use crate::value::Value;
 
@@ -56,10 +57,11 @@ pub struct Span {
 }
 
 /// A micro-operation in eight bytes. Only completed transactions have reads. A predicate read is
-/// one step for each row that it found or missed.
+/// one step for each row that it found or left out. A read that several versions could explain is
+/// no step, but an [`Absence`](super::absences::Absence).
 #[derive(Clone, Copy, Debug)]
 pub struct Step {
-    /// The key, above three bits for the verb.
+    /// The key, above a bit that changes from one query to the next and three bits for the verb.
     packed: u32,
     /// The version that it made or read. An answer that contradicts the links between elements
     /// has a number beyond all versions; [`Transactions::elements`] knows it.
@@ -67,17 +69,41 @@ pub struct Step {
 }
 
 impl Step {
-    pub(crate) const MOST_KEYS: usize = 1 << 29;
+    pub(crate) const MOST_KEYS: usize = 1 << 28;
+    const LEFT_OUT: u32 = 6;
 
     pub(crate) fn new(verb: Verb, key: u32, version: u32) -> Self {
-        let packed = key << 3 | verb as u32;
+        let packed = key << 4 | verb as u32;
         Step { packed, version }
+    }
+
+    /// The same step as a row of a query.
+    pub(crate) fn in_query(mut self, is_odd: bool, is_left_out: bool) -> Self {
+        self.packed |= u32::from(is_odd) << 3 | if is_left_out { Step::LEFT_OUT } else { 0 };
+        self
+    }
+
+    pub(crate) fn renumbered(self, key: u32, version: u32) -> Self {
+        let packed = key << 4 | self.packed & 15;
+        Step { packed, version }
+    }
+
+    /// Whether it is a row that a predicate read left out.
+    #[inline]
+    pub fn is_left_out(self) -> bool {
+        self.packed & 7 == Step::LEFT_OUT
+    }
+
+    /// Whether two neighbouring steps are rows of one predicate read.
+    pub fn shares_a_query(self, next: Step) -> bool {
+        [self, next].iter().all(|it| it.verb() == Verb::Select)
+            && (self.packed ^ next.packed) & 8 == 0
     }
 
     /// The number of its key.
     #[inline]
     pub fn key(self) -> usize {
-        (self.packed >> 3) as usize
+        (self.packed >> 4) as usize
     }
 
     /// What it does.
@@ -88,6 +114,7 @@ impl Step {
             1 => Verb::Append,
             2 => Verb::Write,
             3 => Verb::Insert,
+            5 => Verb::Delete,
             _ => Verb::Select,
         }
     }
@@ -102,7 +129,7 @@ impl Step {
 /// An element of a list, a value of a register, or the initial state of either.
 #[derive(Clone, Copy, Debug)]
 pub struct Version {
-    /// The element or value; null for the initial state.
+    /// The element or value; null for a delete, and for an initial state without a first value.
     pub value: ValueId,
     /// The transaction that wrote it, or [`NONE`].
     pub writer: u32,
@@ -134,6 +161,10 @@ pub struct Transactions {
     pub(crate) odd: Vec<Vec<u32>>,
     /// Transactions with a predicate, which their steps cannot restore.
     pub(crate) selecting: FxHashMap<u32, Vec<Micro>>,
+    pub(crate) has_predicates: bool,
+    pub(crate) absences: Absences,
+    pub(crate) first_values: FirstValues,
+    pub(crate) stand_ins: usize,
     pub(crate) audits: Option<Vec<Operation<Call, Answer>>>,
     pub(crate) processes: Vec<u64>,
     /// By session: the first one of its process.
@@ -160,9 +191,16 @@ impl Transactions {
         self.fates[transaction as usize]
     }
 
-    /// How many transactions came to that. O(n).
+    /// How many recorded transactions came to that. O(n).
     pub fn count(&self, fate: Fate) -> u64 {
-        self.fates.iter().filter(|it| **it == fate).count() as u64
+        let recorded = self.fates[self.stand_ins..].iter();
+        recorded.filter(|it| **it == fate).count() as u64
+    }
+
+    /// How many transactions at the start were not recorded, but stand for writes from before an
+    /// excerpt.
+    pub fn stand_ins(&self) -> usize {
+        self.stand_ins
     }
 
     /// The steps of a transaction.
@@ -235,7 +273,22 @@ impl Transactions {
 
     /// Whether a completed transaction read by a predicate.
     pub fn has_predicates(&self) -> bool {
-        !self.selecting.is_empty()
+        self.has_predicates
+    }
+
+    /// The first values that were stated.
+    pub fn first_values(&self) -> &FirstValues {
+        &self.first_values
+    }
+
+    /// Whether a version stands for a whole answer that lacks the first elements of its list.
+    pub fn lacks_first_elements(&self, key: usize, version: u32) -> bool {
+        let (key, known) = (self.keys[key], self.versions.get(version as usize));
+        known.is_some_and(|it| it.writer == NONE && it.previous == NONE)
+            && key.is_list
+            && version != key.initial
+            && self.value(key.initial) != Value::Null
+            && matches!(self.value(version), Value::Null | Value::List(_))
     }
 
     /// The completed reads of all balances, if this is a bank.
@@ -271,8 +324,17 @@ impl Transactions {
 
     /// A step as values.
     pub fn micro(&self, step: Step) -> Micro {
-        let value = match step.reads() && self.keys[step.key()].is_list {
-            true => Value::list(self.elements(step).into_iter().map(|it| self.value(it))),
+        let key = self.keys[step.key()];
+        let is_list = key.is_list && !self.lacks_first_elements(step.key(), step.version);
+        let value = match step.reads() && is_list {
+            true => {
+                let mut list = match self.value(key.initial) {
+                    Value::List(first) => first.to_vec(),
+                    _ => Vec::new(),
+                };
+                list.extend(self.elements(step).into_iter().map(|it| self.value(it)));
+                Value::list(list)
+            }
             false => self.value(step.version),
         };
         Micro::new(step.verb(), self.name(step.key()), value)
@@ -282,10 +344,16 @@ impl Transactions {
     pub fn transaction(&self, number: u32) -> Transaction {
         let span = self.spans[number as usize];
         let restored = || {
-            self.steps(number)
+            let mut micros: Vec<_> = self
+                .steps(number)
                 .iter()
                 .map(|it| self.micro(*it))
-                .collect()
+                .collect();
+            for (_, open) in self.open_reads(number).rev() {
+                let read = Micro::new(Verb::Read, self.name(open.step.key()), Value::Null);
+                micros.insert(open.place as usize, read);
+            }
+            micros
         };
         Operation {
             process: self.processes[span.session as usize],

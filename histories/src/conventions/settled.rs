@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 
 use super::raw::{Raw, RecordShape};
 use super::rules::clients::{ClientNumbers, is_known};
-use super::transactions::{self, rows};
+use super::transactions::{self, rows, start};
 use super::unpacking::Events;
 use crate::account::order::Disagreements;
 use crate::account::unread::{self, Surroundings};
@@ -94,7 +94,7 @@ impl Raw<'_> {
         };
         // The usual transactions need only numbers for their clients, and so they stay packed.
         let are_usual = !self.glance.has_unusual_transactions && self.extras.key.is_empty();
-        let are_usual = are_usual && transaction.is_none();
+        let are_usual = are_usual && transaction.is_none() && !self.conventions.is_excerpt;
         if is_txn && is_foreign && are_usual {
             self.header.model = Some(Model::Txn);
             self.number_clients(&mut events);
@@ -129,6 +129,10 @@ impl Raw<'_> {
             if is_foreign {
                 transactions::settle(&mut settled.recording, &self.conventions.not_clients);
             }
+            if self.conventions.is_excerpt {
+                start::restore_calls(&mut settled.recording);
+            }
+            settled.tells_initial |= settled.recording.header.starts_by_key();
         }
         Ok(settled)
     }
@@ -206,6 +210,9 @@ impl Raw<'_> {
         let header: &mut Header = &mut self.header;
         if self.conventions.clock_error > 0 {
             header.set_clock_error(self.conventions.clock_error);
+        }
+        if self.conventions.is_excerpt {
+            header.set("excerpt", Value::Bool(true));
         }
         if self.format == Format::PorcupineKv {
             header.model.get_or_insert(Model::Kv);

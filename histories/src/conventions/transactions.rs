@@ -4,6 +4,7 @@
 //! would accuse every database.
 
 pub(super) mod rows;
+pub(super) mod start;
 
 use std::sync::Arc;
 
@@ -93,6 +94,7 @@ pub(super) fn settle(recording: &mut Recording, not_clients: &[Arc<str>]) {
         add_calls(recording);
     }
     number_unnamed(recording);
+    start::take_first_rows(recording);
     name_functions(&mut recording.events);
     number_named(recording, not_clients);
     if only_reads {

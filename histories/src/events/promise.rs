@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use crate::events::recording::Header;
 use crate::models::level::Level;
+use crate::models::micro::{FirstValues, encode_rows, rows_of};
 use crate::models::promise::Promise;
 use crate::models::property::Property;
 use crate::models::table::Model;
 use crate::value::Value;
+
+const FIRST_VALUES: &str = "initial-by-key";
 
 impl Property {
     /// The property of a history with this model and header. A level or a promise that the header
@@ -89,6 +92,36 @@ impl Header {
             "clock-error",
             Value::Int(i64::try_from(error).unwrap_or(i64::MAX)),
         );
+    }
+
+    /// What each key of transactions held at first, as `initial-by-key` says.
+    ///
+    /// # Errors
+    /// Says that it is neither a map nor a list of pairs.
+    pub fn first_values(&self) -> Result<FirstValues, String> {
+        let stated = self.get(FIRST_VALUES).map(Value::canonical);
+        let rows = rows_of(&stated.unwrap_or_default());
+        rows.map(FirstValues::from_iter).ok_or_else(|| {
+            format!("{FIRST_VALUES} is a map such as {{\"x\":10}}, or a list of pairs [key, value]")
+        })
+    }
+
+    /// Replaces the first values.
+    pub fn set_first_values(&mut self, first_values: FirstValues) {
+        self.extra.retain(|(name, _)| **name != *FIRST_VALUES);
+        if !first_values.is_empty() {
+            self.set(FIRST_VALUES, encode_rows(first_values));
+        }
+    }
+
+    /// Whether the transactions are a part of a longer history.
+    pub fn is_excerpt(&self) -> bool {
+        self.get("excerpt") == Some(&Value::Bool(true))
+    }
+
+    /// Whether keys may start differently from each other: with first values, or in an excerpt.
+    pub fn starts_by_key(&self) -> bool {
+        self.is_excerpt() || self.get(FIRST_VALUES).is_some()
     }
 
     pub(crate) fn deny_real_time(&mut self) {

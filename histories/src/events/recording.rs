@@ -189,6 +189,11 @@ pub enum Warning {
         /// What was taken off each, in nanoseconds.
         zero: u64,
     },
+    /// The transactions are a part of a longer history.
+    Excerpt {
+        /// How many values are read that only a transaction outside it can have written.
+        earlier: u64,
+    },
     /// Nothing tells what the times count.
     TimesWithoutUnit {
         /// The line of the first.
@@ -389,6 +394,11 @@ impl Warning {
             Warning::TimesCountedFrom { zero } => {
                 write!(f, "times are shown from the first event, at {zero} ns")
             }
+            Warning::Excerpt { earlier } => write!(
+                f,
+                "in this excerpt, writes of unknown outcome stand for the values from before its \
+                 start: {earlier}"
+            ),
             Warning::NothingTold => f.write_str("no recorded answer constrains the order"),
             Warning::TimesWithoutUnit { line, unit } => write!(
                 f,

@@ -1,9 +1,10 @@
 //! From recorded operations, or straight from the lines of a file, to transactions in columns.
 
+mod beginning;
 mod builder;
 mod lines;
 mod operations;
-mod predicates;
+mod rows;
 mod stream;
 
 pub use operations::micros_of;

@@ -1,8 +1,12 @@
 //! The micro-operations of a transaction, and a bank's transfer, as values spell them.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::value::Value;
+
+/// What keys held before the first transaction. Any other key was absent.
+pub type FirstValues = BTreeMap<Value, Value>;
 
 /// What a micro-operation does. May gain variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -17,6 +21,8 @@ pub enum Verb {
     Insert,
     /// `["rp", ["=", value], [[key, value], ...]]`: reads the rows that match a predicate.
     Select,
+    /// `["delete", key]`: makes a register or a row absent.
+    Delete,
 }
 
 impl Verb {
@@ -28,6 +34,7 @@ impl Verb {
             Verb::Write => "w",
             Verb::Insert => "insert",
             Verb::Select => "rp",
+            Verb::Delete => "delete",
         }
     }
 
@@ -39,6 +46,7 @@ impl Verb {
             "w" | "write" => Verb::Write,
             "insert" => Verb::Insert,
             "rp" => Verb::Select,
+            "delete" | "remove" => Verb::Delete,
             _ => return None,
         })
     }
@@ -57,7 +65,7 @@ pub struct Micro {
     pub verb: Verb,
     /// Its key, or its predicate.
     pub key: Value,
-    /// What it writes, or what it read: null in a call, and for the initial state.
+    /// What it writes, or what it read: null in a call, for an absent key and for a delete.
     pub value: Value,
 }
 
@@ -77,6 +85,7 @@ impl Micro {
         };
         let verb = Verb::from_name(word)?;
         let value = match rest {
+            [] | [_] if verb == Verb::Delete => Value::Null,
             [value] => value.clone(),
             [] if verb.reads() => Value::Null,
             _ => return None,
@@ -108,18 +117,76 @@ impl Micro {
         Micro::encode(&asked)
     }
 
-    /// The keys and values that a predicate read found, if its answer is a list of pairs.
+    /// Whether it makes its key absent, as a write of null does too.
+    pub fn deletes(&self) -> bool {
+        matches!(self.verb, Verb::Delete | Verb::Write) && self.value == Value::Null
+    }
+
+    /// The keys and values that a predicate read found, if its answer is a map or a list of pairs.
     pub fn rows(&self) -> Option<Vec<(Value, Value)>> {
-        let row = |row: &Value| match row {
-            Value::List(pair) if pair.len() == 2 => Some((pair[0].clone(), pair[1].clone())),
-            _ => None,
-        };
-        match &self.value {
-            Value::Null => Some(Vec::new()),
-            Value::List(rows) => rows.iter().map(row).collect(),
+        rows_of(&self.value)
+    }
+
+    /// The same read with these rows as its answer.
+    #[must_use]
+    pub fn with_rows(&self, rows: impl IntoIterator<Item = (Value, Value)>) -> Self {
+        Micro::new(self.verb, self.key.clone(), encode_rows(rows))
+    }
+
+    /// The predicate of a predicate read, and its database if the history has several. Such a read
+    /// is `[database, predicate]`, and covers the keys `[database, key]`.
+    pub fn query(&self) -> Option<(Predicate, Option<&Value>)> {
+        match (self.verb, Predicate::of(&self.key), &self.key) {
+            (Verb::Select, Some(predicate), _) => Some((predicate, None)),
+            (Verb::Select, None, Value::List(pair)) if pair.len() == 2 => {
+                Some((Predicate::of(&pair[1])?, Some(&pair[0])))
+            }
             _ => None,
         }
     }
+
+    /// Whether it is a predicate read that must find a row with this key and value.
+    pub fn selects(&self, key: &Value, value: &Value) -> bool {
+        self.query().is_some_and(|(predicate, database)| {
+            predicate.admits(value) && (database.is_none() || database == database_of(key))
+        })
+    }
+}
+
+/// The first part of a key `[database, key]`.
+pub(crate) fn database_of(key: &Value) -> Option<&Value> {
+    match key {
+        Value::List(pair) if pair.len() == 2 => Some(&pair[0]),
+        _ => None,
+    }
+}
+
+/// The rows in a list of pairs, or in a map. A map has texts for keys, so `"7"` there is taken
+/// for 7.
+pub(crate) fn rows_of(value: &Value) -> Option<Vec<(Value, Value)>> {
+    let row = |row: &Value| match row {
+        Value::List(pair) if pair.len() == 2 => Some((pair[0].clone(), pair[1].clone())),
+        _ => None,
+    };
+    let entry = |(text, value): &(Arc<str>, Value)| {
+        let key = text.parse().ok().map(Value::Int);
+        let key = key.filter(|it| it.to_string() == **text);
+        (key.unwrap_or(Value::Str(Arc::clone(text))), value.clone())
+    };
+    match value {
+        Value::Null => Some(Vec::new()),
+        Value::List(rows) => rows.iter().map(row).collect(),
+        Value::Map(entries) => Some(entries.iter().map(entry).collect()),
+        _ => None,
+    }
+}
+
+/// Rows as a list of pairs.
+pub(crate) fn encode_rows(rows: impl IntoIterator<Item = (Value, Value)>) -> Value {
+    Value::list(
+        rows.into_iter()
+            .map(|(key, value)| Value::list([key, value])),
+    )
 }
 
 /// A condition on the value of a row. May gain variants.
@@ -131,6 +198,8 @@ pub enum Predicate {
     Equals(Value),
     /// `["mod", divisor, remainder]`.
     Modulo(i64, i64),
+    /// Null: a query that says nothing about the rows that it left out.
+    Unstated,
 }
 
 impl Predicate {
@@ -140,6 +209,9 @@ impl Predicate {
             Value::Str(it) => it.trim_start_matches(':') == word,
             _ => false,
         };
+        if *value == Value::Null {
+            return Some(Predicate::Unstated);
+        }
         let Value::List(parts) = value else {
             return (*value == Value::Bool(true) || is(value, "true")).then_some(Predicate::Any);
         };
@@ -152,10 +224,11 @@ impl Predicate {
         }
     }
 
-    /// Whether a row with this value matches.
+    /// Whether a row with this value must be found.
     pub fn admits(&self, value: &Value) -> bool {
         match (self, value) {
-            (Predicate::Any, _) => *value != Value::Null,
+            (Predicate::Unstated, _) | (_, Value::Null) => false,
+            (Predicate::Any, _) => true,
             (Predicate::Equals(wanted), _) => wanted == value,
             (Predicate::Modulo(m, r), Value::Int(n)) => n.checked_rem_euclid(*m) == Some(*r),
             (Predicate::Modulo(..), _) => false,

@@ -149,9 +149,10 @@ models! {
             (Read, Takes::Nothing, Tells::Value(Any)),
             (Write, Takes::Needed(Any), Tells::Nothing),
             (Append, Takes::Needed(Any), Tells::Nothing),
+            (Remove, Takes::Nothing, Tells::Nothing),
             (Transfer, Takes::Needed(Any), Tells::Nothing),
         ],
-        synonyms: &[("get", Read), ("set", Write), ("put", Write)],
+        synonyms: &[("get", Read), ("set", Write), ("put", Write), ("delete", Remove)],
         guess: Guess::OneOfEach(&[&["txn", "transfer"]]),
     }
     /// Any functions, whose meaning a program of the user's own gives.

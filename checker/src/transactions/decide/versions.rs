@@ -4,7 +4,7 @@
 //! that reads a key and writes it makes the very next version: another in between would be lost.
 
 use testimony_history::compact::transactions::{NONE, Step};
-use testimony_history::{Rule, Transactions, Verb};
+use testimony_history::{Rule, Transactions};
 
 use super::flaw::{Flaws, Kind};
 use super::meter::number;
@@ -62,8 +62,6 @@ impl<'a> Versions<'a> {
             found_by: vec![NONE; count],
             stages: vec![WriteStage::Unwritten; count],
         };
-        let is_phantom =
-            |it: &Step| it.verb() == Verb::Select && history.writer(it.version) == NONE;
         let mut steps: Vec<Step> = Vec::new();
         for transaction in history.numbers() {
             steps.clear();
@@ -71,7 +69,7 @@ impl<'a> Versions<'a> {
                 steps.extend(history.steps(transaction));
             }
             steps.retain(|it| {
-                !(versions.spines.is_forked[it.key()] || allows_phantoms && is_phantom(it))
+                !(versions.spines.is_forked[it.key()] || allows_phantoms && it.is_left_out())
             });
             steps.sort_by_key(|step| step.key());
             for on_key in steps.chunk_by(|a, b| a.key() == b.key()) {

@@ -121,13 +121,19 @@ impl VisibilityEdges<'_> {
     /// monotonic view the earlier ones. Returns the steps that it took.
     fn see_writers(&mut self, reader: u32, rule: Rule) -> Result<usize, Setback> {
         let (versions, history) = (self.versions, self.versions.history);
-        let mut found = Vec::new();
-        for read in history.steps(reader).iter().filter(|step| step.reads()) {
-            let mut version = read.version;
-            while version != NONE && history.writer(version) == reader {
-                version = history.previous(version);
+        // By read: the first read that comes after it. The rows of one query have no order.
+        let (mut found, mut later) = (Vec::new(), Vec::new());
+        for statement in history.steps(reader).chunk_by(|a, b| a.shares_a_query(*b)) {
+            for read in statement.iter().filter(|step| step.reads()) {
+                let mut version = read.version;
+                while version != NONE && history.writer(version) == reader {
+                    version = history.previous(version);
+                }
+                found.extend((version != NONE).then_some((read.key(), version)));
             }
-            found.extend((version != NONE).then_some((read.key(), version)));
+            if rule == Rule::MonotonicView {
+                later.resize(found.len(), found.len());
+            }
         }
         if found.len() < 2 {
             return Ok(1);
@@ -138,7 +144,7 @@ impl VisibilityEdges<'_> {
         }
         let (mut seen, mut steps) = (FxHashSet::default(), 0);
         for (at, &(_, mut version)) in found.iter().enumerate() {
-            let from = if rule == Rule::MonotonicView { at } else { 0 };
+            let from = later.get(at).copied().unwrap_or(0);
             while let Some(element) = history.versions().get(version as usize) {
                 version = element.previous;
                 steps += 1;
@@ -149,8 +155,8 @@ impl VisibilityEdges<'_> {
                 let writes = versions.of_transaction(element.writer);
                 if writes.len() < found.len() {
                     for write in writes {
-                        let later = by_key.get(&(write.key as usize)).into_iter().flatten();
-                        for &read in later.filter(|&&read| read >= from) {
+                        let reads = by_key.get(&(write.key as usize)).into_iter().flatten();
+                        for &read in reads.filter(|&&read| read >= from) {
                             self.require(write, reader, found[read].1)?;
                         }
                     }

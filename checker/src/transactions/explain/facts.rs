@@ -1,7 +1,7 @@
 //! Every dependency of an erased history, each with the sentence that shows it.
 
 use testimony_history::compact::transactions::{NONE, Step};
-use testimony_history::{Level, Precedence, Verb};
+use testimony_history::{Level, Precedence, Rule, Verb};
 
 use super::words::{did, key, t, value, wrote};
 use crate::spec::explanation::Why;
@@ -38,7 +38,10 @@ impl<'a> Facts<'a> {
         let writes = members
             .flat_map(|it| history.steps(it))
             .filter(|it| !it.reads());
-        let reads = reads(history).filter(|it| versions.access(it.0, it.1.key()).is_some());
+        let counts = |reader, read: Step| {
+            read.is_left_out() || versions.access(reader, read.key()).is_some()
+        };
+        let reads = reads(history).filter(|it| counts(it.0, it.1));
         Facts {
             versions,
             level,
@@ -86,14 +89,16 @@ impl<'a> Facts<'a> {
                 .filter(|it| it.key() == read.key())
         };
         let mut note = |from, to, why, text| {
-            facts.push(Fact {
-                from,
-                to,
-                why,
-                step: Some(read),
-                at,
-                text,
-            });
+            facts.extend(
+                (why != Why::Missed || self.is_binding(read)).then_some(Fact {
+                    from,
+                    to,
+                    why,
+                    step: Some(read),
+                    at,
+                    text,
+                }),
+            );
         };
         let query = if read.verb() == Verb::Select {
             "'s query"
@@ -108,12 +113,11 @@ impl<'a> Facts<'a> {
                 .access(writer, read.key())
                 .map_or(NONE, |it| it.found);
             if place(write) < shown.len() {
-                note(
-                    writer,
-                    reader,
-                    Why::ReadsFrom,
-                    format!("{who} saw that {what}"),
-                );
+                let text = match read.is_left_out() {
+                    true => format!("{}, so it saw that {what}", did(history, reader, read)),
+                    false => format!("{who} saw that {what}"),
+                };
+                note(writer, reader, Why::ReadsFrom, text);
             } else if is_list || shown.is_empty() {
                 note(
                     reader,
@@ -144,10 +148,16 @@ impl<'a> Facts<'a> {
     fn overwritten(&self, reader: u32, read: Step, write: Step) -> String {
         let history = self.versions.history;
         let (writer, new) = (t(self.writer(write)), value(&history.value(write.version)));
-        format!(
-            "{}, which {writer} overwrote with {new}",
-            did(history, reader, read)
-        )
+        let found = did(history, reader, read);
+        match write.verb() {
+            Verb::Delete => format!("{found}, which {writer} deleted afterwards"),
+            _ => format!("{found}, which {writer} overwrote with {new}"),
+        }
+    }
+
+    /// Whether a read comes before the writes that it missed. Repeatable read allows phantoms.
+    fn is_binding(&self, read: Step) -> bool {
+        !(read.is_left_out() && self.level.rule() == Rule::RepeatableRead)
     }
 
     fn precedes(&self, from: u32, to: u32) -> Option<Fact> {
@@ -212,7 +222,7 @@ impl<'a> Facts<'a> {
             text,
         }];
         for (at, &(from, read)) in self.reads.iter().enumerate() {
-            if read.version == earlier.version && from != to {
+            if read.version == earlier.version && from != to && self.is_binding(read) {
                 let text = self.overwritten(from, read, later);
                 facts.push(Fact {
                     from,

@@ -1,6 +1,6 @@
 //! Words for the anomalies that need no cycle.
 
-use testimony_history::Transactions;
+use testimony_history::{Transactions, Value};
 
 use super::words::{Account, did, key, t, value};
 use crate::spec::explanation::Why;
@@ -49,8 +49,10 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
             "If that failure was not certain, such as a time-out at COMMIT, record it as \"info\"."
                 .to_owned(),
         ),
+        (Kind::Garbage, _) if is_loss(history, flaw) => {}
         (Kind::Garbage, _) => sentences.push(
-            "If the value is older than the history, record its write, or give --initial."
+            "If the value is older than the history, record its write, or give --initial or \
+             --excerpt."
                 .to_owned(),
         ),
         _ => {}
@@ -70,11 +72,30 @@ pub(super) fn account(history: &Transactions, flaw: &Flaw) -> Account {
     }
 }
 
+/// Whether the garbage that was read is the lack of a first value.
+fn is_loss(history: &Transactions, flaw: &Flaw) -> bool {
+    let is_list = history.keys()[flaw.key].is_list;
+    history.lacks_first_elements(flaw.key, flaw.version)
+        || (!is_list && history.value(flaw.version) == Value::Null)
+}
+
 fn headline(history: &Transactions, flaw: &Flaw) -> (&'static str, String) {
     let (one, other) = (t(flaw.suspects[0]), || t(flaw.suspects[1]));
     let (key, what) = (key(history, flaw.key), value(&history.value(flaw.version)));
-    let saw = format!("{one} saw {what} in {key}");
+    let is_delete = history.value(flaw.version) == Value::Null;
+    let saw = match is_delete {
+        true => format!("{one} saw {key} deleted"),
+        false => format!("{one} saw {what} in {key}"),
+    };
     match flaw.kind {
+        Kind::Garbage if is_loss(history, flaw) => (
+            "lost first value",
+            format!("{one} missed what {key} held at first, and no transaction had removed that"),
+        ),
+        Kind::OwnUnseen if is_delete => (
+            "own write not seen",
+            format!("{one} deleted {key}, and then still found it"),
+        ),
         Kind::Garbage => ("garbage read", format!("{saw}, which no transaction wrote")),
         Kind::Duplicate => (
             "duplicate element",

@@ -1,16 +1,18 @@
 //! From the suspects of a violation to an erased history in which every step is needed.
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::compact::Fate;
+use testimony_history::compact::absences::Absence;
 use testimony_history::compact::transactions::NONE;
-use testimony_history::{Level, Transaction, Transactions};
+use testimony_history::{FirstValues, Level, Transaction, Transactions, Value};
 
 use crate::spec::budget::Budget;
 use crate::transactions::decide::LevelDecider;
+use crate::transactions::decide::attribution::causes::Causes;
 use crate::transactions::decide::flaw::Kind;
 use crate::transactions::decide::meter::{Meter, Setback};
 use crate::transactions::decide::versions::Versions;
-use crate::transactions::erase::Eraser;
+use crate::transactions::erase::{CauseNeeded, Eraser};
 
 /// So many micro-operations are judged again for one level: some seconds at most.
 const EFFORT: u64 = 5_000_000;
@@ -19,8 +21,12 @@ const EFFORT: u64 = 5_000_000;
 /// time must not be lost.
 const GRACE: u64 = 200_000;
 
+/// A read that found nothing and has more possible causes is erased, or else nothing is.
+const CAUSES_MAX: usize = 64;
+
 struct TransactionShrinker<'a> {
     versions: &'a Versions<'a>,
+    causes: Causes<'a>,
     level: Level,
     /// The flaw that must stay. Without the read that shows that an element was lost, the same
     /// history would be told as a puzzling cycle.
@@ -30,13 +36,13 @@ struct TransactionShrinker<'a> {
     spent: u64,
 }
 
-/// The smallest history that any of the lists of suspects leads to.
+/// The smallest history that any of the lists of suspects leads to, and its first values.
 pub(super) fn shrink(
     versions: &Versions<'_>,
     level: Level,
     suspects: &[Vec<u32>],
     budget: &Budget,
-) -> Vec<Transaction> {
+) -> (Vec<Transaction>, FirstValues) {
     let history = versions.history;
     let gravest = versions.flaws.against(level.rule()).next();
     let kind = gravest.map(|it| it.kind).filter(|it| !it.is_cycle());
@@ -44,10 +50,12 @@ pub(super) fn shrink(
     let garbage = garbage.map(|it| (history.name(it.key), history.value(it.version)));
     let eraser = Eraser {
         garbage,
+        first_values: history.first_values().clone(),
         ..Eraser::default()
     };
     let mut shrinker = TransactionShrinker {
         versions,
+        causes: Causes::at(history, level),
         level,
         kind,
         eraser,
@@ -55,30 +63,46 @@ pub(super) fn shrink(
         spent: 0,
     };
     let mut best: Option<Vec<Transaction>> = None;
-    for with_chains in [false, true] {
+    // A violation that needs no open read has a far shorter proof without their causes.
+    let ways = [(false, false), (true, false), (false, true), (true, true)];
+    for way in &ways[..if history.has_open_reads() { 4 } else { 2 }] {
         for suspects in suspects {
-            let part = shrinker.extract(&shrinker.with_witnesses(suspects, with_chains));
+            let part = shrinker.extract(&shrinker.with_witnesses(suspects, *way));
             let found = shrinker.refuted(&part).map(|part| shrinker.reduce(part));
             best = best.into_iter().chain(found).min_by_key(Vec::len);
             if best.as_ref().is_some_and(|it| it.len() <= 2) {
                 break;
             }
         }
-        if let Some(best) = best {
-            return best;
+        if best.is_some() {
+            break;
         }
     }
-    let whole = shrinker.extract(&history.numbers().collect::<Vec<_>>());
-    shrinker.reduce(whole)
+    let part = best.unwrap_or_else(|| {
+        let whole = shrinker.extract(&history.numbers().collect::<Vec<_>>());
+        shrinker.reduce(whole)
+    });
+    let first_values = shrinker.eraser.first_values_of(&part, true);
+    (part, first_values)
 }
 
 impl TransactionShrinker<'_> {
     /// Adds the writers of what the suspects read, and a reader of what they wrote. The order of a
-    /// register's versions may also need the whole chain that leads to them.
-    fn with_witnesses(&self, suspects: &[u32], with_chains: bool) -> Vec<u32> {
+    /// register's versions may also need the whole chain that leads to them, and an open read
+    /// all its causes.
+    fn with_witnesses(
+        &self,
+        suspects: &[u32],
+        (with_chains, with_causes): (bool, bool),
+    ) -> Vec<u32> {
         let (versions, history) = (self.versions, self.versions.history);
         let (mut members, mut met) = (suspects.to_vec(), FxHashSet::default());
         for &suspect in suspects.iter().filter(|&&it| it != NONE) {
+            for (_, absence) in history.open_reads(suspect).filter(|_| with_causes) {
+                let causes = self.causes.of(absence).into_iter().take(CAUSES_MAX);
+                members.extend(causes.map(|it| history.writer(it)));
+                members.extend(self.causes.overwriter(absence));
+            }
             for step in history.steps(suspect) {
                 let (is_list, mut version) = (history.keys()[step.key()].is_list, step.version);
                 if !step.reads() {
@@ -112,6 +136,13 @@ impl TransactionShrinker<'_> {
         let skips_forks = self.versions.flaws.against(rule).next().is_none();
         let extract = |&member: &u32| {
             let mut transaction = history.transaction(member);
+            let mut needs = FxHashMap::<_, Vec<_>>::default();
+            for (_, absence) in history.absences_of(member) {
+                let read = (transaction.call.index, history.asked(absence));
+                let causes = needed(history, absence, &self.causes.of(absence));
+                needs.entry(read).or_default().extend(causes);
+            }
+            self.eraser.needs.extend(needs);
             for &step in history.steps(member) {
                 if !history.keys()[step.key()].is_list {
                     self.eraser.registers.insert(history.name(step.key()));
@@ -134,7 +165,8 @@ impl TransactionShrinker<'_> {
     /// The part with its answers erased, if it still breaks the level.
     fn refuted(&mut self, part: &[Transaction]) -> Option<Vec<Transaction>> {
         let erased = self.eraser.erase(part);
-        let columns = Transactions::of(&erased).ok()?;
+        let first_values = self.eraser.first_values_of(&erased, true);
+        let columns = Transactions::starting_as(&first_values, &erased).ok()?;
         let budget = Budget {
             stop: None,
             steps: u64::MAX,
@@ -200,6 +232,29 @@ impl TransactionShrinker<'_> {
             }
         }
     }
+}
+
+/// The writes that must stay for a read that found nothing to stay.
+fn needed(history: &Transactions, absence: &Absence, causes: &[u32]) -> Vec<CauseNeeded> {
+    let key = absence.step.key();
+    let cause = |writer, value, times| CauseNeeded {
+        writer,
+        key: history.name(key),
+        value,
+        times,
+    };
+    if causes.len() > CAUSES_MAX {
+        return vec![cause(None, Value::Null, 1)];
+    }
+    let written = causes.iter().filter(|&&it| history.writer(it) != NONE);
+    let write = |&version: &u32| {
+        let (writer, value) = (history.writer(version), history.value(version));
+        let writes = history.steps(writer).iter().filter(|it| !it.reads());
+        let same = writes.filter(|it| it.key() == key && history.value(it.version) == value);
+        let times = same.count();
+        cause(Some(history.index(writer)), value, times)
+    };
+    written.map(write).collect()
 }
 
 /// Asks for each thing in turn whether it stays.

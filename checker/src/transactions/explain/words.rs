@@ -1,12 +1,16 @@
 //! How sentences name transactions, keys and steps.
 
-use testimony_history::compact::transactions::Step;
+use testimony_history::compact::Fate;
+use testimony_history::compact::transactions::{Key, NONE, Step};
 use testimony_history::{Transactions, Value, Verb};
 
 use crate::transactions::assessment::Dependency;
 
 /// Characters of a value in a sentence.
 const VALUE_MAX: usize = 60;
+
+/// So many first values are told; the file of the counterexample has all.
+const FIRST_VALUES_MAX: usize = 8;
 
 /// A contradiction in words.
 pub(super) struct Account {
@@ -42,27 +46,72 @@ pub(super) fn key(history: &Transactions, key: usize) -> String {
 
 /// `T1 appended 3 to key x`.
 pub(super) fn wrote(history: &Transactions, write: Step) -> String {
-    let verb = match write.verb() {
-        Verb::Append => "appended",
-        Verb::Insert => "inserted",
-        _ => "wrote",
+    let (writer, key) = (t(history.writer(write.version)), key(history, write.key()));
+    let what = value(&history.value(write.version));
+    match write.verb() {
+        Verb::Append => format!("{writer} appended {what} to {key}"),
+        Verb::Insert => format!("{writer} inserted {what} at {key}"),
+        Verb::Delete => format!("{writer} deleted {key}"),
+        _ => format!("{writer} wrote {what} to {key}"),
+    }
+}
+
+/// The same for a version that has a writer.
+pub(super) fn wrote_version(history: &Transactions, key: usize, version: u32) -> String {
+    let mut steps = history.steps(history.writer(version)).iter();
+    let write = steps.find(|it| !it.reads() && (it.key(), it.version) == (key, version));
+    write.map_or_else(String::new, |it| wrote(history, *it))
+}
+
+/// `T1 found key x absent`.
+pub(super) fn found_nothing(history: &Transactions, reader: u32, read: Step) -> String {
+    let (reader, key) = (t(reader), key(history, read.key()));
+    match read.is_left_out() {
+        true => format!("{reader}'s query left out {key}"),
+        false => format!("{reader} found {key} absent"),
+    }
+}
+
+/// The first values of an erased history, and why its unknown outcomes count.
+pub(super) fn circumstances(history: &Transactions) -> Vec<String> {
+    let keys = (0..).zip(history.keys());
+    let filled = keys.filter(|it| history.value(it.1.initial) != Value::Null);
+    let held = |(at, it): (usize, &Key)| {
+        format!(
+            "{} held {}",
+            key(history, at),
+            value(&history.value(it.initial))
+        )
     };
-    let to = if write.verb() == Verb::Insert {
-        "at"
-    } else {
-        "to"
+    let held: Vec<String> = filled.take(FIRST_VALUES_MAX).map(held).collect();
+    let first = (!held.is_empty()).then(|| format!("At first {}.", held.join(", and ")));
+    let unknown = history
+        .numbers()
+        .filter(|&it| history.fate(it) == Fate::Unknown);
+    let why = |number: u32| {
+        let (name, call) = (t(number), history.transaction(number).call);
+        let mut causes = history
+            .absences()
+            .iter()
+            .filter(|it| it.step.version == NONE);
+        if call.line == 0 {
+            format!("{name} is not in the file; it stands for the write that a read shows.")
+        } else if causes.any(|it| history.causes(it).any(|it| history.writer(it) == number)) {
+            format!("The outcome of {name} is unknown, and either outcome was tried.")
+        } else {
+            format!("The outcome of {name} is unknown, but a read shows its write.")
+        }
     };
-    let (writer, what) = (
-        t(history.writer(write.version)),
-        value(&history.value(write.version)),
-    );
-    format!("{writer} {verb} {what} {to} {}", key(history, write.key()))
+    first.into_iter().chain(unknown.map(why)).collect()
 }
 
 /// `T1 read [3] from key x`, or what it wrote.
 pub(super) fn did(history: &Transactions, transaction: u32, step: Step) -> String {
     if !step.reads() {
         return wrote(history, step);
+    }
+    if step.is_left_out() {
+        return found_nothing(history, transaction, step);
     }
     let answer = value(&history.micro(step).value);
     format!(

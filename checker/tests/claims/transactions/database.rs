@@ -21,6 +21,8 @@ pub(crate) struct Workload {
     pub(crate) skews_from: u64,
     /// The share of outcomes that are unknown.
     pub(crate) unknown: f64,
+    /// Each write of a multiple of this to a register is a delete.
+    pub(crate) deletes: u64,
 }
 
 impl Workload {
@@ -33,6 +35,7 @@ impl Workload {
             blind: None,
             skews_from: u64::MAX,
             unknown: 0.0,
+            deletes: u64::MAX,
         }
     }
 
@@ -192,7 +195,10 @@ impl Database {
             } else {
                 0
             }];
+            let deletes = |value: u64| value.is_multiple_of(self.workload.deletes);
             match (value, self.workload.blind, seen) {
+                (Some(value), ..) if deletes(value) => write!(out, r#"["delete",{key}],"#)?,
+                (None, _, [.., last]) if deletes(*last) => write!(out, r#"["r",{key},null],"#)?,
                 (Some(value), None, _) => write!(out, r#"["append",{key},{value}],"#)?,
                 (Some(value), ..) => write!(out, r#"["w",{key},{value}],"#)?,
                 (None, _, []) => write!(out, r#"["r",{key},null],"#)?,

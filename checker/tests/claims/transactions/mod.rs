@@ -1,5 +1,6 @@
 //! Transactions: every level against brute force, and long histories of a simulated database.
 
+mod absences;
 mod database;
 mod puzzles;
 mod reading;

@@ -143,7 +143,7 @@ fn answered(
 }
 
 /// Calls in their order, by a few processes. Some events share a time.
-fn events(all: &[Vec<Micro>], kinds: &[Kind], rng: &mut ChaCha8Rng) -> Vec<Event> {
+pub(super) fn events(all: &[Vec<Micro>], kinds: &[Kind], rng: &mut ChaCha8Rng) -> Vec<Event> {
     let mut open: Vec<Option<usize>> = vec![None; rng.random_range(2..=5)];
     let (mut events, mut uncalled, mut time) = (Vec::new(), 0..all.len(), 0);
     while events.len() < 2 * all.len() {

@@ -62,6 +62,9 @@ impl Reading {
         if let Ok(Some(promise)) = self.typed_promise() {
             option("promise", &promise.to_string());
         }
+        if let Some(json) = &self.initial_by_key {
+            option("initial-by-key", json);
+        }
         if let Some(format) = &self.format {
             option("format", format);
         }
@@ -106,6 +109,7 @@ impl Reading {
                 .then(|| "--allow-negative-balances".to_owned()),
         );
         words.extend(self.as_text.then(|| "--as-text".to_owned()));
+        words.extend(self.excerpt.then(|| "--excerpt".to_owned()));
         let succeeded = self.all_succeeded;
         words.extend(succeeded.then(|| "--all-succeeded".to_owned()));
         words
@@ -117,9 +121,12 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
     let starts_filled = !matches!(reading.initial.as_deref(), None | Some("null" | UNKNOWN));
     if starts_filled {
         conventions = conventions.starts_filled();
-    } else if !reading.as_text {
+    } else if !reading.as_text && reading.initial_by_key.is_none() && reading.header_key.is_none() {
         // Other first values and spellings are applied to operations.
         conventions = conventions.transactions_in_columns();
+    }
+    if reading.excerpt {
+        conventions = conventions.excerpt();
     }
     if let Some(model) = reading.model()? {
         conventions = conventions.model(model);
@@ -217,7 +224,7 @@ impl Beginning {
     pub(crate) fn of(reading: &Reading, is_told: bool) -> Self {
         match reading.initial.as_deref() {
             Some(UNKNOWN) => Beginning::Any,
-            None if !is_told => Beginning::Unstated,
+            None if !is_told && reading.initial_by_key.is_none() => Beginning::Unstated,
             Some(_) | None => Beginning::Known,
         }
     }

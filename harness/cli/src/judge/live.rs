@@ -206,11 +206,14 @@ impl Judge {
         if header.clock_error() > 0 || reading.clock_error.is_some_and(|it| !it.is_zero()) {
             return Err(refuse("a history with a clock error"));
         }
+        if reading.excerpt {
+            return Err(refuse("an excerpt"));
+        }
         // A typed `--promise linearizable` has overruled any promise of the header.
         let property = Property::of(model, &Header::default());
         let check = match property {
             Property::Isolation(_) => follower(header.clone(), reading, initial.as_ref()),
-            _ => reading.refuse_level(model).and_then(|()| {
+            _ => reading.refuse_level(header, model).and_then(|()| {
                 let stream = Stream::new(model, initial.as_ref(), StreamLimits::default())?;
                 Ok(OnlineCheck::Objects(stream, Tickets::default()))
             }),
@@ -233,7 +236,8 @@ fn follower(
     let levels = reading.promise(&mut header)?;
     Question::new(&header, &levels)?;
     let mut follower = Follower::new(header.level()?.unwrap_or(Level::StrictSerializable));
-    if !header.has_real_time() || reading.as_text || initial.is_some_and(|it| *it != Value::Null) {
+    let starts_filled = initial.is_some_and(|it| *it != Value::Null) || header.starts_by_key();
+    if !header.has_real_time() || reading.as_text || starts_filled {
         follower.give_up();
     }
     Ok(OnlineCheck::Transactions(Box::new(follower)))

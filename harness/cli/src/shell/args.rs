@@ -214,6 +214,12 @@ pub(crate) struct Reading {
     /// [default: the header's, or empty]
     #[arg(long, value_name = "JSON", help_heading = heading::INPUT)]
     pub(crate) initial: Option<String>,
+    /// For transactions: a first value for each key, such as '{"x":10,"y":[1,2]}'.
+    #[arg(long, value_name = "JSON", help_heading = heading::INPUT)]
+    pub(crate) initial_by_key: Option<String>,
+    /// The transactions are a part of a longer history, so values from before it are no garbage.
+    #[arg(long, help_heading = heading::INPUT)]
+    pub(crate) excerpt: bool,
     /// The file's format: jsonl, edn, jepsen-txt, jepsen-log, json-records, csv, porcupine-log,
     /// porcupine-kv, plume, awdit, dbcop, cobra. [default: from its content]
     #[arg(long, short, help_heading = heading::INPUT)]

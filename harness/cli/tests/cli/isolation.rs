@@ -1,6 +1,6 @@
 //! Runs with transactions: the workloads, the planted bugs, and the level that decides.
 
-use crate::program::{Answer, text_of, typed};
+use crate::program::{Answer, file, text_of, typed};
 
 fn simulated(options: &str) -> Answer {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -15,6 +15,20 @@ fn a_correct_raft_passes_every_workload_under_faults() {
     for workload in ["txn", "rw-register", "bank", "long-fork", "predicate"] {
         simulated(&format!("--time 5s --workload {workload}")).exits_with(0);
     }
+}
+
+#[test]
+fn a_mix_with_deletes_passes_a_correct_raft_and_finds_a_bug() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mix =
+        "[workload]\nname = 'rw-register'\nmix = { read = 3, read-then-write = 2, delete = 1 }\n";
+    file(folder.path(), "s.toml", mix);
+    let line = "run s.toml --target raft --lab sim --seed 1 --nodes 3 --rate 100 --time 2s";
+    typed(folder.path(), line).exits_with(0);
+    let history = text_of(folder.path(), "runs/latest/history.jsonl");
+    assert!(history.contains(r#"["delete","#));
+    let broken = format!("{line} --nemesis none --bug txn-lost-update");
+    typed(folder.path(), &broken).exits_with(1);
 }
 
 #[test]

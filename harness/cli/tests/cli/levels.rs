@@ -267,6 +267,159 @@ fn the_verifier_accepts_a_witness_and_no_forgery() {
 }
 
 #[test]
+fn a_key_is_absent_only_after_a_delete() {
+    let one = |process: u32, call: &str, end: &str| {
+        format!("{process} invoke [{call}]\n{process} ok [{end}]\n")
+    };
+    let (delete, read) = (r#"["delete","x"]"#, r#"["r","x",null]"#);
+    let write = |value: u32| format!(r#"["w","x",{value}]"#);
+    let [first, second] = [1, 2].map(|it| one(0, &write(it), &write(it)));
+    let (gone, absent) = (one(0, delete, delete), one(1, read, read));
+    let strict = "--level strict-serializable";
+    let legal = [&*first, &gone, &absent, &second, &gone, &absent].concat();
+    check(jsonl(&legal), strict).exits_with(0);
+    check(jsonl(&legal.replace(delete, r#"["w","x",null]"#)), strict).exits_with(0);
+    check(jsonl(&legal), "--follow --until-quiet 50ms").exits_with(0);
+    let stale = jsonl(&[&*first, &gone, &second, &absent, &gone].concat());
+    check(&stale, strict).exits_with(1).says(&["Stale read"]);
+    check(&stale, "--level serializable").exits_with(0);
+    let back = [&*first, &gone, &one(1, read, r#"["r","x",1]"#)].concat();
+    check(jsonl(&back), strict)
+        .exits_with(1)
+        .says(&["which T2 deleted afterwards"]);
+    for (end, code) in [("info", 0), ("fail", 1)] {
+        let events = [&*first, &gone.replace(" ok", &format!(" {end}")), &absent].concat();
+        check(jsonl(&events), strict).exits_with(code);
+    }
+    let unfilled =
+        one(0, r#"["w","x",null]"#, r#"["w","x",null]"#) + &one(1, read, r#"["r","x",5]"#);
+    check(jsonl(&unfilled), "")
+        .exits_with(2)
+        .complains(&["record the value that was written"]);
+    check(jsonl(&(gone + &first.replace("\"w\"", "\"append\""))), "")
+        .exits_with(2)
+        .complains(&["only registers and rows can be deleted"]);
+}
+
+#[test]
+fn each_key_starts_as_it_is_said_to() {
+    let history = |x: &str, list: &str| {
+        format!(
+            "{{:process 0 :type :ok :value [[:r :x {x}] [:r 2 20] [:w 2 21] [:append :l 8]]}}
+             {{:process 1 :type :ok :value [[:r 2 21] [:r :l {list}]]}}"
+        )
+    };
+    let told = r#"--level serializable --initial-by-key {"x":10,"2":20,"l":[7]}"#;
+    check(history("10", "[7 8]"), told).exits_with(0);
+    check(history("11", "[7 8]"), told)
+        .exits_with(1)
+        .says(&["Garbage read"]);
+    for lost in [history("nil", "[7 8]"), history("10", "[8]")] {
+        let folder = with(lost);
+        for line in [
+            &format!("check h {told} --evidence e"),
+            "check e/counterexample.jsonl",
+        ] {
+            typed(folder.path(), line)
+                .exits_with(1)
+                .says(&["Lost first value", "At first key"]);
+        }
+    }
+    check(history("10", "[7 8]").replace("21", "20"), told)
+        .exits_with(2)
+        .complains(&["from the start"]);
+    check(history("10", "[8]"), "--initial-by-key 5")
+        .exits_with(2)
+        .complains(&["a list of pairs"]);
+    let list = "{:process 0 :type :ok :value [[:append 1 8] [:r 1 [7 8]]]}";
+    check(list, "--level serializable --initial [7]").exits_with(0);
+    let register = "{:process 0 :type :invoke :f :write :value 1}";
+    for option in ["--excerpt", "--initial-by-key {}"] {
+        check(register, option)
+            .exits_with(2)
+            .complains(&["are for transactions"]);
+    }
+}
+
+#[test]
+fn elles_predicate_histories_start_from_their_init() {
+    let history = |events: &[(&str, &str, &str)], placed: &dyn Fn(&str) -> String| {
+        let pair = |(process, (f, call, end)): (usize, &(&str, &str, &str))| {
+            let event = |kind, value| {
+                format!(
+                    "{{:process {process} :type {kind} :f {f} :value {}}}\n",
+                    placed(value)
+                )
+            };
+            event(":invoke", call) + &event(":ok", end)
+        };
+        String::from_iter(events.iter().enumerate().map(pair))
+    };
+    let init = (":init", "{1 0, 2 1}", "{1 0, 2 1}");
+    let wait = (":await-init", "[[:r 1 nil]]", "[[:r 1 nil]]");
+    let one = (
+        ":txn",
+        "[[:rp :true nil] [:delete 1]]",
+        "[[:rp :true {1 0, 2 1}] [:delete 1]]",
+    );
+    let other = |end| (":txn", "[[:rp [:mod 2 0] nil] [:w 2 4]]", end);
+    let serial = [init, wait, one, other("[[:rp [:mod 2 0] {}] [:w 2 4]]")];
+    let skewed = [init, one, other("[[:rp [:mod 2 0] {1 0}] [:w 2 4]]")];
+    let ways: [&dyn Fn(&str) -> String; 2] = [&str::to_owned, &|it| format!("[7 {it}]")];
+    for placed in ways {
+        check(history(&serial, placed), "--level strict-serializable").exits_with(0);
+        check(history(&skewed, placed), "--level snapshot-isolation").exits_with(0);
+        check(history(&skewed, placed), "--level serializable")
+            .exits_with(1)
+            .says(&["Write skew on a predicate (G2)", "deleted key"]);
+        check(
+            history(&[init, serial[3]], placed),
+            "--level read-committed",
+        )
+        .exits_with(1)
+        .says(&["Lost first value", "query left out key"]);
+        check(
+            history(&serial[2..], placed),
+            "--level serializable --initial unknown",
+        )
+        .exits_with(0);
+    }
+}
+
+#[test]
+fn an_excerpt_may_show_what_came_before_it() {
+    let excerpt = |last: &str| {
+        jsonl(&format!(
+            r#"0 ok [["append","x",3]]
+               1 invoke [["r","x",null],["r","y",null]]
+               1 ok [["r","x",[1,3,2]],["r","y",50]]
+               1 invoke [["r","x",null]]
+               1 ok [["r","x",{last}]]"#
+        ))
+    };
+    let told = "--level strict-serializable --excerpt";
+    check(excerpt("[1,3,2]"), "").exits_with(2);
+    check(excerpt("[1,3,2]"), told)
+        .exits_with(0)
+        .complains(&["before its start: 3"]);
+    let old = Vec::from_iter((4..99).map(|it| format!("{it},"))).concat();
+    check(excerpt(&format!("[1,3,2,{old}99]")), told)
+        .exits_with(0)
+        .says(&["0 unknown"]);
+    check(excerpt("[2,3,1]"), told)
+        .exits_with(1)
+        .says(&["Incompatible orders"]);
+    let folder = with(excerpt("[1,3]"));
+    let run = |line: &str| typed(folder.path(), line);
+    run(&format!("check h {told} --evidence e"))
+        .exits_with(1)
+        .says(&["is not in the file"]);
+    run("check e/counterexample.jsonl").exits_with(1);
+    run("convert h whole.jsonl --excerpt").exits_with(0);
+    run("check whole.jsonl --level serializable").exits_with(0);
+}
+
+#[test]
 fn it_stands_in_for_elle_cli() {
     let events = Vec::from_iter(
         jsonl(SKEW)

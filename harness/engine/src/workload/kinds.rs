@@ -201,9 +201,11 @@ workloads! {
         defaults: |usual| colliding(&usual, 8, 24),
         generator: |seed, params| Box::new(Transactions::new(seed, params, Verb::Append, Mixed)),
     }
-    /// Transactions that read registers and write them.
+    /// Transactions that read registers, write them and delete them.
     #[serde(alias = "txn-rw-register")]
-    RwRegister = "rw-register" [read: 60, cas as "read-then-write": 40, write: 0] {
+    RwRegister = "rw-register" [
+        read: 60, cas as "read-then-write": 40, write: 0, remove as "delete": 0
+    ] {
         model: Model::Txn,
         functions: &[Txn],
         defaults: |usual| colliding(&usual, 8, 24),

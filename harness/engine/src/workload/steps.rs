@@ -27,6 +27,8 @@ pub enum Access {
     Select,
     /// Inserts the row of this number. A store without queries appends it to an index entry.
     Insert(i64),
+    /// Makes a register absent.
+    Delete,
 }
 
 impl Access {
@@ -40,9 +42,10 @@ impl Access {
     /// # Errors
     /// If `old` is of another type.
     pub fn after(self, old: &Value) -> Result<Value, String> {
-        use Access::{Add, Append, Insert, Read, Select, Write};
+        use Access::{Add, Append, Delete, Insert, Read, Select, Write};
         Ok(match (self, old) {
             (Read | Select, _) => old.clone(),
+            (Delete, _) => Value::Null,
             (Write(number), _) | (Add(number), Value::Null) => number.into(),
             (Add(amount), Value::Int(balance)) => balance.wrapping_add(amount).into(),
             (Append(last) | Insert(last), Value::Null) => Value::list([last.into()]),
@@ -67,6 +70,7 @@ impl Step {
         let Micro { verb, key, value } = micro;
         Some(match (verb, key, value) {
             (Verb::Read, ..) => Step::new(Access::Read, key),
+            (Verb::Delete, ..) => Step::new(Access::Delete, key),
             (Verb::Write, _, Value::Int(number)) => Step::new(Access::Write(*number), key),
             (Verb::Append, _, Value::Int(number)) => Step::new(Access::Append(*number), key),
             (Verb::Insert, Value::Int(row), _) => Step::new(Access::Insert(*row), value),
@@ -116,7 +120,8 @@ pub fn only_reads(call: &Call) -> bool {
     }
 }
 
-/// The steps as the bundled servers take them: `[f, key, value]`, with rows in an index entry.
+/// The steps as the bundled servers take them: `[f, key, value]`, with rows in an index entry and
+/// a delete as a write of null.
 pub fn to_json(steps: &[Step]) -> serde_json::Value {
     let triple = |step: &Step| {
         let (f, value) = match step.access {
@@ -125,6 +130,7 @@ pub fn to_json(steps: &[Step]) -> serde_json::Value {
             Access::Append(element) => ("append", Some(element)),
             Access::Insert(row) => ("insert", Some(row)),
             Access::Add(amount) => ("add", Some(amount)),
+            Access::Delete => ("w", None),
         };
         serde_json::json!([f, step.key, value])
     };

@@ -19,6 +19,8 @@ pub(crate) fn phrases(
         let (name, what) = (key(&micro.key), value(&micro.value));
         let answer = if ending.is_some() { "?" } else { &what };
         match (micro.verb, Predicate::of(&micro.key)) {
+            (Verb::Delete, _) => format!("delete {name}"),
+            (Verb::Select, Some(Predicate::Unstated)) => format!("select → {answer}"),
             (Verb::Read, _) => format!("read {name} → {answer}"),
             (Verb::Select, Some(Predicate::Equals(it))) => {
                 format!("select = {} → {answer}", value(&it))

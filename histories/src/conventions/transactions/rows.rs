@@ -63,10 +63,14 @@ pub(crate) fn join(
             is_kept[at] = !rows.micros.is_empty();
         }
     }
-    keep(&mut recording.events, &is_kept);
-    keep(&mut recording.lines, &is_kept);
-    keep(&mut recording.columns, &is_kept);
+    keep_events(recording, &is_kept);
     Ok(())
+}
+
+pub(super) fn keep_events(recording: &mut Recording, is_kept: &[bool]) {
+    keep(&mut recording.events, is_kept);
+    keep(&mut recording.lines, is_kept);
+    keep(&mut recording.columns, is_kept);
 }
 
 fn keep<T>(items: &mut Vec<T>, is_kept: &[bool]) {

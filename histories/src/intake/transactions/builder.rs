@@ -1,11 +1,13 @@
 //! Numbers keys and versions, links the elements of lists, and finds the mistakes of a workload.
 
+use std::collections::BTreeMap;
+
 use rustc_hash::FxHashMap;
 
 use crate::compact::transactions::{Key, NONE, Span, Step, Transactions, Version};
 use crate::compact::{Fate, NEVER, ValueId};
 use crate::events::place::{excerpt, index32};
-use crate::models::micro::{Micro, Verb};
+use crate::models::micro::{FirstValues, Micro, Predicate, Verb};
 use crate::operations::history::Origin;
 use crate::value::Value;
 
@@ -30,6 +32,12 @@ pub(super) struct ColumnBuilder {
     many: FxHashMap<(u32, ValueId), u32>,
     /// The transaction that takes steps now.
     current: u32,
+    /// The steps that found nothing and may have several causes, each with its predicate.
+    absent: Vec<(usize, u32)>,
+    predicates: FxHashMap<Value, u32>,
+    is_odd_query: bool,
+    /// By key: a transaction that writes null to it.
+    nulled: BTreeMap<u32, u32>,
 }
 
 struct OpenKey {
@@ -86,9 +94,10 @@ impl ColumnBuilder {
             Value::Null if verb.reads() => self.history.keys[key as usize].initial,
             Value::Null => {
                 return Err(format!(
-                    "null cannot be written to key {}, nor its initial value: a read of it means \
-                     that nothing was written yet",
-                    shown(name)
+                    "null cannot be written to key {} by {}: a read of null means that the key is \
+                     absent",
+                    shown(name),
+                    verb.name()
                 ));
             }
             _ => {
@@ -98,6 +107,53 @@ impl ColumnBuilder {
             }
         };
         self.push(Step::new(verb, key, version));
+        Ok(())
+    }
+
+    /// Adds a delete, which may be spelt as a write of null.
+    pub(super) fn delete(&mut self, name: &Value, spelt: Verb) -> Result<(), String> {
+        let key = self.key(name);
+        self.use_as(key, false)?;
+        if spelt == Verb::Write {
+            self.nulled.entry(key).or_insert(self.current);
+        }
+        let version = self.fresh(ValueId::NULL, NONE);
+        self.push(Step::new(Verb::Delete, key, version));
+        Ok(())
+    }
+
+    /// Adds a read that found nothing. Its version is known when all writes are.
+    pub(super) fn absent(&mut self, verb: Verb, name: &Value, by: u32) -> Result<(), String> {
+        self.absent.push((self.history.steps.len(), by));
+        self.single(verb, name, &Value::Null)
+    }
+
+    /// Where the steps of a predicate read start, and the number of its predicate.
+    pub(super) fn begin_query(&mut self, spelt: &Value, predicate: &Predicate) -> (usize, u32) {
+        let known = &mut self.history.absences.predicates;
+        let number = self.predicates.entry(spelt.clone()).or_insert_with(|| {
+            known.push((spelt.clone(), predicate.clone()));
+            index32(known.len() - 1)
+        });
+        self.history.has_predicates = true;
+        (self.history.steps.len(), *number)
+    }
+
+    /// The steps from `start` on are one predicate read; those before `found` were left out.
+    pub(super) fn end_query(&mut self, start: usize, found: usize) {
+        self.is_odd_query ^= start < self.history.steps.len();
+        for (at, step) in (start..).zip(&mut self.history.steps[start..]) {
+            *step = step.in_query(self.is_odd_query, at < found);
+        }
+    }
+
+    /// Adds a read of a list that lacks its first elements, as one version that has no writer.
+    pub(super) fn unexplained_list(&mut self, name: &Value, answer: &Value) -> Result<(), String> {
+        let key = self.key(name);
+        self.use_as(key, true)?;
+        let value = self.history.values.intern(answer);
+        let version = self.fresh(value, NONE);
+        self.push(Step::new(Verb::Read, key, version));
         Ok(())
     }
 
@@ -158,7 +214,7 @@ impl ColumnBuilder {
         if self.numbers[name.at()] == NONE {
             assert!(
                 self.keys.len() < Step::MOST_KEYS,
-                "no memory holds 2^29 keys"
+                "no memory holds 2^28 keys"
             );
             self.numbers[name.at()] = index32(self.keys.len());
             let initial = self.fresh(ValueId::NULL, NONE);
@@ -239,8 +295,8 @@ impl ColumnBuilder {
         index32(self.next.len() - 1)
     }
 
-    /// Gives each version its writer.
-    pub(super) fn finish(mut self) -> Result<Transactions, Mistake> {
+    /// Gives each version its writer, and each key its first value.
+    pub(super) fn finish(mut self, first_values: &FirstValues) -> Result<Transactions, Mistake> {
         let mut first = FxHashMap::default();
         let sessions = (0..).zip(&self.history.processes);
         let clients = sessions.map(|(session, process)| *first.entry(*process).or_insert(session));
@@ -258,7 +314,38 @@ impl ColumnBuilder {
                 }
             }
         }
-        self.misspelled().map_or(Ok(self.history), Err)
+        if let Some(mistake) = self.misspelled().or_else(|| self.unfilled()) {
+            return Err(mistake);
+        }
+        for (name, value) in first_values {
+            let name = self.history.values.find(name);
+            let key =
+                name.and_then(|it| self.history.keys.get(*self.numbers.get(it.at())? as usize));
+            if let Some(initial) = key.map(|it| it.initial as usize) {
+                self.history.versions[initial].value = self.history.values.intern(value);
+            }
+        }
+        self.history.first_values.clone_from(first_values);
+        self.history.explain_absences(&self.absent);
+        Ok(self.history)
+    }
+
+    /// A client that records null for a value that it chose late would make any database look
+    /// broken.
+    fn unfilled(&self) -> Option<Mistake> {
+        self.nulled.iter().find_map(|(&key, &writer)| {
+            let known = |version: u32| (version != NONE).then_some(version);
+            let latest = known(self.keys[key as usize].latest);
+            let mut all = std::iter::successors(latest, |&it| known(self.earlier[it as usize]));
+            let read = all.find(|&it| self.history.writer(it) == NONE)?;
+            let text = format!(
+                "null is written to key {}, and {} is read from it but never written; record the \
+                 value that was written, or a delete as [\"delete\", key]",
+                shown(&self.history.name(key as usize)),
+                shown(&self.history.value(read))
+            );
+            Some((self.history.origins.of_call(writer as usize), text))
+        })
     }
 
     fn written_twice(&self, step: Step, earlier: u32, later: u32) -> Mistake {

@@ -123,7 +123,7 @@ impl Scanned {
                 self.values.push(key);
                 let is_list = verb == Verb::Read && matches!(value, Value::List(_));
                 match value {
-                    _ if verb == Verb::Select => return None,
+                    _ if matches!(verb, Verb::Select | Verb::Delete) => return None,
                     Value::List(elements) if is_list => self.values.extend_from_slice(&elements),
                     value => self.values.push(value),
                 }

@@ -2,15 +2,16 @@
 
 use rustc_hash::FxHashMap;
 
+use super::beginning;
 use super::builder::{ColumnBuilder, Mistake, shown};
-use super::predicates::InsertedRows;
+use super::rows::RowVersions;
 use crate::compact::transactions::{Transaction, Transactions};
 use crate::compact::{Fate, NEVER};
 use crate::events::event::{Answer, Call};
 use crate::events::place::{Place, index32};
-use crate::events::recording::Recording;
+use crate::events::recording::{Header, Recording};
 use crate::models::function::Function;
-use crate::models::micro::{Micro, Verb};
+use crate::models::micro::{FirstValues, Micro, Verb};
 use crate::models::table::Model;
 use crate::operations::history::{Operation, Outcome, RecordedHistory};
 use crate::pairing::errors::{HistoryError, HistoryProblem};
@@ -23,7 +24,7 @@ impl Transactions {
     /// Names the first event that makes no history of transactions.
     pub fn of_recording(recording: &Recording) -> Result<Self, HistoryError> {
         let (history, _) = recording.history(Model::Txn)?;
-        of_history(&history, recording.header.initial.as_ref()).map_err(|mistake| {
+        of_history(&history, &recording.header).map_err(|mistake| {
             let event = recording
                 .events
                 .iter()
@@ -44,7 +45,19 @@ impl Transactions {
         history: &RecordedHistory,
         initial: Option<&Value>,
     ) -> Result<Self, HistoryError> {
-        of_history(history, initial).map_err(on_its_line)
+        let header = Header {
+            initial: initial.cloned(),
+            ..Header::default()
+        };
+        Transactions::under(&header, history)
+    }
+
+    /// The same for keys that start as a header says.
+    ///
+    /// # Errors
+    /// Names the line of the first event that makes no history of transactions.
+    pub fn under(header: &Header, history: &RecordedHistory) -> Result<Self, HistoryError> {
+        of_history(history, header).map_err(on_its_line)
     }
 
     /// Transactions in the order of their calls, in columns. Their values must be canonical.
@@ -52,7 +65,18 @@ impl Transactions {
     /// # Errors
     /// Names the line of the first mistake of the workload, such as an element appended twice.
     pub fn of(transactions: &[Transaction]) -> Result<Self, HistoryError> {
-        in_columns(transactions).map_err(on_its_line)
+        Transactions::starting_as(&FirstValues::new(), transactions)
+    }
+
+    /// The same for keys with first values.
+    ///
+    /// # Errors
+    /// Names the line of the first mistake of the workload.
+    pub fn starting_as(
+        first_values: &FirstValues,
+        transactions: &[Transaction],
+    ) -> Result<Self, HistoryError> {
+        in_columns(transactions, first_values).map_err(on_its_line)
     }
 }
 
@@ -66,13 +90,12 @@ fn on_its_line((origin, text): Mistake) -> HistoryError {
     }
 }
 
-fn of_history(history: &RecordedHistory, initial: Option<&Value>) -> Result<Transactions, Mistake> {
+fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions, Mistake> {
     let operations = history.operations();
     let is_of_bank = |it: &Operation<Call, Answer>| {
         it.input.f == Function::Transfer || (it.input.f == Function::Read && it.input.key.is_none())
     };
     let is_bank = !operations.is_empty() && operations.iter().all(is_of_bank);
-    let initial = initial.map(Value::canonical);
     let mut transactions = Vec::with_capacity(operations.len());
     let mut audits = Vec::new();
     for operation in operations {
@@ -86,7 +109,6 @@ fn of_history(history: &RecordedHistory, initial: Option<&Value>) -> Result<Tran
         if !is_bank {
             input = asked(&operation.input).map_err(|text| (operation.call, text))?;
             input = answered(input, &operation.input, answer).map_err(|text| (end, text))?;
-            start_as(&mut input, initial.as_ref()).map_err(|text| (operation.call, text))?;
         } else if let Some(balances) = answer.and_then(|it| it.value.as_ref()) {
             expect_balances(balances).map_err(|text| (end, text))?;
             audits.push(Operation {
@@ -96,24 +118,14 @@ fn of_history(history: &RecordedHistory, initial: Option<&Value>) -> Result<Tran
         }
         transactions.push(operation.with(input, outcome));
     }
-    let mut columns = in_columns(&transactions)?;
+    let first_values = beginning::first_values(header, &mut transactions)?;
+    if header.is_excerpt() {
+        beginning::add_earlier_writers(&mut transactions, &first_values);
+    }
+    let mut columns = in_columns(&transactions, &first_values)?;
+    columns.stand_ins = transactions.len() - operations.len();
     columns.audits = is_bank.then_some(audits);
     Ok(columns)
-}
-
-fn start_as(micros: &mut [Micro], initial: Option<&Value>) -> Result<(), String> {
-    for micro in micros {
-        match (micro.verb, initial) {
-            (Verb::Append, Some(Value::List(elements))) if !elements.is_empty() => {
-                return Err(
-                    "lists must start empty; record their first elements as appends".into(),
-                );
-            }
-            (Verb::Read | Verb::Write, Some(it)) if *it == micro.value => micro.value = Value::Null,
-            _ => {}
-        }
-    }
-    Ok(())
 }
 
 fn expect_balances(value: &Value) -> Result<(), String> {
@@ -157,13 +169,22 @@ fn decoded(value: &Value, call: &Call) -> Result<Vec<Micro>, String> {
         let mut micro = Micro::of(part).ok_or_else(|| {
             let found = shown(part);
             format!(
-                "a micro-operation is [f, key, value], where f is r, append, w, insert or rp; \
-                     found {found}"
+                "a micro-operation is [f, key, value], where f is r, append, w, delete, insert or \
+                 rp; found {found}"
             )
         })?;
-        if let Some(database) = &call.key {
-            micro.key = Value::list([database.clone(), micro.key]);
+        let placed = |key: Value| match &call.key {
+            Some(database) => Value::list([database.clone(), key]),
+            None => key,
+        };
+        let is_spelt_out = call.key.is_none() && !matches!(micro.value, Value::Map(_));
+        if micro.verb == Verb::Select
+            && !is_spelt_out
+            && let Some(rows) = micro.rows()
+        {
+            micro = micro.with_rows(rows.into_iter().map(|(key, value)| (placed(key), value)));
         }
+        micro.key = placed(micro.key);
         Ok(micro)
     };
     parts.iter().map(micro).collect()
@@ -200,7 +221,10 @@ fn answered(
     Ok(told)
 }
 
-fn in_columns(transactions: &[Transaction]) -> Result<Transactions, Mistake> {
+fn in_columns(
+    transactions: &[Transaction],
+    first_values: &FirstValues,
+) -> Result<Transactions, Mistake> {
     let mut builder = ColumnBuilder::default();
     let mut sessions = FxHashMap::default();
     for (number, transaction) in (0..).zip(transactions) {
@@ -227,18 +251,18 @@ fn in_columns(transactions: &[Transaction]) -> Result<Transactions, Mistake> {
             }
         }
     }
-    let rows = InsertedRows::of(transactions)?;
+    let rows = RowVersions::of(transactions, first_values);
     for (number, transaction) in (0..).zip(transactions) {
         add_steps(&mut builder, number, transaction, &rows)?;
     }
-    builder.finish()
+    builder.finish(first_values)
 }
 
 fn add_steps(
     builder: &mut ColumnBuilder,
     number: u32,
     transaction: &Transaction,
-    rows: &InsertedRows<'_>,
+    rows: &RowVersions<'_>,
 ) -> Result<(), Mistake> {
     let fate = match transaction.outcome {
         Outcome::Completed(()) => Fate::Completed,
@@ -249,15 +273,15 @@ fn add_steps(
     for micro in &transaction.input {
         let added = match micro.verb {
             Verb::Read | Verb::Select if fate != Fate::Completed => Ok(()),
-            // It failed before its client had chosen the value.
-            _ if fate == Fate::Failed && micro.value == Value::Null => Ok(()),
-            Verb::Select => rows.read_by(micro).and_then(|rows| {
+            Verb::Delete => rows.add(micro, builder),
+            // It failed before its client had chosen the value, or left the first one in place.
+            _ if fate == Fate::Failed && rows.is_nothing_new(micro) => Ok(()),
+            Verb::Select => {
                 let recorded = builder.history.selecting.entry(number);
                 recorded.or_insert_with(|| transaction.input.clone());
-                rows.iter()
-                    .try_for_each(|(key, value)| builder.single(Verb::Select, key, value))
-            }),
-            _ => builder.micro(micro),
+                rows.select(micro, builder)
+            }
+            _ => rows.add(micro, builder),
         };
         let end = transaction.end.filter(|_| micro.verb.reads());
         added.map_err(|text| (end.unwrap_or(transaction.call), text))?;

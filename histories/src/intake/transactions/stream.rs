@@ -14,7 +14,7 @@ use crate::events::recording::{Header, Order, Warning};
 use crate::format::{edn, jsonl};
 use crate::intake::blocks::Blocks;
 use crate::intake::{CompactOptions, CompactRecording, Intake, ModelFrom, told_model};
-use crate::models::micro::Micro;
+use crate::models::micro::{FirstValues, Micro};
 use crate::models::table::Model;
 use crate::operations::history::{Origin, Position};
 use crate::operations::processes::Processes;
@@ -140,13 +140,15 @@ struct TransactionPairing {
 }
 
 impl TransactionPairing {
-    /// `None` if the registers do not start empty.
+    /// `None` if the keys do not start empty.
     fn new(header: &Header, order: Order) -> Option<Self> {
-        matches!(header.initial, None | Some(Value::Null)).then(|| TransactionPairing {
-            is_timed: order == Order::Time,
-            processes: Processes::of(Model::Txn),
-            ranks: Ranks::with_clock_error(header.clock_error()),
-            ..TransactionPairing::default()
+        (matches!(header.initial, None | Some(Value::Null)) && !header.starts_by_key()).then(|| {
+            TransactionPairing {
+                is_timed: order == Order::Time,
+                processes: Processes::of(Model::Txn),
+                ranks: Ranks::with_clock_error(header.clock_error()),
+                ..TransactionPairing::default()
+            }
         })
     }
 
@@ -296,7 +298,7 @@ impl TransactionPairing {
         }
         self.ranks.finish(&mut self.builder.history.spans);
         self.builder.history.processes = self.processes.numbers();
-        let transactions = self.builder.finish().ok()?;
+        let transactions = self.builder.finish(&FirstValues::new()).ok()?;
         let recording = CompactRecording {
             header,
             history: CompactHistory::new(Model::Txn),

@@ -177,6 +177,7 @@ fn triple(step: &Step, prefix: &str) -> Value {
         Access::Append(element) => ("append", element.into()),
         Access::Add(amount) => ("add", amount.into()),
         Access::Insert(row) => ("insert", row.into()),
+        Access::Delete => ("delete", Value::Null),
     };
     Value::list([
         verb.into(),

@@ -7,9 +7,11 @@ use testimony_history::{Header, Value};
 
 use crate::shell::args::Reading;
 
-const KNOWN: [&str; 11] = [
+const KNOWN: [&str; 13] = [
     "model",
     "initial",
+    "initial-by-key",
+    "excerpt",
     "promise",
     "level",
     "total",

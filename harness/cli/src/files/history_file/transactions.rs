@@ -2,7 +2,7 @@
 
 use anyhow::anyhow;
 use testimony_checker::transactions::Question;
-use testimony_history::{CompactHistory, Header, Level, Model, Transactions, Value};
+use testimony_history::{CompactHistory, Header, Level, Model, Transactions, Value, Warning};
 
 use super::HistoryFile;
 use crate::shell::args::Reading;
@@ -24,15 +24,24 @@ impl HistoryFile {
     ) -> Result<(), Failure> {
         let name = self.name.clone();
         let wrong = |problem: String| Failure::usage(anyhow!("{name}: {problem}"));
-        if self.model() != Model::Txn {
-            return reading.refuse_level(self.model()).map_err(wrong);
+        let (model, header) = (self.model(), &mut self.recording.header);
+        if model != Model::Txn {
+            return reading.refuse_level(header, model).map_err(wrong);
+        }
+        (header.model, header.initial) = (Some(Model::Txn), self.initial.clone());
+        let mut levels = reading.promise(header).map_err(wrong)?;
+        if reading.as_text && header.first_values().is_ok_and(|it| !it.is_empty()) {
+            let why = "--as-text does not apply to first values; spell them as the reads do";
+            return Err(wrong(why.to_owned()));
         }
         let transactions = scanned
             .map_or_else(|| self.transactions(), Ok)
             .map_err(wrong)?;
         let header = &mut self.recording.header;
-        (header.model, header.initial) = (Some(Model::Txn), self.initial.clone());
-        let mut levels = reading.promise(header).map_err(wrong)?;
+        if header.is_excerpt() {
+            let earlier = transactions.stand_ins() as u64;
+            self.recording.warnings.push(Warning::Excerpt { earlier });
+        }
         if reading.defaults_to_strict
             && header.get("level").is_none()
             && transactions.audits().is_none()
@@ -52,7 +61,7 @@ impl HistoryFile {
     }
 
     fn transactions(&self) -> Result<Transactions, String> {
-        Transactions::of_history(&self.history.expand(), self.initial.as_ref()).map_err(|error| {
+        Transactions::under(&self.recording.header, &self.history.expand()).map_err(|error| {
             // Only the events know their columns.
             let recording = self
                 .source
@@ -93,6 +102,15 @@ impl Reading {
         if let Some(&level) = levels.first() {
             header.set_level(level);
         }
+        if let Some(json) = &self.initial_by_key {
+            let typed = Value::parse(json);
+            let typed =
+                typed.map_err(|it| format!("--initial-by-key is not a JSON value: {it}"))?;
+            let mut first_values = header.first_values()?;
+            header.set("initial-by-key", typed);
+            first_values.extend(header.first_values()?);
+            header.set_first_values(first_values);
+        }
         if let Some(total) = self.total_amount {
             header.set("total", total.into());
         }
@@ -103,7 +121,14 @@ impl Reading {
     }
 
     /// What is typed about transactions must not be ignored in silence.
-    pub(crate) fn refuse_level(&self, model: Model) -> Result<(), String> {
+    pub(crate) fn refuse_level(&self, header: &Header, model: Model) -> Result<(), String> {
+        if header.starts_by_key() || self.excerpt || self.initial_by_key.is_some() {
+            return Err(format!(
+                "an excerpt and initial-by-key are for transactions, and this is a history of the \
+                 model {model}; give --initial unknown, or --model txn to make each operation on a \
+                 key a transaction"
+            ));
+        }
         if self.is_elle_cli {
             return Ok(());
         }

@@ -10,7 +10,11 @@ impl HistoryFile {
     /// Warns if no update completed, and if no order could contradict any answer.
     pub(super) fn note_what_is_untested(&mut self) {
         let (count, has_updates, tells) = match self.database.as_ref().map(|it| &it.transactions) {
-            Some(all) => (all.spans().len(), has_writes(all), all.tells_anything()),
+            Some(all) => (
+                all.spans().len() - all.stand_ins(),
+                has_writes(all),
+                all.tells_anything(),
+            ),
             None => {
                 let has_updates = self.history.rows().iter().any(has_updated);
                 let tells = tells_anything(&self.history);

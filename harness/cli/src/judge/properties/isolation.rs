@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use testimony_checker::transactions::{Assessment, Survey, check, check_recording};
+use testimony_checker::transactions::{Survey, check, check_recording};
 use testimony_checker::{Budget, Exhausted, Judgement, Reason};
 use testimony_history::compact::NEVER;
 use testimony_history::{Recording, Transactions, Value};
@@ -54,24 +54,13 @@ fn survey(database: &Database, limits: &Limits) -> Judged {
 
 /// Judges the transactions, allowing for what the keys may have held at first.
 fn from_beginning(database: &mut Database, beginning: Beginning, limits: &Limits) -> Judged {
-    let is_seeded = beginning == Beginning::Any && !database.transactions.has_predicates();
-    if is_seeded {
+    if beginning == Beginning::Any {
         database.transactions.assume_first_values();
     }
-    let mut judged = survey(database, limits);
+    let judged = survey(database, limits);
     let mut anomalies = judged.detail.levels.iter().flat_map(|it| &it.anomalies);
     if beginning == Beginning::Unstated && anomalies.any(|it| it == "garbage-read") {
         return with_first_values(database, limits).unwrap_or(judged);
-    }
-    if beginning == Beginning::Any && !is_seeded {
-        if judged.judgement.verdict.counterexample().is_some() {
-            let why = "a first value for each key (`--initial unknown`) cannot be judged together \
-                       with predicate reads: record the first rows as a transaction of inserts";
-            judged.withdraw(Exhausted::because(Reason::Reading(why.to_owned())));
-        }
-        // The levels that seem broken may only lack the first rows.
-        let asked = judged.detail.levels.take().and_then(|it| it.asked);
-        judged.detail.levels.insert(Assessment::default()).asked = asked;
     }
     judged
 }
@@ -83,7 +72,7 @@ fn with_first_values(database: &mut Database, limits: &Limits) -> Option<Judged>
     let first_values = seeded.assume_first_values();
     let lists = (0..seeded.keys().len()).filter(|&key| seeded.keys()[key].is_list);
     let lists: HashSet<_> = lists.map(|key| seeded.name(key)).collect();
-    if seeded.has_predicates() || first_values.iter().any(|it| lists.contains(&it.0)) {
+    if first_values.iter().any(|it| lists.contains(&it.0)) {
         return None;
     }
     let (key, value) = read_before_written(&database.transactions, &first_values)?;

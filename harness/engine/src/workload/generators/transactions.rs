@@ -154,6 +154,7 @@ impl Transactions {
             micros.push(self.reading(&key));
         }
         micros.push(match self.verb {
+            _ if name == "delete" => Micro::new(Verb::Delete, key, Value::Null),
             Verb::Insert => Micro::new(Verb::Insert, value, key),
             verb => Micro::new(verb, key, value),
         });

@@ -1,0 +1,279 @@
+//! Chooses for each open read the version that it saw. The problem is NP-complete; the search is
+//! exact.
+//!
+//! With every choice made, the history is an ordinary one, and the other algorithms decide it. If
+//! they refute it, the few choices that suffice for that are never made together again. The last of
+//! them changes; if its read has no cause left, the reasons against all its causes are joined, and
+//! an earlier choice changes. Most conflicts are local, so windows are settled first, short ones
+//! before long ones.
+
+pub(crate) mod causes;
+
+use std::collections::BTreeMap;
+
+use testimony_history::compact::transactions::NONE;
+use testimony_history::{Level, Transactions};
+
+use super::meter::{Meter, Setback, number};
+use crate::sorting::sorted_once;
+use crate::spec::verdict::Algorithm;
+use causes::Causes;
+
+/// The transactions of the shortest windows. Each window shares a half with the next.
+const WINDOW: usize = 24;
+
+/// So many times longer are the windows of the next round.
+const GROWTH: usize = 6;
+
+/// What a step of a history costs each time that it is copied and decided.
+const STEP_PRICE: usize = 16;
+
+/// Decides a history without open reads.
+type Decide<'a> = &'a dyn Fn(&Transactions, &mut Meter<'_>) -> Result<Vec<u32>, Setback>;
+
+/// Choices that cannot all be right.
+struct ChoiceConflict {
+    /// Reads and their versions, by ascending reads.
+    choices: Vec<(usize, u32)>,
+    /// The transactions that show it.
+    suspects: Vec<u32>,
+}
+
+struct AttributionSearch<'a, 'b> {
+    history: &'a Transactions,
+    causes: Causes<'a>,
+    decide: Decide<'a>,
+    /// By transaction: its place in an order that explains all other reads.
+    ranks: Vec<u32>,
+    /// By absence: the version that it is taken to have seen.
+    seen: Vec<u32>,
+    /// The same for the reads of one trial; `NONE` between trials.
+    tried: Vec<u32>,
+    /// By their last read.
+    conflicts: BTreeMap<usize, Vec<ChoiceConflict>>,
+    meter: &'a mut Meter<'b>,
+}
+
+/// An order that explains the open reads too, starting from one that explains all others.
+pub(super) fn order(
+    history: &Transactions,
+    level: Level,
+    relaxed: &[u32],
+    decide: Decide<'_>,
+    meter: &mut Meter<'_>,
+) -> Result<Vec<u32>, Setback> {
+    meter.note(Algorithm::VersionSearch);
+    let (mut ranks, mut starts) = (vec![NONE; history.spans().len()], Vec::new());
+    for &transaction in relaxed {
+        if ranks[transaction as usize] == NONE {
+            ranks[transaction as usize] = number(starts.len());
+            starts.push(transaction);
+        }
+    }
+    // A transaction of unknown outcome that no answer shows would be near its call.
+    let mut before = 0;
+    for rank in &mut ranks {
+        *rank = if *rank == NONE { before } else { *rank };
+        before = *rank;
+    }
+    let mut search = AttributionSearch {
+        history,
+        causes: Causes::at(history, level),
+        decide,
+        ranks,
+        seen: vec![NONE; history.absences().len()],
+        tried: vec![NONE; history.absences().len()],
+        conflicts: BTreeMap::new(),
+        meter,
+    };
+    search.guess(&starts)?;
+    let mut length = WINDOW;
+    while 2 * length < starts.len() {
+        for start in (0..starts.len()).step_by(length / 2) {
+            search.settle(&starts[start..starts.len().min(start + length)])?;
+        }
+        length *= GROWTH;
+    }
+    loop {
+        let reads = search.open_reads(history.numbers());
+        match search.trial(None, &reads) {
+            Err(Setback::Broken(suspects)) => search.learn(&suspects, None)?,
+            decided => return decided,
+        }
+    }
+}
+
+impl AttributionSearch<'_, '_> {
+    /// Gives each read the version that the order has there, or else the nearest cause.
+    fn guess(&mut self, order: &[u32]) -> Result<(), Setback> {
+        let history = self.history;
+        let mut current: Vec<u32> = history.keys().iter().map(|key| key.initial).collect();
+        for &transaction in order {
+            for (read, absence) in history.open_reads(transaction) {
+                self.seen[read] = match current[absence.step.key()] {
+                    version if history.explains(absence, version) => version,
+                    _ => self.nearest_causes(read)?[0],
+                };
+            }
+            for write in history.steps(transaction).iter().filter(|it| !it.reads()) {
+                current[write.key()] = write.version;
+            }
+        }
+        Ok(())
+    }
+
+    fn nearest_causes(&mut self, read: usize) -> Result<Vec<u32>, Setback> {
+        let absence = &self.history.absences()[read];
+        let mut causes = self.causes.of(absence);
+        self.meter.spend(causes.len());
+        self.meter.check()?;
+        let rank = |it: u32| self.ranks.get(it as usize).copied().unwrap_or(0);
+        causes.sort_by_key(|&it| rank(self.history.writer(it)).abs_diff(rank(absence.transaction)));
+        Ok(causes)
+    }
+
+    fn open_reads(&self, members: impl IntoIterator<Item = u32>) -> Vec<usize> {
+        let reads = members
+            .into_iter()
+            .flat_map(|it| self.history.open_reads(it));
+        reads.map(|it| it.0).collect()
+    }
+
+    /// Some transactions and the writers of what they read, ascending.
+    fn with_writers(&self, readers: &[u32]) -> Vec<u32> {
+        let (history, mut members) = (self.history, readers.to_vec());
+        for &reader in readers.iter().filter(|&&it| it != NONE) {
+            let certain = history.steps(reader).iter().filter(|it| it.reads());
+            let chosen = history.open_reads(reader).map(|it| self.seen[it.0]);
+            let versions = certain.map(|it| it.version).chain(chosen);
+            members.extend(versions.map(|it| history.writer(it)));
+        }
+        members.retain(|&it| it != NONE);
+        sorted_once(members)
+    }
+
+    /// Decides some transactions, or all, with the choices for these reads and without the others.
+    /// Whatever refutes that refutes the whole history with those choices.
+    fn trial(&mut self, members: Option<&[u32]>, reads: &[usize]) -> Result<Vec<u32>, Setback> {
+        reads.iter().for_each(|&it| self.tried[it] = self.seen[it]);
+        let history = match members {
+            Some(members) => self.history.part_seeing(members, &self.tried),
+            None => self.history.seeing(&self.tried),
+        };
+        reads.iter().for_each(|&it| self.tried[it] = NONE);
+        self.meter.spend(STEP_PRICE * history.all_steps().len());
+        (self.decide)(&history, self.meter)
+    }
+
+    fn is_refuted(&mut self, members: Option<&[u32]>, reads: &[usize]) -> Result<bool, Setback> {
+        match self.trial(members, reads) {
+            Err(Setback::Broken(_)) => Ok(true),
+            decided => decided.map(|_| false),
+        }
+    }
+
+    /// Changes choices until a window keeps the level.
+    fn settle(&mut self, window: &[u32]) -> Result<(), Setback> {
+        loop {
+            let members = self.with_writers(window);
+            let reads = self.open_reads(members.iter().copied());
+            if reads.is_empty() {
+                return Ok(());
+            }
+            let mut suspects = match self.trial(Some(&members), &reads) {
+                Err(Setback::Broken(suspects)) => suspects,
+                decided => return decided.map(drop),
+            };
+            for suspect in suspects.iter_mut().flatten() {
+                *suspect = members.get(*suspect as usize).copied().unwrap_or(NONE);
+            }
+            self.learn(&suspects, Some(&members))?;
+        }
+    }
+
+    /// Finds the choices behind the refutation of some transactions or of all, and changes one.
+    fn learn(&mut self, suspects: &[Vec<u32>], refuted: Option<&[u32]>) -> Result<(), Setback> {
+        let near = self.with_writers(suspects.first().map_or(&[][..], Vec::as_slice));
+        let mut reads = self.open_reads(near.iter().copied());
+        let mut members = Some(&near[..]);
+        if !self.is_refuted(members, &reads)? {
+            members = refuted;
+            reads = match refuted {
+                Some(members) => self.open_reads(members.iter().copied()),
+                None => self.open_reads(self.history.numbers()),
+            };
+        }
+        let mut length = reads.len();
+        while length > 1 {
+            length = length.min(reads.len()).div_ceil(2);
+            let mut start = 0;
+            while start < reads.len() && reads.len() > length {
+                let end = reads.len().min(start + length);
+                let fewer = [&reads[..start], &reads[end..]].concat();
+                match self.is_refuted(members, &fewer)? {
+                    true => reads = fewer,
+                    false => start = end,
+                }
+            }
+        }
+        let readers = reads
+            .iter()
+            .map(|&it| self.history.absences()[it].transaction);
+        let suspects = readers.chain(members.unwrap_or(&near).iter().copied());
+        self.avoid(ChoiceConflict {
+            choices: reads.iter().map(|&it| (it, self.seen[it])).collect(),
+            suspects: suspects.collect(),
+        })
+    }
+
+    /// Files a conflict under its last read, which it returns. One without choices is a proof.
+    fn file(&mut self, conflict: ChoiceConflict) -> Result<usize, Setback> {
+        let Some(&(read, _)) = conflict.choices.last() else {
+            return Err(Setback::Broken(vec![conflict.suspects]));
+        };
+        self.meter
+            .spend(conflict.choices.len() + conflict.suspects.len());
+        self.conflicts.entry(read).or_default().push(conflict);
+        Ok(read)
+    }
+
+    /// The conflict that forbids a version to a read, given the choices for all earlier reads.
+    fn against(&self, read: usize, version: u32) -> Option<&ChoiceConflict> {
+        let is_made = |&(other, chosen): &(usize, u32)| match other == read {
+            true => chosen == version,
+            false => chosen == self.seen[other],
+        };
+        let mut conflicts = self.conflicts[&read].iter();
+        conflicts.find(|it| it.choices.iter().rev().all(is_made))
+    }
+
+    /// Changes choices until they avoid this conflict and all known ones.
+    fn avoid(&mut self, conflict: ChoiceConflict) -> Result<(), Setback> {
+        let mut from = self.file(conflict)?;
+        while let Some((&read, known)) = self.conflicts.range(from..).next() {
+            let known = known.len();
+            self.meter.spend(known);
+            from = read + 1;
+            if self.against(read, self.seen[read]).is_none() {
+                continue;
+            }
+            let causes = self.nearest_causes(read)?;
+            self.meter.spend(known * known.min(causes.len()));
+            if let Some(&free) = causes.iter().find(|&&it| self.against(read, it).is_none()) {
+                self.seen[read] = free;
+                continue;
+            }
+            let overwriter = self.causes.overwriter(&self.history.absences()[read]);
+            let (mut choices, mut suspects) = (Vec::new(), Vec::from_iter(overwriter));
+            for reason in causes.iter().filter_map(|&it| self.against(read, it)) {
+                choices.extend(reason.choices.iter().filter(|it| it.0 != read));
+                suspects.extend(&reason.suspects);
+            }
+            from = self.file(ChoiceConflict {
+                choices: sorted_once(choices),
+                suspects: sorted_once(suspects),
+            })?;
+        }
+        Ok(())
+    }
+}

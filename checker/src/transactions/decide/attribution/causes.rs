@@ -1,0 +1,84 @@
+//! Which versions an open read may have seen, given the sessions and the real time of a level.
+
+use testimony_history::compact::absences::Absence;
+use testimony_history::compact::transactions::NONE;
+use testimony_history::{Level, Precedence, Rule, Transactions};
+
+/// The causes of the absences of a history, at one level.
+pub(crate) struct Causes<'a> {
+    history: &'a Transactions,
+    level: Level,
+    /// By key: the completed transactions that write it.
+    writers: Vec<Vec<u32>>,
+}
+
+impl<'a> Causes<'a> {
+    pub(crate) fn at(history: &'a Transactions, level: Level) -> Self {
+        let mut writers = Vec::new();
+        if history.has_open_reads() {
+            writers.resize(history.keys().len(), Vec::new());
+            for writer in history.numbers().filter(|&it| history.fate(it).happened()) {
+                for write in history.steps(writer).iter().filter(|it| !it.reads()) {
+                    writers[write.key()].push(writer);
+                }
+            }
+        }
+        Causes {
+            history,
+            level,
+            writers,
+        }
+    }
+
+    /// Whether the level puts one transaction before another that shares a key with it.
+    fn precedes(&self, one: u32, other: u32) -> bool {
+        let history = self.history;
+        let [a, b] = [one, other].map(|it| history.spans()[it as usize]);
+        let in_session = one < other
+            && history.client(one) == history.client(other)
+            && history.fate(one).happened();
+        match self.level.precedence() {
+            Precedence::Free => false,
+            Precedence::Session => in_session,
+            Precedence::PerKey | Precedence::RealTime => in_session || a.returned < b.called,
+        }
+    }
+
+    /// The latest writer of the key that an open read must not miss.
+    pub(crate) fn overwriter(&self, absence: &Absence) -> Option<u32> {
+        let (rule, reader) = (self.level.rule(), absence.transaction);
+        let is_binding = rule.implies(Rule::ConsistentView)
+            || (rule == Rule::RepeatableRead && !absence.step.is_left_out());
+        let is_ordered = self.level.precedence() != Precedence::Free;
+        if !is_binding || !is_ordered || absence.step.version != NONE {
+            return None;
+        }
+        let writers = &self.writers[absence.step.key()];
+        let earlier = &writers[..writers.partition_point(|&it| it < reader)];
+        let mut earlier = earlier.iter().copied();
+        earlier.rfind(|&it| self.precedes(it, reader))
+    }
+
+    /// The versions that the read may have seen in an order that keeps the level: those that are
+    /// neither written after it nor overwritten before it. If there are none, the latest of the
+    /// overwritten ones or else the first stands for all, and the graph will refute it.
+    pub(crate) fn of(&self, absence: &Absence) -> Vec<u32> {
+        if absence.step.version != NONE {
+            return vec![absence.step.version];
+        }
+        let (history, overwriter) = (self.history, self.overwriter(absence));
+        let (mut possible, mut nearest) = (Vec::new(), None);
+        for version in history.causes(absence) {
+            let writer = history.writer(version);
+            if overwriter.is_some_and(|it| writer == NONE || self.precedes(writer, it)) {
+                nearest = Some(version);
+            } else if writer != NONE && self.precedes(absence.transaction, writer) {
+                nearest.get_or_insert(version);
+            } else {
+                possible.push(version);
+            }
+        }
+        possible.extend(nearest.filter(|_| possible.is_empty()));
+        possible
+    }
+}

@@ -1,0 +1,228 @@
+//! First values, deletes, predicates over rows that change, and excerpts.
+
+use std::collections::HashSet;
+
+use rand::seq::SliceRandom;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use testimony_checker::transactions::{Follower, Standing, check, oracle};
+use testimony_checker::{Budget, ConfirmedBy, StreamVerdict, Verdict};
+use testimony_history::{
+    Conventions, FirstValues, Format, Header, Kind, Level, Micro, Model, Precedence, ReadOptions,
+    Recording, Transactions, Value, Verb, read, read_by,
+};
+
+use super::database::Workload;
+use super::reading::followed;
+use super::{asking, plain, survey, text, tiny};
+use crate::seeds::seeds;
+
+/// The key of the only list.
+const LIST: i64 = 9;
+
+/// Up to six transactions on a few rows and a list, whose reads may be stale or dirty.
+fn recording(seed: u64) -> Recording {
+    let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+    let (keys, mut values) = (rng.random_range(1..=3_i64), 2_i64..);
+    let (has_queries, has_list) = (seed % 2 == 1, seed % 7 < 2);
+    let mut first = FirstValues::new();
+    for key in (0..keys).filter(|_| seed % 3 > 0) {
+        let value = rng.random_range(0..3_i64);
+        first.extend((value < 2).then(|| (key.into(), value.into())));
+    }
+    first.extend((has_list && seed % 3 == 1).then(|| (LIST.into(), Value::list([1.into()]))));
+    let mut micro = |rng: &mut ChaCha8Rng| {
+        let (key, value) = (rng.random_range(0..keys), values.next().unwrap_or(0));
+        let parity = Value::list(["mod".into(), 2.into(), (key % 2).into()]);
+        match rng.random_range(0..if has_list { 12 } else { 10 }) {
+            0 if has_queries => Micro::new(Verb::Select, true.into(), Value::Null),
+            1 | 2 if has_queries => Micro::new(Verb::Select, parity, Value::Null),
+            0..5 => Micro::new(Verb::Read, key.into(), Value::Null),
+            5..8 => Micro::new(Verb::Write, key.into(), value.into()),
+            8 | 9 => Micro::new(Verb::Delete, key.into(), Value::Null),
+            10 => Micro::new(Verb::Append, LIST.into(), value.into()),
+            _ => Micro::new(Verb::Read, LIST.into(), Value::Null),
+        }
+    };
+    let mut all: Vec<Vec<Micro>> = (0..rng.random_range(3..=6))
+        .map(|_| (0..rng.random_range(1..=3)).map(|_| micro(rng)).collect())
+        .collect();
+    let kind = |_| {
+        *[Kind::Fail, Kind::Info]
+            .get(rng.random_range(0..12))
+            .unwrap_or(&Kind::Ok)
+    };
+    let kinds: Vec<Kind> = all.iter().map(kind).collect();
+    execute(&mut all, &kinds, &first, rng);
+    let mut header = Header {
+        model: Some(Model::Txn),
+        ..Header::default()
+    };
+    header.set_first_values(first);
+    Recording::from_events(header, tiny::events(&all, &kinds, rng))
+}
+
+fn execute(all: &mut [Vec<Micro>], kinds: &[Kind], first: &FirstValues, rng: &mut ChaCha8Rng) {
+    let apply = |state: &mut FirstValues, write: &Micro| {
+        let value = match (write.verb, state.get(&write.key)) {
+            (Verb::Append, Some(Value::List(old))) => {
+                Value::list(old.iter().chain([&write.value]).cloned())
+            }
+            (Verb::Append, _) => Value::list([write.value.clone()]),
+            _ => write.value.clone(),
+        };
+        state.insert(write.key.clone(), value);
+    };
+    let [stale, shifting, wild] = [0.7, 0.4, 0.2].map(|it| rng.random_bool(it));
+    let mut order: Vec<usize> = (0..all.len()).collect();
+    if rng.random_bool(0.3) {
+        order.shuffle(rng);
+    }
+    let mut states = vec![first.clone()];
+    for at in order {
+        let last = states.len() - 1;
+        let mut snapshot = if stale {
+            rng.random_range(0..=last)
+        } else {
+            last
+        };
+        for place in 0..all[at].len() {
+            if shifting && rng.random_bool(0.5) {
+                snapshot = rng.random_range(0..=last);
+            }
+            let mut state = states[snapshot].clone();
+            let own = all[at][..place].iter().filter(|it| !it.verb.reads());
+            own.for_each(|it| apply(&mut state, it));
+            state.retain(|_, _| !wild || rng.random_bool(0.8));
+            let micro = &mut all[at][place];
+            if micro.verb == Verb::Select {
+                state.retain(|key, value| *key != LIST.into() && micro.selects(key, value));
+                *micro = micro.with_rows(state);
+            } else if micro.verb == Verb::Read {
+                micro.value = state.remove(&micro.key).unwrap_or_default();
+            }
+        }
+        if kinds[at] == Kind::Ok || ((kinds[at] == Kind::Info || wild) && rng.random_bool(0.6)) {
+            let mut state = states[last].clone();
+            let writes = all[at].iter().filter(|it| !it.verb.reads());
+            writes.for_each(|it| apply(&mut state, it));
+            states.push(state);
+        }
+    }
+}
+
+#[test]
+fn every_level_agrees_with_brute_force_on_absent_keys() {
+    let (mut open, mut names) = (0, HashSet::new());
+    for seed in seeds(120, Level::all().len() as u64) {
+        let recording = recording(seed);
+        let shown = || format!("seed {seed}\n{}", text(&recording, Format::JsonLines));
+        let first = recording.header.first_values().unwrap();
+        let transactions = plain(&recording.history(Model::Txn).unwrap().0);
+        let history = Transactions::of_recording(&recording).unwrap();
+        let assessment = survey(&history);
+        assert_eq!(assessment.levels.len(), Level::all().len(), "{}", shown());
+        for &(level, standing) in &assessment.levels {
+            let holds = oracle::holds_from(&first, &transactions, level).unwrap();
+            let expected = [Standing::Broken, Standing::Holds][usize::from(holds)];
+            assert_eq!(standing, expected, "{level}, {}", shown());
+        }
+        // Asked for alone, a level is not settled by a stronger one of another rule.
+        let (level, standing) =
+            assessment.levels[usize::try_from(seed).unwrap() % Level::all().len()];
+        match (
+            check(&history, &asking(&[level]), &Budget::for_tests()).verdict,
+            standing,
+        ) {
+            (Verdict::Linearizable(_), Standing::Holds)
+            | (Verdict::Illegal(_), Standing::Broken) => {}
+            other => panic!("{level}: {other:?}, {}", shown()),
+        }
+        for found in &assessment.contradictions {
+            assert_eq!(found.evidence.confirmed_by, ConfirmedBy::Oracle);
+            names.insert(found.name);
+            // Only sessions and real time let erasing drop a cause of what it keeps.
+            let is_free = found.levels[0].precedence() == Precedence::Free;
+            let erased = plain(&found.evidence.operations);
+            for &level in assessment.strongest.iter().filter(|_| is_free) {
+                let holds = oracle::holds_from(&found.first_values, &erased, level);
+                assert_eq!(holds, Some(true), "erasing broke {level}, {}", shown());
+            }
+        }
+        open += usize::from(history.has_open_reads());
+    }
+    assert!(open >= 40 && names.len() >= 8, "too tame: {open} {names:?}");
+}
+
+#[test]
+fn an_excerpt_keeps_every_level_of_its_history() {
+    let (mut completed, mut broken) = (0, 0);
+    for seed in seeds(120, 4) {
+        let whole =
+            [recording, tiny::recording][usize::from(seed % 4 < 2)](seed / 4 * 3 + seed % 2);
+        let strongest = survey(&Transactions::of_recording(&whole).unwrap()).strongest;
+        let (cut, mut part) = (1 + usize::try_from(seed).unwrap() % 3, whole.events);
+        part.drain(..cut);
+        let header = Header {
+            extra: Vec::new(),
+            ..whole.header
+        };
+        let text = text(&Recording::from_events(header, part), Format::JsonLines);
+        let told = Conventions::new().excerpt();
+        let part = read_by(text.as_bytes(), &ReadOptions::default(), &told).unwrap();
+        let history = Transactions::of_recording(&part).unwrap();
+        let levels = survey(&history).levels;
+        // Read uncommitted does not judge a list whose reads disagree, and here they may agree.
+        for level in strongest
+            .iter()
+            .filter(|it| it.implies(Level::ReadCommitted))
+        {
+            assert!(
+                levels.contains(&(*level, Standing::Holds)),
+                "{level}, seed {seed}\n{text}"
+            );
+        }
+        completed += usize::from(history.transaction(0).call.line == 0);
+        broken += usize::from(levels.iter().any(|it| it.1 == Standing::Broken));
+    }
+    assert!(
+        completed >= 10 && broken >= 10,
+        "too tame: {completed} {broken}"
+    );
+}
+
+#[test]
+fn a_follower_blames_no_read_whose_cause_has_left_its_window() {
+    for seed in seeds(100, 1).map(|it| 3 * it) {
+        let recording = recording(seed);
+        let text = text(&recording, Format::JsonLines);
+        let level = Level::StrictSerializable;
+        let holds = match followed(text.as_bytes(), Follower::new(level).keeping(0)).0 {
+            StreamVerdict::Undecided(_) => continue,
+            verdict => verdict == StreamVerdict::Linearizable,
+        };
+        let transactions = plain(&recording.history(Model::Txn).unwrap().0);
+        assert_eq!(oracle::holds(&transactions, level), Some(holds), "{text}");
+    }
+}
+
+#[test]
+fn long_histories_with_deletes_keep_the_level_of_their_database() {
+    for (skews_from, level) in [
+        (u64::MAX, Level::StrictSerializable),
+        (0, Level::StrongSnapshotIsolation),
+    ] {
+        let workload = Workload {
+            skews_from,
+            unknown: 0.01,
+            deletes: 3,
+            live_keys: 10,
+            ..Workload::registers(600, 0.5)
+        };
+        let text = std::io::read_to_string(workload.history(5)).unwrap();
+        let recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();
+        let history = Transactions::of_recording(&recording).unwrap();
+        assert!(history.has_open_reads());
+        assert_eq!(survey(&history).strongest, [level]);
+    }
+}

@@ -1,0 +1,275 @@
+//! Reads that found a key absent, and rows that a predicate read left out.
+//!
+//! Such an answer does not name its version: any delete explains it, and for a predicate so does
+//! any value that does not match. If only one version can explain it, it is an ordinary step.
+//! Otherwise it is *open*, and a checker has to choose among its causes.
+
+use rustc_hash::FxHashMap;
+
+use super::transactions::{Key, NONE, Span, Step, Transactions, Version};
+use super::{Fate, ValueId};
+use crate::events::place::index32;
+use crate::models::micro::Predicate;
+use crate::value::Value;
+
+/// A read that found nothing, and that the initial state alone does not explain.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Absence {
+    /// The transaction that read.
+    pub transaction: u32,
+    /// How many steps of the transaction come before it.
+    pub place: u32,
+    /// The read. Its version is [`NONE`] if it is open.
+    pub step: Step,
+    class: u32,
+}
+
+/// What all reads of one key by one predicate, or by none, have in common.
+#[derive(Clone, Debug)]
+struct AbsenceClass {
+    predicate: u32,
+    /// The versions that explain them and that other transactions may see, by their writers.
+    causes: Vec<u32>,
+    /// The versions that explain them, but are intermediate or have failed.
+    dirty: Vec<u32>,
+}
+
+/// The absences of a history, by transaction.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Absences {
+    all: Vec<Absence>,
+    classes: Vec<AbsenceClass>,
+    /// Each as it is spelt, and what it means.
+    pub(crate) predicates: Vec<(Value, Predicate)>,
+    has_open: bool,
+}
+
+impl Transactions {
+    /// All absences, by transaction.
+    pub fn absences(&self) -> &[Absence] {
+        &self.absences.all
+    }
+
+    /// The absences of a transaction, each with its number.
+    pub fn absences_of(&self, reader: u32) -> impl DoubleEndedIterator<Item = (usize, &Absence)> {
+        let all = self.absences();
+        let before = |end: u32| all.partition_point(|it| it.transaction < end);
+        (before(reader)..before(reader + 1)).map(move |at| (at, &all[at]))
+    }
+
+    /// Those of them that are open.
+    pub fn open_reads(&self, reader: u32) -> impl DoubleEndedIterator<Item = (usize, &Absence)> {
+        self.absences_of(reader)
+            .filter(|it| it.1.step.version == NONE)
+    }
+
+    /// Whether the steps lack a read, because several versions could explain it.
+    #[inline]
+    pub fn has_open_reads(&self) -> bool {
+        self.absences.has_open
+    }
+
+    /// The versions that an open read may have seen, the initial one first.
+    pub fn causes(&self, absence: &Absence) -> impl Iterator<Item = u32> {
+        let causes = self.absences.classes[absence.class as usize].causes.iter();
+        let reader = absence.transaction;
+        causes.copied().filter(move |&it| self.writer(it) != reader)
+    }
+
+    /// The predicate of the read as it is spelt, or else its key.
+    pub fn asked(&self, absence: &Absence) -> Value {
+        let predicate = self.absences.classes[absence.class as usize].predicate;
+        let spelt = self.absences.predicates.get(predicate as usize);
+        spelt.map_or_else(|| self.name(absence.step.key()), |it| it.0.clone())
+    }
+
+    /// Whether the read finds nothing in this version of its key.
+    pub fn explains(&self, absence: &Absence, version: u32) -> bool {
+        let predicate = self.absences.classes[absence.class as usize].predicate;
+        self.hides(predicate, version)
+    }
+
+    fn hides(&self, predicate: u32, version: u32) -> bool {
+        match self.absences.predicates.get(predicate as usize) {
+            Some((_, predicate)) => !predicate.admits(&self.value(version)),
+            None => self.versions[version as usize].value == ValueId::NULL,
+        }
+    }
+
+    /// The steps of a transaction, with each open read for which `seen` has a version.
+    fn steps_seeing(&self, transaction: u32, seen: &[u32]) -> Vec<Step> {
+        let mut steps = self.steps(transaction).to_vec();
+        for (at, open) in self.open_reads(transaction).rev() {
+            if seen[at] != NONE {
+                let mut step = open.step;
+                step.version = seen[at];
+                steps.insert(open.place as usize, step);
+            }
+        }
+        steps
+    }
+
+    /// The history in which each open read saw the version that `seen` has under its number. A read
+    /// with [`NONE`] is left out. O(n).
+    #[must_use]
+    pub fn seeing(&self, seen: &[u32]) -> Self {
+        let mut history = self.clone();
+        history.absences = Absences::default();
+        history.steps.clear();
+        for (transaction, span) in (0..).zip(&mut history.spans) {
+            let steps = self.steps_seeing(transaction, seen);
+            (span.first_step, span.steps) = (index32(history.steps.len()), index32(steps.len()));
+            history.steps.extend(steps);
+        }
+        history
+    }
+
+    /// The same for some transactions, in ascending order, and their registers alone. Reads of what
+    /// others wrote are left out. The result has numbers only, and no values or origins.
+    #[must_use]
+    pub fn part_seeing(&self, members: &[u32], seen: &[u32]) -> Self {
+        let mut part = Transactions {
+            has_predicates: self.has_predicates,
+            processes: self.processes.clone(),
+            clients: self.clients.clone(),
+            ..Transactions::default()
+        };
+        let (mut keys, mut versions) = (FxHashMap::default(), FxHashMap::default());
+        for &member in members {
+            let first_step = index32(part.steps.len());
+            for step in self.steps_seeing(member, seen) {
+                let key = self.keys[step.key()];
+                if key.is_list {
+                    continue;
+                }
+                let writer = match members.binary_search(&self.writer(step.version)) {
+                    Ok(writer) => index32(writer),
+                    Err(_) if step.version == key.initial => NONE,
+                    Err(_) => continue,
+                };
+                let [initial, version] =
+                    [(key.initial, NONE), (step.version, writer)].map(|(old, writer)| {
+                        *versions.entry(old).or_insert_with(|| part.blank(writer))
+                    });
+                let key = *keys.entry(step.key()).or_insert_with(|| {
+                    part.keys.push(Key { initial, ..key });
+                    index32(part.keys.len() - 1)
+                });
+                part.steps.push(step.renumbered(key, version));
+            }
+            part.fates.push(self.fate(member));
+            part.spans.push(Span {
+                first_step,
+                steps: index32(part.steps.len()) - first_step,
+                ..self.spans[member as usize]
+            });
+        }
+        part
+    }
+
+    /// Adds a version without a value.
+    fn blank(&mut self, writer: u32) -> u32 {
+        self.versions.push(Version {
+            value: ValueId::NULL,
+            writer,
+            previous: NONE,
+        });
+        index32(self.versions.len() - 1)
+    }
+
+    /// Finds the version of each read that found nothing, or takes it out of the steps. `pending`
+    /// has their places among all steps, ascending, each with its predicate or [`NONE`]. The steps
+    /// must be in the order of their transactions.
+    pub(crate) fn explain_absences(&mut self, pending: &[(usize, u32)]) {
+        if pending.is_empty() {
+            return;
+        }
+        let (writes, mut classes) = (self.writes_by_key(), FxHashMap::default());
+        let mut pending = pending.iter().peekable();
+        let mut steps = std::mem::take(&mut self.steps).into_iter().enumerate();
+        for transaction in self.numbers() {
+            let (first, mut own) = (self.steps.len(), Vec::<Step>::new());
+            for (at, mut step) in (&mut steps).take(self.spans[transaction as usize].steps as usize)
+            {
+                own.extend((!step.reads()).then_some(step));
+                if let Some(&(_, predicate)) = pending.next_if(|it| it.0 == at) {
+                    let key = step.key();
+                    let class = classes.entry((key, predicate));
+                    let class = *class.or_insert_with(|| self.class(key, predicate, &writes[key]));
+                    let mut absence = Absence {
+                        transaction,
+                        place: index32(self.steps.len() - first),
+                        step,
+                        class,
+                    };
+                    step.version = self.only_cause(&absence, &own);
+                    absence.step = step;
+                    if step.version != self.keys[key].initial {
+                        self.absences.all.push(absence);
+                    }
+                }
+                self.absences.has_open |= step.version == NONE;
+                self.steps.extend((step.version != NONE).then_some(step));
+            }
+            let span = &mut self.spans[transaction as usize];
+            (span.first_step, span.steps) = (index32(first), index32(self.steps.len() - first));
+        }
+    }
+
+    /// By key: its versions in the order of their writers.
+    fn writes_by_key(&self) -> Vec<Vec<u32>> {
+        let mut writes = vec![Vec::new(); self.keys.len()];
+        for transaction in self.numbers() {
+            for step in self.steps(transaction) {
+                if !step.reads() && self.writer(step.version) == transaction {
+                    writes[step.key()].push(step.version);
+                }
+            }
+        }
+        writes
+    }
+
+    fn class(&mut self, key: usize, predicate: u32, writes: &[u32]) -> u32 {
+        let initial = Some(self.keys[key].initial).filter(|&it| self.hides(predicate, it));
+        let (mut causes, mut dirty) = (Vec::from_iter(initial), Vec::new());
+        for (at, &version) in writes.iter().enumerate() {
+            let writer = self.writer(version);
+            let is_last = writes
+                .get(at + 1)
+                .is_none_or(|&it| self.writer(it) != writer);
+            match is_last && self.fate(writer) != Fate::Failed {
+                _ if !self.hides(predicate, version) => {}
+                true => causes.push(version),
+                false => dirty.push(version),
+            }
+        }
+        self.absences.classes.push(AbsenceClass {
+            predicate,
+            causes,
+            dirty,
+        });
+        index32(self.absences.classes.len() - 1)
+    }
+
+    /// The version that a read saw; [`NONE`] if there is a choice. An earlier write of its own
+    /// transaction is the best explanation at every level, since it needs no other transaction.
+    /// Without any explanation it saw a version that no transaction wrote.
+    fn only_cause(&mut self, absence: &Absence, own: &[Step]) -> u32 {
+        let own = own.iter().rev().filter(|it| it.key() == absence.step.key());
+        let mut own = own.map(|it| it.version);
+        if let Some(version) = own.find(|&it| self.explains(absence, it)) {
+            return version;
+        }
+        let causes: Vec<u32> = self.causes(absence).take(2).collect();
+        let mut dirty = self.absences.classes[absence.class as usize].dirty.iter();
+        match causes[..] {
+            [only] => only,
+            [] => match dirty.find(|&&it| self.writer(it) != absence.transaction) {
+                Some(&version) => version,
+                None => self.blank(NONE),
+            },
+            _ => NONE,
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! How a file of transactions starts: with Elle's first rows, or in the middle of a history.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::rows::keep_events;
+use super::{is_nemesis, split_key};
+use crate::events::event::{Event, Kind};
+use crate::events::recording::Recording;
+use crate::models::function::Function;
+use crate::models::micro::{FirstValues, Micro, Verb, rows_of};
+use crate::value::Value;
+
+/// Elle's predicate test starts each database with an `init`, and trusts that every later read
+/// starts from its rows. They become the header's first values. An `init` that did not complete
+/// before the other transactions began stays a transaction of inserts.
+pub(super) fn take_first_rows(recording: &mut Recording) {
+    if recording.events.iter().all(|it| it.f.name() != "init") {
+        return;
+    }
+    let mut is_kept = vec![true; recording.events.len()];
+    let (mut first_values, mut open) = (FirstValues::new(), FxHashMap::default());
+    let mut begun = FxHashSet::default();
+    let events = recording.events.iter_mut().enumerate();
+    for (at, event) in events.filter(|it| !is_nemesis(it.1)) {
+        match event.f.name() {
+            // Jepsen polls with these until the rows are everywhere, and does not judge them.
+            "await-init" => is_kept[at] = false,
+            "init" => {
+                let rows = as_inserts(event);
+                if event.kind == Kind::Invoke {
+                    open.insert(event.process.clone(), (at, event.key.clone(), rows));
+                } else if let Some((call, database, Some(rows))) = open.remove(&event.process)
+                    && event.kind != Kind::Fail
+                    && begun.insert(database.clone())
+                    && event.kind == Kind::Ok
+                {
+                    (is_kept[call], is_kept[at]) = (false, false);
+                    first_values.extend(rows.into_iter().map(|(key, value)| match &database {
+                        Some(database) => (Value::list([database.clone(), key]), value),
+                        None => (key, value),
+                    }));
+                }
+            }
+            _ if event.kind == Kind::Invoke => {
+                split_key(event);
+                begun.insert(event.key.clone());
+            }
+            _ => {}
+        }
+    }
+    keep_events(recording, &is_kept);
+    recording.header.set_first_values(first_values);
+}
+
+/// Makes a transaction of an `init`, and returns its rows if it has a map of them.
+fn as_inserts(event: &mut Event) -> Option<Vec<(Value, Value)>> {
+    event.f = Function::Txn;
+    if let Some(Value::List(pair)) = event.value.clone()
+        && let [database, rows @ Value::Map(_)] = &pair[..]
+    {
+        (event.key, event.value) = (Some(database.clone()), Some(rows.clone()));
+    }
+    let rows = rows_of(
+        event
+            .value
+            .as_ref()
+            .filter(|it| matches!(it, Value::Map(_)))?,
+    )?;
+    let inserts = rows.iter().cloned();
+    let inserts = inserts.map(|(key, value)| Micro::new(Verb::Insert, key, value));
+    event.value = Some(Micro::encode(&Vec::from_iter(inserts)));
+    Some(rows)
+}
+
+/// A process of an excerpt may start with a completion. Its call is put before all other events,
+/// which orders it after none. A completion that does not say what was called is left out.
+pub(crate) fn restore_calls(recording: &mut Recording) {
+    let time = recording.events.first().and_then(|it| it.time);
+    let used: FxHashSet<u64> = recording.events.iter().map(|event| event.index).collect();
+    let (mut unused, mut met) = ((0..).filter(|it| !used.contains(it)), FxHashSet::default());
+    let (mut calls, mut is_kept) = (Vec::new(), vec![true; recording.events.len()]);
+    for (at, end) in recording.events.iter().enumerate() {
+        if !end.is_of_client() || !met.insert(&end.process) || end.kind == Kind::Invoke {
+            continue;
+        }
+        let value = match (&end.f, &end.value) {
+            (Function::Read, _) => None,
+            (_, None | Some(Value::Null)) => {
+                is_kept[at] = false;
+                continue;
+            }
+            (_, Some(told)) => {
+                Some(Micro::decode(told).map_or(told.clone(), |it| Micro::encode_call(&it)))
+            }
+        };
+        let call = Event {
+            index: unused.next().unwrap_or_default(),
+            time,
+            key: end.key.clone(),
+            value,
+            ..Event::new(end.process.clone(), Kind::Invoke, end.f.clone())
+        };
+        calls.push((call, recording.lines[at], recording.columns[at]));
+    }
+    keep_events(recording, &is_kept);
+    recording.lines.splice(0..0, calls.iter().map(|it| it.1));
+    recording.columns.splice(0..0, calls.iter().map(|it| it.2));
+    recording
+        .events
+        .splice(0..0, calls.into_iter().map(|it| it.0));
+}

@@ -1,0 +1,244 @@
+//! What came before the first transaction: first values, or the writers that an excerpt lacks.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::builder::Mistake;
+use super::rows::overwrites;
+use crate::compact::transactions::{Transaction, Transactions};
+use crate::events::recording::Header;
+use crate::models::micro::{FirstValues, Micro, Verb};
+use crate::operations::history::{Origin, Outcome};
+use crate::value::Value;
+
+impl Transactions {
+    /// Gives each key a first value of its own, and returns the keys that got one, with that value.
+    ///
+    /// A register starts as the first value read that no transaction wrote, and a list as the
+    /// unwritten elements at its head. A key gets none if it has one, or if a read found it without
+    /// them and no delete explains that. O(n).
+    pub fn assume_first_values(&mut self) -> Vec<(Value, Value)> {
+        let suggested = self.suggested_first_values();
+        let has_deletes = self.steps.iter().any(|it| it.verb() == Verb::Delete);
+        let is_plain = !has_deletes && !self.has_predicates() && self.first_values.is_empty();
+        if is_plain || suggested.is_empty() {
+            self.start_as_suggested();
+            return suggested;
+        }
+        // Here a first value differs from an absent key, so the causes of absences change.
+        let mut first_values = self.first_values.clone();
+        first_values.extend(suggested.iter().cloned());
+        let all: Vec<Transaction> = self.numbers().map(|it| self.transaction(it)).collect();
+        match Transactions::starting_as(&first_values, &all) {
+            Ok(seeded) => *self = seeded,
+            Err(_) => return Vec::new(),
+        }
+        suggested
+    }
+}
+
+fn micros(transactions: &[Transaction]) -> impl Iterator<Item = &Micro> {
+    transactions.iter().flat_map(|it| &it.input)
+}
+
+/// The keys that a micro-operation names, each with the value that it writes or reads.
+fn rows(micro: &Micro) -> Vec<(Value, Value)> {
+    match micro.verb {
+        Verb::Select => micro.rows().unwrap_or_default(),
+        _ => vec![(micro.key.clone(), micro.value.clone())],
+    }
+}
+
+/// The first values that a header states.
+pub(super) fn first_values(
+    header: &Header,
+    transactions: &mut [Transaction],
+) -> Result<FirstValues, Mistake> {
+    let on_top = Origin {
+        line: 1,
+        ..Origin::default()
+    };
+    let stated = header.first_values().map_err(|text| (on_top, text))?;
+    let mut first_values = respell(stated, transactions);
+    if let Some(initial) = header.initial.as_ref().filter(|it| **it != Value::Null) {
+        start_all_as(&initial.canonical(), transactions, &mut first_values);
+    }
+    first_values.retain(|_, value| *value != Value::Null);
+    Ok(first_values)
+}
+
+/// The keys of a map have lost their type. Spells them as the other micro-operations do.
+fn respell(stated: FirstValues, transactions: &mut [Transaction]) -> FirstValues {
+    if stated.is_empty() && micros(transactions).all(|it| it.verb != Verb::Select) {
+        return stated;
+    }
+    let named = micros(transactions).filter(|it| it.verb != Verb::Select);
+    let mut names = KeySpellings::default();
+    named.for_each(|it| names.add(&it.key));
+    let stated: FirstValues = stated
+        .into_iter()
+        .map(|it| (names.of(it.0), it.1))
+        .collect();
+    stated.keys().for_each(|it| names.add(it));
+    for micro in transactions.iter_mut().flat_map(|it| &mut it.input) {
+        if micro.verb == Verb::Select
+            && let Some(rows) = micro.rows().filter(|it| !it.is_empty())
+        {
+            *micro = micro.with_rows(rows.into_iter().map(|it| (names.of(it.0), it.1)));
+        }
+    }
+    stated
+}
+
+/// The keys of a history, under each way in which a map may spell them.
+#[derive(Default)]
+struct KeySpellings(FxHashMap<Value, Value>);
+
+impl KeySpellings {
+    fn add(&mut self, key: &Value) {
+        if self.0.get(key) != Some(key) {
+            for text in texts(key) {
+                self.0.entry(text).or_insert_with(|| key.clone());
+            }
+            self.0.insert(key.clone(), key.clone());
+        }
+    }
+
+    fn of(&self, key: Value) -> Value {
+        let other = || texts(&key).find_map(|text| self.0.get(&text));
+        self.0.get(&key).or_else(other).cloned().unwrap_or(key)
+    }
+}
+
+/// A key as a text without the colon of a keyword, and `[database, key]` with such a text.
+fn texts(key: &Value) -> impl Iterator<Item = Value> + use<> {
+    let text = |key: &Value| match key {
+        Value::Str(text) => Value::str(text.trim_start_matches(':')),
+        other => Value::str(&other.to_string()),
+    };
+    let placed = match key {
+        Value::List(pair) if pair.len() == 2 => {
+            Some(Value::list([pair[0].clone(), text(&pair[1])]))
+        }
+        _ => None,
+    };
+    [text(key)].into_iter().chain(placed)
+}
+
+/// Applies one first value to all keys but inserted rows. Where nothing tells it from an absent
+/// key, null stands for it, in answers too.
+fn start_all_as(initial: &Value, transactions: &mut [Transaction], first_values: &mut FirstValues) {
+    let (is_list, is_empty) = (
+        matches!(initial, Value::List(_)),
+        *initial == Value::list([]),
+    );
+    let tells_apart = |it: &Micro| match it.verb {
+        Verb::Write if it.value == *initial => true,
+        Verb::Append => is_list && !is_empty,
+        verb => !is_empty && (verb == Verb::Select || it.deletes()),
+    };
+    if first_values.is_empty() && !micros(transactions).any(tells_apart) {
+        for read in transactions.iter_mut().flat_map(|it| &mut it.input) {
+            if read.verb == Verb::Read && read.value == *initial {
+                read.value = Value::Null;
+            }
+        }
+        return;
+    }
+    let is_exempt = |it: &&Micro| match (it.verb, &it.value) {
+        (Verb::Append, _) | (Verb::Read, Value::List(_)) => !is_list,
+        (verb, _) => verb == Verb::Insert,
+    };
+    let exempt = micros(transactions).filter(is_exempt);
+    let exempt: FxHashSet<&Value> = exempt.map(|it| &it.key).collect();
+    for (key, _) in micros(transactions).flat_map(rows) {
+        if !exempt.contains(&key) {
+            first_values.entry(key).or_insert_with(|| initial.clone());
+        }
+    }
+}
+
+/// Completes an excerpt. Each value that is read and never written gets a transaction of its own,
+/// which was called before all others and has an unknown outcome. Its line is 0.
+///
+/// The real writer may have written more. To split it so only takes dependencies away, so no level
+/// that held is broken.
+pub(super) fn add_earlier_writers(transactions: &mut Vec<Transaction>, first_values: &FirstValues) {
+    let writes = earlier_writes(transactions, first_values);
+    forget_absences(transactions, &writes, first_values);
+    let Some(first) = transactions.first() else {
+        return;
+    };
+    let taken: FxHashSet<u64> = transactions.iter().map(|it| it.process).collect();
+    let origins = transactions.iter().flat_map(|it| [Some(it.call), it.end]);
+    let used: FxHashSet<u64> = origins.flatten().map(|it| it.index).collect();
+    let processes = (0..).filter(|it| !taken.contains(it));
+    let names = processes.zip((0..).filter(|it| !used.contains(it)));
+    let writer = |(write, (process, index))| Transaction {
+        process,
+        input: vec![write],
+        outcome: Outcome::Unknown,
+        called: first.called,
+        returned: None,
+        after: None,
+        call: Origin {
+            index,
+            time: first.call.time,
+            line: 0,
+        },
+        end: None,
+    };
+    let writers: Vec<Transaction> = writes.into_iter().zip(names).map(writer).collect();
+    transactions.splice(0..0, writers);
+}
+
+fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> Vec<Micro> {
+    let registers = micros(transactions).filter(|it| overwrites(it));
+    let registers: FxHashSet<&Value> = registers.map(|it| &it.key).collect();
+    let writes_of = |verb: Verb, (key, value): (Value, Value)| match value {
+        Value::Null => Vec::new(),
+        Value::List(list) if verb == Verb::Write && !registers.contains(&key) => {
+            let append = |it: &Value| Micro::new(Verb::Append, key.clone(), it.clone());
+            list.iter().map(append).collect()
+        }
+        value => vec![Micro::new(verb, key, value)],
+    };
+    let first = first_values.clone().into_iter();
+    let first = first.flat_map(|it| writes_of(Verb::Write, it));
+    let known = first.chain(micros(transactions).filter(|it| !it.verb.reads()).cloned());
+    let mut known: FxHashSet<(Value, Value)> = known.map(|it| (it.key, it.value)).collect();
+    let completed = transactions.iter();
+    let completed = completed.filter(|it| it.outcome == Outcome::Completed(()));
+    let mut writes = Vec::new();
+    for read in completed.flat_map(|it| &it.input) {
+        let verb = match read.verb {
+            Verb::Read => Verb::Write,
+            Verb::Select => Verb::Insert,
+            _ => continue,
+        };
+        let shown = rows(read).into_iter().flat_map(|it| writes_of(verb, it));
+        writes.extend(shown.filter(|it| known.insert((it.key.clone(), it.value.clone()))));
+    }
+    writes
+}
+
+/// An earlier delete leaves no value by which it could be found. So if the workload deletes, an
+/// absent key tells nothing; nor does a row that a query left out, if rows change.
+fn forget_absences(transactions: &mut [Transaction], earlier: &[Micro], first: &FirstValues) {
+    let has_deletes = micros(transactions).any(Micro::deletes);
+    let possible = transactions
+        .iter()
+        .filter(|it| it.outcome != Outcome::Failed);
+    let mut writes = possible.flat_map(|it| &it.input).chain(earlier);
+    let mut keys: FxHashSet<&Value> = first.keys().collect();
+    let rows_change = has_deletes
+        || micros(transactions).any(|it| it.verb == Verb::Write)
+        || writes.any(|it| overwrites(it) && !keys.insert(&it.key));
+    for micros in transactions.iter_mut().map(|it| &mut it.input) {
+        micros.retain(|it| !(has_deletes && it.verb == Verb::Read && it.value == Value::Null));
+        for select in micros.iter_mut() {
+            if rows_change && select.query().is_some() {
+                select.key = Value::Null;
+            }
+        }
+    }
+}
