@@ -77,6 +77,10 @@ pub enum Action {
     CommitOffset,
     /// [`Function::CommittedOffset`].
     CommittedOffset,
+    /// [`Function::Batch`].
+    Batch,
+    /// [`Function::Watch`].
+    Watch,
 }
 
 /// What became of an operation, in a byte.
@@ -450,7 +454,7 @@ pub(crate) fn completed(answer: &Answer) -> (Fate, Option<&Value>) {
 
 impl Action {
     /// Every action, in the order of its bytes.
-    pub(crate) const ALL: [Action; 23] = [
+    pub(crate) const ALL: [Action; 25] = [
         Action::Read,
         Action::Write,
         Action::Cas,
@@ -474,6 +478,8 @@ impl Action {
         Action::Subscribe,
         Action::CommitOffset,
         Action::CommittedOffset,
+        Action::Batch,
+        Action::Watch,
     ];
 
     /// The action that a call of a function is; increments and decrements are adds.
@@ -509,6 +515,8 @@ impl Action {
             Function::Subscribe => Action::Subscribe,
             Function::CommitOffset => Action::CommitOffset,
             Function::CommittedOffset => Action::CommittedOffset,
+            Function::Batch => Action::Batch,
+            Function::Watch => Action::Watch,
             Function::Increment | Function::Decrement | Function::Other(_) => return None,
         })
     }
@@ -538,6 +546,8 @@ impl Action {
             Action::Subscribe => Function::Subscribe,
             Action::CommitOffset => Function::CommitOffset,
             Action::CommittedOffset => Function::CommittedOffset,
+            Action::Batch => Function::Batch,
+            Action::Watch => Function::Watch,
             Action::Own => Function::from_name("own"),
         }
     }

@@ -6,6 +6,7 @@ pub(crate) mod jepsen;
 pub(crate) mod jsonl;
 pub(crate) mod porcupine;
 pub(crate) mod records;
+mod robustness;
 mod sessions;
 
 use std::borrow::Cow;
@@ -21,6 +22,7 @@ use crate::reading::window::Window;
 
 pub use crate::reading::errors::{ReadError, ReadProblem};
 pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};
+pub use robustness::read_etcd_report;
 pub use sessions::join_cobra_logs;
 
 impl Format {

@@ -226,6 +226,11 @@ impl<'a> Words<'a> {
         }
     }
 
+    /// An operation as it was recorded, and as the counterexample has it.
+    pub(crate) fn versions(&self, op: usize) -> [&Operation<Call, Answer>; 2] {
+        [self.operations[op], &self.relaxed[op]]
+    }
+
     /// Who: "p3".
     pub(crate) fn process(&self, op: usize) -> String {
         format!("p{}", self.operations[op].process)

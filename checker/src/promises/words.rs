@@ -61,6 +61,10 @@ pub fn meaning(promise: Promise) -> String {
             "every acknowledged message stays at one offset of its own, and that polls return the \
              messages in order and leave none out"
         }
+        Promise::Watch(_) => {
+            "updates get rising revisions, and that a watch delivers every change from its first \
+             revision on, in order, once, and together with the others of its revision"
+        }
         Promise::Semaphore(_) => {
             "no more than that many permits are held at once, and that an acquire is refused only \
              if all of them may be held"

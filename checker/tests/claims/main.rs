@@ -32,5 +32,6 @@ mod streaming;
 mod timeless;
 mod transactions;
 mod updates;
+mod watched;
 mod wide;
 mod work;

@@ -26,6 +26,7 @@ _OF_WORKLOAD = {
     "unique-ids": ("generate",),
     "echo": ("echo",),
     "stream": ("send", "poll", "commit-offset", "committed-offset"),
+    "watch": ("batch", "watch"),
 }
 _ARGUMENTS = ("key", "value", "old", "new")
 

@@ -7,6 +7,7 @@ mod generators;
 mod kinds;
 mod params;
 pub mod steps;
+pub mod watches;
 
 use testimony_history::{Answer, Call, Ending, Value};
 

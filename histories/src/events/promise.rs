@@ -72,6 +72,19 @@ impl Header {
         self.set("final-from", index.into());
     }
 
+    /// What the history leaves out of the recording that it was made from.
+    pub fn not_judged(&self) -> Vec<Arc<str>> {
+        let parts = match self.get("not-judged") {
+            Some(Value::List(parts)) => &parts[..],
+            _ => &[],
+        };
+        let text = |part: &Value| match part {
+            Value::Str(text) => Arc::clone(text),
+            other => other.to_string().into(),
+        };
+        parts.iter().map(text).collect()
+    }
+
     /// Whether the order of events is real time. Otherwise it orders each process alone.
     pub fn has_real_time(&self) -> bool {
         self.get("real-time") != Some(&Value::Bool(false))

@@ -238,6 +238,8 @@ pub enum Warning {
     },
     /// Operations completed, and none of them is an update.
     NoUpdateCompleted,
+    /// The header says that this part of a recording is not in the history.
+    NotJudged(Arc<str>),
 }
 
 /// How a record counts that did not complete.
@@ -435,6 +437,7 @@ impl Warning {
             Warning::NoUpdateCompleted => {
                 f.write_str("no update completed, so only reads were tested")
             }
+            Warning::NotJudged(what) => write!(f, "not judged: {what}"),
             Warning::Records {
                 counted,
                 reason,

@@ -57,11 +57,15 @@ pub enum Function {
     CommitOffset,
     /// Ask for the offset that was committed.
     CommittedOffset,
+    /// Change several keys at one revision.
+    Batch,
+    /// Get the changes of some keys from a revision on.
+    Watch,
 }
 
 impl Function {
     /// The number of variants.
-    pub(super) const VARIANTS: usize = 25;
+    pub(super) const VARIANTS: usize = 27;
 
     /// The number of its variant, as an index.
     pub(super) const fn variant(&self) -> usize {
@@ -91,6 +95,8 @@ impl Function {
             Function::Subscribe => 22,
             Function::CommitOffset => 23,
             Function::CommittedOffset => 24,
+            Function::Batch => 25,
+            Function::Watch => 26,
         }
     }
 
@@ -122,6 +128,8 @@ impl Function {
             Function::Subscribe => "subscribe",
             Function::CommitOffset => "commit-offset",
             Function::CommittedOffset => "committed-offset",
+            Function::Batch => "batch",
+            Function::Watch => "watch",
         }
     }
 
@@ -152,6 +160,8 @@ impl Function {
             "subscribe" => Function::Subscribe,
             "commit-offset" => Function::CommitOffset,
             "committed-offset" => Function::CommittedOffset,
+            "batch" => Function::Batch,
+            "watch" => Function::Watch,
             other => Function::Other(Arc::from(other)),
         }
     }

@@ -51,9 +51,12 @@ pub enum Promise {
     Unique,
     /// Every answer repeats its call's argument.
     Echo,
+    /// Watches deliver the changes of a store in the order of their revisions, each once and
+    /// without gaps. A run waits this long before its last watches.
+    Watch(Option<Duration>),
 }
 
-const KINDS: [Promise; 18] = [
+const KINDS: [Promise; 19] = [
     Promise::Linearizable,
     Promise::Sequential,
     Promise::Causal,
@@ -72,6 +75,7 @@ const KINDS: [Promise; 18] = [
     Promise::Reentrant,
     Promise::Unique,
     Promise::Echo,
+    Promise::Watch(None),
 ];
 
 impl Promise {
@@ -80,7 +84,7 @@ impl Promise {
         let fits = |promise: &Promise| match (promise, model) {
             (_, Model::Txn) => false,
             _ if let Some(only) = Promise::only_for(model) => *promise == only,
-            (Promise::Stream(_) | Promise::Unique | Promise::Echo, _) => false,
+            (Promise::Stream(_) | Promise::Unique | Promise::Echo | Promise::Watch(_), _) => false,
             (Promise::Linearizable, _) => true,
             (Promise::SetFull, _) => model == Model::Set,
             (Promise::Eventual(_), Model::Kv | Model::Log) => false,
@@ -100,6 +104,7 @@ impl Promise {
             Model::UniqueIds => Some(Promise::Unique),
             Model::Echo => Some(Promise::Echo),
             Model::Stream => Some(Promise::Stream(None)),
+            Model::Watch => Some(Promise::Watch(None)),
             _ => None,
         }
     }
@@ -133,7 +138,7 @@ impl Promise {
     /// The time without updates and faults that it names for its final reads.
     pub fn quiet_time(self) -> Option<Duration> {
         match self {
-            Promise::Eventual(quiet) | Promise::Stream(quiet) => quiet,
+            Promise::Eventual(quiet) | Promise::Stream(quiet) | Promise::Watch(quiet) => quiet,
             _ => None,
         }
     }
@@ -144,6 +149,7 @@ impl Promise {
         match self {
             Promise::Eventual(None) => Promise::Eventual(Some(quiet)),
             Promise::Stream(None) => Promise::Stream(Some(quiet)),
+            Promise::Watch(None) => Promise::Watch(Some(quiet)),
             other => other,
         }
     }
@@ -168,6 +174,7 @@ impl Promise {
             Promise::Reentrant => "reentrant",
             Promise::Unique => "unique",
             Promise::Echo => "echo",
+            Promise::Watch(_) => "watch",
         }
     }
 }
@@ -184,7 +191,8 @@ impl fmt::Display for Promise {
             Promise::Stale(span)
             | Promise::Lease(span)
             | Promise::Eventual(Some(span))
-            | Promise::Stream(Some(span)) => write!(f, " {}", humantime::format_duration(*span)),
+            | Promise::Stream(Some(span))
+            | Promise::Watch(Some(span)) => write!(f, " {}", humantime::format_duration(*span)),
             Promise::Semaphore(permits) => write!(f, " {permits}"),
             _ => Ok(()),
         }
@@ -212,6 +220,7 @@ impl FromStr for Promise {
         match word.to_ascii_lowercase().as_str() {
             "eventual" => quiet().map(Promise::Eventual),
             "stream" => quiet().map(Promise::Stream),
+            "watch" => quiet().map(Promise::Watch),
             "semaphore" => match rest.trim().parse() {
                 Ok(permits @ 1..) => Ok(Promise::Semaphore(permits)),
                 _ => Err(format!(

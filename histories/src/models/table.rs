@@ -1,9 +1,9 @@
 //! The table of models. One row adds a model to every reader, report and message.
 
 use crate::models::function::Function::{
-    self, Acquire, Add, Append, Assign, Cas, CommitOffset, CommittedOffset, Contains, Decrement,
-    Dequeue, Echo, Enqueue, Generate, Increment, Poll, Read, Release, Remove, Renew, Send,
-    Subscribe, Transfer, Txn, Write,
+    self, Acquire, Add, Append, Assign, Batch, Cas, CommitOffset, CommittedOffset, Contains,
+    Decrement, Dequeue, Echo, Enqueue, Generate, Increment, Poll, Read, Release, Remove, Renew,
+    Send, Subscribe, Transfer, Txn, Watch, Write,
 };
 use crate::models::row::Shape::{Any, Int, List, Offset, Pair, Text, Truth};
 use crate::models::row::{Contents, Guess, ModelRow, Takes, Tells};
@@ -180,5 +180,16 @@ models! {
             (CommittedOffset, Takes::Nothing, Tells::Result(Int)),
         ],
         guess: Guess::OneOfEach(&[&["send"], &["poll"]]),
+    }
+    /// Keys whose changes have revisions, and watches that deliver those changes as events.
+    Watch = "watch" {
+        functions: &[
+            (Write, Takes::Needed(Any), Tells::Result(Offset)),
+            (Remove, Takes::Nothing, Tells::Result(Any)),
+            (Batch, Takes::Needed(Any), Tells::Result(Offset)),
+            (Watch, Takes::Optional(Offset), Tells::Result(Any)),
+            (Read, Takes::Optional(Offset), Tells::Value(List)),
+        ],
+        synonyms: STORE_WORDS,
     }
 }

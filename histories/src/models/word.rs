@@ -36,12 +36,14 @@ pub(crate) enum Word {
     CommitOffset,
     CommittedOffset,
     Broadcast,
+    Batch,
+    Watch,
     /// Any other.
     Other,
 }
 
 impl Word {
-    pub(crate) const ALL: [Word; 31] = [
+    pub(crate) const ALL: [Word; 33] = [
         Word::Read,
         Word::Write,
         Word::Cas,
@@ -72,6 +74,8 @@ impl Word {
         Word::CommitOffset,
         Word::CommittedOffset,
         Word::Broadcast,
+        Word::Batch,
+        Word::Watch,
         Word::Other,
     ];
 
@@ -108,6 +112,8 @@ impl Word {
             Word::CommitOffset => "commit-offset",
             Word::CommittedOffset => "committed-offset",
             Word::Broadcast => "broadcast",
+            Word::Batch => "batch",
+            Word::Watch => "watch",
             Word::Other => "",
         }
     }
@@ -145,6 +151,8 @@ impl Word {
             b"commit-offset" => Word::CommitOffset,
             b"committed-offset" => Word::CommittedOffset,
             b"broadcast" => Word::Broadcast,
+            b"batch" => Word::Batch,
+            b"watch" => Word::Watch,
             _ => Word::Other,
         }
     }

@@ -57,6 +57,8 @@ pub enum Bug {
     TxnStaleRead,
     /// The log is written and never synced.
     WriteWithoutSync,
+    /// A compaction also drops the removals of the oldest revision that it keeps.
+    WatchMissesRemoval,
 }
 
 /// Where a mistake is made. Later versions may add variants.
@@ -106,6 +108,7 @@ impl Bug {
         Bug::TxnWriteSkew,
         Bug::TxnStaleRead,
         Bug::WriteWithoutSync,
+        Bug::WatchMissesRemoval,
     ];
 
     /// The bug of this name.
@@ -160,6 +163,7 @@ impl Bug {
             Bug::TxnReadOutsideSnapshot
             | Bug::TxnLostUpdate
             | Bug::TxnWriteSkew
+            | Bug::WatchMissesRemoval
             | Bug::TxnStaleRead => Layer::Machine,
             _ => Layer::Core,
         }
@@ -192,6 +196,7 @@ impl Bug {
             Bug::TxnLostUpdate => TXN_LOST_UPDATE,
             Bug::TxnWriteSkew => TXN_WRITE_SKEW,
             Bug::TxnStaleRead => TXN_STALE_READ,
+            Bug::WatchMissesRemoval => WATCH_MISSES_REMOVAL,
         }
     }
 }
@@ -384,6 +389,13 @@ const TXN_STALE_READ: Facts = Facts {
     summary: "a leader serves read-only transactions without confirming that it still leads",
     incident: "Raft paper section 8: a leader must hear from a majority before it reads",
     shows: "after a change of leader, a reader misses an acknowledged transaction",
+};
+
+const WATCH_MISSES_REMOVAL: Facts = Facts {
+    name: "watch-misses-removal",
+    summary: "a compaction also drops the removals of the oldest revision that it keeps",
+    incident: "etcd until 2024 dropped an event when it compacted at a delete (its issue 18089)",
+    shows: "a watch that resumes at the revision of a compaction misses a removal; needs no faults",
 };
 
 #[cfg(test)]

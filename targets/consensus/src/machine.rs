@@ -9,6 +9,7 @@ use crate::bug::Bug;
 
 pub mod counter;
 pub mod register;
+pub mod revisions;
 pub mod store;
 pub mod transaction;
 
@@ -47,6 +48,11 @@ pub trait StateMachine: Default + Debug + PartialEq {
 
     /// Whether the planted bug [`TxnStaleRead`](Bug::TxnStaleRead) applies to a query.
     fn is_transaction(_query: &Self::Query) -> bool {
+        false
+    }
+
+    /// Whether a query promises nothing about real time, so that any node of Raft answers it.
+    fn may_lag(_query: &Self::Query) -> bool {
         false
     }
 

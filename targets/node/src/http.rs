@@ -3,7 +3,7 @@
 //! | request | what it does |
 //! |---|---|
 //! | `POST /v1/session` | opens a session: `{"session":17}` |
-//! | `POST /v1/operation` | reads or updates a key, or runs a transaction; see [`operation`] |
+//! | `POST /v1/operation` | reads, updates or watches keys, or runs a transaction; see [`operation`] |
 //! | `GET /status` | what the node thinks of itself and of its peers |
 //! | `GET /digest` | a digest of its state, and how many commands led to it |
 //! | `POST /admin/members` | `{"add":"n4"}` or `{"remove":"n4"}` |

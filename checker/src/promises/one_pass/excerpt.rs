@@ -14,7 +14,8 @@ const TOLD_MAX: usize = 12;
 
 /// Its methods name operations by their numbers in the whole history.
 pub(super) struct Excerpt {
-    noun: &'static str,
+    /// How its sentences speak of operations.
+    pub(super) wording: Wording,
     numbers: Vec<u32>,
     recorded: RecordedHistory,
     kept: Vec<Recorded>,
@@ -27,7 +28,7 @@ impl Excerpt {
         let numbers = sorted_once(operations.iter().copied());
         let recorded = history.select(&numbers);
         Excerpt {
-            noun,
+            wording: Wording::of(noun),
             numbers,
             kept: recorded.operations().to_vec(),
             recorded,
@@ -40,7 +41,7 @@ impl Excerpt {
     }
 
     fn words(&self) -> Words<'_> {
-        Words::of_original(Wording::of(self.noun), &self.recorded, &self.recorded)
+        Words::of_original(self.wording, &self.recorded, &self.recorded)
     }
 
     /// "p3".
@@ -87,7 +88,7 @@ impl Excerpt {
     pub(super) fn told(self, headline: String) -> Counterexample {
         let operations = History::from_operations(ranked(self.kept));
         let all = operations.operations();
-        let words = Words::of_original(Wording::of(self.noun), &operations, &self.recorded);
+        let words = Words::of_original(self.wording, &operations, &self.recorded);
         let told = all.len().saturating_sub(TOLD_MAX)..all.len();
         let key = all.first().and_then(|op| op.input.key.clone());
         Counterexample {

@@ -1,5 +1,5 @@
-//! The promises that need no search: eventual consistency, streams, locks with several holds,
-//! unique ids and echoes.
+//! The promises that need no search: eventual consistency, streams, watches, locks with several
+//! holds, unique ids and echoes.
 //!
 //! They are judged on the columns of a history, in time that is linear in its size but for sorting.
 
@@ -11,6 +11,7 @@ mod final_reads;
 mod inspection;
 mod locks;
 mod streams;
+mod watches;
 
 use testimony_history::compact::Fate;
 use testimony_history::{CompactHistory, Promise};
@@ -23,10 +24,10 @@ use inspection::Inspection;
 
 /// Whether [`judge`] decides this promise.
 pub fn covers(promise: Promise) -> bool {
-    use Promise::{Echo, Eventual, Reentrant, Semaphore, SetFull, Stream, Unique};
+    use Promise::{Echo, Eventual, Reentrant, Semaphore, SetFull, Stream, Unique, Watch};
     matches!(
         promise,
-        Eventual(_) | SetFull | Stream(_) | Semaphore(_) | Reentrant | Unique | Echo
+        Eventual(_) | SetFull | Stream(_) | Watch(_) | Semaphore(_) | Reentrant | Unique | Echo
     )
 }
 
@@ -43,6 +44,7 @@ pub fn judge(
         Err(problem) => Err(Reason::NotCovered(problem)),
         Ok(Promise::Eventual(_) | Promise::SetFull) => eventual::inspect(&mut inspection),
         Ok(Promise::Stream(_)) => streams::inspect(&mut inspection),
+        Ok(Promise::Watch(_)) => watches::inspect(&mut inspection),
         Ok(Promise::Semaphore(_) | Promise::Reentrant) => locks::inspect(&mut inspection),
         Ok(Promise::Unique) => answers::inspect_ids(&mut inspection),
         Ok(Promise::Echo) => answers::inspect_echoes(&mut inspection),

@@ -32,6 +32,8 @@ const COUNTS: [(&str, &[&str]); 4] = [
 ];
 /// Only a power loss shows this bug on real servers, and only the netns lab has one.
 const NEEDS_POWER_LOSS: &str = "write-without-sync";
+/// Only watches show this bug, and a hunt draws no workload that has a promise of its own.
+const NEEDS_WATCHES: &str = "watch-misses-removal";
 const REAL_TIME_LAB: &str = "netns";
 /// The starts of one bug are so many seeds apart, which no hunt uses up.
 const SEEDS_APART: u64 = 1_000_000;
@@ -205,7 +207,8 @@ impl Column {
         while seconds < self.limit {
             let seed = (seed + runs).to_string();
             let words = ["--bug", bug, "--seed", &seed, "--runs", &count];
-            let words = [&words[..], &["--no-audit", "--jobs", "1"]].concat();
+            let mut words = [&words[..], &["--no-audit", "--jobs", "1"]].concat();
+            words.extend((bug == NEEDS_WATCHES).then_some("--workload=watch"));
             let (hunt, cpu_seconds) = hunt(program, lab, &words)?;
             seconds += match lab {
                 REAL_TIME_LAB => hunt["seconds"].as_f64().context("the hunt tells no time")?,

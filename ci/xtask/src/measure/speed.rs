@@ -37,6 +37,7 @@ const VIEWS: &[(usize, &str)] = &[(100_000, "2 s"), (1_000_000, "15 times as lon
 const SERIES: &[Series] = &[
     ("eventual", stores::growing_set, ONE_PASS),
     ("streams", stores::streams, ONE_PASS),
+    ("watches", stores::watches, ONE_PASS),
     ("causal", stores::replicas, VIEWS),
     (
         "causal, broken",

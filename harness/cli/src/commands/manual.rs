@@ -51,6 +51,7 @@ const PAGES: &[(&str, &str)] = pages![
     "reference/promises",
     "reference/convergence",
     "reference/streams",
+    "reference/watches",
     "reference/staleness",
     "reference/exit-codes",
     "reference/timing",

@@ -19,7 +19,7 @@ use testimony_history::{
 
 use crate::files::keys;
 use crate::files::reading::{Beginning, Understood, initial};
-use crate::files::source::{Source, cobra_logs};
+use crate::files::source::{Source, cobra_logs, etcd_clients};
 use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -239,9 +239,9 @@ impl HistoryFile {
 
     /// Forgets the operations on all keys but the one that was typed.
     pub(crate) fn keep_key(&mut self, typed: &str) -> Result<(), Failure> {
-        if self.database.is_some() {
+        if self.database.is_some() || self.model() == Model::Watch {
             return Err(Failure::usage(anyhow!(
-                "{}: transactions span keys, so --key cannot pick one",
+                "{}: watches and transactions span keys, so --key cannot pick one",
                 self.name
             )));
         }
@@ -367,6 +367,7 @@ pub(crate) fn history_in(path: &Path) -> PathBuf {
     }
     let mut known = HISTORIES.iter().map(|name| path.join(name));
     let found = known.find(|file| file.exists());
-    let found = found.or_else(|| cobra_logs(path).first().map(|_| path.to_path_buf()));
+    let has_parts = || !cobra_logs(path).is_empty() || !etcd_clients(path).is_empty();
+    let found = found.or_else(|| has_parts().then(|| path.to_path_buf()));
     found.unwrap_or_else(|| path.join(HISTORIES[0]))
 }

@@ -8,7 +8,7 @@ use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use testimony_history::format::join_cobra_logs;
+use testimony_history::format::{join_cobra_logs, read_etcd_report};
 use testimony_history::intake::read_events;
 use testimony_history::{Event, Format, Order, Origin, ReadOptions, Recording, read};
 
@@ -100,12 +100,44 @@ pub(crate) fn cobra_logs(folder: &Path) -> Vec<PathBuf> {
     logs.into_iter().map(|log| log.1).collect()
 }
 
+/// The files of the clients in the report of one of etcd's robustness tests, by their names in it.
+pub(crate) fn etcd_clients(folder: &Path) -> BTreeSet<String> {
+    let entries = folder.read_dir().into_iter().flatten().flatten();
+    let clients = entries.filter_map(|entry| entry.file_name().into_string().ok());
+    let clients = clients.filter(|name| name.starts_with("client-"));
+    let files = |client| ["operations", "watch"].map(|name| format!("{client}/{name}.json"));
+    let files = clients.flat_map(files);
+    files.filter(|name| folder.join(name).exists()).collect()
+}
+
+/// Such a report as JSON lines.
+fn etcd_report(folder: &Path, names: BTreeSet<String>) -> io::Result<Vec<u8>> {
+    let with_text = |name: String| match std::fs::read_to_string(folder.join(&name)) {
+        Ok(text) => Ok((name, text)),
+        Err(error) => Err(io::Error::other(format!("{name}: {error}"))),
+    };
+    let files: Vec<_> = names
+        .into_iter()
+        .map(with_text)
+        .collect::<io::Result<_>>()?;
+    let (report, mut lines) = (read_etcd_report(&files), Vec::new());
+    testimony_history::write(
+        &report.map_err(io::Error::other)?,
+        Format::JsonLines,
+        &mut lines,
+    )?;
+    Ok(lines)
+}
+
 impl Source {
     /// The source of that name; `-` is standard input, which is read to its end.
     pub(crate) fn of(path: &Path) -> io::Result<Self> {
         if let logs @ [_, ..] = &cobra_logs(path)[..] {
             let logs: Vec<Vec<u8>> = logs.iter().map(std::fs::read).collect::<io::Result<_>>()?;
             return Ok(Source::of_bytes(join_cobra_logs(&logs)));
+        }
+        if let Some(names) = Some(etcd_clients(path)).filter(|it| !it.is_empty()) {
+            return etcd_report(path, names).map(Source::of_bytes);
         }
         let mut bytes = Vec::new();
         match path.as_os_str() == "-" {

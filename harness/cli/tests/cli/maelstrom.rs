@@ -177,6 +177,17 @@ fn a_stream_that_two_nodes_append_to_is_found() {
 }
 
 #[test]
+fn an_answer_that_ends_within_a_revision_is_found() {
+    let Some(folder) = example("maelstrom") else {
+        return;
+    };
+    let program = "./watched.py --short-answers";
+    briefly(folder.path(), "watch", "watch 0s", program)
+        .exits_with(1)
+        .says(&["only a part of"]);
+}
+
+#[test]
 fn maelstroms_own_command_line_runs_a_workload() {
     let Some(folder) = example("maelstrom") else {
         return;

@@ -36,3 +36,4 @@ mod simulating;
 mod systems;
 mod telling;
 mod tutorial;
+mod watching;

@@ -105,23 +105,26 @@ impl Rules {
     fn of(name: &str) -> Self {
         let observes = matches!(
             name,
-            "read" | "read_at" | "dequeue" | "poll" | "committed-offset"
+            "read" | "read_at" | "dequeue" | "poll" | "committed-offset" | "watch"
         );
         let asks = matches!(name, "contains" | "remove");
-        let needs_value = observes || matches!(name, "txn" | "generate" | "echo" | "send");
+        let needs_value =
+            observes || matches!(name, "txn" | "generate" | "echo" | "send" | "batch");
         Rules {
             carries: match name {
                 "write" | "append" | "add" | "enqueue" | "read_at" => &["key", "value"],
                 "cas" => &["key", "old", "new"],
                 "create" => &["key", "new"],
-                "send" | "poll" | "commit-offset" => &["key", "value"],
-                "txn" | "echo" => &["value"],
+                "send" | "poll" | "commit-offset" | "watch" => &["key", "value"],
+                "txn" | "echo" | "batch" => &["value"],
                 "generate" => &[],
                 _ => &["key"],
             },
             may_carry_value: asks || matches!(name, "acquire" | "release" | "renew"),
             needs_value,
-            may_have_value: needs_value || asks || matches!(name, "add" | "append" | "acquire"),
+            may_have_value: needs_value
+                || asks
+                || matches!(name, "write" | "add" | "append" | "acquire"),
             compares: matches!(name, "cas" | "create" | "acquire" | "renew"),
             may_be_absent: observes || asks || name == "cas",
         }

@@ -31,6 +31,8 @@ pub const OPERATIONS: &[&str] = &[
     "poll",
     "commit-offset",
     "committed-offset",
+    "batch",
+    "watch",
 ];
 
 /// The requests that a scenario describes.

@@ -70,5 +70,6 @@ pub(crate) fn is_update(f: &Function) -> bool {
             | Function::Release
             | Function::Renew
             | Function::Send
+            | Function::Batch
     )
 }

@@ -6,3 +6,4 @@ pub(super) mod objects;
 pub(super) mod single;
 pub(super) mod streams;
 pub(super) mod transactions;
+pub(super) mod watchers;

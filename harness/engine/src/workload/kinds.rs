@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use testimony_history::Function::{
-    Acquire, Add, Append, Cas, CommitOffset, CommittedOffset, Contains, Dequeue, Echo, Enqueue,
-    Generate, Poll, Read, Release, Remove, Renew, Send, Transfer, Txn, Write,
+    Acquire, Add, Append, Batch, Cas, CommitOffset, CommittedOffset, Contains, Dequeue, Echo,
+    Enqueue, Generate, Poll, Read, Release, Remove, Renew, Send, Transfer, Txn, Watch, Write,
 };
 use testimony_history::{Function, Header, Model, Promise, Verb};
 
@@ -22,6 +22,7 @@ use super::generators::single::{Argument, SingleObject};
 use super::generators::streams::Streams;
 use super::generators::transactions::Shape::{Mixed, UpdateOrRead};
 use super::generators::transactions::Transactions;
+use super::generators::watchers::Watchers;
 use super::params::{Mix, WorkloadParams};
 use crate::chance::Chance;
 
@@ -320,6 +321,14 @@ workloads! {
         watch: &Acquire,
         defaults: |usual| WorkloadParams { keys: 2, unknowns_per_key: 1, ..usual },
         generator: |seed, it| Box::new(Locks::new(seed, it, renewals(it)).holding(Holding::Renews)),
+    }
+    /// Updates that get revisions, and watches of prefixes that resume where they stopped.
+    Watch = "watch" [read as "watch": 45, write: 30, remove: 12, cas as "batch": 13] {
+        model: Model::Watch,
+        promise: Some(Promise::Watch(None)),
+        functions: &[Write, Remove, Batch, Watch],
+        defaults: |usual| WorkloadParams { keys: 2, ..usual },
+        generator: |seed, params| Box::new(Watchers::new(seed, params)),
     }
 }
 

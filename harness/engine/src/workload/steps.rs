@@ -114,7 +114,8 @@ pub fn of(call: &Call) -> Option<Vec<Step>> {
 /// Whether a call of any workload changes nothing, so that it has failed if it gets no answer.
 pub fn only_reads(call: &Call) -> bool {
     match call.f {
-        Function::Read | Function::Contains | Function::Poll | Function::CommittedOffset => true,
+        Function::Read | Function::Contains | Function::CommittedOffset => true,
+        Function::Poll | Function::Watch => true,
         Function::Txn => of(call).is_some_and(|steps| steps.iter().all(|it| it.access.reads())),
         _ => false,
     }

@@ -216,7 +216,7 @@ fn is_update(event: &Event) -> bool {
         value: event.value.clone(),
     };
     match event.f {
-        Function::Read | Function::Contains => false,
+        Function::Read | Function::Contains | Function::Watch => false,
         Function::Txn => !only_reads(&call()),
         _ => true,
     }

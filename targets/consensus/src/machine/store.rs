@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::revisions::{Revisions, Watch};
 use super::transaction::Transaction;
 use super::{Comparison, MalformedSnapshot, StateMachine, from_bytes, to_bytes};
 use crate::bug::Bug;
@@ -13,6 +14,7 @@ use crate::bug::Bug;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Store {
     values: BTreeMap<String, Value>,
+    revisions: Revisions,
 }
 
 /// Changes the store. Later versions may add variants.
@@ -56,6 +58,9 @@ pub enum Command {
     },
     /// Commits a transaction. The response is the list of the values that it read.
     Transact(Box<Transaction>),
+    /// Sets keys at one revision; `null` removes one. Watches see only these changes. The response
+    /// is `{"revision": 7}`, or false if nothing changed.
+    Batch(BTreeMap<String, Value>),
 }
 
 /// Asks about keys. Later versions may add variants.
@@ -74,6 +79,8 @@ pub enum Query {
     },
     /// The list of the values that a read-only transaction reads.
     Transact(Box<Transaction>),
+    /// A list of events `[revision, key, value]` and a bookmark, or `{"compacted": 7}`.
+    Watch(Watch),
 }
 
 /// What the store answers. Later versions may add variants.
@@ -108,6 +115,7 @@ impl Command {
             | Command::Append { key, .. }
             | Command::Add { key, .. } => key,
             Command::Transact(transaction) => transaction.updated().next().unwrap_or_default(),
+            Command::Batch(changes) => changes.keys().next().map_or("", String::as_str),
         }
     }
 }
@@ -149,6 +157,15 @@ impl Store {
         })
     }
 
+    fn batch(&mut self, changes: &BTreeMap<String, Value>) -> Response {
+        let mut changes = Vec::from_iter(changes.clone());
+        changes.retain(|(key, value)| !value.is_null() || self.values.contains_key(key));
+        for (key, value) in &changes {
+            self.put(key, value.clone());
+        }
+        Response::Value(self.revisions.record(changes))
+    }
+
     fn add(&mut self, key: &str, amount: i64) -> Response {
         let old = match self.get(key) {
             Value::Null => Some(0),
@@ -179,6 +196,7 @@ impl StateMachine for Store {
         match query {
             Query::Read { key } => Response::Value(self.get(key).clone()),
             Query::Contains { key } => Response::Found(self.values.contains_key(key)),
+            Query::Watch(watch) => Response::Value(self.revisions.answer(watch)),
             Query::Transact(transaction) => match transaction.execute(&self.values) {
                 Ok(executed) => Response::Value(executed.reads.into()),
                 Err(why) => Response::WrongType(why),
@@ -186,14 +204,20 @@ impl StateMachine for Store {
         }
     }
 
+    /// A store without revisions is a plain map, as older snapshots have it.
     fn snapshot(&self) -> Vec<u8> {
-        to_bytes(&self.values)
+        match self.revisions == Revisions::default() {
+            true => to_bytes(&self.values),
+            false => to_bytes(&(&self.values, &self.revisions)),
+        }
     }
 
     fn restore(bytes: &[u8]) -> Result<Self, MalformedSnapshot> {
-        Ok(Store {
-            values: from_bytes(bytes)?,
-        })
+        let (values, revisions) = match bytes.starts_with(b"[") {
+            true => from_bytes(bytes)?,
+            false => (from_bytes(bytes)?, Revisions::default()),
+        };
+        Ok(Store { values, revisions })
     }
 
     fn prepare(&self, command: &mut Command, bug: Option<Bug>) {
@@ -203,9 +227,15 @@ impl StateMachine for Store {
     }
 
     fn prepare_query(&self, query: &mut Query, bug: Option<Bug>) {
-        if let Query::Transact(transaction) = query {
-            transaction.begin_read_only(&self.values, bug);
+        match query {
+            Query::Transact(transaction) => transaction.begin_read_only(&self.values, bug),
+            Query::Watch(watch) => watch.misses_removal = bug == Some(Bug::WatchMissesRemoval),
+            Query::Read { .. } | Query::Contains { .. } => {}
         }
+    }
+
+    fn may_lag(query: &Query) -> bool {
+        matches!(query, Query::Watch(_))
     }
 
     fn is_transaction(query: &Query) -> bool {
@@ -236,6 +266,7 @@ impl StateMachine for Store {
             Command::Append { key, value } => self.append(key, value),
             Command::Add { key, amount } => self.add(key, *amount),
             Command::Transact(transaction) => self.commit(transaction),
+            Command::Batch(changes) => self.batch(changes),
         }
     }
 }
@@ -325,6 +356,8 @@ mod tests {
             key: key(),
             value: json!({"a": [1, 2.5, "x"]}),
         });
+        assert_eq!(Store::restore(&store.snapshot()).as_ref(), Ok(&store));
+        store.apply(&Command::Batch([(key(), json!(null))].into()));
         assert_eq!(Store::restore(&store.snapshot()), Ok(store));
         assert!(Store::restore(b"[]").is_err());
     }

@@ -126,7 +126,7 @@ impl PaxosRegister {
             } if old.is_null() && !new.is_null() => (key, Want::Propose(new)),
             Request::Query(Query::Read { key }) => (key, Want::Read),
             Request::Query(Query::Contains { key }) => (key, Want::Contains),
-            Request::Query(Query::Transact(_)) | Request::Apply { .. } => {
+            Request::Query(Query::Transact(_) | Query::Watch(_)) | Request::Apply { .. } => {
                 return self.refuse(
                     ticket,
                     "a key is chosen once: only cas from null is offered",

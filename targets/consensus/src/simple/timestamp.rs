@@ -158,9 +158,9 @@ impl Timestamp {
         outputs: &mut Vec<Output<Self>>,
     ) -> Reply<Store> {
         match request {
-            Request::Query(Query::Transact(_))
+            Request::Query(Query::Transact(_) | Query::Watch(_))
             | Request::Apply {
-                command: Command::Transact(_),
+                command: Command::Transact(_) | Command::Batch(_),
                 ..
             } => Reply::Refused("keys are replicated one by one: no transactions".to_owned()),
             Request::Apply {

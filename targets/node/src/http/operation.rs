@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 use testimony_consensus::NodeId;
+use testimony_consensus::machine::revisions::Watch;
 use testimony_consensus::machine::store::{Command, Query, Store};
 use testimony_consensus::machine::transaction::Transaction;
 use testimony_consensus::replica::Request;
@@ -16,7 +17,7 @@ pub(crate) struct Malformed(String);
 #[derive(Debug, Deserialize)]
 struct Operation {
     f: String,
-    /// A transaction names its keys in `value`.
+    /// A transaction or a batch names its keys in `value`.
     key: Option<String>,
     value: Option<Value>,
     session: Option<u64>,
@@ -49,12 +50,20 @@ pub(crate) fn operation(body: &[u8], sessions: bool) -> Result<Request<Store>, M
         sequence,
     } = parse(body)?;
     let key = match key {
-        None if f != "txn" => return malformed("missing field `key`"),
+        None if f != "txn" && f != "batch" => return malformed("missing field `key`"),
         key => key.unwrap_or_default(),
     };
     let command = match f.as_str() {
         "read" => return Ok(Request::Query(Query::Read { key })),
         "contains" => return Ok(Request::Query(Query::Contains { key })),
+        "watch" => match some(value)?.as_u64() {
+            Some(from) => return Ok(Request::Query(Query::Watch(Watch::new(key, from)))),
+            None => return malformed("the value of a watch must be its first revision"),
+        },
+        "batch" => match some(value)? {
+            Value::Object(changes) => Command::Batch(changes.into_iter().collect()),
+            _ => return malformed("the value of a batch must be a map from keys to values"),
+        },
         "write" => Command::Write {
             key,
             value: some(value)?,

@@ -92,7 +92,7 @@ impl MapClient {
     }
 
     async fn ask(&mut self, node: &NodeName, call: &Call, patience: Patience) -> Reply {
-        let mut body = match wire::request(call) {
+        let mut body = match wire::request(call, self.options.model) {
             Ok(body) => body,
             Err(error) => return failed(node, &error),
         };

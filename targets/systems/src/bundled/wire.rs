@@ -6,7 +6,7 @@ use serde_json::{Map, Value as Json, json};
 use testimony_history::{Answer, Call, Function, Model, Reach, Value};
 
 use testimony_engine::json::{from_value as to_json, to_value as from_json};
-use testimony_engine::workload::steps;
+use testimony_engine::workload::{steps, watches};
 
 /// The key of a call that names none.
 const ONLY_KEY: &str = "object";
@@ -15,9 +15,13 @@ const ONLY_KEY: &str = "object";
 ///
 /// # Errors
 /// If the target has no such operation.
-pub(crate) fn request(call: &Call) -> Result<Map<String, Json>, String> {
-    if let Some(steps) = steps::of(call) {
-        let parts = [("f", "txn".into()), ("value", steps::to_json(&steps))];
+pub(crate) fn request(call: &Call, model: Model) -> Result<Map<String, Json>, String> {
+    let keyless = match model {
+        Model::Watch => watches::changes(call).map(|changes| ("batch", changes)),
+        _ => steps::of(call).map(|steps| ("txn", steps::to_json(&steps))),
+    };
+    if let Some((f, value)) = keyless {
+        let parts = [("f", f.into()), ("value", value)];
         return Ok(parts
             .into_iter()
             .map(|(name, part)| (name.to_owned(), part))
@@ -31,7 +35,7 @@ pub(crate) fn request(call: &Call) -> Result<Map<String, Json>, String> {
     let value = || call.value.as_ref().map_or(Json::Null, to_json);
     let (f, value) = match &call.f {
         Function::Read | Function::Contains | Function::Remove => (call.f.name(), Json::Null),
-        Function::Write | Function::Cas | Function::Append | Function::Add => {
+        Function::Write | Function::Cas | Function::Append | Function::Add | Function::Watch => {
             (call.f.name(), value())
         }
         Function::Increment => ("add", json!(1)),
@@ -60,6 +64,9 @@ pub(crate) fn answer(call: &Call, model: Model, body: &Json) -> Result<Answer, S
         other => Err(format!("`{name}` is {other}, not true or false")),
     };
     match &call.f {
+        _ if model == Model::Watch => {
+            watches::answer(call, &body["value"]).map_err(|shape| format!("`value` is not {shape}"))
+        }
         _ if model == Model::Txn => match need("value")? {
             Value::List(reads) => steps::answer(call, &reads),
             other => Err(format!("`value` is {other}, not a list")),
@@ -122,7 +129,7 @@ mod tests {
     }
 
     fn asked(call: &Call) -> String {
-        Json::Object(request(call).unwrap()).to_string()
+        Json::Object(request(call, Model::Kv).unwrap()).to_string()
     }
 
     fn answered(call: &Call, body: &str) -> Result<Answer, String> {
@@ -159,7 +166,7 @@ mod tests {
         for (call, body) in cases {
             assert_eq!(asked(&call), body);
         }
-        assert!(request(&call("enqueue", Some(1.into()))).is_err());
+        assert!(request(&call("enqueue", Some(1.into())), Model::Kv).is_err());
         let only = Call {
             f: Function::Read,
             key: None,

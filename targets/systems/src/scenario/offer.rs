@@ -29,6 +29,7 @@ pub fn about() -> TargetInfo {
             Model::UniqueIds,
             Model::Echo,
             Model::Stream,
+            Model::Watch,
         ],
         workloads: WorkloadKind::all().collect(),
         ..TargetInfo::default()
@@ -87,6 +88,7 @@ fn faults(
 fn usual_workload(system: &Description) -> WorkloadDraft {
     let has = |name: &str| system.client.is_some() || system.http.get(name).is_some();
     let by_update = [
+        ("watch", WorkloadKind::Watch),
         ("write", WorkloadKind::Kv),
         ("add", WorkloadKind::Counter),
         ("enqueue", WorkloadKind::Queue),
@@ -104,6 +106,8 @@ fn usual_workload(system: &Description) -> WorkloadDraft {
         let has_it = match (name, &f) {
             (WorkloadKind::Stream, Function::Write) => has("commit-offset"),
             (WorkloadKind::Stream, Function::Contains) => has("committed-offset"),
+            (WorkloadKind::Watch, Function::Read) => true,
+            (WorkloadKind::Watch, Function::Cas) => has("batch"),
             (WorkloadKind::Stream | WorkloadKind::UniqueIds, _) => true,
             _ => name.is_transactional() || has(f.name()),
         };

@@ -3,6 +3,7 @@
 use serde_json::Value as Json;
 use testimony_engine::json::to_value;
 use testimony_engine::workload::steps::{self, Access, Step};
+use testimony_engine::workload::watches;
 use testimony_engine::{ProcessId, WorkloadKind};
 use testimony_history::{Answer, Call, Function, Model, Value};
 
@@ -43,6 +44,12 @@ impl<'a> Question<'a> {
             }
             (Function::Acquire | Function::Release | Function::Renew, _) => {
                 arguments.push(("value", Value::str(&format!("p{}", process.0))));
+            }
+            (Function::Batch, Some(Value::Map(changes))) => {
+                let changes = changes
+                    .iter()
+                    .map(|it| (format!("{prefix}{}", it.0).into(), it.1.clone()));
+                arguments.push(("value", Value::Map(changes.collect())));
             }
             (_, value) => arguments.extend(value.clone().map(|value| ("value", value))),
         }
@@ -87,6 +94,7 @@ pub(crate) fn answer(
     let model = workload.model();
     match (&call.f, model) {
         (_, Model::Txn) => return committed(call, workload, told),
+        (_, Model::Watch) => return watches::answer(call, told),
         (Function::Read, Model::Log) if call.value.is_some() => {
             answer.result = Some(cell(told, model)?);
         }

@@ -76,6 +76,46 @@ pub(super) fn streams(calls: usize) -> Generated {
     history.then((0..2 * KEYS).map(|it| poll(it / 2, &streams[it / 2])))
 }
 
+/// Prefixes under which all clients write, and that one client each watches to the end.
+pub(super) fn watches(calls: usize) -> Generated {
+    let (mut unwatched, mut watched) = (vec![Vec::new(); KEYS], [0; KEYS]);
+    let mut watch = |prefix: usize, events: &mut Vec<String>, newest: usize| {
+        let from = std::mem::replace(&mut watched[prefix], newest) + 1;
+        let call = format!(r#""f":"watch","key":"w{prefix}/","value":{from}"#);
+        events.push(format!("[{newest}]"));
+        answered(
+            call,
+            "result",
+            &format!("[{}]", std::mem::take(events).join(",")),
+        )
+    };
+    let history = Generated::of(
+        r#""model":"watch""#,
+        (CLIENTS, calls, UNKNOWN),
+        &mut |turn| {
+            let (prefix, now) = (turn.rng.random_range(0..KEYS), turn.now);
+            if turn.is_known && turn.rng.random_bool(0.5) {
+                return watch(turn.client % KEYS, &mut unwatched[turn.client % KEYS], now);
+            }
+            let keys = [0, 1].map(|it| format!(r#""w{prefix}/{}""#, (now + it) % KEYS));
+            let (call, keys) = match &keys {
+                [a, b] if turn.rng.random_bool(0.1) => (
+                    format!(r#""f":"batch","value":{{{a}:{now},{b}:{now}}}"#),
+                    &keys[..],
+                ),
+                [key, _] => (
+                    format!(r#""f":"write","key":{key},"value":{now}"#),
+                    &keys[..1],
+                ),
+            };
+            let events = keys.iter().map(|key| format!("[{now},{key},{now}]"));
+            unwatched[prefix].extend(events.filter(|_| turn.happens));
+            answered(call, "result", &now.to_string())
+        },
+    );
+    history.then((0..KEYS).map(|it| watch(it, &mut unwatched[it], calls)))
+}
+
 /// Three replicas of a map, which now and then take over each other's later writes.
 pub(super) fn replicas(calls: usize) -> Generated {
     // By replica and key: the Lamport time of a write, and its value.

@@ -78,6 +78,7 @@ pub(super) fn read(
     }
     let keys = misspelt::keys(header);
     warnings.extend(keys.map(|(found, known)| Warning::MisspeltKey { found, known }));
+    warnings.extend(header.not_judged().into_iter().map(Warning::NotJudged));
     Ok(Some(intake))
 }
 

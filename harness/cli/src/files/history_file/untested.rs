@@ -41,7 +41,7 @@ fn has_writes(all: &Transactions) -> bool {
 fn is_update(row: &Row) -> bool {
     !matches!(
         row.action,
-        Action::Read | Action::Contains | Action::Dequeue | Action::Poll
+        Action::Read | Action::Contains | Action::Dequeue | Action::Poll | Action::Watch
     )
 }
 

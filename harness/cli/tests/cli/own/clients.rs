@@ -94,7 +94,13 @@ fn the_check_names_each_usual_lie_and_passes_an_honest_program() {
 /// The requests that `objects.py` answers.
 fn requests(workload: &str) -> String {
     let (key, both) = ("[{key}]", "[{key}, {value}]");
-    let requests = [
+    let of_watches = [
+        ("write", both, "value = '/revision'"),
+        ("remove", key, "value = '/revision'\nabsent = 409"),
+        ("batch", "[{value}]", "value = '/revision'"),
+        ("watch", both, "value = 'body'"),
+    ];
+    let of_others = [
         ("read", key, "value = 'body'"),
         ("dequeue", key, "value = 'body'"),
         ("read_at", both, "value = 'body'"),
@@ -107,20 +113,25 @@ fn requests(workload: &str) -> String {
         ("enqueue", both, ""),
         ("txn", "[{value}]", "value = 'body'"),
     ];
-    let tables = requests.map(|(f, body, more)| {
+    let requests: &[_] = if workload == "watch" {
+        &of_watches
+    } else {
+        &of_others
+    };
+    let tables = requests.iter().map(|(f, body, more)| {
         format!(
             "[system.http.{f}]\nmethod = 'POST'\npath = '/{f}'\nbody = '{body}'\nok = 200\n{more}\n"
         )
     });
     format!(
         "connection.headers.workload = '{workload}'\n{}",
-        tables.concat()
+        String::from_iter(tables)
     )
 }
 
 #[test]
 fn every_kind_of_object_is_called_by_a_program_and_over_http() {
-    let workloads = ["counter", "set", "queue", "log", "lock", "txn"];
+    let workloads = ["counter", "set", "queue", "log", "lock", "txn", "watch"];
     // Two nodes share no objects, which only HTTP calls can show.
     let ways = ["program", "http", "split"];
     let cases = workloads.map(|workload| ways.map(|way| (workload, way)));

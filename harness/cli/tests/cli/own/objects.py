@@ -14,8 +14,21 @@ lists: dict[str, list[Any]] = defaultdict(list)
 lock = threading.RLock()
 
 
+def revise(f: str, key: Any, value: Any) -> Any:
+    events = lists["events"]
+    if f == "watch":
+        return [it for it in events if it[0] >= value and it[1].startswith(key)]
+    if f == "remove" and {it[1]: it[2] for it in events}.get(key) is None:
+        return False
+    revision = len(events) + 1
+    events.extend((revision, *it) for it in (key if f == "batch" else {key: value}).items())
+    return {"revision": revision}
+
+
 def execute(workload: str, f: str, key: Any, value: Any = None) -> Any:
     with lock:
+        if workload == "watch":
+            return revise(f, key, value)
         if f == "txn":
             return [execute(workload, *step) for step in key]
         items = lists[key]
@@ -54,6 +67,6 @@ if sys.argv[1:]:
     HTTPServer.request_queue_size = 128
     HTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
 NAMES = "read read_at append add contains remove enqueue dequeue acquire release txn"
-for name in NAMES.split():
+for name in [*NAMES.split(), "write", "batch", "watch"]:
     setattr(Objects, name, lambda self, *arguments, f=name: execute(self.workload, f, *arguments))
 serve(Objects)

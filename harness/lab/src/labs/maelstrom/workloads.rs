@@ -1,6 +1,8 @@
 //! The requests and replies of the workloads other than `lin-kv`, as Maelstrom's
 //! `doc/workloads.md` has them. Maelstrom has no locks; their messages follow the same pattern.
 
+mod watches;
+
 use serde_json::{Map, Value as Json, json};
 use testimony_engine::WorkloadKind;
 use testimony_engine::json::{from_value, to_value};
@@ -8,7 +10,7 @@ use testimony_engine::workload::steps;
 use testimony_history::{Answer, Call, Function, Micro, Model, Value};
 
 /// The workloads that programs can be tested with.
-pub(super) const KINDS: [WorkloadKind; 16] = [
+pub(super) const KINDS: [WorkloadKind; 17] = [
     WorkloadKind::CasRegister,
     WorkloadKind::Register,
     WorkloadKind::Echo,
@@ -25,6 +27,7 @@ pub(super) const KINDS: [WorkloadKind; 16] = [
     WorkloadKind::Semaphore,
     WorkloadKind::ReentrantLock,
     WorkloadKind::Lease,
+    WorkloadKind::Watch,
 ];
 
 pub(super) fn models() -> Vec<Model> {
@@ -51,6 +54,7 @@ fn stream(call: &Call) -> String {
 pub(super) fn request(workload: WorkloadKind, call: &Call, client: &str) -> Option<Json> {
     let value = call.value.as_ref().map(from_value);
     Some(match &call.f {
+        _ if workload == WorkloadKind::Watch => watches::request(call)?,
         Function::Echo => json!({ "type": "echo", "echo": value }),
         Function::Read | Function::Generate => json!({ "type": call.f.name() }),
         Function::Add => match workload {
@@ -87,6 +91,7 @@ pub(super) fn answer(
     let part = |name: &str, fits: fn(&Json) -> bool| body.get(name).filter(|it| fits(it));
     let of_stream = |name: &str| Some(part(name, Json::is_object)?[stream(call)].clone());
     let (value, result) = match (&call.f, workload) {
+        (_, WorkloadKind::Watch) => return watches::answer(call, body),
         (Function::Txn, _) => return transaction(call, body.get("txn")?.as_array()?),
         (Function::Read, WorkloadKind::Broadcast) => {
             (Some(part("messages", Json::is_array)?), None)

@@ -123,7 +123,7 @@ impl Client {
     /// Begins a call at a node.
     pub(super) fn begin(&mut self, rules: &Rules, now: Nanos, node: usize, call: Call) -> Move {
         let step = map_lock::first_step(&call).unwrap_or_else(|| call.clone());
-        let asked = match asked(&step) {
+        let asked = match asked(&step, rules.model) {
             Ok(asked) => asked,
             Err(why) => {
                 let told = told(Ending::Fail(why.into()), 1, &rules.nodes[node]);
@@ -174,7 +174,7 @@ impl Client {
 
     /// The step before this one changed nothing, whatever became of its repetitions.
     fn go_on(&mut self, rules: &Rules, now: Nanos, step: Call) -> Move {
-        let asked = match asked(&step) {
+        let asked = match asked(&step, rules.model) {
             Ok(asked) => asked,
             Err(why) => return self.end(rules, Some(Ending::Fail(why.into()))),
         };

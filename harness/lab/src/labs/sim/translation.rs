@@ -1,9 +1,10 @@
 //! Calls of a history as requests to a core, and its replies as answers.
 
+use testimony_consensus::machine::revisions::Watch;
 use testimony_consensus::machine::store::{Command, Query, Response, Store};
 use testimony_consensus::machine::transaction::Transaction;
 use testimony_engine::json::{from_value, to_value};
-use testimony_engine::workload::steps;
+use testimony_engine::workload::{steps, watches};
 use testimony_history::{Answer, Call, Function, Model, Value};
 
 /// The key of a call that names none.
@@ -22,7 +23,14 @@ pub(super) enum Asked {
 ///
 /// # Errors
 /// If a map has no such operation.
-pub(super) fn asked(call: &Call) -> Result<Asked, String> {
+pub(super) fn asked(call: &Call, model: Model) -> Result<Asked, String> {
+    if model == Model::Watch
+        && let Some(serde_json::Value::Object(changes)) = watches::changes(call)
+    {
+        return Ok(Asked::Command(Command::Batch(
+            changes.into_iter().collect(),
+        )));
+    }
     if let Some(steps) = steps::of(call) {
         let transaction = Box::new(Transaction::from_json(steps::to_json(&steps))?);
         return Ok(match transaction.is_read_only() {
@@ -39,6 +47,9 @@ pub(super) fn asked(call: &Call) -> Result<Asked, String> {
     let command = match (&call.f, &value) {
         (Function::Read, _) => return Ok(Asked::Query(Query::Read { key })),
         (Function::Contains, _) => return Ok(Asked::Query(Query::Contains { key })),
+        (Function::Watch, from) if let Some(from) = from.to_u64() => {
+            return Ok(Asked::Query(Query::Watch(Watch::new(key, from))));
+        }
         (Function::Write, value) => Command::Write {
             key,
             value: from_value(value),
@@ -85,6 +96,9 @@ pub(super) enum Wrong {
 /// If it refuses the call, or answers another question.
 pub(super) fn answer(call: &Call, model: Model, response: &Response) -> Result<Answer, Wrong> {
     let fits = match response {
+        Response::Value(told) if model == Model::Watch => {
+            return watches::answer(call, told).map_err(|_| Wrong::Strange);
+        }
         Response::Value(reads) if model == Model::Txn => {
             let reads = reads.as_array().ok_or(Wrong::Strange)?;
             let reads: Vec<Value> = reads.iter().map(to_value).collect();
@@ -156,7 +170,7 @@ mod tests {
         let mut store = Store::default();
         let mut said = |f: &str, value: Value| {
             let call = call(f, value);
-            let response = match asked(&call).unwrap() {
+            let response = match asked(&call, Model::Kv).unwrap() {
                 Asked::Command(command) => store.apply(&command),
                 Asked::Query(query) => store.query(&query),
             };
@@ -174,7 +188,7 @@ mod tests {
 
     #[test]
     fn what_a_map_lacks_is_refused() {
-        assert!(asked(&call("dequeue", Value::Null)).is_err());
-        assert!(asked(&call("append", 3.into())).is_err());
+        assert!(asked(&call("dequeue", Value::Null), Model::Kv).is_err());
+        assert!(asked(&call("append", 3.into()), Model::Kv).is_err());
     }
 }

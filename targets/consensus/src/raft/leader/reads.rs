@@ -16,7 +16,7 @@ impl<M: StateMachine> Raft<M> {
             .prepare_query(&mut query, self.config.bug);
         let skips_quorum = self.bug(Bug::TxnStaleRead) && M::is_transaction(&query);
         let is_careless = (self.bug(Bug::StaleLeaderRead) || skips_quorum) && self.is_leader();
-        if self.bug(Bug::LocalReads) || is_careless {
+        if self.bug(Bug::LocalReads) || is_careless || M::may_lag(&query) {
             let response = self.state.machine.query(&query);
             return self.reply(ticket, Reply::Answer(response));
         }

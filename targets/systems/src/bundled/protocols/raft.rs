@@ -41,7 +41,7 @@ pub fn info() -> TargetInfo {
             "five Raft servers with a key-value map, bundled with Testimony",
         )
     };
-    info.models.push(Model::Txn);
+    info.models.extend([Model::Txn, Model::Watch]);
     info
 }
 
@@ -65,6 +65,7 @@ fn profile(bug: Bug) -> RunProfile {
         // In a list, a lost update would show as a lost element.
         Bug::TxnLostUpdate => transactions(WorkloadKind::RwRegister),
         Bug::TxnStaleRead => readers_at_deposed_leaders(),
+        Bug::WatchMissesRemoval => watched_removals(),
         // Those of other targets.
         _ => RunProfile::default(),
     }
@@ -174,6 +175,17 @@ fn readers_at_deposed_leaders() -> RunProfile {
     });
     profile.nodes = Some(3);
     profile.clients = Some(20);
+    profile
+}
+
+/// The store compacts its events by itself. The bug shows where it does so at a removal.
+fn watched_removals() -> RunProfile {
+    let mut profile = faults(&[(SlowLinks, 1), (IsolateLeader, 1)]);
+    profile.workload.name = Some(WorkloadKind::Watch);
+    profile.workload.mix = Some(Mix {
+        remove: 30,
+        ..WorkloadKind::Watch.default_mix()
+    });
     profile
 }
 

@@ -41,8 +41,9 @@ impl<'a> Candidate<'a> {
         let update = [Write, Append, Add, Enqueue, Txn]
             .into_iter()
             .find(is_invoked);
-        let update = update.ok_or(
-            "the check needs a workload with `write`, `append`, `add`, `enqueue` or `txn`",
+        let update = update.filter(|_| plan.model() != Model::Watch).ok_or(
+            "the check needs a workload with `write`, `append`, `add`, `enqueue` or `txn`, and \
+             without `watch`",
         )?;
         let proxy = Proxy::open()
             .await

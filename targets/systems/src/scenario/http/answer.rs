@@ -34,15 +34,17 @@ pub(crate) fn answer(
         )
     };
     match &call.f {
+        Function::Remove if !done => Ok(result(false.into())),
+        Function::Watch if !done => Ok(result(Value::list([]))),
         _ if matches!(
             model,
-            Model::Txn | Model::Stream | Model::UniqueIds | Model::Echo
+            Model::Txn | Model::Stream | Model::UniqueIds | Model::Echo | Model::Watch
         ) =>
         {
             shaped()
         }
         Function::Renew => Ok(result(done.into())),
-        Function::Contains | Function::Remove if !done => Ok(result(false.into())),
+        Function::Contains if !done => Ok(result(false.into())),
         Function::Acquire if !done || told.is_none() => Ok(result(done.into())),
         Function::Acquire | Function::Dequeue => shaped(),
         Function::Read | Function::Add | Function::Append if model.contents().has_elements() => {
@@ -92,6 +94,9 @@ fn shaped(
         }
         (Function::Acquire, token) => json!({ "token": token }),
         (Function::Append | Function::Send, offset) => json!({ "offset": offset }),
+        (Function::Write | Function::Remove | Function::Batch, found) if found.is_i64() => {
+            json!({ "revision": found })
+        }
         (_, found) => found,
     };
     question::answer(call, workload, &told).map_err(|shape| place.unlike_in(heard, shape))

@@ -137,7 +137,10 @@ fn success(asked: &Asked, workload: WorkloadKind, value: Option<Json>) -> Result
 }
 
 fn finds(f: &Function) -> bool {
-    matches!(f, Function::Read | Function::Dequeue | Function::Poll)
+    matches!(
+        f,
+        Function::Read | Function::Dequeue | Function::Poll | Function::Watch
+    )
 }
 
 fn digest(told: &Json) -> Result<Outcome, &'static str> {

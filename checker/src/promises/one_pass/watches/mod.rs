@@ -1,0 +1,76 @@
+//! Watches: they deliver the changes of a store in the order of their revisions, once and without
+//! gaps, as etcd's API guarantees say.
+//!
+//! Every answer names revisions, so the order of the updates is known and needs no search.
+//! Revisions may have gaps: a watch has missed a change only if another operation shows it.
+
+mod changes;
+mod evidence;
+mod progress;
+mod readers;
+mod shapes;
+
+use super::census::{ACKNOWLEDGED, DIVERGED, EXCUSED};
+use super::inspection::Inspection;
+use crate::spec::verdict::Reason;
+use changes::StoreChanges;
+
+const DELIVERED: &str = "events delivered";
+const UNEXPLAINED: &str = "made by no update";
+const DUPLICATED: &str = "made twice";
+const UNTIMELY: &str = "revisions against real time";
+const DISORDERED: &str = "repeated or out of order";
+const UNWANTED: &str = "not asked for";
+const GAPS: &str = "watches with a gap";
+const MISREAD: &str = "wrong reads";
+const COMPACTED: &str = "watches refused after a compaction";
+const NEVER_WATCHED: &str = "never watched";
+
+/// The rules, from the one that says most about a bug to the one that says least.
+#[derive(Clone, Copy)]
+enum WatchRule {
+    OneUpdate,
+    Made,
+    RealTime,
+    InOrder,
+    Complete,
+    Read,
+}
+
+pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+    let names = [
+        ACKNOWLEDGED,
+        DELIVERED,
+        DIVERGED,
+        UNEXPLAINED,
+        DUPLICATED,
+        UNTIMELY,
+        DISORDERED,
+        UNWANTED,
+        GAPS,
+        MISREAD,
+        COMPACTED,
+        NEVER_WATCHED,
+        EXCUSED,
+    ];
+    inspection.census.begin("changes", &names);
+    shapes::check(inspection.history)?;
+    let progress = progress::RevisionProgress::of(inspection);
+    let mut store = StoreChanges::acknowledged(inspection);
+    let watches = readers::follow(&mut store, inspection);
+    store.explain(&progress, inspection);
+    let awaited = readers::compare(&store, &watches, &progress, inspection);
+    let lack = match (inspection.census.number(DELIVERED), awaited) {
+        _ if inspection.census.number(ACKNOWLEDGED) == 0 => {
+            "no update was acknowledged with its revision".to_owned()
+        }
+        (0, _) => "no watch delivered an event".to_owned(),
+        (_, None) => return Ok(()),
+        (_, Some(revision)) => format!(
+            "no watch came as far as the acknowledged revision {revision}, whose events may be \
+             lost or still on their way. End the test with a quiet time, and then watch every key \
+             to its last change"
+        ),
+    };
+    Err(Reason::Untested(lack))
+}

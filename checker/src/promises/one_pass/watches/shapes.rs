@@ -1,0 +1,196 @@
+//! What the calls and answers of a watched store say.
+
+use std::sync::Arc;
+
+use testimony_history::compact::{Action, Fate, Row, ValueId};
+use testimony_history::{CompactHistory, Value};
+
+use crate::explain::words::values::short;
+use crate::promises::one_pass::inspection::row;
+use crate::spec::values::items;
+use crate::spec::verdict::Reason;
+
+/// A key and its new value, which is null if the key is removed.
+pub(super) type KeyChange = (Arc<str>, Value);
+
+/// "x=1" or "the removal of x".
+pub(super) fn named((key, value): &KeyChange) -> String {
+    match value {
+        Value::Null => format!("the removal of {key}"),
+        value => format!("{key}={}", short(value)),
+    }
+}
+
+fn value(history: &CompactHistory, id: ValueId) -> Value {
+    match id {
+        ValueId::ABSENT => Value::Null,
+        id => history.values().get(id),
+    }
+}
+
+/// The answer of an operation; null if it has none.
+pub(super) fn told(history: &CompactHistory, op: u32) -> Value {
+    value(history, row(history, op).answer)
+}
+
+/// Whether an operation is a watch or a read that was answered.
+pub(super) fn is_reader(row: &Row) -> bool {
+    matches!(row.action, Action::Watch | Action::Read) && row.fate.happened()
+}
+
+/// Whether and when an operation has changed the store.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Placing {
+    Never,
+    At(i64),
+    /// Once at some revision, or never. Of its removals, any may have found nothing.
+    Open,
+}
+
+pub(super) fn placing(history: &CompactHistory, op: u32) -> Placing {
+    let it = row(history, op);
+    match (it.action, history.values().integer(it.answer)) {
+        (Action::Watch | Action::Read, _) => Placing::Never,
+        (_, Some(revision)) => Placing::At(revision),
+        _ if it.fate == Fate::Failed || told(history, op) == Value::Bool(false) => Placing::Never,
+        _ => Placing::Open,
+    }
+}
+
+/// What an update changes; `None` if its call has another shape.
+pub(super) fn changes_of(history: &CompactHistory, op: u32) -> Option<Arc<[KeyChange]>> {
+    let it = row(history, op);
+    match (
+        it.action,
+        value(history, it.key),
+        value(history, it.argument),
+    ) {
+        (Action::Batch, Value::Null, Value::Map(changes)) => Some(changes),
+        (Action::Write | Action::Remove, Value::Str(key), value) => Some([(key, value)].into()),
+        _ => None,
+    }
+}
+
+/// An event `[revision, key, value]`, or a bookmark `[revision]`.
+#[derive(Clone, Copy)]
+pub(super) struct Notice<'a> {
+    pub(super) revision: i64,
+    pub(super) event: Option<(&'a Arc<str>, &'a Value)>,
+}
+
+impl<'a> Notice<'a> {
+    pub(super) fn of(item: &'a Value) -> Option<Self> {
+        let (revision, event) = match items(item) {
+            [Value::Int(revision)] => (*revision, None),
+            [Value::Int(revision), Value::Str(key), value] => (*revision, Some((key, value))),
+            _ => return None,
+        };
+        (0..i64::MAX)
+            .contains(&revision)
+            .then_some(Notice { revision, event })
+    }
+
+    pub(super) fn change(self) -> Option<KeyChange> {
+        self.event.map(|it| (Arc::clone(it.0), it.1.clone()))
+    }
+}
+
+/// The events and bookmarks of an answer.
+pub(super) fn listed(answer: &Value) -> impl DoubleEndedIterator<Item = Notice<'_>> {
+    items(answer).iter().filter_map(Notice::of)
+}
+
+/// The oldest revision that can still be watched, if that is the answer of a watch.
+pub(super) fn compacted(answer: &Value) -> Option<i64> {
+    match answer {
+        Value::Map(fields) if let [(name, Value::Int(oldest @ 0..))] = &fields[..] => {
+            (&**name == "compacted").then_some(*oldest)
+        }
+        _ => None,
+    }
+}
+
+/// The revision that a call names.
+pub(super) fn asked_revision(history: &CompactHistory, op: u32) -> Option<i64> {
+    history.values().integer(row(history, op).argument)
+}
+
+/// The revision whose state a read shows: the one that it asked for, or else its bookmark's.
+pub(super) fn read_revision(history: &CompactHistory, op: u32) -> Option<i64> {
+    let answer = told(history, op);
+    let bookmark = listed(&answer).next_back().filter(|it| it.event.is_none());
+    asked_revision(history, op).or(bookmark.map(|it| it.revision))
+}
+
+/// The keys of a watch or a read.
+pub(super) enum KeyRange {
+    Prefix(Arc<str>),
+    /// From the first on, and below the second.
+    Between(Arc<str>, Option<Arc<str>>),
+}
+
+impl KeyRange {
+    pub(super) fn of(history: &CompactHistory, op: u32) -> Option<Self> {
+        let key = value(history, row(history, op).key);
+        Some(match (&key, items(&key)) {
+            (Value::Null, _) => KeyRange::Prefix("".into()),
+            (Value::Str(prefix), _) => KeyRange::Prefix(Arc::clone(prefix)),
+            (_, [Value::Str(start), Value::Null]) => KeyRange::Between(Arc::clone(start), None),
+            (_, [Value::Str(start), Value::Str(end)]) => {
+                KeyRange::Between(Arc::clone(start), Some(Arc::clone(end)))
+            }
+            _ => return None,
+        })
+    }
+
+    pub(super) fn start(&self) -> &Arc<str> {
+        let (KeyRange::Prefix(start) | KeyRange::Between(start, _)) = self;
+        start
+    }
+
+    pub(super) fn contains(&self, key: &str) -> bool {
+        match self {
+            KeyRange::Prefix(prefix) => key.starts_with(&**prefix),
+            KeyRange::Between(start, end) => {
+                **start <= *key && end.as_ref().is_none_or(|end| *key < **end)
+            }
+        }
+    }
+}
+
+/// Refuses a history in which a call or an answer has another shape. Passing over it would accuse
+/// the system of the recorder's mistake.
+pub(super) fn check(history: &CompactHistory) -> Result<(), Reason> {
+    for (op, it) in (0..).zip(history.rows()) {
+        let answer = told(history, op);
+        let is_list =
+            || matches!(answer, Value::List(_)) && listed(&answer).count() == items(&answer).len();
+        let problem = match it.action {
+            Action::Watch | Action::Read if KeyRange::of(history, op).is_none() => {
+                "the `key` of a watch or a read is a prefix, or a pair [start, end] of strings"
+            }
+            Action::Watch if is_reader(it) && !is_list() && compacted(&answer).is_none() => {
+                "the `result` of a watch is a list of events [revision, key, value] and bookmarks \
+                 [revision], or else {\"compacted\": revision}"
+            }
+            Action::Read
+                if is_reader(it) && !(is_list() && read_revision(history, op).is_some()) =>
+            {
+                "a read returns a list of [revision, key, value], which ends with the store's \
+                 [revision] unless the read names one"
+            }
+            Action::Watch | Action::Read => continue,
+            _ if changes_of(history, op).is_none() => {
+                "a write or a remove has a string as its `key`, and a batch has no key and a map \
+                 from keys to values as its `value`"
+            }
+            _ if !matches!(answer, Value::Null | Value::Bool(_) | Value::Int(0..)) => {
+                "the `result` of a remove is its revision, or false if the key was absent"
+            }
+            _ => continue,
+        };
+        let line = history.operation(op as usize).call.line;
+        return Err(Reason::NotUnderstood(format!("line {line}: {problem}")));
+    }
+    Ok(())
+}

@@ -1,0 +1,204 @@
+//! Watches are judged as brute force judges them, on the histories of a store that sometimes errs.
+
+mod oracle;
+
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
+use testimony_checker::promises::one_pass::{Circumstances, judge};
+use testimony_checker::{Reason, Verdict};
+use testimony_history::{
+    Call, CompactHistory, Event, Function as F, Header, Kind, Model, Outcome, Process, Promise,
+    RecordedHistory, Recording, Value,
+};
+
+use crate::seeds::seeds;
+
+const KEYS: [&str; 3] = ["a1", "a2", "b"];
+
+struct ErringStore {
+    random: ChaCha8Rng,
+    events: Vec<(i64, String, Value)>,
+    revision: i64,
+    unknowns: u32,
+}
+
+impl ErringStore {
+    fn errs(&mut self) -> bool {
+        self.random.random_bool(0.04)
+    }
+
+    fn call(&mut self, number: i64) -> Call {
+        let key = Value::str(KEYS[self.random.random_range(0..3)]);
+        let keys = self.random.random_bool(0.5).then(|| Value::str("a"));
+        let from = Some(self.random.random_range(0..4)).filter(|it| *it > 0);
+        let (f, key, value) = match self.random.random_range(0..10 + number) {
+            0..3 => (F::Write, Some(key), Some(Value::Int(number))),
+            3..5 => (F::Remove, Some(key), None),
+            5..8 => {
+                let other = self.random.random_bool(0.7).then_some(Value::Int(number));
+                let changes = [
+                    ("a1".into(), Value::Int(number)),
+                    ("a2".into(), other.unwrap_or_default()),
+                ];
+                (F::Batch, None, Some(Value::Map(changes.into())))
+            }
+            8..10 => (
+                F::Read,
+                keys,
+                from.filter(|it| *it == 2 && self.revision > 1)
+                    .map(Value::Int),
+            ),
+            _ => (F::Watch, keys, from.map(Value::Int)),
+        };
+        Call { f, key, value }
+    }
+
+    fn update(&mut self, call: &Call) -> (Kind, Option<Value>) {
+        let kind = match self.random.random_range(0..10) {
+            0 => Kind::Fail,
+            1 | 2 if self.unknowns < 2 => Kind::Info,
+            _ => Kind::Ok,
+        };
+        self.unknowns += u32::from(kind == Kind::Info);
+        let times = match kind {
+            Kind::Fail => u32::from(self.random.random_bool(0.2)),
+            Kind::Info => [0, 0, 1, 1, 1, 2][self.random.random_range(0..6)],
+            _ => 1,
+        };
+        for _ in 0..times {
+            self.revision = (self.revision + i64::from(!self.errs())).min(8);
+            let changes = oracle::changes(call).into_iter();
+            self.events
+                .extend(changes.map(|it| (self.revision, it.0, it.1)));
+        }
+        let told = self.revision + i64::from(self.errs());
+        (kind, (kind == Kind::Ok).then_some(Value::Int(told)))
+    }
+
+    fn list(&mut self, call: &Call) -> Value {
+        let asked = call
+            .value
+            .as_ref()
+            .and_then(Value::to_u64)
+            .map(u64::cast_signed);
+        let revision = (self.revision - i64::from(self.random.random_bool(0.15))).max(0);
+        let mut events = self.events.clone();
+        events.retain(|it| oracle::covers(call, &it.1));
+        if call.f == F::Watch {
+            events.retain(|it| (asked.unwrap_or(2)..=revision).contains(&it.0));
+        } else {
+            events.retain(|it| it.0 <= asked.unwrap_or(revision));
+            let last = |key: &str| events.iter().rfind(|it| it.1 == key).cloned();
+            events = KEYS
+                .into_iter()
+                .filter_map(last)
+                .filter(|it| it.2 != Value::Null)
+                .collect();
+        }
+        let at = self.random.random_range(0..events.len().max(1));
+        match self.random.random_range(0..30) {
+            _ if events.is_empty() => {}
+            0 | 1 => drop(events.remove(at)),
+            2 => events.push(events[at].clone()),
+            3 => events.swap(0, at),
+            4 => events[at].0 += 1,
+            5 => events[at].2 = Value::Int(1),
+            6 => events[at].1 = "b".to_owned(),
+            _ => {}
+        }
+        let event = |it: (i64, String, Value)| Value::list([it.0.into(), Value::str(&it.1), it.2]);
+        let mut list = Vec::from_iter(events.into_iter().map(event));
+        if call.f == F::Read || self.random.random_bool(0.5) {
+            let is_early = call.f == F::Watch && self.errs();
+            list.insert(
+                if is_early { 0 } else { list.len() },
+                Value::list([revision.into()]),
+            );
+        }
+        Value::list(list)
+    }
+}
+
+/// Seven operations, of which three may overlap.
+fn history(seed: u64) -> RecordedHistory {
+    let mut store = ErringStore {
+        random: ChaCha8Rng::seed_from_u64(seed),
+        events: Vec::new(),
+        revision: 0,
+        unknowns: 0,
+    };
+    let (mut events, mut open, mut calls) = (Vec::new(), Vec::<(i64, Call)>::new(), 0);
+    while calls < 7 || !open.is_empty() {
+        let begins = calls < 7 && open.len() < 3 && store.random.random_bool(0.4);
+        let (process, call, kind, told) = if begins || open.is_empty() {
+            let call = store.call(calls);
+            open.push((calls, call.clone()));
+            calls += 1;
+            (calls - 1, call, Kind::Invoke, None)
+        } else {
+            let (process, call) = open.remove(store.random.random_range(0..open.len()));
+            let (kind, told) = match call.f {
+                F::Watch | F::Read => (Kind::Ok, Some(store.list(&call))),
+                _ => store.update(&call),
+            };
+            (process, call, kind, told)
+        };
+        let mut event = Event::new(Process::Client(process.cast_unsigned()), kind, call.f);
+        (event.index, event.key, event.value) = (events.len() as u64, call.key, call.value);
+        match event.f == F::Read && event.value.is_none() {
+            true => event.value = told,
+            false => event.result = told,
+        }
+        events.push(event);
+    }
+    let paired = Recording::from_events(Header::default(), events).history(Model::Watch);
+    paired.expect("the events pair").0
+}
+
+fn verdict(history: &RecordedHistory) -> Verdict {
+    let history = CompactHistory::of(Model::Watch, history);
+    judge(&history, Promise::Watch(None), Circumstances::default())
+        .0
+        .verdict
+}
+
+/// A removal of unknown outcome excuses each answer by itself, so it may excuse more than any one
+/// revision does.
+#[test]
+fn watches_are_judged_as_defined() {
+    let mut counts = [0, 0];
+    for seed in seeds(600, 1) {
+        let history = history(seed);
+        let (all, verdict) = (history.operations(), verdict(&history));
+        let mut open = all.iter().filter(|op| op.outcome == Outcome::Unknown);
+        let may_remove = open.any(|op| {
+            oracle::changes(&op.input)
+                .values()
+                .any(|it| *it == Value::Null)
+        });
+        let agrees = match &verdict {
+            Verdict::Illegal(found) => {
+                counts[1] += 1;
+                let is_confirmed = matches!(self::verdict(&found.operations), Verdict::Illegal(_));
+                is_confirmed && !oracle::keeps(all) && !oracle::keeps(found.operations.operations())
+            }
+            Verdict::Undecided(why) if !matches!(why.reason, Reason::Untested(_)) => false,
+            verdict => {
+                counts[0] += u32::from(matches!(verdict, Verdict::Linearizable(_)));
+                may_remove || oracle::keeps(all)
+            }
+        };
+        let told = |op: &oracle::Op| {
+            format!(
+                "{}-{:?} {:?} {:?}",
+                op.called, op.returned, op.input, op.outcome
+            )
+        };
+        assert!(
+            agrees,
+            "seed {seed}:\n{:#?}\n{verdict:?}",
+            Vec::from_iter(all.iter().map(told))
+        );
+    }
+    assert!(counts.iter().all(|it| *it >= 50), "{counts:?}");
+}

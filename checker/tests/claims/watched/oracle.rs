@@ -1,0 +1,167 @@
+//! The definition of the promise `watch`, by trying every revision for every open update.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use testimony_history::{Answer, Call, Function as F, Operation, Outcome, Value};
+
+pub(super) type Op = Operation<Call, Answer>;
+pub(super) type Changes = BTreeMap<String, Value>;
+/// The updates that took effect, by revision.
+type Log<'a> = BTreeMap<i64, (&'a Op, Changes)>;
+/// A revision, and the change unless it is a bookmark.
+type Entry = (i64, Option<(String, Value)>);
+
+/// No answer names a higher one.
+const REVISION_MAX: i64 = 9;
+
+fn text(value: &Value) -> String {
+    match value {
+        Value::Str(text) => text.to_string(),
+        other => panic!("{other} is no key"),
+    }
+}
+
+fn number(value: Option<&Value>) -> Option<i64> {
+    value?.to_u64().map(u64::cast_signed)
+}
+
+fn told(op: &Op) -> Option<&Value> {
+    match &op.outcome {
+        Outcome::Completed(answer) => answer.result.as_ref().or(answer.value.as_ref()),
+        _ => None,
+    }
+}
+
+pub(super) fn changes(call: &Call) -> Changes {
+    match (&call.f, &call.key, &call.value) {
+        (F::Watch | F::Read, ..) => Changes::new(),
+        (_, Some(key), value) => [(text(key), value.clone().unwrap_or_default())].into(),
+        (_, _, Some(Value::Map(all))) => all
+            .iter()
+            .map(|it| (it.0.to_string(), it.1.clone()))
+            .collect(),
+        _ => panic!("{call:?}"),
+    }
+}
+
+fn entries(op: &Op) -> Vec<Entry> {
+    let entry = |entry: &Value| match entry {
+        Value::List(parts) => {
+            let change = parts.get(1).map(|key| (text(key), parts[2].clone()));
+            (number(parts.first()).expect("a revision"), change)
+        }
+        other => panic!("{other} is no event"),
+    };
+    match told(op) {
+        Some(Value::List(all)) => all.iter().map(entry).collect(),
+        _ => Vec::new(),
+    }
+}
+
+pub(super) fn covers(call: &Call, key: &str) -> bool {
+    match &call.key {
+        None => true,
+        Some(Value::List(range)) => (text(&range[0])..text(&range[1])).contains(&key.to_owned()),
+        Some(prefix) => key.starts_with(&text(prefix)),
+    }
+}
+
+/// The highest revision that an answer shows to exist.
+fn seen(op: &Op) -> Option<i64> {
+    let is_read = op.input.f == F::Read;
+    let asked = number(op.input.value.as_ref()).filter(|_| is_read);
+    let shown = entries(op)
+        .into_iter()
+        .filter(|it| is_read || it.1.is_some());
+    number(told(op)).or(asked).or(shown.map(|it| it.0).max())
+}
+
+fn watch_fits(op: &Op, log: &Log<'_>) -> bool {
+    let entries = entries(op);
+    let (Some(first), Some(last)) = (entries.first(), entries.last()) else {
+        return true;
+    };
+    let from = number(op.input.value.as_ref()).unwrap_or(first.0 + i64::from(first.1.is_none()));
+    let mut due = Vec::new();
+    for (revision, (_, changes)) in log.iter().filter(|it| (from..=last.0).contains(it.0)) {
+        let wanted = changes
+            .clone()
+            .into_iter()
+            .filter(|it| covers(&op.input, &it.0));
+        due.extend(wanted.map(|it| (*revision, Some(it))));
+    }
+    let mut events = Vec::from_iter(entries.iter().filter(|it| it.1.is_some()).cloned());
+    events.sort();
+    entries.is_sorted_by_key(|it| (it.0, it.1.is_none())) && events == due
+}
+
+fn read_fits(op: &Op, log: &Log<'_>) -> bool {
+    let entries = entries(op);
+    let revision = number(op.input.value.as_ref()).unwrap_or_else(|| entries[entries.len() - 1].0);
+    let mut state = BTreeMap::new();
+    for (at, (_, changes)) in log.range(..=revision) {
+        state.extend(
+            changes
+                .iter()
+                .map(|it| (it.0, (*at, Some((it.0.clone(), it.1.clone()))))),
+        );
+    }
+    state.retain(|key, it| {
+        covers(&op.input, key) && it.1.as_ref().is_some_and(|it| it.1 != Value::Null)
+    });
+    BTreeSet::from_iter(state.into_values())
+        == entries.into_iter().filter(|it| it.1.is_some()).collect()
+}
+
+fn fits(all: &[Op], log: &Log<'_>) -> bool {
+    let past = |op: &Op| {
+        let earlier = all
+            .iter()
+            .filter(|it| it.returned.is_some_and(|it| it < op.called));
+        earlier.filter_map(seen).max()
+    };
+    let mut answered = all.iter().filter(|op| told(op).is_some());
+    answered.all(|op| match (&op.input.f, &op.input.value) {
+        (F::Watch, _) => watch_fits(op, log),
+        (F::Read, None) => read_fits(op, log) && past(op) <= entries(op).last().map(|it| it.0),
+        (F::Read, _) => read_fits(op, log),
+        _ => true,
+    }) && log
+        .iter()
+        .all(|(revision, it)| past(it.0) < Some(*revision))
+}
+
+fn extends<'a>(all: &'a [Op], rest: &'a [Op], log: &mut Log<'a>) -> bool {
+    let Some((op, rest)) = rest.split_first() else {
+        return fits(all, log);
+    };
+    let (made, is_open) = (changes(&op.input), op.outcome == Outcome::Unknown);
+    let revisions = match number(told(op)) {
+        Some(revision) => revision..=revision,
+        None if extends(all, rest, log) => return true,
+        None if is_open && !made.is_empty() => 0..=REVISION_MAX,
+        None => return false,
+    };
+    // A batch has at most one removal here.
+    let mut puts = made.clone();
+    puts.retain(|_, value| *value != Value::Null);
+    let versions = [
+        Some(&made),
+        Some(&puts).filter(|it| is_open && **it != made),
+    ];
+    revisions.into_iter().any(|revision| {
+        versions.into_iter().flatten().any(|changes| {
+            if log.contains_key(&revision) {
+                return false;
+            }
+            log.insert(revision, (op, changes.clone()));
+            let is_legal = extends(all, rest, log);
+            log.remove(&revision);
+            is_legal
+        })
+    })
+}
+
+pub(super) fn keeps(all: &[Op]) -> bool {
+    extends(all, all, &mut Log::new())
+}

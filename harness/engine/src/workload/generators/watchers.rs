@@ -1,0 +1,131 @@
+//! Draws the operations of `watch`: updates under a few prefixes, and watches of those prefixes.
+//!
+//! Every watch names its first revision and ends with its answer, so each call resumes the one
+//! before it, perhaps at another node.
+
+use std::collections::BTreeMap;
+
+use testimony_history::{Answer, Call, Ending, Function, Value};
+
+use crate::chance::Chance;
+use crate::cluster::node::ProcessId;
+use crate::units::nanos::Nanos;
+use crate::workload::generator::{Generator, keyed};
+use crate::workload::params::WorkloadParams;
+
+/// The keys under each prefix.
+const NAMES: [&str; 4] = ["a", "b", "c", "d"];
+/// How often, in percent, a watch begins anew at most [`REWIND_MAX`] revisions in the past. Only
+/// such watches meet the edge of a compaction.
+const REWINDS: u32 = 5;
+const REWIND_MAX: u64 = 200;
+
+#[derive(Clone, Debug)]
+pub(in crate::workload) struct Watchers {
+    params: WorkloadParams,
+    chance: Chance,
+    prefixes: Vec<Value>,
+    /// The revision at which each process resumes each prefix.
+    cursors: BTreeMap<(ProcessId, Value), u64>,
+    /// The highest revision that was acknowledged.
+    newest: u64,
+    values_made: i64,
+}
+
+fn prefix(number: usize) -> String {
+    format!("w{}/", number + 1)
+}
+
+impl Watchers {
+    pub(in crate::workload) fn new(seed: u64, params: &WorkloadParams) -> Self {
+        let prefixes = (0..params.keys as usize).map(|it| Value::str(&prefix(it)));
+        Watchers {
+            params: params.clone(),
+            chance: Chance::new(seed, "watchers"),
+            prefixes: prefixes.collect(),
+            cursors: BTreeMap::new(),
+            newest: 0,
+            values_made: 0,
+        }
+    }
+
+    fn key(&mut self) -> String {
+        prefix(self.chance.index(self.prefixes.len())) + self.chance.one_of(&NAMES)
+    }
+
+    fn value(&mut self) -> Value {
+        self.values_made += 1;
+        Value::Int(self.values_made)
+    }
+
+    fn watch(&mut self, process: ProcessId) -> Call {
+        let prefix = &self.prefixes[self.chance.index(self.prefixes.len())];
+        let past = self
+            .newest
+            .saturating_sub(self.chance.below(REWIND_MAX))
+            .max(1);
+        let cursor = self
+            .cursors
+            .entry((process, prefix.clone()))
+            .or_insert(past);
+        if self.chance.percent(REWINDS) {
+            *cursor = past;
+        }
+        keyed(Function::Watch, prefix, Some((*cursor).into()))
+    }
+}
+
+impl Generator for Watchers {
+    fn next(&mut self, process: ProcessId, _now: Nanos) -> Call {
+        match Function::from_name(self.params.draw(&mut self.chance)) {
+            Function::Watch => self.watch(process),
+            Function::Batch => {
+                let changes =
+                    BTreeMap::from_iter((0..3).map(|_| (self.key().into(), self.value())));
+                let (key, value) = (None, Some(Value::Map(changes.into_iter().collect())));
+                Call {
+                    f: Function::Batch,
+                    key,
+                    value,
+                }
+            }
+            f => {
+                let value = (f == Function::Write).then(|| self.value());
+                keyed(f, &Value::str(&self.key()), value)
+            }
+        }
+    }
+
+    fn observe(&mut self, process: ProcessId, call: &Call, ending: &Ending) {
+        let Ending::Ok(answer) = ending else { return };
+        let number = |value: &Option<Value>| value.as_ref().and_then(Value::to_u64).unwrap_or(0);
+        match (&call.f, &call.key) {
+            (Function::Watch, Some(prefix)) => {
+                let next = self.reads_on(number(&call.value), answer);
+                self.cursors
+                    .extend(next.map(|next| ((process, prefix.clone()), next)));
+            }
+            _ => self.newest = self.newest.max(number(&answer.result)),
+        }
+    }
+
+    fn final_keys(&self) -> &[Value] {
+        &self.prefixes
+    }
+
+    fn final_read(&self, prefix: &Value, from: u64) -> Call {
+        keyed(Function::Watch, prefix, Some(from.max(1).into()))
+    }
+
+    /// Behind the last event or bookmark, or at the oldest revision that a compaction has left.
+    fn reads_on(&self, from: u64, answer: &Answer) -> Option<u64> {
+        let next = match answer.result.as_ref()? {
+            Value::List(events) if let Some(Value::List(last)) = events.last() => {
+                last.first()?.to_u64()?.checked_add(1)?
+            }
+            Value::Map(compacted) => compacted.first()?.1.to_u64()?,
+            _ => return None,
+        };
+        (next > from && i64::try_from(next).is_ok()).then_some(next)
+    }
+}

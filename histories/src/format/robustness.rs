@@ -1,0 +1,357 @@
+//! The report of one of etcd's robustness tests, as a history of the model `watch`.
+//!
+//! Each client has the files `operations.json` and `watch.json`, with one JSON object after the
+//! other. Their fields are those of `tests/robustness/model` in etcd, and Go leaves out some that
+//! are zero or empty.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::jsonl::JsonSyntax;
+use crate::events::event::{Event, Kind, Process};
+use crate::events::recording::{Header, Recording};
+use crate::models::function::Function;
+use crate::models::table::Model;
+use crate::reading::strings::Strings;
+use crate::value::Value;
+
+/// Longer values stand in a report as their hashes.
+const HASHED_FROM: usize = 20;
+
+/// A change of each key; null removes it.
+type Changes = BTreeMap<Arc<str>, Value>;
+
+/// The history of the clients' files, each with its name. Its header names
+/// [what is not judged](Header::not_judged).
+///
+/// # Errors
+/// Names the file and the line of a record that is malformed, or of a request whose effect is
+/// unknown: without it, correct events would seem to come from nowhere.
+pub fn read_etcd_report(files: &[(String, String)]) -> Result<Recording, String> {
+    let (mut report, mut strings) = (Robustness::default(), Strings::default());
+    for (name, text) in files {
+        let (mut syntax, mut line) = (JsonSyntax::new(text, &mut strings), 1);
+        let mut start = 0;
+        while syntax.next().is_some() {
+            line += memchr::memchr_iter(b'\n', &text.as_bytes()[start..syntax.at]).count();
+            (start, report.place) = (syntax.at, format!("{name}:{line}"));
+            let record = syntax.value().map_err(|it| it.problem.to_string());
+            let taken = record.and_then(|record| match name.ends_with("watch.json") {
+                true => report.watch(GoJson(&record)),
+                false => report.request(GoJson(&record)),
+            });
+            taken.map_err(|problem| format!("{}: {problem}", report.place))?;
+        }
+    }
+    Ok(report.finish())
+}
+
+/// A part of a record. One that is missing is null.
+#[derive(Clone, Copy)]
+struct GoJson<'a>(&'a Value);
+
+impl<'a> GoJson<'a> {
+    fn at(self, name: &str) -> Self {
+        let found = match self.0 {
+            Value::Map(fields) => fields.iter().find(|it| *it.0 == *name),
+            _ => None,
+        };
+        GoJson(found.map_or(&Value::Null, |it| &it.1))
+    }
+
+    fn items(self) -> impl Iterator<Item = GoJson<'a>> + Clone {
+        let items = match self.0 {
+            Value::List(items) => &items[..],
+            _ => &[],
+        };
+        items.iter().map(GoJson)
+    }
+
+    fn text(self) -> Arc<str> {
+        match self.0 {
+            Value::Str(text) => Arc::clone(text),
+            _ => "".into(),
+        }
+    }
+
+    fn is_set(self) -> bool {
+        !matches!(self.0, Value::Null | Value::Bool(false) | Value::Int(0))
+            && !matches!(self.0, Value::Str(text) if text.is_empty())
+    }
+
+    fn number(self, name: &str) -> Result<u64, String> {
+        let missing = || format!("`{name}` is missing or negative");
+        self.at(name).0.to_u64().ok_or_else(missing)
+    }
+
+    /// A value, or its 32-bit FNV-1a hash. The puts of a transaction are recorded without hashing.
+    fn stored(self) -> Value {
+        let step = |hash: u32, byte: u8| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+        match self.at("Value").text() {
+            _ if self.at("Hash").is_set() => self.at("Hash").0.clone(),
+            text if text.len() < HASHED_FROM => Value::Str(text),
+            text => Value::Int(text.bytes().fold(0x811c_9dc5, step).into()),
+        }
+    }
+}
+
+/// An operation of the history.
+struct Translated {
+    /// Without one, it gets a process of its own.
+    process: Option<u64>,
+    times: [u64; 2],
+    call: Event,
+    ending: Kind,
+    answer: Option<Value>,
+    /// The lease that it revokes.
+    revokes: Option<Value>,
+}
+
+#[derive(Default)]
+struct Robustness {
+    /// The file and the line of the present record.
+    place: String,
+    operations: Vec<Translated>,
+    /// The keys that were put with each lease.
+    leased: BTreeMap<Value, BTreeSet<Arc<str>>>,
+    /// How often each thing is not judged, and where first.
+    unjudged: BTreeMap<&'static str, (u64, String)>,
+}
+
+impl Robustness {
+    fn pass_over(&mut self, what: &'static str) {
+        let first = || (0, self.place.clone());
+        self.unjudged.entry(what).or_insert_with(first).0 += 1;
+    }
+
+    /// Adds an operation whose outcome is unknown so far.
+    fn begin(&mut self, f: Function, times: [u64; 2]) -> &mut Translated {
+        let mut call = Event::new(Process::Client(0), Kind::Invoke, f);
+        call.extra = Some([("from".into(), Value::str(&self.place))].into());
+        self.operations.push(Translated {
+            process: None,
+            times,
+            call,
+            ending: Kind::Info,
+            answer: None,
+            revokes: None,
+        });
+        self.operations.last_mut().expect("just pushed")
+    }
+
+    fn request(&mut self, record: GoJson<'_>) -> Result<(), String> {
+        let (input, output) = (record.at("Input"), record.at("Output"));
+        let (client, called) = (record.number("ClientId")?, record.number("Call")?);
+        let has_error = output.at("Error").is_set() || output.at("ClientError").is_set();
+        let times = match has_error {
+            true => [called, called],
+            false => [called, record.number("Return")?.max(called)],
+        };
+        let output = Some(output).filter(|_| !has_error);
+        match &*input.at("Type").text() {
+            "range" => return self.range(input.at("Range"), output, client, times),
+            "txn" => return self.transaction(input.at("Txn"), output, client, times),
+            "leaseRevoke" => {
+                self.pass_over("revocations of leases, which may remove any of their keys");
+                let lease = input.at("LeaseRevoke").at("LeaseID").0.clone();
+                self.begin(Function::Batch, times).revokes = Some(lease);
+            }
+            "leaseGrant" => self.pass_over("grants of leases"),
+            "compact" => self.pass_over("compactions"),
+            "defragment" => self.pass_over("defragmentations"),
+            other => return Err(format!("a request of type {other:?} cannot be judged")),
+        }
+        Ok(())
+    }
+
+    fn range(
+        &mut self,
+        range: GoJson<'_>,
+        output: Option<GoJson<'_>>,
+        client: u64,
+        times: [u64; 2],
+    ) -> Result<(), String> {
+        let Some(output) = output.filter(|_| !range.at("KeysOnly").is_set()) else {
+            self.pass_over("ranges that failed, or asked only for keys");
+            return Ok(());
+        };
+        let (start, found) = (range.at("Start").text(), output.at("Range").at("KVs"));
+        let behind = |key: Arc<str>| Value::str(&format!("{key}\0"));
+        let limit = range.number("Limit").ok().filter(|it| *it > 0);
+        let is_cut = limit.is_some_and(|it| found.items().count() as u64 >= it);
+        let end = match (&*range.at("End").text(), found.items().last()) {
+            ("", _) => behind(Arc::clone(&start)),
+            (_, Some(last)) if is_cut => behind(last.at("Key").text()),
+            ("\0", _) => Value::Null,
+            (end, _) => Value::str(end),
+        };
+        let mut listed = Vec::new();
+        for it in found.items() {
+            let (key, value) = (Value::Str(it.at("Key").text()), it.at("Value").stored());
+            listed.push(Value::list([it.number("ModRevision")?.into(), key, value]));
+        }
+        let past = range.number("Revision").ok().filter(|it| *it > 0);
+        if past.is_none() {
+            listed.push(Value::list([output.number("Revision")?.into()]));
+        }
+        let read = self.begin(Function::Read, times);
+        read.call.key = Some(Value::list([Value::Str(start), end]));
+        read.call.value = past.map(Value::from);
+        (read.process, read.ending, read.answer) =
+            (Some(client), Kind::Ok, Some(Value::list(listed)));
+        Ok(())
+    }
+
+    fn transaction(
+        &mut self,
+        txn: GoJson<'_>,
+        output: Option<GoJson<'_>>,
+        client: u64,
+        times: [u64; 2],
+    ) -> Result<(), String> {
+        let branches = [txn.at("OperationsOnSuccess"), txn.at("OperationsOnFailure")];
+        let Some(output) = output else {
+            for branch in branches {
+                let changes = self.changes(branch, None)?;
+                if !changes.is_empty() {
+                    update(self.begin(Function::Batch, times), changes);
+                }
+            }
+            return Ok(());
+        };
+        let (told, revision) = (output.at("Txn"), output.number("Revision")?);
+        let branch = branches[usize::from(told.at("Failure").is_set())];
+        if !told.is_set() || told.at("Results").items().count() != branch.items().count() {
+            return Err("the transaction has not one result for each operation".to_owned());
+        }
+        let changes = self.changes(branch, Some(told.at("Results")))?;
+        if changes.is_empty() {
+            self.pass_over("transactions that changed nothing");
+            return Ok(());
+        }
+        let reads = |it: GoJson<'_>| &*it.at("Type").text() == "range-operation";
+        if txn.at("Conditions").items().next().is_some() || branch.items().any(reads) {
+            self.pass_over("the conditions and ranges of transactions, whose changes are judged");
+        }
+        let it = self.begin(Function::Batch, times);
+        (it.process, it.ending, it.answer) = (Some(client), Kind::Ok, Some(revision.into()));
+        update(it, changes);
+        Ok(())
+    }
+
+    /// What a branch of a transaction changed, or without its `results` may have changed.
+    fn changes(
+        &mut self,
+        branch: GoJson<'_>,
+        results: Option<GoJson<'_>>,
+    ) -> Result<Changes, String> {
+        let (mut changes, mut results) =
+            (Changes::new(), results.into_iter().flat_map(GoJson::items));
+        for step in branch.items() {
+            let (put, result) = (step.at("Put"), results.next());
+            match &*step.at("Type").text() {
+                "put-operation" => {
+                    changes.insert(put.at("Key").text(), put.at("Value").stored());
+                    let leased = self.leased.entry(put.at("LeaseID").0.clone());
+                    leased.or_default().insert(put.at("Key").text());
+                }
+                "delete-operation" if result.is_none_or(|it| it.at("Deleted").is_set()) => {
+                    changes.insert(step.at("Delete").at("Key").text(), Value::Null);
+                }
+                "delete-operation" | "range-operation" => {}
+                other => return Err(format!("an operation of type {other:?} cannot be judged")),
+            }
+        }
+        Ok(changes)
+    }
+
+    /// A report does not say when a watch was opened, so it begins with its first response.
+    fn watch(&mut self, record: GoJson<'_>) -> Result<(), String> {
+        let (request, responses) = (record.at("Request"), record.at("Responses").items());
+        let from = Some(request.number("Revision")?).filter(|it| *it > 0);
+        let (mut listed, mut times) = (Vec::new(), None::<[u64; 2]>);
+        for response in responses.filter(|it| !it.at("Error").is_set()) {
+            let time = response.number("Time")?;
+            times = Some([times.map_or(time, |it| it[0].min(time)), time]);
+            let mut reached = None;
+            for event in response.at("Events").items() {
+                let value = match &*event.at("Type").text() {
+                    "put-operation" => event.at("Value").stored(),
+                    "delete-operation" => Value::Null,
+                    other => return Err(format!("an event of type {other:?} cannot be judged")),
+                };
+                let (revision, key) = (event.number("Revision")?, event.at("Key").text());
+                listed.push(Value::list([revision.into(), Value::Str(key), value]));
+                reached = Some(revision);
+                if event.at("IsCreate").is_set() || event.at("PrevValue").is_set() {
+                    self.pass_over("`IsCreate` and `PrevValue` of events");
+                }
+            }
+            if response.at("IsProgressNotify").is_set() {
+                reached = Some(response.number("Revision")?);
+            }
+            listed.extend(reached.map(|it| Value::list([it.into()])));
+        }
+        let Some(times) = times else {
+            self.pass_over("watches that received nothing");
+            return Ok(());
+        };
+        let key = request.at("Key").text();
+        let watch = self.begin(Function::Watch, times);
+        watch.call.key = Some(match request.at("WithPrefix").is_set() {
+            true => Value::Str(key),
+            false => Value::list([Value::str(&key), Value::str(&format!("{key}\0"))]),
+        });
+        watch.call.value = from.map(Value::from);
+        (watch.ending, watch.answer) = (Kind::Ok, Some(Value::list(listed)));
+        Ok(())
+    }
+
+    fn finish(self) -> Recording {
+        let known = self.operations.iter().filter_map(|it| it.process);
+        let (mut last, mut events) = (known.max().unwrap_or(0), Vec::new());
+        for mut it in self.operations {
+            if let Some(lease) = &it.revokes {
+                let keys = self.leased.get(lease).into_iter().flatten();
+                update(
+                    &mut it,
+                    keys.map(|key| (Arc::clone(key), Value::Null)).collect(),
+                );
+            }
+            last = last.wrapping_add(it.process.is_none().into());
+            let mut call = it.call;
+            (call.process, call.time) = (
+                Process::Client(it.process.unwrap_or(last)),
+                Some(it.times[0]),
+            );
+            let mut end = call.clone();
+            (end.kind, end.time, end.extra) = (it.ending, Some(it.times[1]), None);
+            match call.f == Function::Read && call.value.is_none() {
+                true => end.value = it.answer,
+                false => end.result = it.answer,
+            }
+            events.extend([call, end]);
+        }
+        let mut recording = Recording::from_events(Header::default(), events);
+        recording.sort_by_time();
+        for (event, index) in recording.events.iter_mut().zip(0..) {
+            event.index = index;
+        }
+        let unjudged = self.unjudged.iter().map(|(what, (times, first))| {
+            Value::str(&format!("{what} ({times}, the first at {first})"))
+        });
+        recording.header.model = Some(Model::Watch);
+        recording.header.set("not-judged", Value::list(unjudged));
+        recording
+    }
+}
+
+/// Makes an operation the plainest call that has these changes.
+fn update(operation: &mut Translated, changes: Changes) {
+    let call = &mut operation.call;
+    (call.f, call.key, call.value) = match &Vec::from_iter(changes)[..] {
+        [(key, Value::Null)] => (Function::Remove, Some(Value::str(key)), None),
+        [(key, value)] => (Function::Write, Some(Value::str(key)), Some(value.clone())),
+        changes => (Function::Batch, None, Some(Value::Map(changes.into()))),
+    };
+}
