@@ -40,10 +40,10 @@ pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason>
             let it = Excerpt::of(history, "source of ids", &[first, op]);
             let headline = format!(
                 "{} was given the id {} at {}, but {} was given the same id {}",
-                it.who(op),
+                it.process(op),
                 short(&id),
                 it.began(op),
-                it.who(first),
+                it.process(first),
                 it.returned(first)
             );
             it.told(headline)
@@ -66,7 +66,7 @@ pub(super) fn inspect_echoes(inspection: &mut Inspection<'_>) -> Result<(), Reas
             let it = Excerpt::of(history, "service", &[op]);
             let headline = format!(
                 "{} asked for an echo of {} at {}, but was answered {}",
-                it.who(op),
+                it.process(op),
                 short(&history.values().get(row.argument)),
                 it.began(op),
                 short(&answer(history, op))

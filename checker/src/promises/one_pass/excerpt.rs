@@ -45,7 +45,7 @@ impl Excerpt {
     }
 
     /// "p3".
-    pub(super) fn who(&self, op: u32) -> String {
+    pub(super) fn process(&self, op: u32) -> String {
         self.words().process(self.place(op))
     }
 

@@ -242,7 +242,11 @@ impl LockHolds<'_> {
         others.sort_unstable_by_key(|it| it.acquire);
         let spans = others.iter().chain([&new]).map(|it| (it.first, it.last));
         let it = self.excerpt(&spans.collect::<Vec<_>>(), new.acquire);
-        let names: Vec<String> = others.iter().take(5).map(|at| it.who(at.acquire)).collect();
+        let names: Vec<String> = others
+            .iter()
+            .take(5)
+            .map(|at| it.process(at.acquire))
+            .collect();
         let what = match others.len() {
             _ if self.is_reentrant => format!("{} still held it", names[0]),
             1 => format!("{} still held its only permit", names[0]),
@@ -252,9 +256,9 @@ impl LockHolds<'_> {
             ),
             all => format!("all its {all} permits were still held"),
         };
-        let (who, lock) = (it.who(new.acquire), it.it(new.acquire));
+        let (process, lock) = (it.process(new.acquire), it.it(new.acquire));
         let headline = format!(
-            "{who} acquired {lock} {}, but {what}",
+            "{process} acquired {lock} {}, but {what}",
             it.returned(new.acquire)
         );
         it.told(headline)
@@ -262,9 +266,9 @@ impl LockHolds<'_> {
 
     fn stray_release(&self, first: u32, op: u32) -> Counterexample {
         let it = self.excerpt(&[(first, op)], op);
-        let (who, lock, when) = (it.who(op), it.it(op), it.began(op));
+        let (process, lock, when) = (it.process(op), it.it(op), it.began(op));
         it.told(format!(
-            "{who} released {lock} at {when}, but had already released it as often as it had \
+            "{process} released {lock} at {when}, but had already released it as often as it had \
              acquired it"
         ))
     }
@@ -278,7 +282,7 @@ impl LockHolds<'_> {
             true => "no other process can have held it then",
             false => "it had a free permit all the while",
         };
-        let (who, lock, when) = (it.who(op), it.it(op), it.began(op));
-        it.told(format!("{who} was refused {lock} at {when}, but {why}"))
+        let (process, lock, when) = (it.process(op), it.it(op), it.began(op));
+        it.told(format!("{process} was refused {lock} at {when}, but {why}"))
     }
 }

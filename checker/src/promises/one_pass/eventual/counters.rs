@@ -129,7 +129,7 @@ fn wrong_sum(it: &KeyHistory<'_>, read: u32, added: i128, ends: &CounterEnds) ->
     let headline = format!(
         "{}'s final read of {} returned {value} at {}, but the acknowledged additions make it \
          {}{unknown}",
-        excerpt.who(read),
+        excerpt.process(read),
         excerpt.it(read),
         excerpt.began(read),
         ends.sure

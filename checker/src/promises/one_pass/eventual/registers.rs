@@ -94,10 +94,10 @@ fn said(history: &CompactHistory, read: u32) -> String {
 
 fn invented(history: &CompactHistory, read: u32) -> Counterexample {
     let it = Excerpt::of(history, "register", &[read]);
-    let (who, register, when) = (it.who(read), it.it(read), it.began(read));
+    let (process, register, when) = (it.process(read), it.it(read), it.began(read));
     let value = said(history, read);
     it.told(format!(
-        "{who} read {value} from {register} at {when}, but no write that may have taken effect \
+        "{process} read {value} from {register} at {when}, but no write that may have taken effect \
          has that value"
     ))
 }
@@ -107,11 +107,11 @@ fn forgotten(history: &CompactHistory, write: u32, read: u32) -> Counterexample 
     let value: Value = history.values().get(written(history, write));
     let headline = format!(
         "{}'s final read of {} returned the initial value {} at {}, but {} had written {} {}",
-        it.who(read),
+        it.process(read),
         it.it(read),
         said(history, read),
         it.began(read),
-        it.who(write),
+        it.process(write),
         short(&value),
         it.returned(write)
     );
@@ -123,7 +123,7 @@ fn diverged(history: &CompactHistory, shown: &[u32], one: u32, other: u32) -> Co
     let read = |op| {
         format!(
             "{} read {} at {}",
-            it.who(op),
+            it.process(op),
             said(history, op),
             it.began(op)
         )

@@ -348,9 +348,9 @@ impl SetInspector {
             Some(_) => "no add of it can have taken effect",
             None => "no process added it",
         };
-        let (who, set, when) = (excerpt.who(read), excerpt.it(read), excerpt.began(read));
+        let (process, set, when) = (excerpt.process(read), excerpt.it(read), excerpt.began(read));
         excerpt.told(format!(
-            "{who} found {} in {set} at {when}, but {why}",
+            "{process} found {} in {set} at {when}, but {why}",
             short(value)
         ))
     }
@@ -375,14 +375,14 @@ impl SetInspector {
                 };
                 format!(
                     "{} had {verb} it {}",
-                    excerpt.who(proof),
+                    excerpt.process(proof),
                     excerpt.returned(proof)
                 )
             }
         };
-        let (who, set, when) = (excerpt.who(read), excerpt.it(read), excerpt.began(read));
+        let (process, set, when) = (excerpt.process(read), excerpt.it(read), excerpt.began(read));
         excerpt.told(format!(
-            "{} is missing from {who}'s {which} read of {set} at {when}, but {why}",
+            "{} is missing from {process}'s {which} read of {set} at {when}, but {why}",
             short(&value)
         ))
     }
@@ -409,10 +409,10 @@ impl SetInspector {
             "{} is in {}'s final read of {} at {}, but {} had removed it {}, and no process added \
              it again",
             short(&value),
-            excerpt.who(read),
+            excerpt.process(read),
             excerpt.it(read),
             excerpt.began(read),
-            excerpt.who(removal),
+            excerpt.process(removal),
             excerpt.returned(removal)
         );
         excerpt.told(headline)
@@ -426,10 +426,10 @@ impl SetInspector {
         let headline = format!(
             "the final reads of {} disagree: {} found {} in it at {}, and {} did not at {}",
             excerpt.it(with),
-            excerpt.who(with),
+            excerpt.process(with),
             short(&value),
             excerpt.began(with),
-            excerpt.who(element.absent),
+            excerpt.process(element.absent),
             excerpt.began(element.absent)
         );
         excerpt.told(headline)

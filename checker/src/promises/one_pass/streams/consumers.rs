@@ -155,9 +155,9 @@ fn jump(
         }
         None => "the poll went backwards".to_owned(),
     };
-    let (who, stream, when) = (it.who(poll), streams.called(stream), it.began(poll));
+    let (process, stream, when) = (it.process(poll), streams.called(stream), it.began(poll));
     it.told(format!(
-        "{who} was given offset {offset} of {stream} at {when}, {from}: {fault}"
+        "{process} was given offset {offset} of {stream} at {when}, {from}: {fault}"
     ))
 }
 
@@ -170,7 +170,7 @@ fn sent_backwards(streams: &StreamContents<'_>, earlier: u32, later: u32) -> Cou
     let offset = |op: u32| history.values().get(row(history, op).answer);
     let headline = format!(
         "{}'s send to {} at {} got offset {}, but its earlier send had got offset {} {}",
-        it.who(later),
+        it.process(later),
         streams.called(stream),
         it.began(later),
         offset(later),

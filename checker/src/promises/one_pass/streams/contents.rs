@@ -244,8 +244,8 @@ impl<'a> StreamContents<'a> {
     /// "p1 sent" or "p1 polled".
     pub(super) fn deed(&self, excerpt: &Excerpt, op: u32) -> String {
         match row(self.history, op).action {
-            Action::Send => format!("{} sent", excerpt.who(op)),
-            _ => format!("{} polled", excerpt.who(op)),
+            Action::Send => format!("{} sent", excerpt.process(op)),
+            _ => format!("{} polled", excerpt.process(op)),
         }
     }
 
@@ -255,9 +255,9 @@ impl<'a> StreamContents<'a> {
             true => "its send had failed",
             false => "no process sent it",
         };
-        let (who, stream, when) = (it.who(poll), self.called(at.0), it.began(poll));
+        let (process, stream, when) = (it.process(poll), self.called(at.0), it.began(poll));
         it.told(format!(
-            "{who} polled {} at offset {} of {stream} at {when}, but {why}",
+            "{process} polled {} at offset {} of {stream} at {when}, but {why}",
             short(message),
             at.1
         ))

@@ -103,10 +103,10 @@ fn cut_off(
     let it = streams.excerpt(stream, &[(send, &[]), (poll, &[])], Some(poll));
     let headline = format!(
         "{}'s final poll of {} found nothing from offset {from} on at {}, but {} had sent {} {}",
-        it.who(poll),
+        it.process(poll),
         streams.called(stream),
         it.began(poll),
-        it.who(send),
+        it.process(send),
         sent(streams, send),
         it.returned(send)
     );
@@ -122,11 +122,11 @@ fn passed_over(
     let it = streams.excerpt(stream, &[(send, &[]), (poll, &[offset])], None);
     let headline = format!(
         "{} sent {} of {} {}, but no poll ever returned it, although {} polled offset {offset}",
-        it.who(send),
+        it.process(send),
         sent(streams, send),
         streams.called(stream),
         it.returned(send),
-        it.who(poll)
+        it.process(poll)
     );
     it.told(headline)
 }
@@ -177,7 +177,7 @@ fn overcommitted(
     let headline = format!(
         "{} was told at {} that {} was committed up to offset {told}, but no commit covers {}, \
          which a consumer would skip",
-        it.who(op),
+        it.process(op),
         it.began(op),
         streams.called(stream),
         streams.message_at((stream, offset))

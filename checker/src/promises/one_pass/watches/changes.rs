@@ -204,12 +204,12 @@ impl<'a> StoreChanges<'a> {
             _ => "no update can have made that change".to_owned(),
         };
         let it = excerpt(history, &shown, &revisions, None);
-        let (who, when) = (
+        let (did, when) = (
             deed(history, &it, last.shown_by),
             it.returned(last.shown_by),
         );
         it.told(format!(
-            "{who} revision {} with {} {when}, but {why}",
+            "{did} revision {} with {} {when}, but {why}",
             last.revision,
             named(&last.change)
         ))
@@ -232,11 +232,11 @@ fn clash(one: &Revised, other: &Revised, inspection: &mut Inspection<'_>) {
         both.order_by(|it| row(history, it.shown_by).returned);
         let it = excerpt(history, &both.map(|it| it.shown_by), &[revision], None);
         let [one, other] = both.map(|shown| {
-            let (who, when) = (
+            let (did, when) = (
                 deed(history, &it, shown.shown_by),
                 it.returned(shown.shown_by),
             );
-            format!("{who} it with {} {when}", named(&shown.change))
+            format!("{did} it with {} {when}", named(&shown.change))
         });
         it.told(format!(
             "revision {revision} holds two different updates: {one}, and {other}"

@@ -101,7 +101,7 @@ pub(super) fn deed(history: &CompactHistory, excerpt: &Excerpt, op: u32) -> Stri
         Action::Read => "read",
         _ => "made",
     };
-    format!("{} {verb}", excerpt.who(op))
+    format!("{} {verb}", excerpt.process(op))
 }
 
 fn predicate(words: &Words<'_>, op: usize) -> Option<String> {

@@ -115,9 +115,9 @@ fn misplaced(
             .as_ref()
             .map_or_else(|| "a bookmark".to_owned(), named);
         let it = excerpt(history, &[op], &[other, revision], None);
-        let (who, when) = (deed(history, &it, op), it.returned(op));
+        let (did, when) = (deed(history, &it, op), it.returned(op));
         it.told(format!(
-            "{who} revision {revision} with {what} {when}, but {why}"
+            "{did} revision {revision} with {what} {when}, but {why}"
         ))
     });
 }
@@ -210,10 +210,10 @@ fn gap(
             }
             _ => format!("came to revision {}", next.revision),
         };
-        let (who, shown) = (it.who(op), deed(history, &it, missed.shown_by));
+        let (process, shown) = (it.process(op), deed(history, &it, missed.shown_by));
         let (when, shown_at) = (it.returned(op), it.returned(missed.shown_by));
         it.told(format!(
-            "{who} watched from revision {} and {how} {when}, but missed {}; {shown} revision \
+            "{process} watched from revision {} and {how} {when}, but missed {}; {shown} revision \
              {revision} {shown_at}",
             watch.first,
             named(&missed.change)
@@ -288,9 +288,9 @@ fn check_read(
             ),
             None => "it had not been written by then".to_owned(),
         };
-        let (who, when) = (it.who(op), it.began(op));
+        let (process, when) = (it.process(op), it.began(op));
         it.told(format!(
-            "{who} read revision {revision} at {when} and found {found}, but {why}"
+            "{process} read revision {revision} at {when} and found {found}, but {why}"
         ))
     });
 }
