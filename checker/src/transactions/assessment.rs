@@ -93,6 +93,8 @@ pub struct Contradiction {
     pub evidence: Counterexample,
     /// What the keys of the erased history start as, unless null stands for that.
     pub first_values: FirstValues,
+    /// Whether it may keep its level if keys are deleted as in SQL.
+    pub(super) rests_on_deletes: bool,
 }
 
 /// That one transaction must come before another.

@@ -136,6 +136,7 @@ fn contradiction(audits: &[Audit], count: usize, question: &Question) -> Option<
     };
     Some(Contradiction {
         first_values: testimony_history::FirstValues::new(),
+        rests_on_deletes: false,
         levels: WEAKEST.to_vec(),
         name,
         anomalies: vec![name.replace(' ', "-")],

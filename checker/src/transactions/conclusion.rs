@@ -54,13 +54,11 @@ pub(super) fn conclude(
     let shown: Vec<Level> = weakest.into_iter().chain(others).collect();
     match contradictions(ladder, &shown, budget) {
         Ok(found) => assessment.contradictions = found,
-        Err(problem) => {
-            let nothing = Assessment {
-                asked: worst,
-                ..Assessment::default()
-            };
-            return (undecided(Reason::EvidenceFailed(problem)), nothing);
-        }
+        Err(problem) => return withdrawn(Reason::EvidenceFailed(problem), worst),
+    }
+    let first = assessment.contradictions.first();
+    if let Some(doubt) = refuted.zip(first).and_then(|it| doubt(ladder, it)) {
+        return withdrawn(doubt, worst);
     }
     assessment.anomalies = anomalies(ladder, &assessment.contradictions);
     let verdict = match assessment
@@ -76,6 +74,29 @@ pub(super) fn conclude(
 
 fn undecided(reason: Reason) -> Verdict {
     Verdict::Undecided(Exhausted::because(reason))
+}
+
+/// Why a contradiction proves nothing about the levels that were asked for, if it does not.
+fn doubt(ladder: &Ladder<'_>, (asked, found): (Level, &Contradiction)) -> Option<Reason> {
+    let levels = ladder.question.levels.iter();
+    let mut broken = levels.filter(|it| ladder.standing(**it) == Standing::Broken);
+    (found.rests_on_deletes && broken.all(|it| oracle::minds_deletes(*it))).then(|| {
+        Reason::Reading(format!(
+            "{asked} is broken ({}) if each delete conflicts with all other writes of its key. In \
+             SQL it need not: a delete that finds no row writes nothing, and a row that is \
+             inserted again is another row. If your deletes do conflict, record them as \
+             [\"w\", key, null]",
+            found.name
+        ))
+    })
+}
+
+fn withdrawn(reason: Reason, asked: Option<Level>) -> (Verdict, Assessment) {
+    let nothing = Assessment {
+        asked,
+        ..Assessment::default()
+    };
+    (undecided(reason), nothing)
 }
 
 fn unrefuted(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {

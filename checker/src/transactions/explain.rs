@@ -20,6 +20,9 @@ use words::Account;
 /// A history with more steps is not searched for a cycle to tell.
 const STEPS_MAX: usize = 200;
 
+const AS_IN_SQL: &str = "This takes each delete for a write that conflicts with all other writes of \
+                         its key. In SQL that need not be so.";
+
 /// The contradiction, and its transactions.
 ///
 /// # Errors
@@ -46,6 +49,9 @@ pub(super) fn contradiction(
         dependencies,
     } = account(&columns, level);
     sentences.extend(words::circumstances(&columns));
+    let rests_on_deletes =
+        oracle::minds_deletes(level) && oracle::holds_as_in_sql(&first_values, &part, level);
+    sentences.extend(rests_on_deletes.then(|| AS_IN_SQL.to_owned()));
     let mut others = anomalies.clone();
     others.retain(|it| it.replace('-', " ").trim_end_matches('s') != name.trim_end_matches('s'));
     let known_as = format!(" ({})", others.join(", ")).replace(" ()", "");
@@ -78,6 +84,7 @@ pub(super) fn contradiction(
             dependencies,
             evidence,
             first_values,
+            rests_on_deletes,
         },
         part,
     ))

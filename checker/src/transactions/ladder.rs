@@ -10,8 +10,8 @@ use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Reason, Standing};
 
 /// A level that was not asked for gets so many steps, and so many more for each step of the
-/// history: it must not hold the verdict up.
-const GLANCE: (u64, u64) = (30_000_000, 200);
+/// history and for each of its absences: it must not hold the verdict up.
+const GLANCE: (u64, u64, u64) = (30_000_000, 200, 2_000);
 
 /// What is known of each level.
 pub(super) struct Ladder<'a> {
@@ -74,7 +74,10 @@ impl<'a> Ladder<'a> {
             [] => &levels[levels.len() - 1..],
             asked => asked,
         };
-        let glance = GLANCE.0 + GLANCE.1 * self.decider.history.all_steps().len() as u64;
+        let history = self.decider.history;
+        let glance = GLANCE.0
+            + GLANCE.1 * history.all_steps().len() as u64
+            + GLANCE.2 * history.absences().len() as u64;
         // Sessions and real time narrow a search, so a stronger form is often the easier one.
         let helps = |it: &&Level| {
             let is_form = |of: &Level| it.rule() == of.rule() && it.implies(*of);

@@ -20,6 +20,9 @@ const TRIES: u32 = 120_000;
 /// More transactions get only a short try: either they are nearly in one order, or it is hopeless.
 const FEW: usize = 12;
 
+/// With more deletes, it is taken for granted that some way to read them keeps the level.
+const DELETES_MAX: usize = 6;
+
 /// Whether the transactions, in the order of their calls, keep a level; `None` if they have too
 /// many orders.
 pub fn holds(transactions: &[Transaction], level: Level) -> Option<bool> {
@@ -28,6 +31,45 @@ pub fn holds(transactions: &[Transaction], level: Level) -> Option<bool> {
 
 /// The same for keys with first values.
 pub fn holds_from(first: &FirstValues, transactions: &[Transaction], level: Level) -> Option<bool> {
+    search(first, transactions, level, &[])
+}
+
+/// Whether a level can be broken by a write that leaves its key as it was, or by two writers that
+/// overlap.
+pub(super) fn minds_deletes(level: Level) -> bool {
+    let rule = level.rule();
+    rule != Rule::Serializable
+        && (rule.implies(Rule::MonotonicView) || rule == Rule::ConsistentView)
+}
+
+/// Whether the transactions keep a level if keys are deleted as in SQL: a delete that finds no row
+/// only reads, and a row that is inserted again is another row, so its writers need not conflict.
+pub(super) fn holds_as_in_sql(first: &FirstValues, all: &[Transaction], level: Level) -> bool {
+    let micros = all.iter().flat_map(|it| &it.input);
+    let deletes = micros.filter(|it| it.verb == Verb::Delete);
+    let keys: Vec<&Value> = deletes.map(|it| &it.key).collect();
+    let holds = |idle: u32| {
+        let mut all = all.to_vec();
+        let micros = all.iter_mut().flat_map(|it| &mut it.input);
+        let deletes = micros.filter(|it| it.verb == Verb::Delete).zip(0..);
+        for (delete, _) in deletes.filter(|it| idle >> it.1 & 1 == 1) {
+            delete.verb = Verb::Read;
+        }
+        search(first, &all, level, &keys) != Some(false)
+    };
+    match keys.len() {
+        0 => false,
+        count => count > DELETES_MAX || (0..1 << count).any(holds),
+    }
+}
+
+/// Writers of the keys in `free` may overlap at any level.
+fn search(
+    first: &FirstValues,
+    transactions: &[Transaction],
+    level: Level,
+    free: &[&Value],
+) -> Option<bool> {
     if transactions.len() > Subset::BITS as usize {
         return None;
     }
@@ -38,6 +80,7 @@ pub fn holds_from(first: &FirstValues, transactions: &[Transaction], level: Leve
     let mut oracle = Oracle {
         all: transactions,
         first,
+        free,
         micros,
         statements,
         level,
@@ -100,6 +143,7 @@ fn by_rows(of: &Transaction, all: &[Transaction], first: &FirstValues) -> Vec<(M
 struct Oracle<'a> {
     all: &'a [Transaction],
     first: &'a FirstValues,
+    free: &'a [&'a Value],
     micros: Vec<Vec<Micro>>,
     /// For each of the micro-operations: the recorded one that it is a part of.
     statements: Vec<Vec<usize>>,
@@ -281,7 +325,8 @@ impl Oracle<'_> {
         let (rule, micros) = (self.level.rule(), &self.micros[next]);
         let direct = saw | self.earlier(&|it| self.precedes(it, next));
         let overwritten = self.earlier(&|it| {
-            let mut writes = micros.iter().filter(|micro| !micro.verb.reads());
+            let writes = micros.iter().filter(|micro| !micro.verb.reads());
+            let mut writes = writes.filter(|write| !self.free.contains(&&write.key));
             writes.any(|write| !written(&self.micros[it], &write.key).is_empty())
         });
         let with_pasts = |set: Subset| {

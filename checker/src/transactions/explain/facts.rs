@@ -1,7 +1,7 @@
 //! Every dependency of an erased history, each with the sentence that shows it.
 
 use testimony_history::compact::transactions::{NONE, Step};
-use testimony_history::{Level, Precedence, Rule, Verb};
+use testimony_history::{Level, Precedence, Rule, Value, Verb};
 
 use super::words::{did, key, t, value, wrote};
 use crate::spec::explanation::Why;
@@ -149,8 +149,8 @@ impl<'a> Facts<'a> {
         let history = self.versions.history;
         let (writer, new) = (t(self.writer(write)), value(&history.value(write.version)));
         let found = did(history, reader, read);
-        match write.verb() {
-            Verb::Delete => format!("{found}, which {writer} deleted afterwards"),
+        match history.value(write.version) {
+            Value::Null => format!("{found}, which {writer} deleted afterwards"),
             _ => format!("{found}, which {writer} overwrote with {new}"),
         }
     }

@@ -51,7 +51,7 @@ pub(super) fn wrote(history: &Transactions, write: Step) -> String {
     match write.verb() {
         Verb::Append => format!("{writer} appended {what} to {key}"),
         Verb::Insert => format!("{writer} inserted {what} at {key}"),
-        Verb::Delete => format!("{writer} deleted {key}"),
+        _ if history.value(write.version) == Value::Null => format!("{writer} deleted {key}"),
         _ => format!("{writer} wrote {what} to {key}"),
     }
 }

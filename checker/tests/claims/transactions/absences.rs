@@ -6,7 +6,7 @@ use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::transactions::{Follower, Standing, check, oracle};
-use testimony_checker::{Budget, ConfirmedBy, StreamVerdict, Verdict};
+use testimony_checker::{Budget, ConfirmedBy, Reason, StreamVerdict, Verdict};
 use testimony_history::{
     Conventions, FirstValues, Format, Header, Kind, Level, Micro, Model, Precedence, ReadOptions,
     Recording, Transactions, Value, Verb, read, read_by,
@@ -136,6 +136,11 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
         ) {
             (Verdict::Linearizable(_), Standing::Holds)
             | (Verdict::Illegal(_), Standing::Broken) => {}
+            (Verdict::Undecided(why), Standing::Broken)
+                if matches!(why.reason, Reason::Reading(_)) =>
+            {
+                assert!(shown().contains("delete") && !level.implies(Level::RepeatableRead));
+            }
             other => panic!("{level}: {other:?}, {}", shown()),
         }
         for found in &assessment.contradictions {
@@ -152,6 +157,30 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
         open += usize::from(history.has_open_reads());
     }
     assert!(open >= 40 && names.len() >= 8, "too tame: {open} {names:?}");
+}
+
+#[test]
+fn a_delete_of_nothing_need_not_conflict_under_snapshot_isolation() {
+    let verdict = |delete: &str, levels: &[Level]| {
+        let text = format!(
+            "{{:process 0 :type :ok :value [[:r :a nil] [:w :b 1] {delete}]}}
+             {{:process 1 :type :ok :value [[:r :b nil] [:w :a 1] [:insert :x 1]]}}"
+        );
+        let recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();
+        let history = Transactions::of_recording(&recording).unwrap();
+        check(&history, &asking(levels), &Budget::for_tests()).verdict
+    };
+    let levels = [Level::SnapshotIsolation, Level::Serializable];
+    let doubted = verdict("[:delete :x]", &levels[..1]);
+    assert!(matches!(doubted, Verdict::Undecided(why) if matches!(why.reason, Reason::Reading(_))));
+    assert!(matches!(
+        verdict("[:delete :x]", &levels),
+        Verdict::Illegal(_)
+    ));
+    assert!(matches!(
+        verdict("[:w :x nil]", &levels[..1]),
+        Verdict::Illegal(_)
+    ));
 }
 
 #[test]

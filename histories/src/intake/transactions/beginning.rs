@@ -4,7 +4,8 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::builder::Mistake;
 use super::rows::overwrites;
-use crate::compact::transactions::{Transaction, Transactions};
+use crate::compact::ValueId;
+use crate::compact::transactions::{NONE, Transaction, Transactions};
 use crate::events::recording::Header;
 use crate::models::micro::{FirstValues, Micro, Verb};
 use crate::operations::history::{Origin, Outcome};
@@ -18,7 +19,8 @@ impl Transactions {
     /// them and no delete explains that. O(n).
     pub fn assume_first_values(&mut self) -> Vec<(Value, Value)> {
         let suggested = self.suggested_first_values();
-        let has_deletes = self.steps.iter().any(|it| it.verb() == Verb::Delete);
+        let mut written = self.versions.iter().filter(|it| it.writer != NONE);
+        let has_deletes = written.any(|it| it.value == ValueId::NULL);
         let is_plain = !has_deletes && !self.has_predicates() && self.first_values.is_empty();
         if is_plain || suggested.is_empty() {
             self.start_as_suggested();

@@ -118,7 +118,7 @@ impl ColumnBuilder {
             self.nulled.entry(key).or_insert(self.current);
         }
         let version = self.fresh(ValueId::NULL, NONE);
-        self.push(Step::new(Verb::Delete, key, version));
+        self.push(Step::new(spelt, key, version));
         Ok(())
     }
 
