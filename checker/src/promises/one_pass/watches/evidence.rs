@@ -39,10 +39,13 @@ pub(super) fn excerpt(
     for op in of(Action::Read) {
         let answer = told(history, op);
         let keys = listed(&answer).filter(|it| revisions.contains(&it.revision));
-        let keys = match accused {
-            Some((read, key)) if read == op => vec![key],
-            _ => keys.filter_map(|it| Some(it.event?.0)).collect(),
-        };
+        let mut keys = Vec::from_iter(keys.filter_map(|it| Some(it.event?.0)));
+        if let Some((_, key)) = accused.filter(|it| it.0 == op) {
+            // A read that shows a part of an unacknowledged batch is the witness against itself.
+            let is_witness = shown.iter().filter(|it| **it == op).count() > 1;
+            keys.retain(|_| is_witness);
+            keys.push(key);
+        }
         let (start, end) = (keys.iter().min(), keys.iter().max());
         let is_within = |key| start <= Some(&key) && Some(&key) <= end;
         let kept = kept(&answer, &|it| it.event.is_none_or(|it| is_within(it.0)));

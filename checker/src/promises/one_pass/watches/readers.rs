@@ -280,17 +280,20 @@ fn check_read(
             || format!("no {key}"),
             |it| format!("{key} as of revision {}", it.revision),
         );
-        let why = match last {
-            Some(last) => format!(
-                "{} at revision {} was its last change",
-                named(&last.change),
-                last.revision
-            ),
-            None => "it had not been written by then".to_owned(),
-        };
+        let why = last_change(last);
         let (process, when) = (it.process(op), it.began(op));
         it.told(format!(
             "{process} read revision {revision} at {when} and found {found}, but {why}"
         ))
     });
+}
+
+fn last_change(last: Option<&Revised>) -> String {
+    match last {
+        Some(last) => {
+            let (change, revision) = (named(&last.change), last.revision);
+            format!("{change} at revision {revision} was its last change")
+        }
+        None => "it had not been written by then".to_owned(),
+    }
 }
