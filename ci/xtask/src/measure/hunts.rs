@@ -2,8 +2,11 @@
 //! protocol, and writes the results into the documentation. That takes hours, so it goes on from
 //! what the tables already count.
 
-use std::fmt;
+use std::num::NonZeroUsize;
+use std::panic::resume_unwind;
 use std::path::Path;
+use std::sync::Mutex;
+use std::{fmt, iter, thread};
 
 use anyhow::{Context, Result, ensure};
 use clap::{Args, ValueEnum};
@@ -45,6 +48,7 @@ const CORES: f64 = 2.0;
 /// How the planted bugs are hunted for one column of the table.
 struct Column {
     head: &'static str,
+    lab: &'static str,
     starts: u64,
     /// No further start is made once so many have found the bug.
     enough: u64,
@@ -56,6 +60,7 @@ struct Column {
 
 const SIMULATED: Column = Column {
     head: "simulator",
+    lab: "sim",
     starts: 10,
     enough: 10,
     limit: 30.0,
@@ -63,6 +68,7 @@ const SIMULATED: Column = Column {
 };
 const REAL: Column = Column {
     head: "real servers",
+    lab: "virtual",
     starts: 3,
     enough: 2,
     limit: 600.0,
@@ -87,6 +93,9 @@ pub(crate) struct Hunts {
     /// Forget what the tables count, as a change of the search demands.
     #[arg(long)]
     anew: bool,
+    /// How many hunts run at a time. The default is one for each core.
+    #[arg(long)]
+    jobs: Option<NonZeroUsize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -101,64 +110,81 @@ enum Part {
     RealCorrect,
 }
 
+/// A cell of a planted bug, or the row of a correct protocol. Each is measured on one core.
+enum Measurement {
+    Bug(&'static Column, String),
+    Correct(&'static str),
+    RealCorrect,
+}
+
 impl Hunts {
     /// Measures, and sets each cell as soon as it is known.
     pub(crate) fn write(&self) -> Result<()> {
         let program = toolbox::program()?;
-        let all = Part::value_variants();
-        for part in all
-            .iter()
-            .filter(|it| self.part.is_empty() || self.part.contains(it))
-        {
-            match part {
-                Part::Simulated | Part::Real => self.bugs(&program, *part == Part::Real)?,
-                Part::Correct => {
-                    for target in CORRECT {
-                        self.correct(&program, (target, "sim"), self.seeds, SIMULATED.runs)?;
-                    }
-                }
-                Part::RealCorrect => {
-                    self.correct(&program, ("raft", "virtual"), REAL_RUNS, REAL.runs)?;
-                }
-            }
-        }
-        Ok(())
+        let waiting = Mutex::new(self.measurements(&program)?.into_iter());
+        let next = || waiting.lock().ok()?.next();
+        let work = || iter::from_fn(next).try_for_each(|it| self.measure(&program, &it));
+        let jobs = self.jobs.map_or_else(thread::available_parallelism, Ok)?;
+        thread::scope(|scope| {
+            let workers = Vec::from_iter((0..jobs.get()).map(|_| scope.spawn(work)));
+            let mut ends = workers.into_iter().map(|it| it.join());
+            ends.try_for_each(|end| end.unwrap_or_else(|panic| resume_unwind(panic)))
+        })
     }
 
-    fn bugs(&self, program: &Path, is_real: bool) -> Result<()> {
-        let column = if is_real { &REAL } else { &SIMULATED };
+    fn measurements(&self, program: &Path) -> Result<Vec<Measurement>> {
+        let is_chosen = |part: &&Part| self.part.is_empty() || self.part.contains(part);
+        let mut all = Vec::new();
+        for part in Part::value_variants().iter().filter(is_chosen) {
+            match part {
+                Part::Simulated => all.extend(self.bugs(program, &SIMULATED)?),
+                Part::Real => all.extend(self.bugs(program, &REAL)?),
+                Part::Correct => all.extend(CORRECT.map(Measurement::Correct)),
+                Part::RealCorrect => all.push(Measurement::RealCorrect),
+            }
+        }
+        Ok(all)
+    }
+
+    fn bugs(&self, program: &Path, column: &'static Column) -> Result<Vec<Measurement>> {
         let targets = targets(program)?;
-        let targets = targets.iter().filter(|it| !is_real || it["name"] == "raft");
+        let is_hunted = |target: &&Value| column.lab == SIMULATED.lab || target["name"] == "raft";
+        let targets = targets.iter().filter(is_hunted);
         let bugs = targets.filter_map(|it| it["bugs"].as_array()).flatten();
         let is_chosen = |bug: &&str| self.bug.is_empty() || self.bug.iter().any(|it| it == bug);
-        let bugs = Vec::from_iter(bugs.filter_map(Value::as_str).filter(is_chosen));
+        let bugs = bugs.filter_map(Value::as_str).filter(is_chosen);
+        let bugs = Vec::from_iter(bugs.map(|bug| Measurement::Bug(column, bug.to_owned())));
         ensure!(!bugs.is_empty(), "there is no such planted bug");
-        for bug in bugs {
-            let lab = match is_real {
-                true if bug == NEEDS_POWER_LOSS => REAL_TIME_LAB,
-                true => "virtual",
-                false => "sim",
-            };
-            let row = format!("`{bug}`");
-            let mut starts = Starts::read(&self.known(&row, column.head)?);
-            while starts.made < self.starts.unwrap_or(column.starts) && starts.found < column.enough
-            {
-                let seed = (starts.made + 1) * SEEDS_APART;
-                starts.add(column.time_to_find(program, lab, bug, seed)?);
-                set(&row, column.head, &starts.to_string())?;
-            }
+        Ok(bugs)
+    }
+
+    fn measure(&self, program: &Path, measurement: &Measurement) -> Result<()> {
+        match measurement {
+            Measurement::Bug(column, bug) => self.bug(program, column, bug),
+            Measurement::Correct(target) => self.correct(program, &SIMULATED, target, self.seeds),
+            Measurement::RealCorrect => self.correct(program, &REAL, "raft", REAL_RUNS),
+        }
+    }
+
+    fn bug(&self, program: &Path, column: &Column, bug: &str) -> Result<()> {
+        let lab = match bug {
+            NEEDS_POWER_LOSS if column.lab == SIMULATED.lab => return Ok(()),
+            NEEDS_POWER_LOSS => REAL_TIME_LAB,
+            _ => column.lab,
+        };
+        let row = format!("`{bug}`");
+        let mut starts = Starts::read(&self.known(&row, column.head)?);
+        while starts.made < self.starts.unwrap_or(column.starts) && starts.found < column.enough {
+            let seed = (starts.made + 1) * SEEDS_APART;
+            starts.add(column.time_to_find(program, lab, bug, seed)?);
+            set(&row, column.head, &starts.to_string())?;
         }
         Ok(())
     }
 
-    /// Hunts a correct target until it has had so many `runs`, a `batch` at a time.
-    fn correct(
-        &self,
-        program: &Path,
-        (target, lab): (&str, &str),
-        runs: u64,
-        batch: u64,
-    ) -> Result<()> {
+    /// Hunts a correct target in the column's lab until it has had so many `runs`.
+    fn correct(&self, program: &Path, column: &Column, target: &str, runs: u64) -> Result<()> {
+        let (lab, batch) = (column.lab, column.runs);
         let (row, mut sums) = (format!("`{target}`, {lab} lab"), [0; COUNTS.len()]);
         for (sum, (column, _)) in sums.iter_mut().zip(COUNTS) {
             *sum = self.known(&row, column)?.parse().unwrap_or(0);
@@ -207,7 +233,7 @@ impl Column {
         while seconds < self.limit {
             let seed = (seed + runs).to_string();
             let words = ["--bug", bug, "--seed", &seed, "--runs", &count];
-            let mut words = [&words[..], &["--no-audit", "--jobs", "1"]].concat();
+            let mut words = [&words[..], &["--no-audit"]].concat();
             words.extend((bug == NEEDS_WATCHES).then_some("--workload=watch"));
             let (hunt, cpu_seconds) = hunt(program, lab, &words)?;
             seconds += match lab {
@@ -234,7 +260,7 @@ fn hunt(program: &Path, lab: &str, words: &[&str]) -> Result<(Value, f64)> {
         .display()
         .to_string();
     let fixed = ["hunt", "--json", "--no-shrink", "--lab", lab, "--out", &out];
-    let words = [&fixed[..], words].concat();
+    let words = [&fixed[..], &["--jobs", "1"], words].concat();
     let (answer, cpu_seconds) = toolbox::timed_output(program, &words)?;
     let sum = serde_json::from_str(&answer.stdout);
     let failed = || format!("`testimony {}` failed", words.join(" "));

@@ -1,6 +1,7 @@
 //! Rewrites the generated parts of a document, and leaves the text around them alone.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 
 use anyhow::{Context, Result};
 
@@ -21,8 +22,7 @@ pub(crate) fn set_cell(file: &str, row: &str, column: &str, value: &str) -> Resu
 
 /// The text of such a cell.
 pub(crate) fn cell(file: &str, row: &str, column: &str) -> Result<String> {
-    let document = fs::read_to_string(toolbox::root().join(file));
-    let document = document.with_context(|| file.to_owned())?;
+    let (_lock, document) = read_locked(file)?;
     let (head, line) = head_and_row(&document, row, column).with_context(|| file.to_owned())?;
     let mut cells = line.split('|').zip(head.split('|'));
     let found = cells.find(|(_, head)| head.trim() == column);
@@ -30,10 +30,19 @@ pub(crate) fn cell(file: &str, row: &str, column: &str) -> Result<String> {
 }
 
 fn rewrite(file: &str, change: impl Fn(&str) -> Result<String>) -> Result<()> {
-    let path = toolbox::root().join(file);
-    let before = fs::read_to_string(&path).with_context(|| file.to_owned())?;
+    let (_lock, before) = read_locked(file)?;
     let after = change(&before).with_context(|| file.to_owned())?;
-    fs::write(&path, after).with_context(|| file.to_owned())
+    fs::write(toolbox::root().join(file), after).with_context(|| file.to_owned())
+}
+
+/// Several measurements write to one document at once, and would otherwise undo each other's cells.
+fn read_locked(file: &str) -> Result<(File, String)> {
+    let read = || {
+        let opened = File::open(toolbox::root().join(file))?;
+        opened.lock()?;
+        io::read_to_string(&opened).map(|document| (opened, document))
+    };
+    read().with_context(|| file.to_owned())
 }
 
 fn head_and_row<'a>(document: &'a str, row: &str, column: &str) -> Result<(&'a str, &'a str)> {
