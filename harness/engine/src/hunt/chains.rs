@@ -85,6 +85,25 @@ pub(super) fn draw(
     triggers
 }
 
+/// Gives real servers time to serve between the episodes of a run that lasts for `time`.
+///
+/// They do many rare things while they restart, so each kill provokes the next. An endless episode
+/// keeps the cluster down for the whole run, and the clients see nothing that could be wrong.
+pub(super) fn add_rests(
+    triggers: &mut [Trigger],
+    failover: Duration,
+    time: Duration,
+    chance: &mut Chance,
+) {
+    let mut span = |min, max| scaled(failover, chance.log_uniform(min, max)).min(time / 4);
+    for trigger in triggers {
+        if let EventPattern::Calm(calm) = &mut trigger.on {
+            *calm = span(1_500, 4_000);
+            trigger.episode = Some(span(5_000, 16_000));
+        }
+    }
+}
+
 /// So many thousandths of a failover, in whole milliseconds.
 pub(super) fn scaled(failover: Duration, thousandths: u64) -> Duration {
     let millis = (failover.as_millis() * u128::from(thousandths)).div_ceil(1_000);

@@ -226,10 +226,13 @@ impl Hunt {
         };
         draft.nodes = Some(nodes);
         let time = self.failover().saturating_mul(FAILOVERS_IN_A_RUN);
-        draft.time.get_or_insert(time.clamp(TIME_MIN, TIME_MAX));
+        let time = *draft.time.get_or_insert(time.clamp(TIME_MIN, TIME_MAX));
         self.choose_settings(&mut draft, SETTING_DRAWN, seed)?;
         self.load.draw(&mut draft, style, chance);
-        let chains = chains::draw(&self.repertoire, nodes, style, self.failover(), chance);
+        let mut chains = chains::draw(&self.repertoire, nodes, style, self.failover(), chance);
+        if !self.usual.lab_kind().is_simulated() {
+            chains::add_rests(&mut chains, self.failover(), time, chance);
+        }
         draft.nemesis = match style == Style::Sharp && !chains.is_empty() {
             true => Some(NemesisDraft::only([])),
             false => self.repertoire.nemesis(nodes, self.failover(), chance),

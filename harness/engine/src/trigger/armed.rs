@@ -49,6 +49,8 @@ pub(crate) struct ArmedTriggers {
     rarity: Option<Rarity>,
     /// How many episodes were opened; `None` if no trigger opens any.
     episodes: Option<u64>,
+    /// When the latest episode ends, if its trigger limits it.
+    episode_end: Option<Nanos>,
     /// The strike that waits for a later event, by the node whose event that is.
     deferred: Vec<Option<Deferred>>,
     /// One event of each kind that a strike may wait for, as far as the lab has reported any.
@@ -96,12 +98,18 @@ impl ArmedTriggers {
             chance: Chance::new(seed, "triggers"),
             rarity: failover.map(|failover| Rarity::new(failover, nodes.len())),
             episodes: has_episodes.then_some(0),
+            episode_end: None,
             deferred: vec![None; nodes.len()],
             awaitable: Vec::new(),
             told: vec![NodeStatus::default(); nodes.len()],
             leader: None,
             nodes,
         }
+    }
+
+    /// The events will be those of real servers, which log many lines at a time.
+    pub(crate) fn expect_bursts(&mut self) {
+        self.rarity.iter_mut().for_each(Rarity::expect_bursts);
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -148,10 +156,11 @@ impl ArmedTriggers {
             let Armed { trigger, left, .. } = &self.triggers[index];
             let weight = match &trigger.on {
                 _ if *left == Some(0) => 0,
-                EventPattern::Rare(_) => rare.as_ref().map_or(0, |(_, weight)| *weight),
                 EventPattern::Calm(needed) if calm < *needed => 0,
                 EventPattern::Calm(_) if self.leader == Some(node) => 100,
                 EventPattern::Calm(_) => FOLLOWER_WEIGHT,
+                _ if self.episode_end.is_some_and(|end| end < now) => 0,
+                EventPattern::Rare(_) => rare.as_ref().map_or(0, |(_, weight)| *weight),
                 condition => 100 * u32::from(is_met(condition, event)),
             };
             if weight > 0 && self.chance.below(10_000) < u64::from(weight * trigger.percent) {
@@ -208,6 +217,7 @@ impl ArmedTriggers {
         armed.has_fired = true;
         armed.left = armed.left.map(|left| left - 1);
         if matches!(armed.trigger.on, EventPattern::Calm(_)) {
+            self.episode_end = armed.trigger.episode.map(|length| now + length);
             self.open_episode();
         }
         let receiver = match event {

@@ -47,6 +47,11 @@ pub struct Trigger {
     /// which a new limit is drawn, from 1 to this number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub times: Option<u32>,
+    /// For how long the other triggers may strike in an episode that this [`EventPattern::Calm`]
+    /// has opened. Without it they strike until they have used up their `times`.
+    #[serde(default, with = "span::text_option")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub episode: Option<Duration>,
     /// How many of a hundred strikes at a send hit its receiver, and not its sender.
     #[serde(default, skip_serializing_if = "is_never")]
     pub peer: u32,
@@ -100,6 +105,7 @@ impl Trigger {
             after: at_once(),
             duration: usual_duration(),
             times: None,
+            episode: None,
             peer: 0,
             defer: 0,
             moves: 0,
@@ -133,6 +139,8 @@ impl Trigger {
             EventPattern::Rare(failover) if failover.is_zero() => {
                 "`rare` is the time that the cluster takes to replace a leader, for example 250ms"
             }
+            EventPattern::Calm(_) => return None,
+            _ if self.episode.is_some() => "only a trigger on `calm` opens an `episode`",
             _ => return None,
         };
         Some(problem.to_owned())

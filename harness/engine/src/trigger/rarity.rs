@@ -18,6 +18,8 @@ const PER_EPISODE: u64 = 8;
 /// The weight of an event, in percent, is 100 if it comes once in so many failovers.
 const USUAL_FAILOVERS: u128 = 2;
 const WEIGHT_MAX: u32 = 200;
+/// A burst of log lines lasts for one of so many parts of a failover.
+const BURSTS_IN_A_FAILOVER: u32 = 4;
 /// A log with random words would give signatures without end.
 const SIGNATURES_MAX: usize = 1_000;
 /// A protocol has fewer kinds of messages. If its texts have more forms, their words are random.
@@ -63,6 +65,8 @@ pub(super) enum SizeClass {
 #[derive(Clone, Debug)]
 pub(super) struct Rarity {
     failover: Duration,
+    /// After a rare log line, the node's next lines are not rare for this long.
+    burst: Duration,
     /// When the first event came.
     since: Option<Nanos>,
     nodes: Vec<RecentOutput>,
@@ -83,12 +87,14 @@ struct RecentOutput {
     /// Real servers send keep-alives on every link, so each form has a silence of its own.
     sent_at: BTreeMap<(usize, Option<Form>), Nanos>,
     other_output_at: BTreeMap<Output, Nanos>,
+    burst_end: Nanos,
 }
 
 impl Rarity {
     pub(super) fn new(failover: Duration, nodes: usize) -> Self {
         Rarity {
             failover,
+            burst: Duration::ZERO,
             since: None,
             nodes: vec![RecentOutput::default(); nodes],
             smallest_send: usize::MAX,
@@ -97,6 +103,12 @@ impl Rarity {
             counts: BTreeMap::new(),
             rare: BTreeMap::new(),
         }
+    }
+
+    /// A real server logs dozens of different lines when it starts. If each of them could be
+    /// struck, the server would be killed again at every start.
+    pub(super) fn expect_bursts(&mut self) {
+        self.burst = self.failover / BURSTS_IN_A_FAILOVER;
     }
 
     /// Counts an event. If it is rare after so many `episodes`, returns its signature and its
@@ -118,6 +130,13 @@ impl Rarity {
         *count += 1;
         if episodes.is_some_and(|episodes| *count > PER_EPISODE * (episodes + 1)) {
             return None;
+        }
+        if matches!(signature, Signature::Log(_)) {
+            let burst_end = &mut self.nodes[node].burst_end;
+            if now < *burst_end {
+                return None;
+            }
+            *burst_end = now + self.burst;
         }
         let expected = self.failover.as_nanos() * USUAL_FAILOVERS * u128::from(*count);
         let weight = u32::try_from(100 * elapsed.as_nanos() / expected.max(1));
@@ -291,6 +310,18 @@ mod tests {
         let first = rare.next().unwrap().0;
         assert_eq!(first.to_string(), "log line \"became leader term\"");
         assert_eq!(rare.count() as u64, PER_EPISODE - 1);
+    }
+
+    #[test]
+    fn of_a_burst_of_lines_only_the_first_is_rare() {
+        let mut rarity = after_heartbeats();
+        rarity.expect_bursts();
+        let mut is_rare = |millis, node, line: &str| {
+            let (now, line) = (Nanos::from_millis(millis), NodeEvent::Log(line.to_owned()));
+            rarity.count(now, node, &line, Some(0)).is_some()
+        };
+        assert!(is_rare(2_000, 0, "starting") && !is_rare(2_010, 0, "listening"));
+        assert!(is_rare(2_010, 1, "starting") && is_rare(2_100, 0, "elected"));
     }
 
     #[test]

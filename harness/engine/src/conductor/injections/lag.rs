@@ -53,6 +53,7 @@ impl Injections {
     pub(in crate::conductor) fn stretch(&mut self, limits: &Stretch) {
         self.verify_timeout = limits.verify_timeout;
         self.start_wait = limits.start_wait;
+        self.strikes.expect_bursts();
         self.lag = Some(Lag {
             behind: Duration::ZERO,
             limit: limits.limit,

@@ -63,6 +63,11 @@ impl Strikes {
         (self.opened_at, self.busy_at) = (now, now);
     }
 
+    /// The nodes are real servers.
+    pub(super) fn expect_bursts(&mut self) {
+        self.triggers.expect_bursts();
+    }
+
     fn next_id(&mut self) -> u64 {
         self.last_id = self.last_id.wrapping_add(1);
         self.last_id

@@ -133,3 +133,22 @@ fn any_events_give_strikes_within_the_ranges_and_the_same_for_the_same_seed() {
         }
     }
 }
+
+#[test]
+fn a_chain_ends_with_its_episode() {
+    let second = Duration::from_secs(1);
+    let opening = Trigger {
+        episode: Some(4 * second),
+        ..Trigger::new(EventPattern::Calm(second), vec![Strike::Isolate])
+    };
+    let mut triggers = armed(&[kill_on(EventPattern::Answer), opening], 1);
+    triggers.changes_in(&status([(Role::Leader, 1); 3]));
+    let mut strikes = |secs, calm| {
+        let now = Nanos::from_secs(secs);
+        triggers.decide(now, 2, &NodeEvent::Answer, calm).len()
+    };
+    strikes(1, second);
+    assert_eq!([strikes(5, NOT_CALM), strikes(6, NOT_CALM)], [1, 0]);
+    strikes(7, second);
+    assert_eq!(strikes(8, NOT_CALM), 1);
+}
