@@ -100,7 +100,31 @@ fn reading_gives_up_at_its_memory_limit() {
 
 /// The head, the usual record with `#` for its number, unusual ones, and the tail of each format.
 /// Some unusual records look as if another started inside them, and the last of each is an error.
-const SHAPES: [(&str, &str, [&str; 5], &str); 4] = [
+const SHAPES: [(&str, &str, [&str; 5], &str); 6] = [
+    (
+        "",
+        r#"{"pid":#,"type":"call","f":"put","v":#,"t":#}{"pid":#,"type":"return","f":"put","t":#}"#,
+        [
+            r#"{"pid":#,"type":"call","f":"get","t":#}{"pid":#,"type":"return","f":"get","v":null}"#,
+            r#"{"pid":#,"type":"call","f":"get"}{"pid":#,"type":"return","f":"get","out":"timeout"}"#,
+            r#"{"pid":#,"type":"call","f":"put","v":#}{"pid":#,"type":"return","f":"put","out":"no"}"#,
+            r#"{"pid":#,"type":"call","f":"put","v":#}{"pid":#,"type":"return","f":"put","ok":false}"#,
+            r#"{"pid":#,"type":"maybe","f":"put"}"#,
+        ],
+        "",
+    ),
+    (
+        "client,type,op,value,time,status,error\n",
+        "#,start,write,#,#,,\n#,end,write,#,#,ok,\n",
+        [
+            "#,start,write,#,#,,\n#,end,write,#,#,timeout,\n",
+            "#,start,write,#,#,,\n#,end,write,#,#,ok,late\n",
+            "#,start,read,,#,,\n#,end,read,,#,,\n",
+            "#,start,read,,#,,\n#,end,read,1,#,done,\n",
+            "#,start,read,,soon,,\n",
+        ],
+        "",
+    ),
     (
         "client,op,value,start,end,ok,note\n",
         "1,write,#,#,#,1,\n",
@@ -174,7 +198,7 @@ fn outcome(text: &str, threads: usize, block: usize) -> String {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 24,
+        cases: 36,
         rng_seed: proptest::test_runner::RngSeed::Fixed(1),
         ..ProptestConfig::default()
     })]

@@ -53,11 +53,12 @@ impl EventWord {
     }
 }
 
-/// The kind of an event of this type, if the word alone tells it.
-pub(super) fn stated_kind(word: &str) -> Option<Kind> {
+/// The kind of a usual event of this type, and whether its other fields say how it went.
+pub(super) fn usual_kind(word: &str) -> Option<(Kind, bool)> {
     match EventWord::of(&Value::str(word))? {
-        EventWord::Call => Some(Kind::Invoke),
-        EventWord::Told(kind) if kind != Kind::Fail => Some(kind),
+        EventWord::Call => Some((Kind::Invoke, false)),
+        EventWord::Told(kind) if kind != Kind::Fail => Some((kind, false)),
+        EventWord::Return => Some((Kind::Info, true)),
         _ => None,
     }
 }

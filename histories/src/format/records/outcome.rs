@@ -87,6 +87,11 @@ impl RecordOutcomes {
         }
     }
 
+    /// Whether a further record that says nothing of its outcome completes, and raises no new doubt.
+    pub(super) fn trusts_silence(&self, ledger: &Ledger) -> bool {
+        self.ended_update.is_some() && !self.has_successes && ledger.told.meaning("").is_none()
+    }
+
     /// Nearly all records have the same status of success and nothing beside it.
     #[inline]
     fn words_remembering_success(

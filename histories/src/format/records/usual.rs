@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use super::RecordCollector;
 use super::clock::Moment;
-use super::event::stated_kind;
+use super::event::usual_kind;
 use super::layout::Layout;
 use super::operation::argument_and_answer;
 use super::record::{node_named, process_named};
 use crate::account::ledger::Why;
-use crate::conventions::RecordShape;
+use crate::conventions::{RecordShape, is_read};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::Place;
 use crate::events::recording::Columns;
@@ -22,7 +22,7 @@ use crate::models::function::Function;
 use crate::packed::{Pair, Placed};
 use crate::reading::errors::ReadError;
 use crate::reading::fields::{Part, Unit};
-use crate::reading::outcomes::{Meaning, is_no_error};
+use crate::reading::outcomes::{Meaning, is_no_error, is_trouble, looks_like_failure};
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
@@ -51,7 +51,8 @@ pub(super) struct UsualRecord {
     line: u32,
     columns: Columns,
     process: Option<Process>,
-    kind: Option<Kind>,
+    /// Of an event: its kind, and whether it is a return that has completed its operation.
+    kind: Option<(Kind, bool)>,
     f: Option<Function>,
     key: Option<Value>,
     value: Option<Value>,
@@ -72,19 +73,24 @@ pub(super) struct UsualReader {
     are_ours: bool,
     /// The status that is known to mean success.
     success: Option<Value>,
-    kinds: Vec<(Box<str>, Option<Kind>)>,
-    functions: Vec<(Box<str>, Option<Function>)>,
+    trusts_silence: bool,
+    kinds: Words<(Kind, bool)>,
+    functions: Words<Function>,
     strings: Strings,
     /// Of the present record: a bit for each part that it has, and what its cells have said.
     parts: u32,
-    has_succeeded: bool,
+    /// Whether its status is the known one of success; `None` if it has no status.
+    has_succeeded: Option<bool>,
     duration: Option<Moment>,
 }
+
+/// Words, each with its meaning unless it is unusual.
+type Words<T> = Vec<(Box<str>, Option<T>)>;
 
 /// What a word means, by a list of the first few that were asked for.
 #[inline(always)]
 fn remembered<T: Clone>(
-    words: &mut Vec<(Box<str>, Option<T>)>,
+    words: &mut Words<T>,
     word: &str,
     meaning: impl FnOnce() -> Option<T>,
 ) -> Option<T> {
@@ -106,6 +112,7 @@ impl UsualReader {
         self.are_events = collector.raw.shape != RecordShape::Operations;
         self.are_ours = collector.outcomes.are_ours;
         self.success = collector.outcomes.success();
+        self.trusts_silence = collector.outcomes.trusts_silence(&collector.raw.ledger);
         let uses = collector
             .layout
             .fields
@@ -122,7 +129,7 @@ impl UsualReader {
     /// Begins the record at a place.
     #[inline]
     pub(super) fn begin(&mut self, record: &mut UsualRecord, place: Place) {
-        (self.parts, self.has_succeeded, self.duration) = (0, false, None);
+        (self.parts, self.has_succeeded, self.duration) = (0, None, None);
         record.line = place.line;
         record.columns = Columns {
             event: place.column,
@@ -156,7 +163,7 @@ impl UsualReader {
         let (columns, told) = (&mut record.columns, |it: &Value| *it != Value::Null);
         match (part, token) {
             (Part::Type, Found::Text(word)) if self.are_events => {
-                record.kind = Some(remembered(&mut self.kinds, word, || stated_kind(word))?);
+                record.kind = Some(remembered(&mut self.kinds, word, || usual_kind(word))?);
             }
             (Part::F, Found::Text(word)) => {
                 let is_plain =
@@ -180,8 +187,7 @@ impl UsualReader {
             (Part::Error, token) => record.error = Some(self.value(token)).filter(told),
             (Part::Status, Found::Other(Value::Null)) => {}
             (Part::Status, token) => {
-                self.has_succeeded = self.success.as_ref().is_some_and(|it| token.is(it));
-                (self.has_succeeded || self.are_events).then_some(())?;
+                self.has_succeeded = Some(self.success.as_ref().is_some_and(|it| token.is(it)));
             }
             (Part::Start | Part::Time | Part::End | Part::Duration, token) => {
                 let moment = Moment::of(&token.owned(), unit.or(layout.unit)).ok()??;
@@ -221,7 +227,8 @@ impl UsualReader {
             *column = record.columns.event;
         }
         if self.are_events {
-            return self.has(Part::Type).then_some(());
+            let (_, is_return) = record.kind.filter(|_| self.has(Part::Type))?;
+            return (!is_return || self.has_completed(record)).then_some(());
         }
         let (start, _) = record.times[0]?;
         if record.times[1].is_none() {
@@ -230,10 +237,32 @@ impl UsualReader {
                 .filter(|it| !(it.is_counted() && start.is_date()))?;
             record.times[1] = Some((start.after(took)?, record.columns.event));
         }
-        // As Go writes it, an error that is nil tells of success.
-        let is_success = self.has_succeeded || (self.has(Part::Error) && !self.are_ours);
         let has_ended = record.times[1].is_some_and(|(end, _)| !end.is_never(start));
-        (is_success && has_ended && record.error.as_ref().is_none_or(is_no_error)).then_some(())
+        (has_ended && self.has_completed(record)).then_some(())
+    }
+
+    /// Whether it is certain that [`RecordOutcomes`](super::outcome::RecordOutcomes) would count the
+    /// operation as completed, and would learn nothing from it.
+    #[inline]
+    fn has_completed(&self, record: &UsualRecord) -> bool {
+        let (is_told, reads) = (
+            |it: &&Value| **it != Value::Null,
+            record.f.as_ref().is_some_and(is_read),
+        );
+        let is_success = match (self.has_succeeded, record.answer.as_ref().filter(is_told)) {
+            (Some(has_succeeded), _) => has_succeeded,
+            _ if self.are_ours => false,
+            // As Go writes it, an error that is nil tells of success.
+            _ if self.has(Part::Error) => true,
+            (None, Some(Value::Str(text))) => {
+                !is_trouble(text) && (reads || !looks_like_failure(text))
+            }
+            (None, Some(_)) => true,
+            (None, None) => {
+                self.trusts_silence && (!reads || record.value.as_ref().filter(is_told).is_some())
+            }
+        };
+        is_success && record.error.as_ref().is_none_or(is_no_error)
     }
 }
 
@@ -316,7 +345,7 @@ impl RecordCollector<'_, '_> {
     fn take_usual_event(
         &mut self,
         record: &mut UsualRecord,
-        kind: Kind,
+        (kind, is_return): (Kind, bool),
         time: Option<(Moment, Place)>,
     ) -> Result<(), ReadError> {
         let mut slot = record.placed(kind);
@@ -328,7 +357,8 @@ impl RecordCollector<'_, '_> {
             self.answer(event, record.answer.take());
             record.complete(event);
         }
-        self.raw.take_event(&mut slot, None)
+        let said = is_return.then_some((Meaning::Completed, Why::Stated));
+        self.raw.take_event(&mut slot, said)
     }
 
     fn take_usual_operation(
