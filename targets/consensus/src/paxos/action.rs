@@ -22,6 +22,21 @@ pub enum Action<C> {
         /// What to execute.
         command: C,
     },
-    /// From the next position on these are the acceptors.
+    /// From the next position on these are the acceptors. Only older logs have it.
     Members(BTreeSet<NodeId>),
+    /// The same, unless another change has come first. A deposed leader's proposal can be chosen
+    /// behind a change that it did not know of, and would bring a removed node back.
+    Change {
+        /// How many changes its proposer knew of.
+        after: u64,
+        /// The acceptors.
+        members: BTreeSet<NodeId>,
+    },
+}
+
+impl<C> Action<C> {
+    /// Whether the acceptors may be other ones behind it.
+    pub(super) fn may_change_members(&self) -> bool {
+        matches!(self, Action::Members(_) | Action::Change { .. })
+    }
 }

@@ -158,7 +158,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             };
             self.commit += 1;
             let reply = self.state.apply(&slot.action);
-            changed |= matches!(slot.action, Action::Members(_));
+            changed |= slot.action.may_change_members();
             self.learnt.push((self.commit, slot.action.clone()));
             if changed && self.state.members.len() == 1 {
                 self.take_snapshot();

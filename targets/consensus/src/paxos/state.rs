@@ -20,6 +20,8 @@ pub(super) struct PaxosState<M: StateMachine> {
     pub(super) machine: M,
     /// The nodes that choose the next position.
     pub(super) members: BTreeSet<NodeId>,
+    /// How often they have changed.
+    pub(super) changes: u64,
     sessions: Sessions<M::Response>,
     /// How many actions led here. It names sessions, since a position may open several.
     actions: u64,
@@ -30,6 +32,8 @@ pub(super) struct PaxosState<M: StateMachine> {
 #[serde(bound(deserialize = "R: Deserialize<'de>"))]
 struct PaxosHeader<R> {
     members: BTreeSet<NodeId>,
+    #[serde(default)]
+    changes: u64,
     sessions: Sessions<R>,
     actions: u64,
 }
@@ -39,6 +43,7 @@ impl<M: StateMachine> PaxosState<M> {
         PaxosState {
             machine: M::default(),
             members,
+            changes: 0,
             sessions: Sessions::default(),
             actions: 0,
         }
@@ -61,10 +66,25 @@ impl<M: StateMachine> PaxosState<M> {
                 let (sessions, at) = (&mut self.sessions, self.actions);
                 sessions.execute(&mut self.machine, (*session, *sequence), command, at)
             }
-            Action::Members(members) => {
-                self.members.clone_from(members);
+            Action::Members(_) | Action::Change { .. } => {
+                let Some(members) = self.members_after(action) else {
+                    return Reply::Refused("the members have changed: try again".to_owned());
+                };
+                (self.members, self.changes) = (members.clone(), self.changes + 1);
                 Reply::Done
             }
+        }
+    }
+
+    /// The new members, if this action comes next and changes them.
+    pub(super) fn members_after<'a>(
+        &self,
+        action: &'a Action<M::Command>,
+    ) -> Option<&'a BTreeSet<NodeId>> {
+        match action {
+            Action::Members(members) => Some(members),
+            Action::Change { after, members } if *after == self.changes => Some(members),
+            _ => None,
         }
     }
 
@@ -72,6 +92,7 @@ impl<M: StateMachine> PaxosState<M> {
     pub(super) fn encode(&self) -> Vec<u8> {
         let header = PaxosHeader {
             members: self.members.clone(),
+            changes: self.changes,
             sessions: self.sessions.clone(),
             actions: self.actions,
         };
@@ -87,6 +108,7 @@ impl<M: StateMachine> PaxosState<M> {
         let cut = cut.ok_or_else(|| MalformedSnapshot("it is cut off".to_owned()))?;
         let PaxosHeader {
             members,
+            changes,
             sessions,
             actions,
         } = serde_json::from_slice(&data[..cut])
@@ -94,6 +116,7 @@ impl<M: StateMachine> PaxosState<M> {
         Ok(PaxosState {
             machine: M::restore(&data[cut + 1..])?,
             members,
+            changes,
             sessions,
             actions,
         })
@@ -122,6 +145,20 @@ mod tests {
         assert_eq!(state.apply(&add(1, 1)), Reply::Applied(5));
         assert_eq!(state.machine.query(&CounterQuery), 5);
         assert_eq!(state.apply(&add(9, 1)), Reply::SessionExpired);
+    }
+
+    #[test]
+    fn a_change_that_another_has_overtaken_brings_no_removed_node_back() {
+        let change = |after, members: [u64; 2]| Action::Change {
+            after,
+            members: members.map(NodeId).into(),
+        };
+        let mut state = PaxosState::<Counter>::new([2, 3, 4].map(NodeId).into());
+        assert_eq!(state.apply(&change(0, [2, 4])), Reply::Done);
+        let mut state = PaxosState::<Counter>::decode(&state.encode()).unwrap();
+        assert!(matches!(state.apply(&change(0, [2, 3])), Reply::Refused(_)));
+        assert_eq!(state.members, [2, 4].map(NodeId).into());
+        assert_eq!(state.apply(&change(1, [4, 5])), Reply::Done);
     }
 
     #[test]

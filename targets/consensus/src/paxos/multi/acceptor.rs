@@ -82,11 +82,12 @@ impl<M: StateMachine> MultiPaxos<M> {
     /// then, so it is chosen, although the leader may never say so.
     fn is_left_alone_by(&self, leader: NodeId, position: Position) -> bool {
         let action = self.slots.get(&position).map(|slot| &slot.action);
+        let new = action.and_then(|action| self.state.members_after(action));
         self.state
             .members
             .iter()
             .all(|id| [leader, self.id].contains(id))
-            && matches!(action, Some(Action::Members(new)) if new.iter().eq([&self.id]))
+            && new.is_some_and(|new| new.iter().eq([&self.id]))
     }
 
     pub(super) fn on_install(

@@ -172,7 +172,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         for position in self.commit + 1..=last {
             let slot = best.get(&position);
             let action = slot.map_or(Action::Nothing, |slot| slot.action.clone());
-            let is_end = matches!(action, Action::Members(_));
+            let is_end = action.may_change_members();
             self.propose(action);
             if is_end {
                 break;

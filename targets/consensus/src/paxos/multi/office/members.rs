@@ -29,7 +29,8 @@ impl<M: StateMachine> MultiPaxos<M> {
         if members == self.state.members {
             return self.reply(ticket, Reply::Done);
         }
-        self.order_action(ticket, Action::Members(members));
+        let after = self.state.changes;
+        self.order_action(ticket, Action::Change { after, members });
     }
 
     /// The members have changed, so the promises that this node has are of the wrong ones for what

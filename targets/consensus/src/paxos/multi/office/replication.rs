@@ -18,7 +18,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             return self.commit;
         };
         office.last += 1;
-        office.is_closed = matches!(action, Action::Members(_));
+        office.is_closed = action.may_change_members();
         let (position, ballot) = (office.last, office.ballot);
         self.fresh.push((position, action.clone()));
         self.slots.insert(position, Slot { ballot, action });
