@@ -7,6 +7,8 @@ pub(crate) mod account;
 pub(crate) mod cluster;
 pub(crate) mod merging;
 pub(crate) mod page;
+pub(crate) mod regressions;
+pub(crate) mod repetition;
 pub(crate) mod results;
 pub(crate) mod run_result;
 pub(crate) mod schedule;

@@ -5,6 +5,7 @@ pub(crate) mod compression;
 pub(crate) mod disk;
 pub(crate) mod history_file;
 pub(crate) mod keys;
+pub(crate) mod pack;
 pub(crate) mod piped;
 pub(crate) mod reading;
 pub(crate) mod run_folder;

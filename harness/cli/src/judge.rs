@@ -7,6 +7,7 @@ mod judged;
 pub(crate) mod judged_run;
 pub(crate) mod live;
 mod properties;
+pub(crate) mod rate;
 mod run_facts;
 mod simplest_key;
 pub(crate) mod simulated;

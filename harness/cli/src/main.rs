@@ -19,9 +19,10 @@ use tracing_subscriber::prelude::*;
 use crate::campaign::workers;
 use crate::commands::campaigns::{merge, shard, submit};
 use crate::commands::clusters::{client, dry_run, hunt, node, replay, report, run, simulate};
+use crate::commands::fixing::{self, bisect, confirm, keep};
 use crate::commands::histories::{check, convert, explain, follow, shrink};
 use crate::commands::{doctor, init, maelstrom, manual, targets};
-use crate::files::browser;
+use crate::files::{browser, pack};
 use crate::running::{namespaces, runner};
 use crate::shell::args::{
     Arguments, Command, ExecArguments, HuntArguments, MaelstromCommand, MaelstromTest,
@@ -31,10 +32,13 @@ use crate::shell::failure::Failure;
 use crate::shell::terminal::{self, Diagnostics};
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
+    let mut arguments = Arguments::parse();
     terminal::adopt(arguments.global_args);
     subscribe(&arguments.command);
+    let (runs, out) = arguments.command.runs_mut();
+    let opened = runs.iter_mut().try_for_each(|run| pack::open(run, out));
     let ended = match &arguments.command {
+        _ if opened.is_err() => opened.map(|()| 0),
         Command::Run(RunArguments { output_args, .. })
         | Command::Hunt(HuntArguments { output_args, .. })
         | Command::Replay(ReplayArguments { output_args, .. })
@@ -90,6 +94,10 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         Command::Check(arguments) => check::run(arguments),
         Command::Replay(arguments) => replay::run(arguments),
         Command::Shrink(arguments) => shrink::run(arguments),
+        Command::Confirm(arguments) => confirm::run(arguments),
+        Command::Bisect(arguments) => bisect::run(arguments),
+        Command::Keep(arguments) => keep::run(arguments),
+        Command::Pack(arguments) => fixing::pack::run(arguments),
         Command::Explain(arguments) => explain::run(arguments),
         Command::Report(arguments) => report::run(arguments),
         Command::Convert(arguments) => convert::run(arguments),

@@ -26,11 +26,12 @@ const WITH_A_VALUE: [&str; 12] = [
     "--seeds",
     "--shard",
 ];
-const SWITCHES: [&str; 10] = [
+const SWITCHES: [&str; 11] = [
     "--inside",
     "--json",
     "--keep-data",
     "--keep-going",
+    "--no-regressions",
     "--no-shrink",
     "--open",
     "--quiet",

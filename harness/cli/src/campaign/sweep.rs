@@ -50,6 +50,7 @@ pub(crate) type Perform<'a> = dyn Fn(Turn) -> Result<RunResult, Failure> + Sync 
 pub(crate) type Count<'a> = dyn FnMut(&mut Results, RunResult) -> bool + Send + 'a;
 
 /// How a sweep ended, if not by itself.
+#[derive(Default)]
 pub(crate) struct Swept {
     pub(crate) is_interrupted: bool,
     pub(crate) failure: Option<Failure>,
@@ -95,10 +96,7 @@ impl Sweep<'_> {
             schedule: Schedule::new(self.seeds.clone(), self.in_memory),
             results,
             count,
-            swept: Swept {
-                is_interrupted: false,
-                failure: None,
-            },
+            swept: Swept::default(),
             is_timed_out: false,
             bar: (!is_alone).then(bar).flatten(),
             begun_at: now,

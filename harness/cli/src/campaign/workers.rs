@@ -3,6 +3,7 @@
 //! Such a process enters namespaces of its own if its lab has any, so runs share nothing but the
 //! machine. It gets its order and leaves its answer in a temporary folder.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
@@ -38,8 +39,12 @@ pub(crate) struct Workers<'a> {
     /// The run whose plan these runs repeat.
     earlier: Option<RunFolder>,
     jobs: usize,
+    /// Whether each run has a process of its own.
+    are_apart: bool,
     /// The numbers of the jobs that have no run at the moment.
     idle: Mutex<Vec<usize>>,
+    /// The warnings so far. Hundreds of runs would each repeat them.
+    told: Mutex<BTreeSet<String>>,
 }
 
 /// What a worker is to do.
@@ -83,7 +88,18 @@ impl<'a> Workers<'a> {
             runner: Mutex::new(runner),
             earlier,
             jobs,
+            are_apart: jobs > 1,
             idle: Mutex::new(Vec::from_iter(0..jobs)),
+            told: Mutex::default(),
+        }
+    }
+
+    /// The same, where even one job has a process of its own: this process may be outside of the
+    /// lab's namespaces, or in those of another lab.
+    pub(crate) fn apart(runner: Runner<'a>, earlier: Option<RunFolder>, jobs: usize) -> Self {
+        Workers {
+            are_apart: true,
+            ..Workers::new(runner, earlier, jobs)
         }
     }
 
@@ -92,9 +108,9 @@ impl<'a> Workers<'a> {
     /// # Errors
     /// If the user has to change something, so that no other run would do better.
     pub(crate) fn perform(&self, turn: Turn, plan: Plan) -> Result<RunResult, Failure> {
-        let result = match self.jobs {
-            1 => perform_here(&mut self.runner(), turn, &plan, self.earlier.as_ref()),
-            _ => {
+        let result = match self.are_apart {
+            false => perform_here(&mut self.runner(), turn, &plan, self.earlier.as_ref()),
+            true => {
                 let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
                 let job = idle().pop().unwrap_or_default();
                 let result = self.delegate(turn, &plan, job);
@@ -133,7 +149,9 @@ impl<'a> Workers<'a> {
             let why = format!("the run's process ended without a result ({status})\n{said}");
             return Err(Failure::Broken(anyhow!("{}", why.trim_end())));
         };
+        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
         let warnings = said.lines().filter(|it| !it.starts_with("interrupted: "));
+        let warnings = warnings.filter(|it| told.insert((*it).to_owned()));
         warnings.for_each(terminal::tell);
         match answer {
             WorkerAnswer::Ran(result) => {

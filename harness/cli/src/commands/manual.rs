@@ -38,6 +38,7 @@ const PAGES: &[(&str, &str)] = pages![
     "guides/your-model",
     "guides/ci",
     "guides/hunt",
+    "guides/fixing",
     "guides/campaigns",
     "guides/virtual",
     "guides/netns",

@@ -1,7 +1,9 @@
 //! The folder that a run leaves: where it is made, and how it is read back.
 
+use std::ffi::OsString;
 use std::fs;
 use std::io::{self, BufRead, BufReader, Write};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
@@ -22,6 +24,9 @@ pub(crate) const PAGE: &str = "report.html";
 
 /// Says why the client program's answers cannot be trusted, if they cannot.
 pub(crate) const DISTRUST: &str = "client/distrust.txt";
+
+/// Names the run with the smallest plan of this run's finding, which may be this run itself.
+pub(crate) const SHRUNK: &str = ".shrunk";
 
 /// How the name of a run's folder begins.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
@@ -134,6 +139,29 @@ impl RunFolder {
         } else {
             Err(no_run(described()))
         }
+    }
+
+    /// Moves the folder into `out`, which is on the same file system.
+    pub(crate) fn move_into(&self, out: &Path) -> Result<Self, Failure> {
+        let name = self.path.file_name().unwrap_or_default().to_string_lossy();
+        let moved = make_fresh(out, &name).map_err(Failure::Broken)?;
+        fs::rename(&self.path, &moved.path)?;
+        Ok(moved)
+    }
+
+    /// Notes the run to which `shrink` has reduced this one.
+    pub(crate) fn note_shrunk(&self, shrunk: &Path) {
+        // Without the note, `keep` only shrinks again.
+        if let Ok(shrunk) = shrunk.canonicalize() {
+            let _ = self.write(SHRUNK, shrunk.as_os_str().as_bytes());
+        }
+    }
+
+    /// That run, if it is still there.
+    pub(crate) fn shrunk(&self) -> Option<PathBuf> {
+        let path = PathBuf::from(OsString::from_vec(fs::read(self.file(SHRUNK)).ok()?));
+        let near = path.strip_prefix(std::env::current_dir().ok()?);
+        path.is_dir().then(|| near.unwrap_or(&path).to_owned())
     }
 
     pub(crate) fn path(&self) -> &Path {

@@ -86,7 +86,6 @@ pub(crate) fn as_written(
     };
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
-    let is_plan = text.as_ref().is_ok_and(|it| Plan::from_toml(it).is_ok());
     let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
     let mut scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
     if scenario == Draft::default() {
@@ -96,12 +95,17 @@ pub(crate) fn as_written(
         )));
     }
     // The environment overrides the defaults of a scenario. A plan has none: it repeats a run.
-    if !is_plan {
+    if !is_plan(path) {
         let taken = scenario.take_variables(&|name| std::env::var(name).ok());
         taken.map_err(Failure::usage)?;
     }
     let lab = scenario.lab.clone();
     Ok((scenario.overlay(typed), lab))
+}
+
+/// Whether the file is a whole plan, which leaves nothing open.
+pub(crate) fn is_plan(path: &Path) -> bool {
+    fs::read_to_string(path).is_ok_and(|text| Plan::from_toml(&text).is_ok())
 }
 
 /// What to type for something that is no scenario, if another command takes it.

@@ -23,7 +23,7 @@ use crate::running::secrets;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 use interrupts::Watcher;
-use surroundings::Surroundings;
+use surroundings::{SEARCH_PATHS, Surroundings};
 
 /// The hidden commands that are the supervisor, and the harness in the box.
 const SUPERVISOR: &str = "__box";
@@ -164,6 +164,18 @@ impl VirtualRun {
         let broke_off = || format!("the run in {} broke off", folder.path().display());
         account.with_context(broke_off).map_err(Failure::Broken)
     }
+}
+
+/// The plan without what ties it to this machine, so that it runs in any checkout of its project.
+pub(crate) fn portable(plan: &RunSpec) -> RunSpec {
+    if !plan.lab_kind().row().has_interleavings {
+        return plan.clone();
+    }
+    plan.with_virtual_lab(|it| {
+        (it.folder, it.ran) = (None, None);
+        it.environment
+            .retain(|name, _| !SEARCH_PATHS.contains(&name.as_str()));
+    })
 }
 
 /// Why this machine cannot run the virtual lab, in one line, if it cannot.

@@ -1,6 +1,6 @@
 //! The command line's arguments and their help. Each command interprets them in its own module.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{Args, ColorChoice, Parser, Subcommand, ValueEnum};
@@ -10,6 +10,7 @@ use testimony_history::Model;
 mod campaign;
 mod elle;
 mod examples;
+mod fixing;
 mod heading;
 mod hunt;
 mod internal;
@@ -20,6 +21,9 @@ mod values;
 
 pub(crate) use campaign::{CampaignArguments, EngineKind, MergeArguments};
 pub(crate) use elle::ElleOutput;
+pub(crate) use fixing::{
+    BisectArguments, ConfirmArguments, KeepArguments, PackArguments, Repeating,
+};
 pub(crate) use hunt::HuntArguments;
 pub(crate) use internal::{
     EnterArguments, ExecArguments, FirstArguments, NodeArguments, ShardArguments, WorkerArguments,
@@ -93,6 +97,18 @@ pub(crate) enum Command {
     /// Reduce an illegal history to a few operations, or a failing run to a smaller plan.
     #[command(after_help = examples::SHRINK)]
     Shrink(ShrinkArguments),
+    /// Measure how often a run's finding shows, or prove with that rate that it is fixed.
+    #[command(after_help = examples::CONFIRM)]
+    Confirm(ConfirmArguments),
+    /// Find the commit that brought in a run's finding, even if it is rare.
+    #[command(after_help = examples::BISECT)]
+    Bisect(BisectArguments),
+    /// Keep a finding's plan as a regression, which run and hunt try first.
+    #[command(after_help = examples::KEEP)]
+    Keep(KeepArguments),
+    /// Pack a run into one file, which every command takes in place of its folder.
+    #[command(after_help = examples::PACK)]
+    Pack(PackArguments),
     /// Explain a violation, or show an order that explains every answer.
     #[command(after_help = examples::EXPLAIN)]
     Explain(ExplainArguments),
@@ -151,6 +167,27 @@ pub(crate) enum Command {
     /// Carry the packets of a node in the compose lab (internal).
     #[command(name = "__sidecar", hide = true)]
     Sidecar,
+}
+
+impl Command {
+    /// The paths that may name a run, and the folder in which the command keeps runs.
+    pub(crate) fn runs_mut(&mut self) -> (&mut [PathBuf], &Path) {
+        let usual = Path::new("runs");
+        let (run, out) = match self {
+            Command::Check(it) => return (&mut it.files, usual),
+            Command::Replay(it) => (&mut it.run, it.output_args.out.as_path()),
+            Command::Shrink(it) => (&mut it.input, it.out.as_path()),
+            Command::Confirm(it) => (&mut it.run, it.repeating.out.as_path()),
+            Command::Bisect(it) => (&mut it.run, it.repeating.out.as_path()),
+            Command::Keep(it) => (&mut it.run, it.out.as_path()),
+            Command::Pack(it) => (&mut it.run, usual),
+            Command::Explain(it) => (&mut it.input, usual),
+            Command::Report(it) => (&mut it.run, usual),
+            Command::Convert(it) => (&mut it.input, usual),
+            _ => return (&mut [], usual),
+        };
+        (std::slice::from_mut(run), out)
+    }
 }
 
 // The limits at which the checker reports an undecided verdict.
@@ -344,7 +381,7 @@ pub(crate) struct CheckArguments {
 }
 
 /// How many smaller plans are tried at most, unless another number is typed.
-pub(crate) const SHRINK_TRIES: u64 = 20_000;
+const SHRINK_TRIES: u64 = 20_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct ShrinkArguments {
@@ -369,6 +406,22 @@ pub(crate) struct ShrinkArguments {
     pub(crate) reading: Reading,
     #[command(flatten)]
     pub(crate) limits: Limits,
+}
+
+impl ShrinkArguments {
+    /// Those of `testimony shrink RUN` without options.
+    pub(crate) fn of(run: &Path, out: &Path, limits: &Limits) -> Self {
+        ShrinkArguments {
+            input: run.to_owned(),
+            key: None,
+            output: None,
+            tries: SHRINK_TRIES,
+            within: None,
+            out: out.to_owned(),
+            reading: Reading::default(),
+            limits: limits.clone(),
+        }
+    }
 }
 
 #[derive(Debug, Args)]

@@ -10,6 +10,7 @@ mod converging;
 mod example;
 mod explaining;
 mod external;
+mod fixing;
 mod following;
 mod harness;
 mod hunting;

@@ -10,11 +10,10 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result, anyhow};
 
 use crate::campaign::cluster::attempts::{Attempt, Attempts};
-use crate::campaign::cluster::bundle;
 use crate::campaign::cluster::job::{ATTEMPTS, Job};
 use crate::campaign::cluster::log::{self, Frame};
 use crate::campaign::results::Results;
-use crate::files::disk;
+use crate::files::{disk, pack};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -123,7 +122,7 @@ impl CampaignFolder {
                 Some(Frame::Results(json)) => attempt.results = Some(Results::from_json(&json)?),
                 // A full disk is to cost neither the results nor the end that follow.
                 Some(Frame::Run(run)) => {
-                    let unpacked = bundle::unpack(&run, &runs);
+                    let unpacked = pack::extract(&mut &run[..], &runs);
                     let described = || format!("a run cannot be unpacked in {}", runs.display());
                     terminal::survive(unpacked.with_context(described).map_err(Failure::Broken));
                 }

@@ -22,7 +22,7 @@ use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
 use crate::running::{namespaces, scenario_file};
-use crate::shell::args::{HuntArguments, Reading, SHRINK_TRIES, ShrinkArguments};
+use crate::shell::args::{HuntArguments, ShrinkArguments};
 use crate::shell::failure::Failure;
 use crate::shell::{chance, interrupts, terminal};
 use ground::Ground;
@@ -137,16 +137,8 @@ fn keep_findings(ground: &Ground<'_>, results: &mut Results, tally: &mut Tally) 
     let is_interrupted = tally.is_interrupted || interrupts::count() > 0;
     if ground.lab.row().repeatable && !arguments.no_shrink && !is_interrupted {
         terminal::progress(&format!("shrinking {folder}; --no-shrink leaves that out"));
-        let shrinking = ShrinkArguments {
-            input: folder.into(),
-            key: None,
-            output: None,
-            tries: SHRINK_TRIES,
-            within: None,
-            out: arguments.output_args.out.clone(),
-            reading: Reading::default(),
-            limits: arguments.limits.clone(),
-        };
+        let out = &arguments.output_args.out;
+        let shrinking = ShrinkArguments::of(folder.as_ref(), out, &arguments.limits);
         match shrink_run::shrink(&shrinking) {
             Ok(shrunk) => {
                 let folder = shrunk.folder.display().to_string();

@@ -6,6 +6,7 @@ use anyhow::anyhow;
 use testimony_engine::{Draft, Plan, RunSpec};
 use testimony_report::{RunOutcome, counted};
 
+use crate::campaign::regressions::Regressions;
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{Seeds, Turn};
@@ -87,6 +88,16 @@ pub(crate) fn sweep(
         ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
     };
     let earlier = scenario.and_then(|path| RunFolder::open(path.parent()?).ok());
+    if let Some(red) = regression(arguments, &usual, scenario)? {
+        results.add(&red);
+        red.rendered
+            .into_iter()
+            .for_each(|it| output.show(red.turn.seed, None, it));
+        if !arguments.keep_going {
+            sweep.save(&mut results);
+            return conclude(arguments, &sweep, &results, Swept::default(), output);
+        }
+    }
     let workers = Workers::new(runner, earlier, sweep.jobs);
     // Planning warns of some things, which a single run is not to say twice.
     let make = |turn| match turn == first {
@@ -116,6 +127,26 @@ pub(crate) fn sweep(
     )
 }
 
+/// The run of a regression that is red again. A plan is one particular run, so it has none.
+fn regression(
+    arguments: &RunArguments,
+    usual: &RunSpec,
+    scenario: Option<&Path>,
+) -> Result<Option<RunResult>, Failure> {
+    let regressions = Regressions {
+        usual,
+        overrides: &arguments.overrides,
+        jobs: arguments.jobs,
+        shard: arguments.shard,
+        limits: &arguments.limits,
+        out: &arguments.output_args.out,
+    };
+    match arguments.no_regressions || scenario.is_some_and(scenario_file::is_plan) {
+        true => Ok(None),
+        false => regressions.first_red(),
+    }
+}
+
 fn conclude(
     arguments: &RunArguments,
     sweep: &Sweep<'_>,
@@ -123,7 +154,11 @@ fn conclude(
     swept: Swept,
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
-    let left = sweep.seeds.planned().unwrap_or(0) - results.runs();
+    let left = sweep
+        .seeds
+        .planned()
+        .unwrap_or(0)
+        .saturating_sub(results.runs());
     if swept.is_interrupted && left > 0 {
         let what = arguments.interleavings.as_ref().map_or("seed", |_| "run");
         output.leave_out(&format!("{} left out", counted(left, what)));

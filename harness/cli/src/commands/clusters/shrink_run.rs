@@ -57,25 +57,33 @@ fn lab(arguments: &ShrinkArguments) -> Option<LabKind> {
 
 /// Makes the plan smaller, carries the result out, and says what is left and what happens in it.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
-    terminal::verdict(&shrink(arguments)?.text);
+    let Shrunk { folder, text } = shrink(arguments)?;
+    let folder = testimony_lab::quoted(&folder.display().to_string());
+    terminal::verdict(&format!("{text}next: testimony confirm {folder}\n"));
     Ok(RunOutcome::Violation)
 }
 
 /// The run of the smallest plan that was found.
-pub(super) struct Shrunk {
-    pub(super) folder: PathBuf,
+pub(crate) struct Shrunk {
+    pub(crate) folder: PathBuf,
     /// How much smaller it is, and its story.
     pub(super) text: String,
 }
 
-pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
+pub(crate) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
     let earlier = RunFolder::open(&arguments.input)?;
-    if lab(arguments).is_some_and(|lab| lab.row().has_interleavings) {
-        return super::shrink_virtual::run(arguments, &earlier);
+    let shrunk = match lab(arguments).map(LabKind::row) {
+        Some(lab) if lab.has_interleavings => super::shrink_virtual::run(arguments, &earlier),
+        Some(lab) if !lab.repeatable => super::shrink_real::run(arguments, &earlier),
+        _ => simulated(arguments, &earlier),
+    }?;
+    for folder in [earlier, RunFolder::open(&shrunk.folder)?] {
+        folder.note_shrunk(&shrunk.folder);
     }
-    if lab(arguments).is_some_and(|lab| !lab.row().repeatable) {
-        return super::shrink_real::run(arguments, &earlier);
-    }
+    Ok(shrunk)
+}
+
+fn simulated(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
     let report = judged.report();
     let (plan, events) = (judged.plan(), report.recording.events.as_slice());
@@ -87,7 +95,7 @@ pub(super) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
     let summary = trials
         .allowance
         .summary(&trials.finding, &before, &Size::of(&shrunk));
-    conclude(arguments, &earlier, &shrunk, summary)
+    conclude(arguments, earlier, &shrunk, summary)
 }
 
 /// Carries the smallest plan out as a run of its own, and tells its story after `text`.

@@ -7,15 +7,16 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use crate::files::disk;
-use crate::files::run_folder::{PAGE, RunFolder};
+use crate::files::run_folder::{PAGE, RunFolder, SHRUNK};
 
 /// The file that allows a run's folder to be removed. It has the outcome, once there is one.
 pub(super) const MARK: &str = ".removable";
 /// The file with all paths that the folder held at the end of its run, each followed by a zero.
 const LIST: &str = ".contents";
 
-/// What may be written after the list: by the end of the run, or by `testimony report`.
-const WRITTEN_LATER: [&str; 7] = [
+/// What may be written after the list: by the end of the run, or by `report` and `shrink`.
+const WRITTEN_LATER: [&str; 8] = [
+    SHRUNK,
     MARK,
     LIST,
     PAGE,

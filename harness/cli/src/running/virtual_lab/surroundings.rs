@@ -17,7 +17,7 @@ use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
 /// Where programs look for their parts. None of these holds a secret.
-const SEARCH_PATHS: [&str; 12] = [
+pub(super) const SEARCH_PATHS: [&str; 12] = [
     "CLASSPATH",
     "GEM_HOME",
     "GEM_PATH",

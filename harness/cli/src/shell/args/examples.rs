@@ -65,6 +65,28 @@ pub(super) const SHRINK: &str = "Examples:
   testimony shrink history.jsonl --output small.jsonl
   testimony shrink runs/latest --within 30s";
 
+pub(super) const CONFIRM: &str = "Examples:
+  testimony confirm runs/latest
+  testimony confirm runs/latest --fixed
+
+More: testimony manual fixing";
+
+pub(super) const BISECT: &str = "Examples:
+  testimony bisect runs/latest v1.2..HEAD --build make
+
+More: testimony manual fixing";
+
+pub(super) const KEEP: &str = "Examples:
+  testimony keep runs/latest
+
+More: testimony manual fixing";
+
+pub(super) const PACK: &str = "Examples:
+  testimony pack runs/latest --output red.tar.gz
+  testimony replay red.tar.gz
+
+More: testimony manual fixing";
+
 pub(super) const EXPLAIN: &str = "Examples:
   testimony explain runs/latest
   testimony explain history.edn --key 3

@@ -30,6 +30,9 @@ pub(crate) struct HuntArguments {
     /// Keep a finding as it was found. Otherwise it is shrunk, in the sim and the virtual lab.
     #[arg(long, help_heading = heading::SEARCH)]
     pub(crate) no_shrink: bool,
+    /// Do not begin with the plans that `testimony keep` wrote into testimony-regressions/.
+    #[arg(long, help_heading = heading::SEARCH)]
+    pub(crate) no_regressions: bool,
     /// In the sim lab: do not look inside the nodes, and find only what a real run could show.
     #[arg(long, help_heading = heading::SEARCH)]
     pub(crate) no_audit: bool,

@@ -96,6 +96,9 @@ pub(crate) struct RunArguments {
     /// Show the run's commands, requests and faults, and start nothing.
     #[arg(long, conflicts_with_all = ["json", "junit", "seeds", "interleavings", "open"])]
     pub(crate) dry_run: bool,
+    /// Do not begin with the plans that `testimony keep` wrote into testimony-regressions/.
+    #[arg(long, help_heading = heading::SEARCH)]
+    pub(crate) no_regressions: bool,
     /// Continue after the first violation, instead of stopping within a second.
     #[arg(long, help_heading = heading::SEARCH)]
     pub(crate) to_the_end: bool,

@@ -7,6 +7,7 @@ use testimony_report::RunOutcome;
 
 use super::ground::Ground;
 use super::tally::Tally;
+use crate::campaign::regressions::Regressions;
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{Seeds, Turn};
@@ -34,7 +35,10 @@ pub(super) struct Hunted<'a> {
 
 pub(super) fn run<'a>(ground: &mut Ground<'a>) -> Result<Hunted<'a>, Failure> {
     let mut hunted = Hunted::new(ground)?;
-    hunted.measure(ground)?;
+    hunted.try_regressions(ground)?;
+    if !is_decided(ground.arguments, &hunted.results, &hunted.tally) {
+        hunted.measure(ground)?;
+    }
     let Hunted {
         sweep,
         results,
@@ -107,6 +111,24 @@ impl<'a> Hunted<'a> {
             sweep,
             tally,
         })
+    }
+
+    fn try_regressions(&mut self, ground: &Ground<'_>) -> Result<(), Failure> {
+        let arguments = ground.arguments;
+        let regressions = Regressions {
+            usual: &ground.usual,
+            overrides: &arguments.overrides,
+            jobs: arguments.jobs,
+            shard: arguments.shard,
+            limits: &arguments.limits,
+            out: &arguments.output_args.out,
+        };
+        if !arguments.no_regressions
+            && let Some(red) = regressions.first_red()?
+        {
+            self.tally.add(&mut self.results, red);
+        }
+        Ok(())
     }
 
     /// A measuring run is counted only if it decides something: it has too few faults to be a test.

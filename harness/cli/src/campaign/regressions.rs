@@ -1,0 +1,131 @@
+//! The plans of earlier findings, which a project commits, and which `run` and `hunt` try first.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, anyhow};
+use testimony_engine::{Plan, RunSpec};
+use testimony_report::counted;
+use xxhash_rust::xxh64::xxh64;
+
+use crate::campaign::repetition::{Goal, Repetition};
+use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::Turn;
+use crate::files::disk;
+use crate::files::run_folder::RunFolder;
+use crate::running::{planning, virtual_lab};
+use crate::shell::args::{Limits, Overrides, Shard};
+use crate::shell::failure::{Failure, placed};
+use crate::shell::terminal;
+
+/// The folder of the regressions, in the folder where the commands are typed.
+pub(crate) const FOLDER: &str = "testimony-regressions";
+/// Begins the line that says how often a plan is run. As a comment it leaves the file a plan.
+const RUNS: &str = "# runs:";
+
+/// The name and the text of a regression. The same plan has the same name.
+pub(crate) fn file_of(plan: &RunSpec, finding: &str, runs: u64) -> (PathBuf, String) {
+    let mut plan = virtual_lab::portable(plan);
+    plan.change_keys(|keys| keys.server.ran = None);
+    let text = plan.to_toml();
+    let name = plan
+        .system_name()
+        .replace(|it: char| !it.is_alphanumeric(), "-");
+    let name = format!("{name}-{:08x}.toml", xxh64(text.as_bytes(), 0) >> u32::BITS);
+    let finding = finding.replace(char::is_control, " ");
+    let head = "# `testimony run` and `testimony hunt` try this plan first. Commit it.";
+    let text = format!("{head}\n# found: {finding}\n{RUNS} {runs}\n\n{text}");
+    (Path::new(FOLDER).join(name), text)
+}
+
+/// How a command tries the regressions.
+pub(crate) struct Regressions<'a> {
+    /// One of the command's own plans. Only the regressions of its system are tried.
+    pub(crate) usual: &'a RunSpec,
+    pub(crate) overrides: &'a Overrides,
+    pub(crate) jobs: Option<u16>,
+    /// Of the shards of a campaign, only the first tries them.
+    pub(crate) shard: Option<Shard>,
+    pub(crate) limits: &'a Limits,
+    pub(crate) out: &'a Path,
+}
+
+impl Regressions<'_> {
+    /// The first red run of any regression, which is none of the command's seeds.
+    ///
+    /// # Errors
+    /// If a regression cannot be read or run. To pass over it would hide the bug that it guards.
+    pub(crate) fn first_red(&self) -> Result<Option<RunResult>, Failure> {
+        if self.shard.is_some_and(|it| it.part > 0) {
+            return Ok(None);
+        }
+        let is_plan = |path: &PathBuf| path.extension().is_some_and(|it| it == "toml");
+        let mut files = Vec::from_iter(disk::entries(Path::new(FOLDER)).filter(is_plan));
+        files.sort();
+        let mut tried = files.iter().map(|file| {
+            let hint = "mend or delete that file, or pass --no-regressions";
+            let described = |error: anyhow::Error| error.context(file.display().to_string());
+            self.try_one(file).map_err(|failure| match failure {
+                Failure::Usage { error, .. } => {
+                    Failure::usage_with_hint(described(error), Some(hint))
+                }
+                Failure::Broken(error) => {
+                    Failure::Broken(anyhow!("{:#}\nhint: {hint}", described(error)))
+                }
+            })
+        });
+        tried.find_map(Result::transpose).transpose()
+    }
+
+    fn try_one(&self, file: &Path) -> Result<Option<RunResult>, Failure> {
+        let (plan, runs) = read(file).map_err(Failure::usage)?;
+        let (own, usual) = (RunSpec::of(&plan), self.usual);
+        let is_alike = (&own.target, &own.mode, &own.bug, &own.external)
+            == (&usual.target, &usual.mode, &usual.bug, &usual.external);
+        let name = file.display();
+        if !is_alike || own.system_name() != usual.system_name() {
+            terminal::progress(&format!("{name} is about another system, and is left out"));
+            return Ok(None);
+        }
+        terminal::progress(&format!("trying {name}: {}", counted(runs, "run")));
+        let repetition = Repetition {
+            plan: &planning::overridden(plan, self.overrides)?,
+            finding: None,
+            earlier: None,
+            first: 0,
+            jobs: self.jobs,
+            duration: None,
+            limits: self.limits,
+            out: self.out,
+        };
+        let repeated = repetition.until(Goal::Passes(runs))?;
+        let Some(red) = &repeated.red else {
+            return match repeated.is_interrupted {
+                true => Err(Failure::Broken(anyhow!("interrupted"))),
+                false => Ok(None),
+            };
+        };
+        terminal::tell(&format!("{name} is red again"));
+        RunFolder::open(red.folder())?.point_latest_here(self.out);
+        let turn = Turn {
+            seed: red.plan().seed,
+            interleaving: None,
+        };
+        Ok(Some(RunResult {
+            is_extra: true,
+            ..RunResult::recorded(turn, red)
+        }))
+    }
+}
+
+/// The plan of a regression, and how often it is run.
+fn read(file: &Path) -> anyhow::Result<(Plan, u64)> {
+    let text = fs::read_to_string(file)?;
+    let plan = Plan::from_toml(&text).map_err(|error| placed(error, "the plan", &text))?;
+    let runs = text.lines().find_map(|line| line.strip_prefix(RUNS));
+    let runs = runs.map_or(Some(1), |it| it.trim().parse().ok().filter(|it| *it > 0));
+    Ok((
+        plan,
+        runs.with_context(|| format!("`{RUNS}` takes a number from 1"))?,
+    ))
+}

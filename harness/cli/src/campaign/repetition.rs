@@ -1,0 +1,214 @@
+//! Runs one plan many times, each time with other chances, and counts how often it shows a finding.
+//!
+//! Any change to a server changes its random numbers and the order of its threads. So the runs
+//! differ in both: in the seed, which also aims the triggers anew, and in the interleaving. A rate
+//! over such runs still holds for a server that was only rebuilt.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::anyhow;
+use testimony_engine::{Plan, RunSpec};
+use testimony_report::{RunOutcome, counted};
+
+use crate::campaign::results::{Results, TROUBLED_SHARE};
+use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::{Seeds, Turn};
+use crate::campaign::subject::{Method, Subject};
+use crate::campaign::sweep::Sweep;
+use crate::campaign::workers::{self, Workers};
+use crate::files::disk;
+use crate::files::run_folder::RunFolder;
+use crate::files::runs::Runs;
+use crate::judge::judged_run::JudgedRun;
+use crate::judge::rate::Rate;
+use crate::running::runner::Runner;
+use crate::shell::args::Limits;
+use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
+use crate::shell::terminal;
+
+/// So many runs may test nothing, beyond the share that a hunt allows.
+const UNTESTED_SPARE: u64 = 3;
+
+/// A plan that is to be repeated.
+pub(crate) struct Repetition<'a> {
+    pub(crate) plan: &'a Plan,
+    /// The signature of the finding; `None` if every finding counts.
+    pub(crate) finding: Option<&'a str>,
+    /// The run whose copy of the project stands in for a missing one.
+    pub(crate) earlier: Option<RunFolder>,
+    /// The number of the first run. Run 0 is the plan as it stands.
+    pub(crate) first: u64,
+    pub(crate) jobs: Option<u16>,
+    /// No run begins after this time.
+    pub(crate) duration: Option<Duration>,
+    pub(crate) limits: &'a Limits,
+    /// Where the run that ends the repetition is kept.
+    pub(crate) out: &'a Path,
+}
+
+/// What ends a repetition.
+#[derive(Clone, Copy)]
+pub(crate) enum Goal {
+    /// The rate is known, these earlier runs included.
+    Rate(Rate),
+    /// So many runs have passed, or one is red.
+    Passes(u64),
+    /// So many runs have passed, or one shows the finding. Other findings test nothing.
+    Absence(u64),
+}
+
+/// What the runs came to.
+#[derive(Default)]
+pub(crate) struct Repeated {
+    pub(crate) rate: Rate,
+    /// How many runs were made, whatever became of them.
+    pub(crate) made: u64,
+    /// How many runs had another finding, and the first of those findings.
+    pub(crate) others: (u64, Option<String>),
+    /// The red run that ended it.
+    pub(crate) red: Option<JudgedRun>,
+    pub(crate) is_interrupted: bool,
+    /// How many runs have tested nothing, and why the last did not.
+    untested: (u64, String),
+}
+
+impl Repetition<'_> {
+    /// # Errors
+    /// If too many runs test nothing, or the user has to change something.
+    pub(crate) fn until(&self, goal: Goal) -> Result<Repeated, Failure> {
+        fs::create_dir_all(self.out)?;
+        let scratch = tempfile::tempdir_in(self.out)?;
+        let spec = RunSpec::try_from(self.plan).map_err(Failure::usage)?;
+        let jobs = workers::jobs(self.jobs, spec.lab_kind(), true)?;
+        let runner = Runner::new(Runs::unlimited(scratch.path()), self.limits);
+        let workers = Workers::apart(runner, self.earlier.clone(), jobs);
+        let make = |turn: Turn| workers.perform(turn, varied(&spec, turn.seed));
+        let (mut repeated, watch) = (Repeated::default(), Stopwatch::start());
+        if let Goal::Rate(earlier) = goal {
+            repeated.rate = earlier;
+        }
+        let is_late = || {
+            self.duration
+                .is_some_and(|it| watch.seconds() >= it.as_secs_f64())
+        };
+        // Runs that test nothing are made up for in a further round.
+        while !repeated.is_over(goal) && (repeated.made == 0 || !is_late()) {
+            let sweep = Sweep {
+                seeds: Seeds {
+                    first: self.first + repeated.made,
+                    count: goal.passes().map(|it| it - repeated.rate.runs),
+                    interleavings: None,
+                    shard: None,
+                },
+                duration: self.duration,
+                stops_at: None,
+                jobs,
+                in_memory: false,
+                out: self.out,
+                watch,
+            };
+            let mut results = Results::new(Subject::here(Method::Run, &spec, None), &sweep.seeds);
+            let mut failure = None;
+            let swept = sweep.run(&mut results, &make, &mut |results, run| {
+                results.add(&run);
+                if jobs == 1 {
+                    terminal::progress(&format!("run {}: {}", repeated.made + 1, run.in_brief()));
+                }
+                failure = failure
+                    .take()
+                    .or(self.count(&run, goal, &mut repeated).err());
+                failure.is_none() && !repeated.is_over(goal)
+            });
+            repeated.is_interrupted |= swept.is_interrupted;
+            failure.or(swept.failure).map_or(Ok(()), Err)?;
+        }
+        match repeated.is_hopeless() && repeated.red.is_none() && !repeated.is_interrupted {
+            true => Err(Failure::Broken(anyhow!("{}", repeated.remarks().trim()))),
+            false => Ok(repeated),
+        }
+    }
+
+    /// Counts a run, and removes its folder unless it ends the repetition.
+    fn count(&self, run: &RunResult, goal: Goal, repeated: &mut Repeated) -> Result<(), Failure> {
+        let is_red = run.outcome == RunOutcome::Violation;
+        let is_same = |finding| run.signature.as_deref() == Some(finding);
+        let is_hit = is_red && self.finding.is_none_or(is_same);
+        repeated.made += 1;
+        if is_red && !is_hit {
+            repeated.others.0 += 1;
+            repeated.others.1.get_or_insert_with(|| run.in_brief());
+        }
+        let is_hidden = is_red && !is_hit && matches!(goal, Goal::Absence(_));
+        if run.outcome == RunOutcome::Pass || (is_red && !is_hidden) {
+            repeated.rate.runs += 1;
+            repeated.rate.hits += u64::from(is_hit);
+        } else if !run.is_interrupted {
+            let why = run.cause.as_ref().map(|it| it.1.clone());
+            repeated.untested = (repeated.untested.0 + 1, why.unwrap_or_default());
+        }
+        let Some(folder) = run.folder().map(Path::new) else {
+            return Ok(());
+        };
+        if !is_red || is_hidden || goal.passes().is_none() || repeated.red.is_some() {
+            return disk::remove(folder);
+        }
+        let kept = RunFolder::open(folder)?.move_into(self.out)?;
+        let mut judged = JudgedRun::of(kept, self.limits)?;
+        judged.write();
+        repeated.red = Some(judged);
+        Ok(())
+    }
+}
+
+impl Goal {
+    fn passes(self) -> Option<u64> {
+        match self {
+            Goal::Rate(_) => None,
+            Goal::Passes(passes) | Goal::Absence(passes) => Some(passes),
+        }
+    }
+}
+
+impl Repeated {
+    /// Whether so many runs have passed, and none was red.
+    pub(crate) fn has_passed(&self, passes: u64) -> bool {
+        self.red.is_none() && self.rate.runs >= passes
+    }
+
+    /// A line about the runs that did not count, if there were any.
+    pub(crate) fn remarks(&self) -> String {
+        match &self.untested {
+            (0, _) => String::new(),
+            (count, why) => format!(
+                "  {count} of {} could not show the finding, and did not count: {why}\n",
+                counted(self.made, "run")
+            ),
+        }
+    }
+
+    fn is_over(&self, goal: Goal) -> bool {
+        let is_reached = match goal.passes() {
+            Some(passes) => self.rate.runs >= passes || self.red.is_some(),
+            None => self.rate.is_known(),
+        };
+        is_reached || self.is_interrupted || self.is_hopeless()
+    }
+
+    fn is_hopeless(&self) -> bool {
+        self.untested.0 > UNTESTED_SPARE + self.made / TROUBLED_SHARE
+    }
+}
+
+/// The plan of the run with this number.
+fn varied(plan: &RunSpec, number: u64) -> Plan {
+    let mut plan = match plan.lab_kind().row().has_interleavings {
+        true => plan.interleaved(plan.virtual_lab().interleaving.wrapping_add(number)),
+        false => plan.clone(),
+    }
+    .into_plan();
+    plan.seed = plan.seed.wrapping_add(number);
+    plan
+}

@@ -1,0 +1,7 @@
+//! The commands that lead from a red run to a proven fix.
+
+pub(crate) mod bisect;
+pub(crate) mod confirm;
+pub(crate) mod keep;
+pub(crate) mod pack;
+mod red_run;

@@ -1,0 +1,167 @@
+//! `testimony bisect`: finds the commit that brought a finding in. A commit is good only after as
+//! many passes as a fix would need, so a rare finding does not mislead the search.
+
+mod work_tree;
+
+use std::collections::BTreeSet;
+
+use anyhow::anyhow;
+use testimony_engine::Plan;
+use testimony_report::RunOutcome;
+
+use super::red_run::RedRun;
+use crate::campaign::repetition::{Goal, Repetition};
+use crate::running::planning;
+use crate::shell::args::BisectArguments;
+use crate::shell::failure::Failure;
+use crate::shell::interrupts::{self, Second};
+use crate::shell::terminal;
+use work_tree::WorkTree;
+
+/// What a commit turned out to be.
+#[derive(PartialEq)]
+enum CommitVerdict {
+    Good,
+    Bad,
+    /// It cannot be built or tested, for this reason.
+    Skipped(String),
+}
+
+struct Bisection<'a> {
+    arguments: &'a BisectArguments,
+    red: &'a RedRun,
+    plan: Plan,
+    passes: u64,
+    tree: WorkTree,
+}
+
+pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
+    let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
+    // The work tree has to be removed after a Ctrl-C, too.
+    interrupts::listen(Second::IsCounted);
+    let bisection = Bisection {
+        plan: planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?,
+        passes: red.passes_needed()?,
+        tree: WorkTree::new(&arguments.range).map_err(Failure::usage)?,
+        red: &red,
+        arguments,
+    };
+    let (rate, passes) = (red.measured.rate, bisection.passes);
+    terminal::progress(&format!(
+        "the rate is {rate}, so a good commit needs {passes} passes"
+    ));
+    bisection.check_ends()?;
+    let suspects = bisection.search()?;
+    let lines = suspects
+        .iter()
+        .map(|it| format!("  {}\n", bisection.tree.describe(it)));
+    let (outcome, headline) = match suspects.len() {
+        1 => (RunOutcome::Pass, "FOUND  the first bad commit is"),
+        _ => (
+            RunOutcome::Undecided,
+            "UNDECIDED  some commits were skipped, so the first bad commit is one of",
+        ),
+    };
+    let (lines, run) = (String::from_iter(lines), red.word());
+    terminal::verdict(&format!("{headline}\n{lines}next: testimony keep {run}\n"));
+    Ok(outcome)
+}
+
+impl Bisection<'_> {
+    /// A search between ends that are not what they are said to be would name an innocent commit.
+    fn check_ends(&self) -> Result<(), Failure> {
+        let ends = [
+            (&self.tree.bad, CommitVerdict::Bad),
+            (&self.tree.good, CommitVerdict::Good),
+        ];
+        for (commit, expected) in ends {
+            self.tree.check_out(commit).map_err(Failure::Broken)?;
+            let (why, hint) = match self.judge(commit)? {
+                verdict if verdict == expected => continue,
+                CommitVerdict::Good => (
+                    "does not show the finding",
+                    "commit the code in which it was found, or name a later commit",
+                ),
+                CommitVerdict::Bad => (
+                    "shows the finding too",
+                    "name an earlier commit; the plan has to start the server by a relative path",
+                ),
+                CommitVerdict::Skipped(_) => (
+                    "cannot be tested",
+                    "a work tree has only committed files, and what --build makes of them",
+                ),
+            };
+            let why = anyhow!("{} {why}", self.tree.describe(commit));
+            return Err(Failure::usage_with_hint(why, Some(hint)));
+        }
+        Ok(())
+    }
+
+    /// The commits that may be the first bad one. Only skipped commits leave more than one.
+    fn search(&self) -> Result<Vec<String>, Failure> {
+        self.tree.start().map_err(Failure::Broken)?;
+        let mut judged = BTreeSet::from([self.tree.bad.clone()]);
+        loop {
+            let suspects = self.tree.suspects().map_err(Failure::Broken)?;
+            if suspects.iter().all(|it| judged.contains(it)) {
+                return Ok(suspects);
+            }
+            let commit = self.tree.head().map_err(Failure::Broken)?;
+            if !judged.insert(commit.clone()) {
+                let commit = self.tree.describe(&commit);
+                return Err(Failure::Broken(anyhow!(
+                    "git bisect does not move on from {commit}"
+                )));
+            }
+            let word = match self.judge(&commit)? {
+                CommitVerdict::Good => "good",
+                CommitVerdict::Bad => "bad",
+                CommitVerdict::Skipped(_) => "skip",
+            };
+            self.tree.mark(word).map_err(Failure::Broken)?;
+        }
+    }
+
+    /// Builds and tests the commit that is checked out.
+    fn judge(&self, commit: &str) -> Result<CommitVerdict, Failure> {
+        let commit = self.tree.describe(commit);
+        terminal::progress(&format!("testing {commit}"));
+        let (verdict, counts) = match self.tree.build(&self.arguments.build) {
+            Ok(()) => self.test()?,
+            Err(error) => {
+                let why = format!("it does not build: {error:#}");
+                (CommitVerdict::Skipped(why), String::new())
+            }
+        };
+        if interrupts::count() > 0 {
+            return Err(Failure::Broken(anyhow!("interrupted")));
+        }
+        terminal::tell(&match &verdict {
+            CommitVerdict::Good => format!("good     {commit}: {counts}"),
+            CommitVerdict::Bad => format!("bad      {commit}: {counts}"),
+            CommitVerdict::Skipped(why) => format!("skipped  {commit}: {}", why.trim_end()),
+        });
+        Ok(verdict)
+    }
+
+    fn test(&self) -> Result<(CommitVerdict, String), Failure> {
+        let scratch = tempfile::tempdir()?;
+        let repetition = Repetition {
+            out: scratch.path(),
+            ..self.red.repetition(&self.plan, &self.arguments.repeating)
+        };
+        Ok(match repetition.until(Goal::Absence(self.passes)) {
+            Ok(repeated) => {
+                let counts = format!("{} in {}", repeated.rate.hits, repeated.rate.runs);
+                match repeated.red {
+                    Some(_) => (CommitVerdict::Bad, counts),
+                    None if repeated.has_passed(self.passes) => (CommitVerdict::Good, counts),
+                    None => (CommitVerdict::Skipped("interrupted".to_owned()), counts),
+                }
+            }
+            Err(Failure::Broken(error) | Failure::Usage { error, .. }) => {
+                (CommitVerdict::Skipped(format!("{error:#}")), String::new())
+            }
+        })
+    }
+}

@@ -1,0 +1,106 @@
+//! `testimony confirm`: measures how often a finding shows, and later whether it is gone.
+
+use std::time::Duration;
+
+use testimony_report::{RunOutcome, counted};
+
+use super::red_run::RedRun;
+use crate::campaign::repetition::{Goal, Repetition};
+use crate::running::planning;
+use crate::shell::args::ConfirmArguments;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// How long a rate is measured unless another time is typed.
+const USUAL_DURATION: Duration = Duration::from_secs(600);
+
+pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
+    match arguments.fixed {
+        true => test_fix(&red, arguments),
+        false => measure(red, arguments),
+    }
+}
+
+/// Goes on from the runs that the folder has counted.
+fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
+    let repetition = Repetition {
+        earlier: Some(red.folder.clone()),
+        duration: arguments.duration.or(Some(USUAL_DURATION)),
+        ..red.repetition(&plan, &arguments.repeating)
+    };
+    terminal::progress(&format!("measuring the rate of: {}", red.what));
+    let repeated = repetition.until(Goal::Rate(red.measured.rate))?;
+    red.store(repeated.rate, repeated.made)?;
+    let (rate, run, mut remarks) = (repeated.rate, red.word(), repeated.remarks());
+    if let (count, Some(first)) = &repeated.others {
+        let runs = counted(*count, "run");
+        remarks += &format!("  {runs} had another finding, such as {first}\n");
+    }
+    let (signature, in_full) = (&red.signature, rate.in_full());
+    let Some(passes) = rate.passes_needed() else {
+        terminal::verdict(&format!(
+            "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}\
+             next: testimony confirm {run} --for 1h\n"
+        ));
+        return Ok(RunOutcome::Undecided);
+    };
+    if !rate.is_known() {
+        remarks += "  the same command measures further, and then fewer passes are needed\n";
+    }
+    terminal::verdict(&format!(
+        "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
+         row\n{remarks}next: testimony bisect {run} GOOD..BAD --build CMD, or testimony keep {run}\n"
+    ));
+    Ok(RunOutcome::Violation)
+}
+
+fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
+    let (passes, was, run) = (red.passes_needed()?, red.measured.rate, red.word());
+    terminal::progress(&format!(
+        "was {was}, so a fix needs {passes} passes in a row"
+    ));
+    let repetition = Repetition {
+        duration: arguments.duration,
+        ..red.repetition(&plan, &arguments.repeating)
+    };
+    let repeated = repetition.until(Goal::Passes(passes))?;
+    let (now, remarks) = (repeated.rate, repeated.remarks());
+    let counts = format!("was {was}; {} in {} now", now.hits, now.runs);
+    let again = format!("testimony confirm {run} --fixed");
+    let (outcome, text) = match &repeated.red {
+        Some(found) if found.report().signature().as_ref() == Some(&red.signature) => (
+            RunOutcome::Violation,
+            format!(
+                "{}\nNOT FIXED  {counts}\n{remarks}next: change the code, and then {again}",
+                found.text()
+            ),
+        ),
+        Some(other) => (
+            RunOutcome::Violation,
+            format!(
+                "{}\nANOTHER FINDING  this is not \"{}\", which {counts}\n{remarks}next: testimony \
+                 confirm {}",
+                other.text(),
+                red.signature,
+                testimony_lab::quoted(&other.folder().display().to_string())
+            ),
+        ),
+        None if repeated.has_passed(passes) => (
+            RunOutcome::Pass,
+            format!(
+                "FIXED  {counts}\n  with 99 % confidence the rate has fallen below {:.2} %, the \
+                 lower end of its interval\n{remarks}next: testimony keep {run}",
+                100.0 * was.interval()[0]
+            ),
+        ),
+        None => (
+            RunOutcome::Undecided,
+            format!("UNDECIDED  {counts}, but a fix needs {passes} passes\n{remarks}next: {again}"),
+        ),
+    };
+    terminal::verdict(&(text + "\n"));
+    Ok(outcome)
+}

@@ -1,0 +1,48 @@
+//! `testimony pack`: a run as one file, to send to another person.
+
+use std::fs;
+use std::io;
+
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use indicatif::DecimalBytes;
+use testimony_report::{RunOutcome, counted};
+
+use crate::files::disk::write_to;
+use crate::files::pack::{self, Contents};
+use crate::files::run_folder::RunFolder;
+use crate::shell::args::PackArguments;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
+    let run = RunFolder::open(&arguments.run)?.path().canonicalize()?;
+    let mut name = run.file_name().unwrap_or_default().to_owned();
+    name.push(pack::EXTENSION);
+    let path = arguments.output.clone().unwrap_or_else(|| name.into());
+    let mut contents = Contents::of(&run);
+    // An earlier pack in the run's own folder is about to be overwritten.
+    let own = path.canonicalize().ok();
+    contents.files.retain(|it| Some(run.join(it)) != own);
+    write_to(&path, |out| -> io::Result<()> {
+        let mut gzip = GzEncoder::new(out, Compression::default());
+        pack::archive(&run, &contents.files, &mut gzip)?;
+        gzip.try_finish()
+    })?;
+    let files = counted(contents.files.len() as u64, "file");
+    let bytes = DecimalBytes(fs::metadata(&path)?.len());
+    let mut text = format!("PACKED  {}: {files}, {bytes}\n", path.display());
+    for path in &contents.left_out {
+        text += &format!(
+            "  left out, since it may hold a secret: {}\n",
+            path.display()
+        );
+    }
+    if contents.files.iter().any(|it| it.starts_with("project")) {
+        text +=
+            "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
+    }
+    let word = testimony_lab::quoted(&path.display().to_string());
+    terminal::verdict(&format!("{text}next: testimony replay {word}\n"));
+    Ok(RunOutcome::Pass)
+}

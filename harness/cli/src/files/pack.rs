@@ -1,0 +1,217 @@
+//! A run's folder as one file, which every command takes in place of the folder. It is a tar
+//! archive in gzip, so that other tools open it too.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::path::{Component, Path, PathBuf};
+
+use anyhow::{Context, Result, bail, ensure};
+use flate2::read::GzDecoder;
+use tar::{Archive, Builder, EntryType, Header};
+use xxhash_rust::xxh64::Xxh64;
+
+use crate::files::disk;
+use crate::shell::failure::Failure;
+use crate::shell::terminal;
+
+/// The end of a pack's name.
+pub(crate) const EXTENSION: &str = ".tar.gz";
+/// What a pack may hold once it is unpacked.
+const BYTES_MAX: u64 = 4_000_000_000;
+const FILES_MAX: usize = 100_000;
+/// What the archive may take beside the contents of each file, such as its long name.
+const HEADER_BYTES: u64 = 8_192;
+/// The bits of a mode that travel; set-user-ID and its like do not.
+const MODE: u32 = 0o777;
+
+/// The files of a run, by their paths in its folder.
+#[derive(Default)]
+pub(crate) struct Contents {
+    pub(crate) files: Vec<PathBuf>,
+    /// Hidden files and folders may hold secrets, and links may lead to any file.
+    pub(crate) left_out: Vec<PathBuf>,
+}
+
+impl Contents {
+    /// All but the nodes' data, which no replay needs.
+    pub(crate) fn of(run: &Path) -> Self {
+        let (mut contents, mut folders) = (Contents::default(), vec![PathBuf::new()]);
+        while let Some(folder) = folders.pop() {
+            for entry in disk::entries(&run.join(&folder)) {
+                let name = entry.file_name().unwrap_or_default();
+                let (path, is_hidden) = (folder.join(name), name.as_encoded_bytes()[0] == b'.');
+                let is_data = name == "data" && folder.parent() == Some(Path::new("nodes"));
+                match fs::symlink_metadata(&entry) {
+                    // The hidden files at the top are this program's own marks.
+                    _ if is_data || (is_hidden && folder == Path::new("")) => {}
+                    Ok(about) if about.is_dir() && !is_hidden => folders.push(path),
+                    Ok(about) if about.is_file() && !is_hidden => contents.files.push(path),
+                    _ => contents.left_out.push(path),
+                }
+            }
+        }
+        contents.files.sort();
+        contents.left_out.sort();
+        contents
+    }
+}
+
+/// Writes a tar archive with these files of a run, in a folder of the run's name. It names no user
+/// and no time.
+pub(crate) fn archive(run: &Path, files: &[PathBuf], out: &mut dyn Write) -> io::Result<()> {
+    let (mut archive, mut bytes) = (Builder::new(out), 0);
+    let name = PathBuf::from(run.canonicalize()?.file_name().unwrap_or_default());
+    for (count, path) in (1..).zip(files) {
+        let file = File::open(run.join(path))?;
+        let (about, mut header) = (file.metadata()?, Header::new_gnu());
+        bytes += about.len();
+        check_size(count, bytes).map_err(io::Error::other)?;
+        header.set_size(about.len());
+        header.set_mode(about.permissions().mode() & MODE);
+        header.set_mtime(0);
+        archive.append_data(&mut header, name.join(path), file.take(about.len()))?;
+    }
+    archive.finish()
+}
+
+/// Makes the files of a tar archive in `out`. Whatever it says, nothing is written elsewhere: no
+/// path leads up, and no link is made.
+pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
+    let mut archive = Archive::new(source.take(BYTES_MAX + FILES_MAX as u64 * HEADER_BYTES));
+    let mut bytes = 0_u64;
+    for (count, entry) in (1..).zip(archive.entries()?) {
+        let mut entry = entry?;
+        bytes = bytes.saturating_add(entry.size());
+        check_size(count, bytes)?;
+        let name = entry.path()?.into_owned();
+        let is_inside = |it| matches!(it, Component::Normal(_) | Component::CurDir);
+        ensure!(
+            name.components().all(is_inside),
+            "{name:?} is outside of the run's folder"
+        );
+        match entry.header().entry_type() {
+            EntryType::Regular => {}
+            EntryType::Directory | EntryType::XGlobalHeader => continue,
+            _ => bail!("{name:?} is no plain file"),
+        }
+        let path = out.join(&name);
+        fs::create_dir_all(path.parent().unwrap_or(out))?;
+        let mode = entry.header().mode()? & MODE | 0o600;
+        let mut options = OpenOptions::new();
+        let options = options.write(true).create(true).truncate(true);
+        let copied = io::copy(&mut entry, &mut options.mode(mode).open(path)?)?;
+        ensure!(copied == entry.size(), "it is cut short in {name:?}");
+    }
+    Ok(())
+}
+
+fn check_size(files: usize, bytes: u64) -> Result<()> {
+    ensure!(
+        files <= FILES_MAX && bytes <= BYTES_MAX,
+        "a pack holds at most {FILES_MAX} files and {} GB",
+        BYTES_MAX / 1_000_000_000
+    );
+    Ok(())
+}
+
+/// Replaces the path of a pack by that of its run in `out`, and leaves any other path alone. A pack
+/// is unpacked only once, so that what one command stores in the run is there for the next.
+pub(crate) fn open(path: &mut PathBuf, out: &Path) -> Result<(), Failure> {
+    if path.is_file() && is_pack(path).unwrap_or(false) {
+        let described = || format!("{} cannot be unpacked", path.display());
+        let unpacked = unpack(path, out).with_context(described);
+        *path = unpacked.map_err(Failure::usage)?;
+    }
+    Ok(())
+}
+
+/// Its name may have been changed on the way, so its first bytes decide.
+fn is_pack(path: &Path) -> io::Result<bool> {
+    let mut header = Header::new_old();
+    GzDecoder::new(File::open(path)?).read_exact(header.as_mut_bytes())?;
+    Ok(header.as_gnu().is_some() || header.as_ustar().is_some())
+}
+
+fn unpack(pack: &Path, out: &Path) -> Result<PathBuf> {
+    let name = pack.file_name().unwrap_or_default().to_string_lossy();
+    let name = name.trim_end_matches(EXTENSION);
+    let run = out.join(format!("{name}.{:08x}", hash(pack)? >> u32::BITS));
+    if run.is_dir() {
+        return Ok(run);
+    }
+    fs::create_dir_all(out)?;
+    let fresh = tempfile::tempdir_in(out)?;
+    let mut source = GzDecoder::new(io::BufReader::new(File::open(pack)?));
+    extract(&mut source, fresh.path())?;
+    // The checksum of gzip follows the end of the archive.
+    io::copy(&mut source.take(HEADER_BYTES * 128), &mut io::sink())?;
+    let runs = disk::entries(fresh.path()).filter(|it| it.join("plan.toml").is_file());
+    let [inside] = &Vec::from_iter(runs)[..] else {
+        bail!("it does not hold exactly one run; unpack it with tar, and name a run's folder");
+    };
+    fs::rename(inside, &run)?;
+    terminal::progress(&format!("unpacked into {}", run.display()));
+    Ok(run)
+}
+
+fn hash(path: &Path) -> io::Result<u64> {
+    let (mut file, mut hash, mut buffer) = (File::open(path)?, Xxh64::new(0), vec![0; 1 << 16]);
+    loop {
+        match file.read(&mut buffer)? {
+            0 => return Ok(hash.digest()),
+            length => hash.update(&buffer[..length]),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_arrives_with_its_modes_and_without_hidden_files_links_and_data() {
+        let (there, here) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let run = there.path().join("run");
+        let sent = ["nodes/n1/log", "plan.toml", "project/data/server"];
+        let kept = ["project/.env", "nodes/n1/data/wal", ".removable"];
+        for name in sent.iter().chain(&kept) {
+            fs::create_dir_all(run.join(name).parent().unwrap()).unwrap();
+            fs::write(run.join(name), name).unwrap();
+        }
+        std::os::unix::fs::symlink(".env", run.join("project/link")).unwrap();
+        fs::set_permissions(run.join(sent[2]), fs::Permissions::from_mode(0o4700)).unwrap();
+        let (contents, mut bytes) = (Contents::of(&run), Vec::new());
+        let left_out = ["project/.env", "project/link"].map(PathBuf::from);
+        assert_eq!(contents.left_out, left_out);
+        archive(&run, &contents.files, &mut bytes).unwrap();
+        extract(&mut &bytes[..], here.path()).unwrap();
+        let run = here.path().join("run");
+        assert_eq!(Contents::of(&run).files, sent.map(PathBuf::from));
+        assert!(kept.iter().all(|name| !run.join(name).exists()));
+        assert_eq!(fs::read_to_string(run.join(sent[0])).unwrap(), sent[0]);
+        let mode = run.join(sent[2]).metadata().unwrap().permissions().mode();
+        assert_eq!(mode & 0o7777, 0o700);
+    }
+
+    #[test]
+    fn an_archive_writes_nothing_outside_and_nothing_huge() {
+        for (name, kind, size, why) in [
+            ("../beside", EntryType::Regular, 0, "outside"),
+            ("/beside", EntryType::Regular, 0, "outside"),
+            ("run/link", EntryType::Symlink, 0, "no plain file"),
+            ("run/link", EntryType::Link, 0, "no plain file"),
+            ("run/huge", EntryType::Regular, BYTES_MAX + 1, "at most"),
+        ] {
+            let (folder, mut header) = (tempfile::tempdir().unwrap(), Header::new_gnu());
+            header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
+            header.set_entry_type(kind);
+            header.set_size(size);
+            header.set_cksum();
+            let out = folder.path().join("out");
+            let error = extract(&mut &header.as_bytes()[..], &out).unwrap_err();
+            assert!(error.to_string().contains(why), "{name}: {error}");
+            assert_eq!(disk::entries(folder.path()).count(), 0);
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! From a red run to a proven fix, with the commands of that page of the manual.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use prerequisites::skip_without;
+
+use crate::boxed::workplace;
+use crate::program::{file, testimony, text_of, typed};
+
+const RED: &str = "run --lab sim --bug local-reads --seed 1 --time 1s --nodes 3 --nemesis none";
+
+#[test]
+fn a_finding_gets_a_rate_and_is_not_fixed_until_something_changes() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let at = folder.path();
+    typed(at, RED).exits_with(1);
+    let early = typed(at, "confirm runs/latest --fixed").exits_with(2);
+    early.complains(&["rate is unknown", "testimony confirm"]);
+    let confirmed = typed(at, "confirm runs/latest --jobs 1").exits_with(1);
+    confirmed.says(&["CONFIRMED 10 in", "a fix needs", "next: testimony bisect"]);
+    assert!(text_of(at, "runs/latest/rate.json").contains("\"interval\""));
+    let unchanged = typed(at, "confirm runs/latest --fixed --jobs 1").exits_with(1);
+    unchanged.says(&["VIOLATION", "NOT FIXED was 10 in"]);
+    assert_eq!(fs::read_dir(at.join("runs")).expect("the runs").count(), 3);
+}
+
+#[test]
+fn a_kept_plan_is_tried_first_for_its_own_system_only() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let at = folder.path();
+    typed(at, RED).exits_with(1);
+    let kept = typed(at, "keep runs/latest").exits_with(0);
+    kept.says(&["KEPT testimony-regressions/raft-"]);
+    let mut files = fs::read_dir(at.join("testimony-regressions")).expect("the folder");
+    let path = files.next().expect("a file").expect("its name").path();
+    let plan = fs::read_to_string(&path).expect("the plan");
+    assert!(plan.matches("[[script.calls]]").count() < 20, "{plan}");
+    // One node has no stale replica, so only the regression can be red.
+    let calm = "--lab sim --bug local-reads --nodes 1 --time 1s --nemesis none";
+    for command in ["run", "hunt --runs 1 --no-shrink"] {
+        let red = typed(at, &format!("{command} {calm}")).exits_with(1);
+        red.complains(&["is red again"]);
+    }
+    typed(at, &format!("run {calm} --no-regressions")).exits_with(0);
+    let other = "run --lab sim --target single --time 1s --nemesis none";
+    typed(at, other)
+        .exits_with(0)
+        .complains(&["is about another system"]);
+    fs::write(&path, plan.replace("# runs: 5", "# runs: 0")).expect("it is written");
+    let damaged = typed(at, &format!("run {calm}")).exits_with(2);
+    damaged.complains(&["testimony-regressions/raft-", "--no-regressions"]);
+}
+
+#[test]
+fn a_pack_stands_for_its_run_in_another_folder() {
+    let [there, here] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary folder"));
+    typed(there.path(), RED).exits_with(1);
+    let packed = typed(there.path(), "pack runs/latest --output red").exits_with(0);
+    packed.says(&["next: testimony replay red"]);
+    let (at, pack) = (
+        here.path(),
+        fs::read(there.path().join("red")).expect("a pack"),
+    );
+    file(at, "red", &pack);
+    for command in ["check", "explain", "report", "replay"] {
+        testimony(at, &[command, "red"]).exits_with(1);
+    }
+    let history = |at| text_of(at, "runs/latest/history.jsonl");
+    assert!(history(at) == history(there.path()));
+    file(at, "torn", &pack[..pack.len() - 4]);
+    let torn = typed(at, "replay torn").exits_with(2);
+    torn.complains(&["torn cannot be unpacked"]);
+}
+
+/// Commits all files of the folder, after the server got this text.
+#[expect(clippy::disallowed_methods, reason = "the test has a repository")]
+fn commit(at: &Path, subject: &str, server: &str) -> Option<()> {
+    file(at, "source.py", format!("{server}# {subject}\n"));
+    let script = "git init -q && git add source.py scenario.toml && git -c user.name=test \
+                  -c user.email=test@example.org -c commit.gpgsign=false commit -qm \"$0\"";
+    let status = Command::new("sh")
+        .args(["-c", script, subject])
+        .current_dir(at)
+        .status();
+    status.ok()?.success().then_some(())
+}
+
+#[test]
+fn a_bug_is_traced_to_its_commit_past_one_that_does_not_build_and_then_fixed() {
+    let Some(folder) = workplace() else { return };
+    let (at, right) = (folder.path(), include_str!("boxed/server.py"));
+    let wrong = right.replace("fresh.replace(file)", "pass");
+    let scenario = include_str!("boxed/scenario.toml").replace("\"1s\"", "\"200ms\"");
+    file(at, "scenario.toml", scenario);
+    let commits = [
+        ("start", right),
+        ("unbuildable", right),
+        ("innocent", right),
+        ("culprit", &wrong),
+        ("later", &wrong),
+    ];
+    if commits.iter().any(|it| commit(at, it.0, it.1).is_none()) {
+        return skip_without("git", "it cannot commit");
+    }
+    file(at, "server.py", &wrong);
+    typed(at, "run --lab virtual --seed 1").exits_with(1);
+    file(
+        at,
+        "runs/latest/rate.json",
+        r#"{"hits":40,"runs":40,"made":40}"#,
+    );
+    let build = "! grep -q unbuildable source.py && cp source.py server.py";
+    let bisect = |range| testimony(at, &["bisect", "runs/latest", range, "--build", build]);
+    let found = bisect("HEAD~4..HEAD").exits_with(0);
+    found.says(&["FOUND", "culprit next: testimony keep"]);
+    bisect("HEAD~4..HEAD~3")
+        .exits_with(2)
+        .complains(&["does not build"]);
+    assert!(!at.join(".git/worktrees").exists());
+    file(
+        at,
+        "server.py",
+        right.replace(
+            "with lock:",
+            "with lock:\n            amount and os._exit(3)",
+        ),
+    );
+    let crashing = typed(at, "confirm runs/latest --fixed").exits_with(1);
+    crashing.says(&["ANOTHER FINDING"]);
+    file(at, "server.py", right);
+    let fixed = typed(at, "confirm runs/latest --fixed").exits_with(0);
+    fixed.says(&["FIXED was 40 in 40; 0 in 2 now"]);
+}
