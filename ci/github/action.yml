@@ -196,6 +196,7 @@ runs:
         && steps.prepare.outputs.runs != ''
       shell: bash
       env:
+        PROGRAM: ${{ steps.prepare.outputs.program }}
         RUNS: ${{ steps.prepare.outputs.runs }}
       run: |
         mkdir -p "$RUNS.packed"
@@ -208,6 +209,11 @@ runs:
             "them; left-out.txt in the artifact lists them."
         fi
         tar -czf "$RUNS.packed/runs.tar.gz" --exclude '*/.*' .
+        # A pack that cannot be made is not to cost the upload of the rest.
+        grep -slx violation ./2*/.removable | head -n 10 | while read -r mark; do
+          run=$(basename "$(dirname "$mark")")
+          "$PROGRAM/bin/testimony" pack "$run" --output "$RUNS.packed/$run.tar.gz"
+        done || true
     - name: Keep the evidence
       if: >-
         (failure() || cancelled() || steps.prepare.outputs.campaign != '')
