@@ -48,6 +48,11 @@ impl Load {
         }
     }
 
+    /// Whether the hunt may draw this workload in place of the usual one.
+    pub(super) fn may_draw(&self, kind: WorkloadKind) -> bool {
+        self.others.contains(&kind)
+    }
+
     /// Fills the gaps of the draft.
     pub(super) fn draw(&self, draft: &mut Draft, style: Style, chance: &mut Chance) {
         let most = self.usual_rate - self.usual_rate / 5;

@@ -16,6 +16,7 @@ use std::time::Duration;
 use crate::chance::Chance;
 use crate::plan::draft::{Draft, NemesisDraft};
 use crate::plan::{Choices, HuntKeys, Plan, PlanError, RunProfile, RunSpec, TargetInfo, Until};
+use crate::workload::WorkloadKind;
 use load::Load;
 use repertoire::Repertoire;
 use stages::Director;
@@ -179,8 +180,24 @@ impl Hunt {
     /// The runs that measure the time to replace a leader, each more patient than the one before.
     /// There are none if the scenario gives that time, or if no fault can depose a leader.
     pub fn first_runs(&self, seed: u64) -> Vec<Draft> {
+        match self.keys.failover.is_none() && !self.target.leaderless {
+            true => self.deposing_runs(seed),
+            false => Vec::new(),
+        }
+    }
+
+    /// A brief run of transactions, if real servers get them only from some seeds. They run through
+    /// other code than single operations do, and a short hunt might never draw them.
+    pub fn first_run_of_transactions(&self, seed: u64) -> Option<Draft> {
+        let is_due = self.load.may_draw(WorkloadKind::Txn) && !self.usual.lab_kind().is_simulated();
+        let mut draft = self.deposing_runs(seed).into_iter().find(|_| is_due)?;
+        draft.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
+        draft.rate = self.scenario.rate;
+        Some(draft)
+    }
+
+    fn deposing_runs(&self, seed: u64) -> Vec<Draft> {
         let fault = self.repertoire.deposing(self.few_nodes);
-        let is_needed = self.keys.failover.is_none() && !self.target.leaderless;
         let mut scenario = Draft {
             seed: Some(seed),
             nodes: Some(self.few_nodes),
@@ -188,7 +205,6 @@ impl Hunt {
         };
         // `new` has read the same keys.
         let _ = scenario.change_keys(|keys| keys.triggers.clear());
-        let fault = fault.filter(|_| is_needed);
         fault.map_or_else(Vec::new, |fault| {
             failover::runs(&scenario, &self.usual, &fault)
         })

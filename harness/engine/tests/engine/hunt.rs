@@ -87,3 +87,25 @@ fn clients_that_cannot_read_cannot_stop_updating() {
         "{error}"
     );
 }
+
+#[test]
+fn transactions_get_a_first_run_only_if_the_workload_is_open() {
+    let first = |scenario: &str| {
+        let mut target = target();
+        target.models.push(testimony_history::Model::Txn);
+        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let draft = hunt.first_run_of_transactions(0)?;
+        Some(Plan::resolve(draft, hunt.target()).unwrap())
+    };
+    assert!(first("").unwrap().workload.name.is_transactional());
+    assert_eq!(first("workload.name = 'kv'"), None);
+}
+
+#[test]
+fn an_episode_on_real_servers_leaves_most_of_a_short_run_to_the_clients() {
+    for plan in plans("time = '12s'\nhunt.failover = '3s'", Style::Sharp, 16) {
+        let spec = RunSpec::of(&plan);
+        let episodes = spec.keys().triggers.iter().filter_map(|it| it.episode);
+        assert_eq!(Vec::from_iter(episodes), [plan.time / 4]);
+    }
+}

@@ -131,7 +131,8 @@ impl<'a> Hunted<'a> {
         Ok(())
     }
 
-    /// A measuring run is counted only if it decides something: it has too few faults to be a test.
+    /// The first runs are counted only if they decide something: they have too few faults to be a
+    /// test.
     fn measure(&mut self, ground: &mut Ground<'_>) -> Result<(), Failure> {
         let turn = Turn {
             seed: MEASURING_SEED,
@@ -153,6 +154,17 @@ impl<'a> Hunted<'a> {
             }
             if failover.is_some() || is_decided(ground.arguments, &self.results, &self.tally) {
                 break;
+            }
+        }
+        let is_open = !is_decided(ground.arguments, &self.results, &self.tally);
+        let draft = ground.hunt.first_run_of_transactions(turn.seed);
+        if let Some(draft) = draft.filter(|_| is_open) {
+            terminal::progress("trying transactions");
+            let workers = workers(ground.arguments, 1);
+            let mut run = perform(ground, &workers, turn, ground.plan(draft)?, false)?;
+            run.is_extra = true;
+            if run.outcome == RunOutcome::Violation || run.is_interrupted {
+                self.tally.add(&mut self.results, run);
             }
         }
         Ok(())
