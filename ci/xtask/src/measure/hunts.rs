@@ -40,8 +40,8 @@ const NEEDS_WATCHES: &str = "watch-misses-removal";
 const REAL_TIME_LAB: &str = "netns";
 /// The starts of one bug are so many seeds apart, which no hunt uses up.
 const SEEDS_APART: u64 = 1_000_000;
-/// The seeds of correct Raft on real servers, meant to take about an hour.
-const REAL_RUNS: u64 = 600;
+/// In so many runs of over 30 s each, real servers are up for an hour.
+const REAL_RUNS: u64 = 120;
 /// The limits of time are meant for so many free cores.
 const CORES: f64 = 2.0;
 
@@ -84,6 +84,9 @@ pub(crate) struct Hunts {
     /// Only these bugs.
     #[arg(long, value_delimiter = ',')]
     bug: Vec<String>,
+    /// Only the correct protocols with these names, or correct Raft in these labs.
+    #[arg(long, value_delimiter = ',')]
+    only: Vec<String>,
     /// Seeds of each correct protocol.
     #[arg(long, default_value_t = 10_000)]
     seeds: u64,
@@ -106,7 +109,7 @@ enum Part {
     Correct,
     /// Each bug of Raft on real servers: up to 3 starts of 10 minutes.
     Real,
-    /// Correct Raft on real servers, for an hour.
+    /// Correct Raft on real servers, for an hour in each of two labs.
     RealCorrect,
 }
 
@@ -114,7 +117,8 @@ enum Part {
 enum Measurement {
     Bug(&'static Column, String),
     Correct(&'static str),
-    RealCorrect,
+    /// In this lab.
+    RealCorrect(&'static str),
 }
 
 impl Hunts {
@@ -134,13 +138,17 @@ impl Hunts {
 
     fn measurements(&self, program: &Path) -> Result<Vec<Measurement>> {
         let is_chosen = |part: &&Part| self.part.is_empty() || self.part.contains(part);
+        let is_named = |name: &&str| self.only.is_empty() || self.only.iter().any(|it| it == name);
+        let named = |names: &'static [&'static str]| names.iter().copied().filter(is_named);
         let mut all = Vec::new();
         for part in Part::value_variants().iter().filter(is_chosen) {
             match part {
                 Part::Simulated => all.extend(self.bugs(program, &SIMULATED)?),
                 Part::Real => all.extend(self.bugs(program, &REAL)?),
-                Part::Correct => all.extend(CORRECT.map(Measurement::Correct)),
-                Part::RealCorrect => all.push(Measurement::RealCorrect),
+                Part::Correct => all.extend(named(&CORRECT).map(Measurement::Correct)),
+                Part::RealCorrect => {
+                    all.extend(named(&[REAL_TIME_LAB, REAL.lab]).map(Measurement::RealCorrect))
+                }
             }
         }
         Ok(all)
@@ -161,8 +169,12 @@ impl Hunts {
     fn measure(&self, program: &Path, measurement: &Measurement) -> Result<()> {
         match measurement {
             Measurement::Bug(column, bug) => self.bug(program, column, bug),
-            Measurement::Correct(target) => self.correct(program, &SIMULATED, target, self.seeds),
-            Measurement::RealCorrect => self.correct(program, &REAL, "raft", REAL_RUNS),
+            Measurement::Correct(target) => {
+                self.correct(program, (target, SIMULATED.lab), self.seeds, SIMULATED.runs)
+            }
+            Measurement::RealCorrect(lab) => {
+                self.correct(program, ("raft", lab), REAL_RUNS, REAL.runs)
+            }
         }
     }
 
@@ -182,9 +194,14 @@ impl Hunts {
         Ok(())
     }
 
-    /// Hunts a correct target in the column's lab until it has had so many `runs`.
-    fn correct(&self, program: &Path, column: &Column, target: &str, runs: u64) -> Result<()> {
-        let (lab, batch) = (column.lab, column.runs);
+    /// Hunts a correct target until it has had so many `runs`, a `batch` at a time.
+    fn correct(
+        &self,
+        program: &Path,
+        (target, lab): (&str, &str),
+        runs: u64,
+        batch: u64,
+    ) -> Result<()> {
         let (row, mut sums) = (format!("`{target}`, {lab} lab"), [0; COUNTS.len()]);
         for (sum, (column, _)) in sums.iter_mut().zip(COUNTS) {
             *sum = self.known(&row, column)?.parse().unwrap_or(0);
