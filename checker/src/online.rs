@@ -5,9 +5,9 @@
 //! the history: memory is bounded by how much goes on at once, not by how long. Each key is watched
 //! on its own (linearizability is local: Herlihy and Wing 1990, section 3.3): by search
 //! (`online/watch.rs`), unless its object has a better way (`objects/*/online.rs`). There it is
-//! said why the verdicts are those of [`check_recorded`](crate::check_recorded). What can be in
-//! more states than anybody keeps is judged whole from time to time, as long as it is not too long
-//! to remember (`online/review.rs`).
+//! said why the verdicts are those of [`check_recorded`](crate::check_recorded). An object with too
+//! many states to keep is judged whole from time to time, as long as its history is short enough to
+//! remember (`online/review.rs`).
 //!
 //! The price is evidence: a stream keeps no witness and no counterexample. What it calls illegal, a
 //! full check of the recording should confirm and explain.

@@ -75,7 +75,7 @@ where
     }))
 }
 
-/// The contradiction in words, unless nobody would read so many.
+/// The contradiction in words, unless it has too many operations to read.
 fn explain<I, O>(
     judge: &dyn Judge<I, O>,
     operations: &History<I, O>,

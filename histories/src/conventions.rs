@@ -2,9 +2,9 @@
 //!
 //! Our format says of each part of an event what it is. Others leave it open: what an operation
 //! answered stands in the `value` of its completion, a key stands before its value in a pair,
-//! clients have names. These conventions have their one home here. A reader of somebody else's
-//! format hands over its events as they stand in the file, to a [`Raw`] recording. When the file
-//! has ended, rules are inferred from it, and then applied to one operation at a time, so that
+//! clients have names. These conventions have their one home here. A reader of a foreign format
+//! hands over its events as they stand in the file, to a [`Raw`] recording. When the file has
+//! ended, rules are inferred from it, and then applied to one operation at a time, so that
 //! afterwards the events are as our format has them.
 //!
 //! **The shape of a file decides how it is read, never the verdict**: each rule looks at all events
@@ -34,7 +34,7 @@ pub(crate) use settled::Settled;
 pub(crate) use transactions::{is_transaction, unnamed_process};
 pub(crate) use unpacking::{Events, Silent, Unpacker};
 
-/// What a person says about a recording of somebody else's format, beyond [`ReadOptions`].
+/// What a person says about a recording in a foreign format, beyond [`ReadOptions`].
 ///
 /// ```
 /// use testimony_history::{Conventions, Model};

@@ -1,4 +1,4 @@
-//! What a history is: who called what, when, and what was answered.
+//! What a history is: which process called what, when, and what was answered.
 //!
 //! Concurrent processes call an object; every call and every answer is one [`Event`], and the
 //! events in order are a recording. Paired up, they are a [`History`] of [`Operation`]s, which is
@@ -35,8 +35,7 @@
 //! A history that is still being written is read by an [`EventReader`], and its events are paired
 //! by an [`OnlinePairing`], in memory that does not grow with it.
 //!
-//! Who makes histories in a test of their own uses [`History::builder`]; who records a run, a
-//! [`Recorder`].
+//! A test builds histories with [`History::builder`], and a run records one with a [`Recorder`].
 
 pub mod account;
 pub mod compact;

@@ -186,7 +186,7 @@ impl<'a> Words<'a> {
         key.map_or_else(|| noun.to_owned(), |key| format!("{noun} {}", plain(key)))
     }
 
-    /// Who did what, and when: "p3 read x=1 (1.900 s to 1.950 s)".
+    /// The process, its operation and its times: "p3 read x=1 (1.900 s to 1.950 s)".
     pub(crate) fn sentence(&self, op: usize) -> String {
         let operation = self.operations[op];
         let from = self.time(&operation.call);
@@ -203,7 +203,7 @@ impl<'a> Words<'a> {
         }
     }
 
-    /// Who did what: "p3 read x=1".
+    /// The process and its operation: "p3 read x=1".
     pub(crate) fn deed(&self, op: usize) -> String {
         let process = self.operations[op].process;
         (self.wording.merged)(self, op).unwrap_or_else(|| {
@@ -231,7 +231,7 @@ impl<'a> Words<'a> {
         [self.operations[op], &self.relaxed[op]]
     }
 
-    /// Who: "p3".
+    /// The process: "p3".
     pub(crate) fn process(&self, op: usize) -> String {
         format!("p{}", self.operations[op].process)
     }

@@ -13,7 +13,7 @@ use crate::spec::verdict::{ConfirmedBy, Witness};
 pub(crate) trait Judge<I, O> {
     /// The part of the object that an operation touches.
     fn key(&self, input: &I) -> Option<Value>;
-    /// Decides a history; an error says why nobody can.
+    /// Decides a history; an error says why it cannot be decided.
     fn solve(&self, history: &History<I, O>, budget: &Budget) -> Result<Solution, String>;
     /// Replays a witness.
     fn verify(&self, history: &History<I, O>, witness: &Witness) -> Result<(), String>;
@@ -40,7 +40,7 @@ pub(crate) trait Judge<I, O> {
         by: ConfirmedBy,
         limits: Limits<'_>,
     ) -> Option<Found>;
-    /// Who did what, and when, as it was recorded in the original.
+    /// The process, its operation and its times, as the original history has them.
     fn sentence(&self, operation: &Operation<I, O>, original: &History<I, O>) -> String;
     /// Says why a small illegal history of one key cannot be explained. Operations are spoken of as
     /// they are in the original. Nothing before the anchor (an index) matters.

@@ -56,8 +56,8 @@ const TIMES_FIRST: u64 = 2;
 /// The same for all judgements of one phase of shrinking, and of making a long history short.
 const STEPS_ALL: u64 = 6_000_000;
 const TIMES_FIRST_ALL: u64 = 8;
-/// The same for all phases: some seconds, for nobody waits longer for the reasons of a verdict. A
-/// long history may cost what it takes to make it short.
+/// The same for all phases: a few seconds, since a user waits no longer for the reasons of a
+/// verdict. A long history may cost what it takes to make it short.
 const MOST: u64 = 20_000_000;
 /// The most steps of searching: some seconds of them. A look at an operation, of which the others
 /// are made up, takes a small part of the time that a step takes that applies one to a state.
@@ -71,8 +71,8 @@ const STEPS_PER_OPERATION: u64 = 10;
 
 /// More operations than this are cut and anchored first.
 const LONG: usize = 64;
-/// More than this are not made fewer by looking at one after the other. Nobody reads them, and each
-/// judgement takes long.
+/// More than this are not made fewer by looking at one after the other. So many are too many to
+/// read, and each judgement takes long.
 const HOPELESS: usize = 4096;
 /// So many operations at most are left open for nothing but less to read: each multiplies the
 /// orders that the second judgement has to try, and ten appends to a log have ten million.

@@ -16,7 +16,7 @@ pub(crate) struct Op<I, O> {
     pub(crate) source: u32,
     /// What was asked.
     pub(crate) input: I,
-    /// What was answered, if anybody learnt it.
+    /// The answer, if one was recorded.
     pub(crate) seen: Option<O>,
     /// When it was called.
     pub(crate) called: Position,

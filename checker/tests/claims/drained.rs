@@ -156,7 +156,7 @@ fn drawn(rng: &mut impl Rng) -> Vec<Event> {
     std::mem::take(events)
 }
 
-/// The events for whoever has to mend something.
+/// The events as lines, for the message of a failed test.
 fn lines(events: &[Event]) -> String {
     let line = |event: &Event| {
         let (kind, value) = (event.kind.name(), event.value.clone().unwrap_or_default());
@@ -289,7 +289,7 @@ fn a_drain_that_is_open_for_too_long_is_never_called_right_or_wrong_for_that() {
     assert!(decided > 0);
 }
 
-/// The end of most tests of queues: everybody drains at once, and elements leave in turn.
+/// The end of most tests of queues: all clients drain at once, and elements leave in turn.
 fn drained_by_all(clients: u64, elements: i64, rng: &mut impl Rng) -> Vec<Event> {
     let mut simulated = Simulated {
         rng,

@@ -136,8 +136,8 @@ fn sequential_consistency_is_linearizability_without_times() {
     });
 }
 
-/// An example needs nothing else: with a write of unknown outcome, by nobody who did anything else,
-/// for every value that it does not say the origin of, no order explains it.
+/// An example stands alone: no order explains it, even if a fresh process has a write of unknown
+/// outcome for every value whose origin it does not show.
 #[test]
 fn an_example_of_broken_sequential_consistency_stands_alone() {
     for_each(1, |schedule, history, said, context| {

@@ -1,6 +1,6 @@
-//! What is said of illegal logs, sets and counters, against brute force: every list of updates that
-//! whoever answered may have carried out is tried, and the oracle judges histories whose reads were
-//! called earlier or whose times are forgotten.
+//! Compares the explanations of illegal logs, sets and counters with brute force. It tries every
+//! list of updates that the answering node may have applied, and the oracle judges histories whose
+//! reads were invoked earlier or whose times are forgotten.
 //!
 //! `TESTIMONY_CROSS_CHECK=N` sets how many histories; the default takes seconds.
 
@@ -331,7 +331,7 @@ fn what_is_removed_is_stale_if_it_is_seen_and_missing_if_it_came_back() {
     let reads: Vec<_> = reads.collect();
     assert_eq!(reads, [(4, 2, 1_000_000, 1), (8, 6, 1_000_000, 1)]);
     assert_eq!(said.answers.asked, 2);
-    // Who removed it, and was told that it was not there, may have been told wrong.
+    // A remove that found it absent may have got a wrong answer.
     let refused = recorded(
         Model::Set,
         &[
@@ -360,7 +360,7 @@ fn what_is_removed_is_stale_if_it_is_seen_and_missing_if_it_came_back() {
         .collect();
     assert_eq!(stale, [2], "the answer to the removal, and not the read");
     assert_eq!(said.missing.of, 0);
-    // Whoever was called before the read ended may have come in between.
+    // An operation that was invoked before the read ended may have come in between.
     let late = [&rows[..4], &[(3, Invoke, Add, 1.into())], &rows[4..6]].concat();
     let said = examine(Model::Set, None, &recorded(Model::Set, &late)).unwrap();
     assert_eq!(said.staleness.reads, []);

@@ -2,7 +2,7 @@
 //! values repeat and hundreds of operations are alike.
 //!
 //! `TESTIMONY_CROSS_CHECK=N` sets how many histories, `TESTIMONY_FIRST_SEED` where to begin. With
-//! it, who judged is counted on stderr.
+//! it, stderr counts how often each judge was used.
 
 use std::collections::HashMap;
 use std::env;
@@ -34,7 +34,7 @@ fn schedule(model: Model, rng: &mut impl Rng) -> Schedule {
     }
 }
 
-/// Judges histories of one model, and counts who judged their counterexamples.
+/// Judges histories of one model, and counts which judge confirmed their counterexamples.
 #[expect(clippy::print_stderr, reason = "a long run says what it has done")]
 fn judges(model: Model) -> HashMap<ConfirmedBy, u64> {
     let mut by = HashMap::new();

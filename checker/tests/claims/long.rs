@@ -1,7 +1,7 @@
 //! Of histories of a hundred thousand operations, too, no more is shown than contradicts itself.
 //!
-//! Whoever makes a counterexample smaller has a number of steps, not of seconds: where it looks at
-//! all operations too often, these tests find the whole history in the counterexample.
+//! The shrinker has a budget of steps, not of seconds. If it looks at all operations too often,
+//! these tests find the whole history in the counterexample.
 
 use std::collections::VecDeque;
 
@@ -44,7 +44,7 @@ impl Diary {
         });
     }
 
-    /// Nobody learnt what the last operation did.
+    /// Makes the outcome of the last operation unknown.
     fn forget_the_last(&mut self) {
         let last = self.operations.last_mut().expect("there is one");
         last.outcome = Outcome::Unknown;

@@ -163,7 +163,7 @@ fn narrowed(_: Model, given: &RecordedHistory, rng: &mut dyn Rng) -> Option<Reco
     Some(relaxed::history(ops))
 }
 
-/// One more process reads what somebody read or wrote.
+/// One more process reads a value that another has read or written.
 fn with_a_read_more(
     model: Model,
     given: &RecordedHistory,

@@ -283,7 +283,7 @@ fn what_cannot_be_followed_is_judged_from_its_beginning() {
 }
 
 /// Eight clients append at once, again and again, and are told no offset. Until every offset was
-/// read there are more orders than anybody can follow.
+/// read, there are too many orders to follow.
 #[test]
 fn a_log_that_tells_no_offsets_is_judged_while_it_is_written() {
     for (limits, wrong) in [(LIMITS, false), (LIMITS, true), (FOLLOWING, false)] {

@@ -45,7 +45,7 @@ impl Soak {
 
 /// The random tests of the checker, on so many histories from one seed on. They say what they
 /// judged. They run as `cargo test` builds them: the checker is optimised there as well, overflows
-/// are noticed, and nobody waits minutes for another build before the first history.
+/// are noticed, and no second build delays the first history by minutes.
 fn judge(histories: u64, seed: u64) -> Result<()> {
     let variables = [
         ("TESTIMONY_CROSS_CHECK", histories.to_string()),

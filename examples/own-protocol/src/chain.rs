@@ -67,8 +67,8 @@ impl<M: StateMachine> Replica for Chain<M> {
             hasty: setup.is_mode("hasty")?,
             machine,
             log: disk.clone(),
-            // Nobody has said anything in this life. The answer to what is sent again says where
-            // to go on.
+            // No node has confirmed anything since this start. The answer to what is sent again
+            // says where to go on.
             committed: 0,
             acknowledged: 0,
             quiet: 0,
@@ -92,7 +92,7 @@ impl<M: StateMachine> Replica for Chain<M> {
         self.answer(outputs);
     }
 
-    /// The lab aims faults by this, and waits at the start until somebody leads.
+    /// The lab aims faults by this, and waits at the start until a node leads.
     fn view(&self) -> View {
         View {
             role: if self.is_head() {
@@ -163,7 +163,7 @@ impl<M: StateMachine> Chain<M> {
         self.nodes.iter().copied().find(|id| *id > self.id)
     }
 
-    /// Takes updates at the head and queries at the tail, and sends everybody else there.
+    /// Takes updates at the head and queries at the tail, and redirects all other requests.
     fn serve(&mut self, ticket: u64, request: Request<M>, outputs: &mut Vec<Output<Self>>) {
         let reply = match request {
             Request::Apply { command, .. } if self.is_head() => {

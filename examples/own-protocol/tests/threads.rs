@@ -58,7 +58,8 @@ impl Client for Direct<'_> {
     }
 }
 
-/// Remembers what it has read and written. The mistake: nobody tells it what others write.
+/// Remembers what it has read and written. The mistake: the cache never hears of other clients'
+/// writes.
 struct Cached<'a> {
     map: &'a Shared,
     known: HashMap<u64, Option<u64>>,
@@ -96,8 +97,8 @@ impl<C: Client> Recorded<'_, C> {
         self.complete(&call, Ending::Ok(answer));
     }
 
-    /// Without an answer nobody knows whether it happened: it ends as `Info`. `Fail` would say that
-    /// it did not, and never will. After `Info` the client goes on under a number of its own, for a
+    /// Without an answer its outcome is unknown, so it ends as `Info`. `Fail` would say that it did
+    /// not, and never will. After `Info` the client goes on under a number of its own, for a
     /// process has one call at a time, and this one stays open.
     fn write(&mut self, key: u64, value: u64) {
         let call = call("write", key, Some(value.into()));
@@ -191,7 +192,7 @@ fn a_cache_that_is_not_invalidated_is_found() {
     let Verdict::Illegal(found) = verdict(clients) else {
         panic!("the stale reads were not found");
     };
-    // Two values contradict each other: of each its write, who saw it first, and who saw it last.
+    // Two values contradict each other. Each has its write, its first read and its last read.
     let size = found.operations.operations().len();
     assert!((2..=6).contains(&size), "{}", found.explanation.headline);
 }

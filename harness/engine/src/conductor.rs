@@ -73,7 +73,7 @@ pub struct Conductor {
     calls: Option<Calls>,
     injections: Injections,
     status: Option<ClusterStatus>,
-    /// Who led last, in which term.
+    /// The last leader, and its term.
     leader: Option<(NodeName, Option<u64>)>,
     /// When the last heal was over.
     healed_at: Option<Nanos>,

@@ -44,7 +44,7 @@ pub struct OwnSystem {
     /// How a node shows that it serves. By default it does when it accepts connections.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<Ready>,
-    /// How a node shows whether it leads. Absent: nobody leads.
+    /// How a node shows whether it leads. Absent if the system has no leader.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<LeaderLookup>,
     /// What its clients may ask.

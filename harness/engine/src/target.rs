@@ -123,8 +123,8 @@ pub trait Target: Send + Sync {
         Box::pin(async { None })
     }
 
-    /// Asks the cluster, whoever leads it, for `action`. Ends when the action has taken effect.
-    /// Most systems have no such operations here; this says so.
+    /// Asks the cluster's current leader for `action`. Ends when the action has taken effect. Most
+    /// systems have no such operations here; this says so.
     fn admin<'a>(
         &'a self,
         _cluster: &'a Cluster,
@@ -214,8 +214,8 @@ pub struct Program {
     pub args: Vec<String>,
     /// Variables set for it, in addition to those of the lab.
     pub env: BTreeMap<String, String>,
-    /// Whether it refuses to be root. Then it is somebody else if the harness is root, and owns
-    /// the data of its node all the same.
+    /// Whether it refuses to be root. If the harness is root, the program then runs as another
+    /// user, which owns the data of its node.
     pub unprivileged: bool,
 }
 
@@ -243,7 +243,7 @@ pub enum AdminError {
         /// What was asked.
         what: String,
     },
-    /// Nobody could be reached who would do it.
+    /// No node that would do it could be reached.
     #[error("no node took the request: {reason}")]
     Unreachable {
         /// What the last attempt met.

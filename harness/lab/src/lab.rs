@@ -101,7 +101,7 @@ pub(crate) trait Lab: Send + Sync {
 pub(crate) struct Notes {
     /// The clock of the recording.
     pub(crate) clock: Clock,
-    /// A node ended although nobody asked it to.
+    /// A node ended although the lab did not ask it to.
     pub(crate) deaths: mpsc::UnboundedSender<Death>,
     /// Something happened after which the run cannot go on.
     pub(crate) breaks: mpsc::UnboundedSender<LabError>,

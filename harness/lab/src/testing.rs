@@ -1,7 +1,7 @@
 //! What the tests of this crate run: a system that is no system at all.
 //!
-//! Its nodes are real processes that send each other bytes and answer clients with `ok`. What is
-//! read and written lives in the test itself, so it is linearizable; its leader is whom it is told.
+//! Its nodes are real processes that send each other bytes and answer clients with `ok`. Its data
+//! live in the test itself, so it is linearizable; the test names its leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;

@@ -3,8 +3,8 @@
 use super::{Action, Fate, NEVER, Placement, ValueId};
 use crate::operations::history::Position;
 
-/// What a history in columns says of one operation, in half a cache line: whoever looks at an
-/// operation mostly wants to know all of it.
+/// What a history in columns says of one operation, in half a cache line: code that looks at an
+/// operation mostly needs all of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
     /// When it was called.
@@ -20,7 +20,7 @@ pub struct Row {
     /// What it was answered: a value or a result; the actual value of a compare-and-set that did
     /// not match.
     pub answer: ValueId,
-    /// Who called it, as a place among the history's processes.
+    /// Its caller, as a place among the history's processes.
     pub(crate) caller: u32,
     /// What it did.
     pub action: Action,

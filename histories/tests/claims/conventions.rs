@@ -87,7 +87,7 @@ fn a_call_without_an_argument_has_that_of_its_completion() {
             "0 invoke write value=\"(not told)\""
         ]
     );
-    // A value that nobody learnt is one that was seen, if any was.
+    // An unrecorded value is one that was seen, if any was.
     let timed_out = "0 invoke write nil\n0 info write nil\n1 invoke write nil\n1 ok write 4
                      1 invoke read nil\n1 ok read 7\n2 invoke write nil";
     let told = lines(Model::Register, timed_out);
@@ -219,7 +219,7 @@ fn keys_are_decided_by_the_calls_of_the_whole_file() {
     // Whatever is written, a read that asks for nothing has no key.
     let pairs = "0 invoke write [7 1]\n0 ok write [7 1]\n1 invoke read nil\n1 ok read [7 1]";
     assert_eq!(lines(Model::Register, pairs)[3], "1 ok read value=[7,1]");
-    // A pair that was read is a pair, if nobody repeats a key.
+    // A pair that was read is a pair, if no key is repeated.
     let read = "0 invoke read [7 nil]\n0 ok read [1 2]";
     assert_eq!(lines(Model::Register, read)[1], "0 ok read value=[1,2]");
 
@@ -305,7 +305,7 @@ fn what_else_people_write_is_understood() {
     let versions = "0 invoke write [1 [nil 5]]\n0 ok write [1 [7 5]]\n0 invoke read [1 [nil nil]]
                     0 ok read [1 [7 5]]";
     assert_eq!(last(Model::Register, versions), "0 ok read key=1 value=5");
-    // Redis answers nil to who does not get a lock.
+    // Redis answers nil to a client that does not get a lock.
     let nil = "0 invoke lock nil\n0 ok lock \"OK\"\n1 invoke lock nil\n1 ok lock nil";
     assert_eq!(
         last(Model::Mutex, nil),

@@ -487,8 +487,8 @@ proptest! {
     }
 }
 
-/// Who goes on after an unknown outcome is another process, but the same client: what it completed
-/// before is over, also where the times do not say so.
+/// After an unknown outcome the client goes on as another process. What it completed before is
+/// over, even where the times do not say so.
 #[test]
 fn a_process_that_goes_on_stays_behind_what_it_completed() {
     let history = history(

@@ -43,7 +43,7 @@ struct LogScene<'a> {
     certain: Vec<usize>,
     /// What stands where, and which operation says so.
     facts: Vec<OffsetFact<'a>>,
-    /// Everybody's appends, also of those that are not shown.
+    /// The appends of all processes, including those that are not shown.
     all: Appends<'a>,
 }
 

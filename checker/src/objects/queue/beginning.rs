@@ -6,7 +6,8 @@ use crate::objects::guesses::{Guesses, makers};
 use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer};
 
-/// What was dequeued before anybody called to enqueue it, in the order of the calls.
+/// The elements that were dequeued before any enqueue of them was invoked, in the order of the
+/// calls.
 pub(super) fn guesses(operations: &[&Recorded]) -> Guesses {
     let makers = makers(operations, &Function::Enqueue);
     let mut first: Vec<&Recorded> = Vec::new();

@@ -101,7 +101,7 @@ struct Written {
     /// The write, if it is open.
     writer: Option<u64>,
     called: RegisterMoment,
-    /// When its zone began, if anybody knows that it was written.
+    /// When its zone began, if it is known to have been written.
     began: Option<RegisterMoment>,
 }
 

@@ -171,7 +171,7 @@ impl AlgorithmTally {
         if let Some(truth) = truth() {
             assert_eq!(decided.order.is_some(), truth, "{}", name());
         }
-        // A set of which nobody read all elements, say, is for another algorithm.
+        // For example, a set that was never read whole needs another algorithm.
         let tally = match (decided.algorithm == algorithm, &decided.order) {
             (false, _) => &mut self.declined,
             (true, Some(_)) => &mut self.linearizable,

@@ -51,7 +51,7 @@ struct Clients<'l> {
     returned: Vec<Option<i64>>,
     /// Each client's process, and what it has called.
     clients: Vec<(u64, Option<Pending>)>,
-    /// Updates that may take effect although nobody waits for them.
+    /// Updates that may take effect although no client waits for them.
     limbo: Vec<(usize, Request)>,
     begun: usize,
     open: usize,
@@ -284,8 +284,8 @@ impl Clients<'_> {
         }
     }
 
-    /// A value to write. Near the end of a load with a stale read, nobody writes the value that it
-    /// answers with.
+    /// A value to write. Near the end of a load with a stale read, no client writes the value that
+    /// this read returns.
     fn value(&mut self) -> i64 {
         let Object::CasRegister(values) = self.load.object else {
             self.written += 1;

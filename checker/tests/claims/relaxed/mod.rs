@@ -62,8 +62,8 @@ pub(crate) fn history(mut ops: Vec<Op>) -> RecordedHistory {
     History::from_operations(placed.collect())
 }
 
-/// The operations that are kept. Who came after one that is not, comes after whoever that came
-/// after.
+/// The operations that are kept. An operation that followed a dropped one now follows the
+/// predecessor of that one.
 pub(crate) fn kept(ops: &[Op], keep: impl Fn(&Op) -> bool) -> RecordedHistory {
     let mut ops = ops.to_vec();
     let keep: Vec<bool> = ops.iter().map(keep).collect();

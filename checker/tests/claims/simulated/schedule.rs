@@ -1,4 +1,4 @@
-//! Who calls what when, and what becomes of it.
+//! Which process calls what and when, and what becomes of each call.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

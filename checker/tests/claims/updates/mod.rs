@@ -1,5 +1,5 @@
-//! Logs, sets and counters, told in the plainest way: what whoever answered had carried out is a
-//! list of updates, and every list is tried.
+//! The plainest model of logs, sets and counters: the answering node has applied some list of
+//! updates, and every list is tried.
 
 use std::collections::BTreeSet;
 
@@ -286,7 +286,7 @@ impl<'a> World<'a> {
             })
     }
 
-    /// For each element that an operation surely saw, who can have put it there.
+    /// For each element that an operation surely saw, the updates that can have added it.
     fn seen(&self, op: usize) -> Vec<Vec<usize>> {
         let (call, Some(answer)) = (&self.all[op].input, completed(self.all[op])) else {
             return Vec::new();
@@ -409,7 +409,7 @@ pub(crate) fn stale(
     stale
 }
 
-/// Since when an element was surely there: the first end of who put it there and of who saw it.
+/// Since when an element was surely there: the first end of its update or of a read that saw it.
 fn there_since(model: Model, all: &[&Op], put: &Op, element: &Value) -> Option<u64> {
     let (start, own) = span(put);
     let sees = |op: &&&Op| {

@@ -186,7 +186,7 @@ impl Measured {
         spans.join(" | ")
     }
 
-    /// Elections, and how long nobody led; nothing if nobody ever does.
+    /// The elections, and how long no node led; nothing if the protocol has no leader.
     fn elections(&self) -> String {
         let seconds = self.costs("leaderless") as f64 / 1e9;
         match self.costs("leaders") {

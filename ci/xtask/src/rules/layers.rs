@@ -45,7 +45,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (EXAMPLE, &["testimony-consensus"]),
 ];
 
-/// Shows what somebody outside of this house can do, so nothing in it may depend on it.
+/// It shows what a user can do from outside, so no crate of the workspace may depend on it.
 const EXAMPLE: &str = "own-protocol";
 
 /// The one edge that even a test may not have.

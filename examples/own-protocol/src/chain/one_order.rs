@@ -9,7 +9,7 @@ use testimony_consensus::{NodeId, Replica};
 use super::Chain;
 
 /// The lab shows it every node after every step, also those that no client has asked yet. So a
-/// mistake is found where it is made, and not only when somebody reads its consequences.
+/// mistake is found where it is made, and not only when a client reads its consequences.
 ///
 /// The head's log is not looked at: what it has not yet saved is lost with it, and other updates
 /// take that place, rightly. What its successors have was sent to them, so the head had saved it.

@@ -210,7 +210,7 @@ pub(crate) fn format_named(word: &str) -> Result<Format, Failure> {
 pub(crate) enum Beginning {
     /// It was typed, or the format says what it is.
     Known,
-    /// The format has no place for it, and nobody typed it.
+    /// The format has no place for it, and the user did not type it.
     Unstated,
     /// Whatever explains the history.
     Any,

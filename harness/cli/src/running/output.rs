@@ -106,8 +106,8 @@ impl Output {
         let _ = self.write_junit_so_far();
     }
 
-    /// A run broke off before there was anything to judge: whoever reads files or JSON learns it
-    /// there, too, and not from what an earlier run left.
+    /// A run broke off before there was anything to judge. The files and the JSON say so too, in
+    /// place of what an earlier run left.
     pub(crate) fn lose(&mut self, seed: u64, interleaving: Option<u64>, failure: &Failure) {
         let (outcome, error) = (RunOutcome::Broken, failure.to_string());
         if self.json && !self.is_shard {
@@ -126,7 +126,7 @@ impl Output {
         }
     }
 
-    /// The user ended the runs before the last: whoever reads files learns that not all passed.
+    /// The user ended the runs before the last. The files then say that not all passed.
     pub(crate) fn leave_out(&mut self, what: &str) {
         terminal::tell(&format!("interrupted: {what}"));
         self.cases.push(broken(what, "interrupted"));
@@ -154,8 +154,8 @@ impl Output {
         }
     }
 
-    /// A file that is left by who was killed, or refused, does not say that all passed: neither
-    /// what an earlier call has left nor this one's first runs.
+    /// If this process is killed or refuses to run, the file must not say that all passed, neither
+    /// with the results of an earlier call nor with this call's first runs.
     fn write_junit_so_far(&self) -> Result<(), Failure> {
         let rest = broken("the rest", "testimony did not finish");
         self.write_junit(&[&self.cases[..], &[rest]].concat())

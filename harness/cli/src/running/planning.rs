@@ -16,8 +16,8 @@ use crate::shell::args::{Overrides, RunArguments};
 use crate::shell::failure::{Failure, placed};
 use crate::shell::terminal;
 
-/// The plan. A mistake of the scenario is told with its line, and whoever asks for a planted bug of
-/// another target is told which has it.
+/// The plan. A mistake in the scenario is reported with its line. If the planted bug belongs to
+/// another target, the hint names that target.
 pub(crate) fn resolved(
     draft: Draft,
     info: &TargetInfo,

@@ -57,7 +57,7 @@ fn line(progress: &Progress) -> String {
     let leader = match (&progress.leader, progress.term) {
         (Some(leader), Some(term)) => format!("{leader} leads term {term}"),
         (Some(leader), None) => format!("{leader} leads"),
-        // Nobody can tell who leads, or nobody ever does.
+        // The nodes do not tell which one leads, or the system has no leader.
         (None, _) if progress.leaderless => String::new(),
         (None, _) => "no leader".to_owned(),
     };

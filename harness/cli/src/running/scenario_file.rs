@@ -48,7 +48,8 @@ fn is_here() -> bool {
     Path::new(USUAL).is_file()
 }
 
-/// Whether somebody said what to test. Who asks for a planted bug knows whose it is.
+/// Whether the user said what to test. A planted bug belongs to one target, so it names that
+/// target.
 pub(crate) fn names_a_system(draft: &Draft) -> bool {
     draft.target.is_some() || draft.bug.is_some() || draft.system.is_some() || runs_a_program(draft)
 }

@@ -1,6 +1,6 @@
 //! Watches the history of a run while it is being written, and ends the run at the first violation.
 //!
-//! It reads the file that the recorder writes, as anybody else would: neither the engine nor the
+//! It reads the file that the recorder writes, like any other program: neither the engine nor the
 //! lab knows of it. Whatever it finds is judged again, from the whole recording, when the run is
 //! over.
 
@@ -24,8 +24,8 @@ use crate::shell::terminal;
 /// How often the history is looked at. The recorder writes it out as often.
 const POLL: Duration = Duration::from_millis(100);
 
-/// Ends the run early. A second interrupt would end it at once, so whoever is first is the only
-/// one, but for a person who insists.
+/// Ends the run early. A second interrupt would end it at once, so only the first one counts,
+/// unless the user insists.
 #[derive(Clone)]
 pub(crate) struct Interrupter {
     interrupt: UnboundedSender<()>,
@@ -114,7 +114,8 @@ fn watch(
         let Some(tail) = &mut tail else { continue };
         tail.read(|bytes| {
             live.feed(bytes)?;
-            // Nobody waits for a judgement that is behind: all is judged again now.
+            // A judgement that lags behind is not awaited, since the whole history is judged again
+            // now.
             Ok(live.violation().is_some() || is_over.try_recv() == Err(TryRecvError::Disconnected))
         })?;
         live.catch_up(false)?;

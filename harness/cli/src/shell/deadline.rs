@@ -30,7 +30,7 @@ impl Deadline {
 
     /// Lets the flag rise after so much time from now instead, unless it has risen.
     pub(crate) fn restart(&self, limit: Duration) {
-        // Who has raised it listens no more.
+        // After the flag is raised, its thread listens no more.
         let _ = self.limits.as_ref().map(|limits| limits.send(limit));
     }
 

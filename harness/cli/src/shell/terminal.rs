@@ -162,7 +162,7 @@ pub(crate) fn detail(line: &str) {
     }
 }
 
-/// One line on stderr. That nobody reads it is no failure.
+/// One line on stderr. A closed stderr is no failure.
 pub(crate) fn tell(line: &str) {
     let line = escaped(line, destination(false));
     let _ = beside_the_bar(|| writeln!(io::stderr().lock(), "{line}"));

@@ -1,4 +1,4 @@
-//! What a verdict tells a person: who did what, where, and in which order.
+//! What a verdict tells a person: which process did what, where, and in which order.
 
 use serde_json::{Value, json};
 
@@ -30,7 +30,7 @@ fn lines(model: &str, events: &[(u64, &str, &str, &str)]) -> String {
     file
 }
 
-/// A time-out that was recorded as a failure: whoever did so would look for a phantom.
+/// A time-out that was recorded as a failure would send the user looking for a phantom write.
 const READ_THOUGH_FAILED: &str = "\
 {:type :invoke, :f :write, :value 637, :process 0, :time 1000}
 {:type :ok, :f :write, :value 637, :process 0, :time 2000}
@@ -136,7 +136,7 @@ fn nodes_and_faults_of_a_jepsen_history_are_shown() {
     assert!(!page.contains("<b>n1"));
 }
 
-/// Who calls and has a name is not judged, and breaks nothing.
+/// A caller with a name is not judged, and breaks nothing.
 #[test]
 fn a_client_with_a_name_is_no_fault() {
     let named = stale_read(false).replace("\"process\":1", "\"process\":\"writer\"");

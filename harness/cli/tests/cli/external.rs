@@ -18,7 +18,7 @@ const SCENARIO: &str = "external.toml";
 /// Three servers, which end when this is dropped.
 struct Cluster {
     python: Child,
-    /// Keeps its ports from whoever asks for any: the servers may bind them all the same.
+    /// Keeps the kernel from handing these ports out, while the servers may still bind them.
     _holders: [TcpSocket; 6],
 }
 
@@ -62,8 +62,8 @@ impl Drop for Cluster {
     }
 }
 
-/// A port that is bound and not listened on. Who sets `SO_REUSEADDR` too, as these servers do, can
-/// listen there.
+/// A port that is bound and not listened on. A server that also sets `SO_REUSEADDR`, as these do,
+/// can listen there.
 fn held_port() -> TcpSocket {
     let socket = TcpSocket::new_v4().expect("there are sockets");
     socket.set_reuseaddr(true).expect("it can be shared");

@@ -84,7 +84,7 @@ fn followed(text: &str, words: &[&str]) -> (tempfile::TempDir, Child) {
 #[test]
 fn a_violation_ends_it_at_once_with_evidence() {
     let (folder, child) = followed(&history(50, true), &["--evidence", "out"]);
-    // Nobody closes the file or says that it is over.
+    // The file is never closed, and nothing says that it is over.
     let answer = answer_of(child).exits_with(1);
     assert!(answer.stderr.contains("line 201"), "{}", answer.stderr);
     assert!(answer.stdout.contains("p1"), "{}", answer.stdout);

@@ -1,4 +1,4 @@
-//! A harness in the background, and whom it has started.
+//! A harness in the background, and the processes that it has started.
 
 use std::fs;
 use std::path::Path;

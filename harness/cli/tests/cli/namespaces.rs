@@ -26,7 +26,7 @@ pub(crate) fn is_allowed(folder: &Path) -> bool {
     allowed
 }
 
-/// What anybody on this machine sees of such runs: their interfaces, and mounts of their own.
+/// What other processes of this machine see of such runs: their interfaces and their mounts.
 fn outside() -> (BTreeSet<String>, usize) {
     let interfaces = fs::read_dir("/sys/class/net").expect("/sys is there");
     let names = interfaces.flatten().map(|entry| entry.file_name());
@@ -91,7 +91,7 @@ fn two_runs_in_namespaces_at_once_disturb_neither_each_other_nor_the_machine() {
     assert!(plan.contains("clients_at = \"outside\""), "{plan}");
 }
 
-/// What is done to whom, one after the other.
+/// The faults and their nodes, one after the other.
 const FAULTS: [(&str, &str); 10] = [
     (
         "slow-links",

@@ -73,7 +73,7 @@ fn a_server_that_cannot_be_started_is_named() {
         "run", SCENARIO, "--time", "3s", "--json", "--junit", "out.xml",
     ];
     let answer = testimony(folder.path(), &words).exits_with(4);
-    // Whoever reads no text is told as well.
+    // The formats for programs say so too.
     assert!(
         answer.stdout.contains("\"outcome\":\"broken\""),
         "{}",
@@ -81,7 +81,7 @@ fn a_server_that_cannot_be_started_is_named() {
     );
     let junit = std::fs::read_to_string(folder.path().join("out.xml")).expect("it is there");
     assert!(junit.contains("no-such-program"), "{junit}");
-    // Nobody asked it to end.
+    // The lab did not ask it to end.
     assert!(
         !answer.stderr.contains("asked to stop"),
         "{}",
@@ -113,7 +113,7 @@ fn a_pointer_that_finds_nothing_is_named_with_an_answer() {
     assert!(said.contains("nothing at /valeu: {\"value\":"), "{said}");
     assert!(said.contains("[system.http.read]"), "{said}");
     assert!(!said.contains("final_reads"), "{said}");
-    // Nobody can tell who leads.
+    // The nodes do not tell which one leads.
     assert!(!answer.stderr.contains("leader"), "{}", answer.stderr);
     assert!(!said.contains("leader"), "{said}");
 }

@@ -31,7 +31,7 @@ pub(crate) fn text_of(folder: &Path, name: &str) -> String {
     std::fs::read_to_string(folder.join(name)).expect("the file is there")
 }
 
-/// The program, to be called in this folder, as nobody in particular.
+/// The program, to be called in this folder, without the variables of a CI system.
 #[expect(
     clippy::disallowed_methods,
     reason = "the tests call the program as a person does"

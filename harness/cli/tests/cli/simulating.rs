@@ -157,8 +157,8 @@ fn a_cluster_that_was_not_tested_is_broken_and_an_unknown_target_is_refused() {
         .complains(&["process lab"]);
 }
 
-/// The only node of a cluster commits before its disk has answered. What a crash takes back then
-/// was never told to anybody.
+/// The only node of a cluster commits before its disk has answered. What a crash then takes back
+/// has never been sent or acknowledged.
 #[test]
 fn a_raft_node_alone_breaks_no_property_when_it_crashes() {
     let folder = folder();

@@ -31,7 +31,7 @@ fn run(target: &str, time: &str) -> Option<(i32, Value)> {
     Some((answer.code, verdict))
 }
 
-/// Whether whoever runs the tests may have network namespaces, and the tool that filters in them.
+/// Whether the tests may make network namespaces, and have the tool that filters in them.
 #[expect(
     clippy::disallowed_methods,
     reason = "the tests look at the machine as a person does"

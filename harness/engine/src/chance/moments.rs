@@ -8,9 +8,9 @@ use crate::units::nanos::Nanos;
 
 /// Draws for every place and moment.
 ///
-/// A stream gives the next draw to whoever asks next: with one message less, all that are sent
-/// later take another time, and a run from which a call was left out is quite another run. Here a
-/// message takes as long as it did, if it is sent over the same link at the same time.
+/// A stream hands out its draws in the order of the requests. With one message less, all later
+/// messages take other times, so a run without one call becomes quite another run. Here a message
+/// takes as long as it did, if it is sent over the same link at the same time.
 #[derive(Clone, Copy, Debug)]
 pub struct Moments {
     key: u64,

@@ -1,4 +1,4 @@
-//! What is known of a cluster from outside: who leads, which term, how far each log is applied.
+//! What is known of a cluster from outside: its leader, the term, and how far each log is applied.
 
 use std::collections::BTreeMap;
 
@@ -85,9 +85,8 @@ impl ClusterStatus {
             .map(|(name, _)| name)
     }
 
-    /// Whom "the leader" means among those that `eligible` lets pass: the leader, or, in a system
-    /// whose nodes have no roles, the first of those that live. So a fault that is drawn for roles
-    /// has a meaning there, too.
+    /// The node that "the leader" means among the `eligible` ones: the leader, or the first live
+    /// node of a system without roles. So a fault that is drawn for roles has a meaning there, too.
     pub fn foremost_among(&self, eligible: impl Fn(&NodeName) -> bool) -> Option<&NodeName> {
         let alive = || self.nodes.iter().filter(|(_, status)| status.alive);
         if alive().any(|(_, status)| status.role.is_some()) {

@@ -64,7 +64,7 @@ impl Calls {
 
 impl Conductor {
     /// A plan that lists its operations has no others, and so no reads at the end. A lock cannot be
-    /// read, and to acquire it would say nothing that those who work did not hear.
+    /// read, and acquiring it would show nothing that the clients have not seen.
     pub(super) fn keys_to_read(&self) -> &[Value] {
         match (&self.calls, self.plan.model()) {
             (Some(_), _) | (None, Model::Mutex) => &[],

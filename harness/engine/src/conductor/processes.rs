@@ -1,4 +1,4 @@
-//! Who calls: a fixed number of processes at a time, each with one open call at most.
+//! The callers: a fixed number of processes at a time, each with one open call at most.
 
 use std::collections::BTreeMap;
 
@@ -148,7 +148,8 @@ impl Processes {
         );
     }
 
-    /// The call of `process` has ended. `None` if it has none: then the reply is nobody's.
+    /// The call of `process` has ended. `None` if it has none, so that the reply belongs to no
+    /// call.
     pub(super) fn end(&mut self, process: ProcessId) -> Option<OpenCall> {
         let open = self.open.remove(&process)?;
         let place = self.idle.partition_point(|slot| *slot < open.slot);

@@ -77,8 +77,8 @@ impl Conductor {
         self.deadline = self.now + self.plan.call_timeout + CALL_GRACE;
     }
 
-    /// Whether a completed call shows that a node serves. A read does not where there are updates:
-    /// a cluster that has lost whom it needs to decide may still answer them.
+    /// Whether a completed call shows that a node serves. A read does not if the workload has
+    /// updates, since a cluster that has lost its quorum may still answer reads.
     pub(super) fn shows_service(&self, call: &Call) -> bool {
         if self.is_quiet {
             return true;
@@ -109,7 +109,7 @@ impl Conductor {
     }
 
     /// Whether a node was asked in the first half of the time that it has to serve again, or would
-    /// have been if clients did not still wait for answers. One that nobody asks does not answer.
+    /// have been if clients did not still wait for answers. A node that is not asked cannot answer.
     pub(super) fn had_time(&self, node: &NodeName) -> bool {
         let half = self.deadline - self.plan.recovery / 2;
         let asked = self.asked.get(node).is_some_and(|asked| *asked <= half);

@@ -15,7 +15,7 @@ pub enum Command {
     /// Record the invocation, let the process make the call, asking `node` first, record its
     /// ending, and answer with [`Signal::Replied`]. A process never has two open calls.
     Invoke {
-        /// Who calls.
+        /// The process that calls.
         process: ProcessId,
         /// The node asked first.
         node: NodeName,
@@ -60,7 +60,7 @@ pub enum Signal {
     Woke,
     /// A call has ended.
     Replied {
-        /// Who called.
+        /// The process that called.
         process: ProcessId,
         /// What was called.
         call: Call,

@@ -5,9 +5,9 @@ use std::time::Duration;
 use super::signal::{Command, Phase};
 use super::{Conductor, tally};
 
-/// How long a shorter warm-up goes on for want of a completed operation. Nodes that do not tell
-/// who leads count as serving before their first election, which takes Maelstrom's demonstration
-/// of Raft two seconds and more.
+/// How long a shorter warm-up goes on for want of a completed operation. Nodes that do not name a
+/// leader count as serving before their first election, which takes Maelstrom's demonstration of
+/// Raft two seconds and more.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 impl Conductor {

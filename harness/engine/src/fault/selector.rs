@@ -1,4 +1,4 @@
-//! Which node a fault is about, before anybody knows who leads.
+//! Which node a fault is about, before the leader is known.
 
 use std::fmt;
 
@@ -19,7 +19,7 @@ pub enum Selector {
 }
 
 impl Selector {
-    /// Whether somebody must lead for the selector to mean a node.
+    /// Whether the selector means a node only while there is a leader.
     pub fn needs_leader(&self) -> bool {
         !matches!(self, Selector::Node(_))
     }

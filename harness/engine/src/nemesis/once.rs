@@ -1,4 +1,4 @@
-//! Messages that arrive once at most: what nobody has asked to be doubled.
+//! Messages arrive at most once, unless the scenario asks for duplicates.
 
 use crate::fault::{Fault, Flaws, PlannedInjection};
 

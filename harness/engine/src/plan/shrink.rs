@@ -1,8 +1,8 @@
 //! From a plan that shows something to a small one that shows it too.
 //!
-//! Whether a plan shows it is asked of somebody who carries plans out; nothing is known here of
-//! what it is. Operations and injections are left out by delta debugging; then nodes, clients and
-//! keys; when nothing more can go, times are made shorter and rounder. Each makes room for the
+//! The caller runs each plan and says whether it shows the finding; this module does not know what
+//! the finding is. Operations and injections are left out by delta debugging; then nodes, clients
+//! and keys; when nothing more can go, times are made shorter and rounder. Each makes room for the
 //! others, so all are tried again until nothing changes.
 
 mod ddmin;

@@ -25,9 +25,9 @@ pub struct Moment {
 pub enum Happening {
     /// A message reached the end of its way. `time` is when that was.
     Message {
-        /// Who sent it.
+        /// The sender.
         from: String,
-        /// To whom.
+        /// The receiver.
         to: String,
         /// What kind of message: `append`, `request`.
         kind: String,

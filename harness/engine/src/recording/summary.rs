@@ -158,8 +158,8 @@ pub enum Recovery {
         /// The nodes that led to none.
         silent: Vec<String>,
     },
-    /// Nobody asked: the plan lists its operations, and none is to find out; or the time was too
-    /// short for a question to every node.
+    /// The nodes were not asked: the plan lists its operations and has no probes, or the time was
+    /// too short to ask every node.
     NotAsked,
 }
 

@@ -26,9 +26,9 @@ pub enum Meaning {
     Failed,
     /// As failed, and another node may do it.
     Elsewhere,
-    /// As failed, and the answer's `Location` says who does it.
+    /// As failed, and the answer's `Location` names the node to ask.
     Redirect,
-    /// Nobody knows.
+    /// The outcome is unknown.
     Unknown,
 }
 
@@ -137,7 +137,7 @@ impl Place {
     }
 
     /// What to say of an answer that has an object there, with the value somewhere in it. It would
-    /// be taken for a value that nobody has written, and a correct system accused.
+    /// be taken for a value that was never written, and a correct system would be accused.
     pub fn too_much_in(&self, heard: &Heard) -> String {
         self.said_of(heard, TOO_MUCH)
     }
@@ -222,7 +222,7 @@ impl Condition {
         heard.status == self.status
             && body.is_none_or(|body| heard.body.trim() == body)
             && self.is.as_ref().is_none_or(|is| there() == Some(is))
-            // Of what is no JSON at all nobody knows what is missing in it.
+            // An answer that is no JSON cannot be said to lack a field.
             && (!self.missing || (heard.json.is_some() && there().is_none_or(Json::is_null)))
     }
 
@@ -242,7 +242,7 @@ impl Condition {
 }
 
 /// What an answer means, given what is listed for each meaning. A condition that looks at more than
-/// the status wins over a bare status; where two that look disagree, nobody knows.
+/// the status wins over a bare status. If two such conditions disagree, the outcome is unknown.
 pub(super) fn meaning(table: &[(Meaning, &Answers)], heard: &Heard) -> Meaning {
     let found = |particular: bool| {
         let holds = |c: &&Condition| c.is_particular() == particular && c.holds(heard);

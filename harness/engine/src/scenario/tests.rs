@@ -174,7 +174,7 @@ fn a_condition_wins_over_a_bare_status_and_two_that_disagree_say_nothing() {
     assert_eq!(meaning(cas, 200, no), Meaning::NoMatch);
     assert_eq!(meaning(cas, 200, r#"{"found": null}"#), Meaning::Absent);
     assert_eq!(meaning(cas, 200, r#"{"ok": false}"#), Meaning::Unknown);
-    // No JSON at all, so that nobody knows what is missing in it.
+    // This is no JSON, so it cannot be said to lack a field.
     assert_eq!(meaning(cas, 200, "no"), Meaning::NoMatch);
 }
 

@@ -1,13 +1,13 @@
-//! A lock that is made of one key of a linearizable map: read who holds it, then compare and set.
+//! A lock that is made of one key of a linearizable map: read its holder, then compare and set.
 //!
 //! The key says whose the lock is, and how often it was acquired so far, which is the fencing token
 //! of the next holder. So no value comes twice, and a compare-and-set that matches takes the lock
-//! from the very state that was read. Pure: whoever has a map makes the calls.
+//! from the very state that was read. It is pure: the client of the map makes the calls.
 //!
 //! What the caller is told is true of a mutex if the map is linearizable. An acquisition is granted
-//! at its compare-and-set. It is refused at its read if somebody holds the lock then; if the
-//! compare-and-set does not match, somebody acquired the lock since the read, and at that moment
-//! it was held.
+//! at its compare-and-set. It is refused at its read if the lock is held then. If the
+//! compare-and-set does not match, another client has acquired the lock since the read, and at that
+//! moment it was held.
 
 use testimony_history::{Answer, Call, Function, Value};
 

@@ -394,7 +394,7 @@ fn a_fault_on_the_leader_hits_the_leader_of_that_moment() {
 
 #[test]
 fn a_fault_that_needs_a_leader_is_skipped_if_none_is_known_in_time() {
-    // Every node is down for ten seconds, so nobody can be known to lead.
+    // Every node is down for ten seconds, so no leader can be known.
     let text = "
         seed = 1
         [[injections]]

@@ -27,7 +27,7 @@ fn listed(calls: Vec<PlannedCall>) -> Plan {
     }
 }
 
-/// What was called: by whom, at which node, what.
+/// The calls, each with its client and its node.
 fn called(plan: &Plan) -> Vec<String> {
     let outcome = lab::run(plan, &lab::options(1));
     assert!(outcome.summary.finished);

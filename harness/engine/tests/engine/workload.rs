@@ -263,7 +263,7 @@ fn a_process_releases_only_what_it_holds_and_holds_one_lock_at_a_time() {
     }
 }
 
-/// Nobody knows whether it is held, and whoever may hold it never calls again.
+/// It is unknown whether the lock is held, and the process that may hold it never calls again.
 #[test]
 fn a_lock_whose_acquisition_is_unknown_is_not_used_any_more() {
     let mut workload = Workload::new(1, &WorkloadParams::of(WorkloadKind::Lock));
@@ -276,7 +276,7 @@ fn a_lock_whose_acquisition_is_unknown_is_not_used_any_more() {
     }
 }
 
-/// What a refused release leaves is still held: the process tries again, and nobody else does.
+/// After a refused release the lock is still held, so the same process tries again, and no other.
 #[test]
 fn a_release_that_failed_is_tried_again() {
     let mut workload = Workload::new(1, &WorkloadParams::of(WorkloadKind::Lock));

@@ -16,7 +16,7 @@ use crate::os::process::{Child, Exit};
 const TAIL_BYTES: u64 = 2_000;
 const LINES_MAX: usize = 6;
 
-/// A node ended although nobody asked it to.
+/// A node ended although the lab did not ask it to.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{node} ended by itself with {exit}; {}", last_words(stderr))]
 pub struct Death {
@@ -45,7 +45,7 @@ pub(crate) fn last_words(stderr: &str) -> String {
     }
 }
 
-/// Tells the end of a process that nobody asked to end.
+/// Reports the end of a process that the lab did not ask to end.
 pub(crate) async fn watch(
     node: NodeName,
     child: Arc<Child>,
@@ -62,7 +62,7 @@ pub(crate) async fn watch(
         let stderr = tail(&stderr).unwrap_or_else(|error| format!("(cannot be read: {error})"));
         // The run reports it in a sentence of its own.
         tracing::info!(%node, %exit, "ended by itself");
-        // Nobody listens any more at the very end of a run.
+        // At the very end of a run the receiver is gone.
         let _ = deaths.send(Death { node, exit, stderr });
     }
 }

@@ -50,7 +50,7 @@ pub async fn run(
     ended.map_err(as_seen_from_here)
 }
 
-/// What the nodes of such a cluster print is elsewhere, so nobody is sent to look for it.
+/// The output of such a cluster's nodes is elsewhere, so the error must not point to it.
 fn as_seen_from_here(error: LabError) -> LabError {
     match error {
         LabError::NotServing { waited, seen, .. } => LabError::OutOfReach { waited, seen },

@@ -99,7 +99,7 @@ fn perform(plan: &Plan, cores: &dyn Cores, options: SimOptions) -> Result<SimRun
     World::new(plan, cores, bug, options)?.perform()
 }
 
-/// A bug that nobody knows would be planted nowhere, and the run would pass.
+/// An unknown bug would be planted nowhere, and the run would pass.
 fn bug(name: &str) -> Result<Bug, SimError> {
     Bug::from_name(name).ok_or_else(|| SimError::UnknownBug(name.to_owned()))
 }

@@ -63,7 +63,7 @@ impl Recording {
         &self.recorder
     }
 
-    /// Writes out the rest and has the system put it on the disk. Nobody records any more.
+    /// Writes out the rest and has the system put it on the disk. The recording is over.
     pub(crate) fn finish(mut self) -> Result<(), LabError> {
         self.join();
         let sync = || {

@@ -1,4 +1,4 @@
-//! How a run goes, for whoever watches.
+//! The progress of a run, for display.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,11 +21,11 @@ pub struct Progress {
     pub failed: u64,
     /// Operations that may have happened.
     pub unknown: u64,
-    /// Who leads, as far as is known.
+    /// The leader, as far as it is known.
     pub leader: Option<NodeName>,
     /// The highest term that a node told.
     pub term: Option<u64>,
-    /// Whether no node ever leads, as far as anybody can tell.
+    /// Whether the system has no leader, as far as the lab can tell.
     pub leaderless: bool,
     /// The kinds of the faults that are in effect.
     pub faults: Vec<FaultKind>,

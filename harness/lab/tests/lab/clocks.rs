@@ -218,7 +218,7 @@ async fn a_process_that_is_gone_has_no_clock() {
     assert!(matches!(error, ClockError::Process { .. }), "{error}");
 }
 
-/// Waits until somebody listens there.
+/// Waits until a server listens there.
 fn connect(port: u16) -> TcpStream {
     let deadline = now() + Duration::from_secs(20);
     loop {

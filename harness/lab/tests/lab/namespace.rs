@@ -103,7 +103,7 @@ pub(crate) fn within<T: Send>(node: &str, what: impl FnOnce() -> T + Send) -> T 
     })
 }
 
-/// A port that nobody listens on at the moment.
+/// A port that is free at the moment.
 pub(crate) fn free_port() -> u16 {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     listener.local_addr().unwrap().port()

@@ -80,7 +80,8 @@ pub(crate) fn is_known(model: Option<Model>, f: &Function) -> bool {
     model.map_or_else(|| bundled.any(knows), knows)
 }
 
-/// `client-3` is 3 if nobody else is; `writer` takes the next number that is free.
+/// `client-3` is 3 unless another client has that number; `writer` takes the next number that is
+/// free.
 fn numbers<'a>(
     processes: impl Iterator<Item = &'a Process>,
     names: &[Arc<str>],

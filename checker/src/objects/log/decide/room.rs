@@ -66,7 +66,7 @@ impl<'a> Room<'a> {
         };
         let left = self.own.get_mut(element).unwrap_or(&mut self.others);
         let is_left = *left > 0;
-        // One that must come after another cannot take everybody's place.
+        // An operation that must follow another cannot stand in for every other one.
         if op.after.is_none() {
             *left = left.saturating_sub(1);
         }

@@ -35,7 +35,7 @@ struct FoldedLog<'a> {
 
 /// The beginning of a log behind its start, as far as it may be left out.
 struct Beginning<'a> {
-    /// The elements, if anybody saw any.
+    /// The elements, if any read saw them.
     seen: Option<&'a [Value]>,
     length: usize,
     /// All of it was there when this operation returned.

@@ -1,9 +1,9 @@
 //! Queues in which values repeat: searched pair by pair, in the order in which they are dequeued.
 //!
-//! A search that lets operations happen one after the other has to settle in which order two values
-//! were enqueued long before anybody dequeues them, and carries every possible content along. Here
-//! the first dequeue is paired with the first enqueue, the second with the second, and so on: what
-//! is still in the queue need not be known.
+//! A search that applies operations one after the other has to choose the order of two enqueues
+//! long before their values are dequeued, and carries every possible content along. Here the first
+//! dequeue is paired with the first enqueue, the second with the second, and so on: what is still
+//! in the queue need not be known.
 //!
 //! # When there is an order
 //!

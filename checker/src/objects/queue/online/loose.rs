@@ -1,10 +1,9 @@
 //! A queue that leaves open in which order values came that were enqueued at the same time.
 //!
-//! A [`Queue`](Queue) has its values in an order. Where enqueues overlap there are
-//! two orders for each such pair, and a queue of a hundred values can be in more states than
-//! anybody can follow, until they are dequeued. Here a state is a set: each value with the times
-//! between which its enqueue took effect. A value may be taken if no other is there whose enqueue
-//! had ended when its own was called.
+//! A [`Queue`](Queue) has its values in an order. Each pair of overlapping enqueues has two orders,
+//! so a queue of a hundred values can have too many states to follow until they are dequeued. Here
+//! a state is a set: each value with the times between which its enqueue took effect. A value may
+//! be taken if no other is there whose enqueue had ended when its own was called.
 //!
 //! # Why that is the same
 //!

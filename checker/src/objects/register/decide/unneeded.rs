@@ -41,7 +41,7 @@ pub(super) fn without_unneeded(initial: &Value, ops: Vec<CellOp>) -> Vec<CellOp>
         keep.push(if op.returned.is_some() {
             true
         } else if op.after.is_some() {
-            // One that must come after another cannot take everybody's place.
+            // An operation that must follow another cannot stand in for every other one.
             most > 0
         } else {
             let so_far = alike.entry(&op.input).or_default();

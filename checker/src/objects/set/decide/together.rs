@@ -86,7 +86,7 @@ struct Reads {
 }
 
 impl Reads {
-    /// `None` if something was seen that cannot be: an element twice, or one that nobody added.
+    /// `None` if a read saw something impossible: an element twice, or one that was never added.
     fn of(ops: &[SetOp], elements: &Elements<'_>) -> Option<Self> {
         let mut numbers: FxHashMap<&[Value], u32> = FxHashMap::default();
         let mut reads = Reads {

@@ -229,7 +229,7 @@ impl<'a> SimulatedTrials<'a> {
 
     /// The signature of the violation that a plan shows.
     fn finding(&self, plan: &Plan) -> Option<String> {
-        // Nodes that disagree may do much work for nothing, of which nobody wants to know more.
+        // Nodes that disagree may do much useless work, which says nothing more about the finding.
         let options = SimOptions {
             until_breach: [FindingKind::Invariant, FindingKind::Divergence]
                 .iter()

@@ -1,4 +1,4 @@
-//! Updates that timed out and whose value nobody learnt: each may have made any one value.
+//! Updates that timed out and whose value was never recorded: each may have made any one value.
 
 use std::collections::BTreeSet;
 
@@ -21,7 +21,7 @@ pub(super) fn calls(file: &HistoryFile) -> Option<&[u64]> {
 }
 
 /// The verdict, unless such an update may explain the violation. The reader of the file gave it a
-/// value that nobody else made; it can have made another.
+/// value that no other update made; it may have made another.
 pub(super) fn heed(
     file: &HistoryFile,
     judged: Judged,

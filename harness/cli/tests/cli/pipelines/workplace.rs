@@ -157,7 +157,7 @@ impl Workplace {
     }
 }
 
-/// A file of `ci/`, read as those read it who carry it out.
+/// A file of `ci/`, parsed as its CI system parses it.
 pub(crate) fn yaml(name: &str) -> Value {
     let text = fs::read_to_string(in_ci(name)).expect("the file is there");
     serde_yaml_ng::from_str(&text).expect("it is YAML")

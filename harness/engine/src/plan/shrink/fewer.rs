@@ -6,8 +6,8 @@ use crate::cluster::node::NodeName;
 use crate::fault::Selector;
 use crate::plan::{Plan, PlannedCall};
 
-/// The plan without its `number`-th node: those behind it move up, faults leave it out, and whoever
-/// asked it asks its neighbour.
+/// The plan without its `number`-th node. The later nodes move up, faults leave it out, and its
+/// clients call its neighbour.
 pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
     let nodes = plan.nodes.checked_sub(1).filter(|nodes| *nodes > 0)?;
     let renamed = |name: &NodeName| {

@@ -147,8 +147,8 @@ fn misread(summary: &RunSummary) -> impl Iterator<Item = Shortcoming> {
 }
 
 /// Whether answers that were not understood are why too little is known. A few do no harm: under
-/// faults a system may answer anything. One in ten does: a server that answers `{}` about an absent
-/// key, in a scenario that does not say so, may lose keys and nobody judges it.
+/// faults a system may answer anything. One in ten does: if a server answers `{}` for an absent key
+/// and the scenario does not say so, it could lose keys unnoticed.
 fn is_misread(summary: &RunSummary, function: &str) -> bool {
     let Some(misread) = summary.misread.get(function) else {
         return false;

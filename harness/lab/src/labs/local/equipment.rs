@@ -86,7 +86,7 @@ impl Equipment {
         Ok(equipment)
     }
 
-    /// Who decides on the saves of a node, if anybody does.
+    /// The supervisor of a node's saves, if it has one.
     pub(crate) fn supervisor(&self, node: &NodeName) -> Option<(Arc<Supervisor>, NodeName)> {
         let supervisor = self.supervisors.get(node)?;
         Some((Arc::clone(supervisor), node.clone()))

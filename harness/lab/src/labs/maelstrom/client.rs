@@ -120,7 +120,7 @@ impl MaelstromClient {
                     problem,
                     text: reply.line(),
                 };
-                // The run is over then, and nobody listens after its end.
+                // The run is over then, and the receiver is gone after its end.
                 let _ = self.breaks.send(error);
                 unknown(call, "no reply that can be understood")
             }
@@ -204,7 +204,7 @@ fn refusal(call: &Call, body: &Map<String, Json>) -> Ending {
     }
 }
 
-/// Nobody knows; but that a read was not answered changes nothing.
+/// The outcome is unknown, but an unanswered read changes nothing.
 fn unknown(call: &Call, error: &str) -> Ending {
     match only_reads(call) {
         true => Ending::Fail(error.into()),

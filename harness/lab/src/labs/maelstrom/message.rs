@@ -12,8 +12,8 @@ pub(crate) struct MaelstromMessage {
 }
 
 impl MaelstromMessage {
-    /// Reads a line that a node wrote. What its body says is between the node and whoever it is
-    /// for: Maelstrom's network (`src/maelstrom/net.clj`, `Message`) does not ask for a `type`, and
+    /// Reads a line that a node wrote. Its body concerns only the node and its receiver:
+    /// Maelstrom's network (`src/maelstrom/net.clj`, `Message`) does not ask for a `type`, and
     /// nodes may do without one among themselves.
     ///
     /// # Errors

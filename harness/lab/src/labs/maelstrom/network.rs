@@ -145,7 +145,7 @@ impl MessageRouter {
     /// node that wrote it, so that a cut link is cut for it, too.
     ///
     /// # Errors
-    /// If it is by nobody, or for nobody.
+    /// If its sender or its receiver is unknown.
     pub(crate) fn send(&self, from: usize, message: MaelstromMessage) -> Result<(), Unknown> {
         if !self.knows(&message.src) {
             return Err(Unknown::Sender(message.src));
@@ -327,7 +327,7 @@ impl RouterState {
                 self.put(arrives, Addressee::Node(to, answer.line()), None);
             }
             Addressee::Probe(arrivals) => {
-                // Nobody waits for a probe that has shown enough.
+                // A probe that has shown enough is no longer awaited.
                 let _ = arrivals.send(now);
             }
         }
@@ -346,13 +346,13 @@ impl ProbeMessage {
         self.arrivals.recv().await.map(|at| at.since(self.sent))
     }
 
-    /// How many copies have arrived by now that nobody waited for.
+    /// How many copies have arrived by now without being awaited.
     pub(crate) fn arrived(&mut self) -> usize {
         std::iter::from_fn(|| self.arrivals.try_recv().ok()).count()
     }
 }
 
-/// `c1`, `c2`, ...: also one who does not listen any more.
+/// `c1`, `c2`, ..., including a client that no longer listens.
 fn is_client(name: &str) -> bool {
     let number = name.strip_prefix('c').unwrap_or("");
     !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit())

@@ -23,7 +23,7 @@ use crate::lab::death::watch as watch_over;
 use crate::lab::error::LabError;
 use crate::os::process::{Child, Exit, Pipes, Spawner, Start};
 
-/// Who says `init`, as in Maelstrom itself.
+/// The sender of `init`, as in Maelstrom itself.
 const DIRECTOR: &str = "c0";
 /// The number of that message.
 const INIT: u64 = 1;
@@ -303,7 +303,7 @@ impl Reader {
                     problem,
                     text: line.chars().take(TOLD_MAX).collect(),
                 };
-                // The run is over then, and nobody listens after its end.
+                // The run is over then, and the receiver is gone after its end.
                 let _ = self.breaks.send(error);
                 return;
             }
@@ -320,8 +320,9 @@ impl Reader {
         sent.map_err(|nobody| nobody.to_string())
     }
 
-    /// Whoever says `init` waits for its reply and passes over everything else, as every client of
-    /// Maelstrom does (`recv!` in `src/maelstrom/client.clj`): a node may greet all it hears of.
+    /// The sender of `init` waits for its reply and ignores everything else, as every client of
+    /// Maelstrom does (`recv!` in `src/maelstrom/client.clj`): a node may greet all that it hears
+    /// of.
     fn hear_of_init(&self, message: &MaelstromMessage) -> Result<(), String> {
         match message.kind() {
             "init_ok" if let Some(topology) = self.network.topology() => {

@@ -18,7 +18,7 @@ use super::message::{MaelstromMessage, body};
 /// `sequential` in `service.clj` keeps.
 const STATES: u64 = 32;
 
-/// Names that nobody else may have.
+/// Names that no node or client may have.
 pub(crate) const NAMES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
 
 /// The services, with what they keep.

@@ -200,7 +200,7 @@ async fn a_node_that_writes_no_message_is_named_with_its_line() {
         let script = format!("read line; echo '{line}'; exec cat > /dev/null");
         let mut scene = scene(&script).await;
         let mut told = String::new();
-        // The other nodes say the same, but as somebody else.
+        // The other nodes say the same under other names.
         while !told.contains(problem) {
             let error = timeout(DEADLINE, scene.breaks.recv())
                 .await
@@ -269,7 +269,7 @@ async fn what_is_handed_on_in_a_clients_name_takes_the_way_of_whoever_hands_it_o
     };
     network.shape(&"n2>n1".parse().unwrap(), cut, Flaws::default());
     network.send(1, message("c1", "n1", 2)).unwrap();
-    // A service answers whoever is named, and later than the message would have come.
+    // A service answers the named sender, later than the message would have arrived.
     for number in 3..6 {
         network.send(1, message("c1", "lin-kv", number)).unwrap();
         let answer = timeout(DEADLINE, client.recv()).await.unwrap().unwrap();

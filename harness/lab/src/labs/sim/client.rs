@@ -89,7 +89,7 @@ pub(super) enum Heard {
     Reply(Reply),
     /// That the node at this place leads instead.
     Elsewhere(usize),
-    /// Nobody listens there: nothing was sent.
+    /// The node does not listen, so nothing was sent.
     Refused,
     /// The node died, or the connection broke, while the answer was awaited.
     Lost,
@@ -243,7 +243,7 @@ impl Client {
             CallError::Not(why) => open.last = why,
             CallError::Maybe(why) => {
                 why.clone_into(&mut open.last);
-                // An open session that nobody uses does no harm.
+                // An unused open session does no harm.
                 if !open.opening {
                     open.unknown = Some(why.to_owned());
                 }

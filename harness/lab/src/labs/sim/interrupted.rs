@@ -1,8 +1,7 @@
 //! What can be read back of a save that did not end.
 //!
-//! A record lies on a few sectors and has a checksum, as in the log of the real server. Who starts
-//! again reads record after record and stops at the first one that is not whole, whatever lies
-//! behind it.
+//! A record lies on a few sectors and has a checksum, as in the log of the real server. A restarted
+//! node reads record after record and stops at the first torn one, whatever lies behind it.
 
 use rand::Rng;
 use testimony_engine::Chance;

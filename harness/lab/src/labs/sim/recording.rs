@@ -59,7 +59,7 @@ impl SimRecording {
         line(&mut self.status, sample);
     }
 
-    /// Whether somebody wants to know what goes on inside.
+    /// Whether the run records what goes on inside.
     pub(super) fn is_told(&self) -> bool {
         self.story.is_some()
     }

@@ -136,7 +136,7 @@ fn a_story_tells_the_injections_that_took_effect() {
     assert!(verified(FaultKind::TransferLeader) > 0);
 }
 
-/// While the last victim was down the others have chosen a leader, who may lead for ever.
+/// While the last victim was down, the others chose a leader that may lead for ever.
 #[test]
 fn who_waits_for_an_election_provokes_it() {
     for target in ["raft", "multi-paxos"] {

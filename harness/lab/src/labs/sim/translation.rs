@@ -15,7 +15,7 @@ const ONLY_KEY: &str = "object";
 pub(super) enum Asked {
     /// Something that changes it.
     Command(Command),
-    /// Something that does not, so that nobody can tell whether it happened.
+    /// A request that does not, so that no client can tell whether it happened.
     Query(Query),
 }
 

@@ -54,7 +54,7 @@ pub(super) struct World<'a> {
     pub(super) faults: Faults,
     pub(super) clients: BTreeMap<ProcessId, Client>,
     pub(super) rules: Rules,
-    /// Who asked with each ticket, and whether an answer still counts.
+    /// The sender of each ticket, and whether an answer still counts.
     pub(super) askers: Vec<Asker>,
     pub(super) recording: SimRecording,
     pub(super) cores: &'a dyn Cores,
@@ -118,14 +118,14 @@ pub(super) enum Event<'a> {
     Look,
 }
 
-/// Who waits for the answer to a request.
+/// What waits for the answer to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Asker {
     /// A client.
     Process(ProcessId),
     /// An injection that asks the cluster for something.
     Injection(u64),
-    /// Nobody any more.
+    /// Nothing waits any more.
     Nobody,
 }
 

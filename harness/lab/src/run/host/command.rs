@@ -34,8 +34,8 @@ impl Shell {
         })
     }
 
-    /// Runs a command to its end. What it said, or, if it fails, why. A caller who no longer waits
-    /// ends it.
+    /// Runs a command to its end. What it said, or, if it fails, why. It ends when its future is
+    /// dropped.
     pub(crate) async fn run(&self, text: &str) -> Seen {
         let args = ["-c".into(), text.into()];
         let text = self.spawner.secrets().redact(text);

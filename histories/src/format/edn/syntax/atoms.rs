@@ -40,7 +40,7 @@ fn ratio(over: &str, under: &str) -> Option<What<'static>> {
         return None;
     }
     let (Ok(over), Ok(under)) = (over.parse::<i64>(), under.parse::<i64>()) else {
-        // Larger than anybody writes by hand.
+        // This is too large to have been written by hand.
         return Some(What::Str(format!("{over}/{under}").into()));
     };
     let (over, under) = (i128::from(over), i128::from(under));

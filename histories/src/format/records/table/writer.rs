@@ -175,8 +175,8 @@ fn field(value: &Value) -> Cow<'_, str> {
     }
 }
 
-/// A text that a spreadsheet would take for a formula, marked as one that is none: a value that a
-/// client wrote must not run on the machine of who looks at it.
+/// Marks a text that a spreadsheet would take for a formula: a value that a client wrote must not
+/// run on the reader's machine.
 fn marked(text: &str) -> Cow<'_, str> {
     match is_formula(text) {
         true => format!("'{text}").into(),

@@ -1,5 +1,5 @@
 //! Where a log probably contradicts itself, from one look at each answer: an offset that holds two
-//! elements, or one that was there before it can have been. It is judged before anybody is told.
+//! elements, or one that was there before it can have been. It is judged before it is reported.
 //!
 //! This is for logs that are read offset by offset, which can be long. Of a whole log that was read
 //! it says more which element is missing.

@@ -16,7 +16,7 @@ const OFFSETS_BACK: u64 = 8;
 /// How often, in percent, it chooses the latest of them.
 const LATEST: u32 = 85;
 
-/// The reluctance to call what would hide an update that nobody has read.
+/// The reluctance to call what would hide an update that has not been read.
 pub(super) const HIDES: u32 = 3;
 
 /// What a key holds.
@@ -126,9 +126,9 @@ impl Key {
         fits && !(is_update(f) && now < self.held_until)
     }
 
-    /// How little use calling `f` now is; 0 is best. A read is to show what nobody has read. An
-    /// update that replaces another is to hide nothing, and hides least where one is under way
-    /// anyhow.
+    /// How little use calling `f` now is; 0 is best. A read should show an update that has not been
+    /// read yet. An update that replaces another is to hide nothing, and hides least where one is
+    /// under way anyhow.
     pub(super) fn reluctance(&self, f: &Function) -> u32 {
         match f {
             Function::Read => u32::from(!self.unread || self.reading > 0),

@@ -28,7 +28,7 @@ pub(super) struct LocalNode {
     /// Whether a fault has ever damaged its data.
     pub(super) damaged: AtomicBool,
     children: Mutex<Vec<Arc<Child>>>,
-    /// Whether it may end by itself without anybody being surprised.
+    /// Whether it is expected to end by itself.
     may_end: Arc<AtomicBool>,
 }
 
@@ -41,7 +41,7 @@ pub(crate) struct Place {
     pub(crate) data: PathBuf,
     /// Its network namespace, if it has one of its own.
     pub(crate) net: Option<PathBuf>,
-    /// Who decides on its saves, if anybody does, and by what name it knows the node.
+    /// The supervisor of its saves, if it has one, and the supervisor's name for the node.
     pub(crate) supervisor: Option<(Arc<Supervisor>, NodeName)>,
 }
 

@@ -48,7 +48,7 @@ fn counters_and_registers_are_linearizable_under_every_replicated_protocol() {
     is_linearizable("quorum", with(WorkloadKind::Register));
 }
 
-/// Judged as a mutex: nobody acquires what somebody else has not released.
+/// Judged as a mutex: no process acquires a lock that another has not released.
 #[test]
 fn locks_on_a_replicated_map_are_held_by_one_process_at_a_time() {
     for target in REPLICATED {
@@ -70,7 +70,7 @@ fn locks_on_a_map_that_two_leaders_serve_are_held_twice() {
     assert!(violated);
 }
 
-/// Whoever leads stays for a while, and is the only one as long as it does.
+/// A leader stays for a while, and is the only one during that time.
 #[test]
 fn an_office_has_one_holder_at_a_time() {
     for target in REPLICATED {
@@ -89,7 +89,7 @@ fn barriers_on_a_replicated_map_are_passed() {
     }
 }
 
-/// After an arrival was answered, somebody else still waits for it.
+/// After an arrival was answered, another process still waits for it.
 #[test]
 fn barriers_on_copies_that_come_later_are_violated() {
     let plan = plan_for("broadcast", 1, |draft| {
@@ -130,7 +130,8 @@ fn with_a_new_node(target: &str, snapshot_every: &str) -> Simulated {
     })
 }
 
-/// Whether `n5` was given a snapshot, how much it has applied at the end, and how much anybody has.
+/// Whether `n5` was given a snapshot, how much it has applied at the end, and the most that any
+/// node has.
 fn caught_up(run: &Simulated) -> (bool, u64, u64) {
     let story = String::from_utf8_lossy(&run.story);
     let snapshot = |line: &str| line.contains("\"n5\"") && line.contains("takes over a snapshot");
@@ -148,7 +149,7 @@ fn caught_up(run: &Simulated) -> (bool, u64, u64) {
 
 #[test]
 fn a_new_node_replays_the_whole_log_or_begins_with_a_snapshot() {
-    // Multi-Paxos takes a snapshot at each change of the members, so nobody replays all of it.
+    // Multi-Paxos takes a snapshot at each change of the members, so no node replays the whole log.
     for (target, every, by_snapshot) in [
         ("raft", "0", false),
         ("raft", "50", true),
@@ -211,8 +212,8 @@ fn what_an_operation_takes_is_counted() {
     assert!(median > testimony_engine::Nanos::ZERO && median < most);
 }
 
-/// Two sites are near each other and one is far: who is far from the leader waits for the way, and
-/// nobody else does, since the near ones are a majority.
+/// Two sites are near each other and one is far. Only clients far from the leader wait for the
+/// distance, since the near sites are a majority.
 #[test]
 fn distant_clients_wait_for_the_way_to_the_leader() {
     let far = Duration::from_millis(40);

@@ -100,7 +100,7 @@ fn a_single_node_is_unavailable_while_it_is_down() {
     }
 }
 
-/// Those who have voted may neither commit nor abort: only its log knows.
+/// The nodes that have voted may neither commit nor abort: only its log knows.
 #[test]
 fn two_phase_commit_blocks_when_its_coordinator_is_gone() {
     for seed in 0..4 {

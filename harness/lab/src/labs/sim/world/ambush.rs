@@ -28,8 +28,8 @@ impl World<'_> {
         self.agenda.put(at, Event::AmbushOver { injection });
     }
 
-    /// A turn of events at a node: whoever waits for it in ambush kills the node. Who begins to
-    /// lead may still say a little.
+    /// A node has voted or begun to lead. An ambush that waits for this kills the node. A new
+    /// leader may still send a few messages.
     pub(in crate::labs::sim) fn spring(&mut self, place: usize, turn: Turn) {
         let mut waiting = self.faults.ambushes.iter();
         let found = waiting.find(|(_, (places, waits))| *waits == turn && places.contains(&place));
@@ -44,7 +44,7 @@ impl World<'_> {
         }
     }
 
-    /// Nobody came.
+    /// The awaited event did not happen.
     pub(in crate::labs::sim) fn ambush_over(&mut self, injection: u64) {
         if self.faults.ambushes.remove(&injection).is_none() {
             return;

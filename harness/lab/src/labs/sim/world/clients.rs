@@ -33,7 +33,7 @@ impl World<'_> {
         self.proceed(process, next);
     }
 
-    /// Something came of a request; if nobody waits for it any more, nothing follows.
+    /// A request has a result. If it is no longer awaited, nothing follows.
     pub(in crate::labs::sim) fn heard(&mut self, ticket: u64, heard: Heard) {
         let Some(asker) = self
             .askers
@@ -124,7 +124,7 @@ impl World<'_> {
         });
     }
 
-    /// A request is a message too, for those who draw.
+    /// The diagrams show a request as a message too.
     pub(in crate::labs::sim) fn tell_of_request(
         &mut self,
         place: usize,

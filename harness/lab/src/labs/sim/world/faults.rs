@@ -290,8 +290,8 @@ impl World<'_> {
         Heal::Restart(nodes.clone())
     }
 
-    /// A member that has left dies for good, and there is a new node in its place. That has another
-    /// id: somebody may still count a vote or a promise of the one before it, which the new one
+    /// A member that has left dies for good, and there is a new node in its place. It has another
+    /// id, because a node may still count a vote or a promise of its predecessor, which the new one
     /// would not keep.
     pub(in crate::labs::sim) fn replace(&mut self, place: usize) {
         self.crash(place);

@@ -28,7 +28,7 @@ const SYNC: Delay = Delay {
 };
 /// How often, in percent, a node that lies does.
 const LIES: u32 = 30;
-/// How long who injects faults waits for an answer that is there.
+/// How long the nemesis waits for an answer that is ready.
 const NEAR: Duration = Duration::from_micros(500);
 /// How long the planted bug keeps data from the disk.
 const UNSYNCED: Duration = Duration::from_millis(800);
@@ -54,8 +54,8 @@ impl<'a> World<'a> {
         Ok(())
     }
 
-    /// A node is gone. Of what its disk was writing, a part that chance decides is on it. Whoever
-    /// waits for an answer sees the connection break.
+    /// A node is gone. Of what its disk was writing, a part that chance decides is on it. Clients
+    /// that wait for an answer see the connection break.
     pub(in crate::labs::sim) fn crash(&mut self, place: usize) {
         let node = &mut self.nodes[place];
         if !node.is_up() {
@@ -275,7 +275,7 @@ impl<'a> World<'a> {
         }
     }
 
-    /// A node that lies says now and then what it said to somebody else before.
+    /// A lying node now and then repeats what it said to another node before.
     fn perhaps_false(&mut self, place: usize, message: Letter<'a>) -> Letter<'a> {
         let node = &mut self.nodes[place];
         if !node.lies {
@@ -321,7 +321,7 @@ impl<'a> World<'a> {
         self.let_hear(place, ticket, heard);
     }
 
-    /// Whoever asked hears it when the network has brought it.
+    /// The caller hears it once the network has delivered it.
     pub(in crate::labs::sim) fn let_hear(&mut self, from: usize, ticket: u64, heard: Heard) {
         let asker = usize::try_from(ticket).map(|ticket| self.askers.get(ticket).copied());
         let way = match asker {
