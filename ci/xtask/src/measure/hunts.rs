@@ -180,8 +180,7 @@ impl Hunts {
 
     fn bug(&self, program: &Path, column: &Column, bug: &str) -> Result<()> {
         let lab = match bug {
-            NEEDS_POWER_LOSS if column.lab == SIMULATED.lab => return Ok(()),
-            NEEDS_POWER_LOSS => REAL_TIME_LAB,
+            NEEDS_POWER_LOSS if column.lab == REAL.lab => REAL_TIME_LAB,
             _ => column.lab,
         };
         let row = format!("`{bug}`");
