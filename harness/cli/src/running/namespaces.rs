@@ -28,7 +28,7 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
         }
         Command::Shrink(arguments) if arguments.output.is_none() && arguments.key.is_none() => {
             let folder = RunFolder::open(&arguments.input).ok();
-            let folder = folder.filter(RunFolder::has_only_a_finding);
+            let folder = folder.filter(|it| arguments.plan || it.has_only_a_finding());
             folder.and_then(|folder| Some(folder.plan().ok()?.lab))
         }
         Command::Try => return true,

@@ -393,13 +393,16 @@ pub(crate) struct ShrinkArguments {
     /// Where to write the smaller history. [default: standard output]
     #[arg(long, short)]
     pub(crate) output: Option<PathBuf>,
-    /// For a run in the sim or virtual lab, or with a finding: try at most this many smaller plans.
+    /// Shrink the plan of a run in real time, instead of printing its counterexample.
+    #[arg(long, conflicts_with_all = ["key", "output"])]
+    pub(crate) plan: bool,
+    /// For a plan: try at most this many smaller plans.
     #[arg(long, value_name = "N", default_value_t = SHRINK_TRIES)]
     pub(crate) tries: u64,
-    /// For such a run: stop after this time. [default: 10m; sim lab: 2m]
+    /// For a plan: stop after this time. [default: 10m; sim lab: 2m]
     #[arg(long, value_parser = humantime::parse_duration)]
     pub(crate) within: Option<Duration>,
-    /// For such a run: create the smaller run's folder here.
+    /// For a plan: create the smaller run's folder here.
     #[arg(long, default_value = "runs")]
     pub(crate) out: PathBuf,
     #[command(flatten)]
@@ -409,12 +412,13 @@ pub(crate) struct ShrinkArguments {
 }
 
 impl ShrinkArguments {
-    /// Those of `testimony shrink RUN` without options.
+    /// Those of `testimony shrink --plan RUN`.
     pub(crate) fn of(run: &Path, out: &Path, limits: &Limits) -> Self {
         ShrinkArguments {
             input: run.to_owned(),
             key: None,
             output: None,
+            plan: true,
             tries: SHRINK_TRIES,
             within: None,
             out: out.to_owned(),

@@ -7,6 +7,7 @@ use std::process::Command;
 use prerequisites::skip_without;
 
 use crate::boxed::workplace;
+use crate::example::example;
 use crate::program::{file, testimony, text_of, typed};
 
 const RED: &str = "run --lab sim --bug local-reads --seed 1 --time 1s --nodes 3 --nemesis none";
@@ -72,6 +73,20 @@ fn a_pack_stands_for_its_run_in_another_folder() {
     file(at, "torn", &pack[..pack.len() - 4]);
     let torn = typed(at, "replay torn").exits_with(2);
     torn.complains(&["torn cannot be unpacked"]);
+}
+
+#[test]
+fn the_plan_of_a_run_in_real_time_is_shrunk_only_on_request() {
+    let Some(folder) = example("maelstrom") else {
+        return;
+    };
+    let at = folder.path();
+    let red = "run --lab maelstrom --nodes 2 --time 2s --seed 1 --to-the-end -- ./proxy.py seq-kv";
+    typed(at, red).exits_with(1);
+    let history = typed(at, "shrink runs/latest").exits_with(1);
+    assert!(history.stdout.starts_with("{\"testimony\":1"));
+    let plan = typed(at, "shrink runs/latest --plan --tries 1").exits_with(1);
+    plan.says(&["linearizability: from", "next: testimony confirm"]);
 }
 
 /// Commits all files of the folder, after the server got this text.

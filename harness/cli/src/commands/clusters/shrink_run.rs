@@ -14,7 +14,7 @@ use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::workload::steps;
-use testimony_engine::{LabKind, Plan, RunSpec, Script};
+use testimony_engine::{LabKind, NodeSource, Plan, RunSpec, Script};
 use testimony_history::{Event, Kind, Process};
 use testimony_lab::sim::{self, SimOptions};
 use testimony_report::{RunOutcome, counted};
@@ -73,6 +73,10 @@ pub(crate) struct Shrunk {
 pub(crate) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
     let earlier = RunFolder::open(&arguments.input)?;
     let shrunk = match lab(arguments).map(LabKind::row) {
+        Some(lab) if lab.nodes == NodeSource::Running => Err(Failure::usage(anyhow!(
+            "an external cluster keeps its state from one try to the next, so its plans are not \
+             shrunk"
+        ))),
         Some(lab) if lab.has_interleavings => super::shrink_virtual::run(arguments, &earlier),
         Some(lab) if !lab.repeatable => super::shrink_real::run(arguments, &earlier),
         _ => simulated(arguments, &earlier),

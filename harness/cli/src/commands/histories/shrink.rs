@@ -15,7 +15,7 @@ use crate::shell::terminal;
 /// Makes the plan of a run smaller where it can. Of anything else, and where a file is named,
 /// writes the counterexample; a history that is not illegal has none.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
-    if shrink_run::is_for(arguments) && !arguments.reading.names_a_property() {
+    if arguments.plan || (shrink_run::is_for(arguments) && !arguments.reading.names_a_property()) {
         return shrink_run::run(arguments);
     }
     let checked = Checked::load(
