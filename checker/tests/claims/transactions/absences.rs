@@ -26,7 +26,7 @@ fn recording(seed: u64) -> Recording {
     let (keys, mut values) = (rng.random_range(1..=3_i64), 2_i64..);
     let (has_queries, has_list) = (seed % 2 == 1, seed % 7 < 2);
     let mut first = FirstValues::new();
-    for key in (0..keys).filter(|_| seed % 3 > 0) {
+    for key in (0..keys).filter(|_| !seed.is_multiple_of(3)) {
         let value = rng.random_range(0..3_i64);
         first.extend((value < 2).then(|| (key.into(), value.into())));
     }

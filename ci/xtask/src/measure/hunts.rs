@@ -147,7 +147,7 @@ impl Hunts {
                 Part::Real => all.extend(self.bugs(program, &REAL)?),
                 Part::Correct => all.extend(named(&CORRECT).map(Measurement::Correct)),
                 Part::RealCorrect => {
-                    all.extend(named(&[REAL_TIME_LAB, REAL.lab]).map(Measurement::RealCorrect))
+                    all.extend(named(&[REAL_TIME_LAB, REAL.lab]).map(Measurement::RealCorrect));
                 }
             }
         }
