@@ -18,6 +18,7 @@ const KNOWN: &[&str] = &[
     "containers",
     "etcd",
     "ext4",
+    "git",
     "histories",
     "linux",
     "namespaces",
