@@ -87,7 +87,7 @@ impl RecordOutcomes {
         }
     }
 
-    /// Whether a further record that says nothing of its outcome completes, and raises no new doubt.
+    /// Whether a further record without an outcome completes, and raises no new doubt.
     pub(super) fn trusts_silence(&self, ledger: &Ledger) -> bool {
         self.ended_update.is_some() && !self.has_successes && ledger.told.meaning("").is_none()
     }

@@ -241,8 +241,8 @@ impl UsualReader {
         (has_ended && self.has_completed(record)).then_some(())
     }
 
-    /// Whether it is certain that [`RecordOutcomes`](super::outcome::RecordOutcomes) would count the
-    /// operation as completed, and would learn nothing from it.
+    /// Whether it is certain that [`RecordOutcomes`](super::outcome::RecordOutcomes) would count
+    /// the operation as completed, and would learn nothing from it.
     #[inline]
     fn has_completed(&self, record: &UsualRecord) -> bool {
         let (is_told, reads) = (

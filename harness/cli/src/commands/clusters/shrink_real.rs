@@ -1,4 +1,4 @@
-//! `testimony shrink` on a run in real time: with `--plan`, or if its finding has no counterexample.
+//! `testimony shrink` on a run in real time: with `--plan`, or if it has no counterexample.
 //!
 //! Every try is a whole run, and a race may not happen again. So only the changes that save the
 //! most are tried: an earlier end, fewer faults, and less time before them.
