@@ -17,6 +17,8 @@ use crate::sorting::Sorting;
 use crate::spec::verdict::Counterexample;
 
 const NO_WATCH: u32 = u32::MAX;
+/// A change is first looked for within so many places of the one before.
+const NEAR: usize = 256;
 
 /// One key's change at one revision.
 #[derive(Clone)]
@@ -48,6 +50,8 @@ pub(super) struct StoreChanges<'a> {
     history: &'a CompactHistory,
     /// By revision, update and key. [`explain`](Self::explain) adds the unacknowledged ones.
     pub(super) all: Vec<Revised>,
+    /// The place of the change that was last shown.
+    recent: usize,
     unacknowledged: BTreeMap<i64, BTreeMap<Arc<str>, Revised>>,
     /// The updates without a known revision that may have made a change, in the order of calls.
     open: FxHashMap<KeyChange, Vec<u32>>,
@@ -82,6 +86,7 @@ impl<'a> StoreChanges<'a> {
         StoreChanges {
             history,
             all,
+            recent: 0,
             unacknowledged: BTreeMap::new(),
             open,
         }
@@ -96,9 +101,7 @@ impl<'a> StoreChanges<'a> {
     ) -> bool {
         let shown = Revised::new(revision, change, op);
         let key = &shown.change.0;
-        let at = self
-            .all
-            .partition_point(|it| (it.revision, &it.change.0) < (revision, key));
+        let at = self.place(revision, key);
         let mut near = [at, at.wrapping_sub(1)].into_iter();
         let near = near.find(|&at| self.all.get(at).is_some_and(|it| it.revision == revision));
         let known = match near {
@@ -113,6 +116,19 @@ impl<'a> StoreChanges<'a> {
             return false;
         }
         is_watch && std::mem::replace(&mut known.watched_by, op) == op
+    }
+
+    /// Where a change stands, or would stand. Most watches are near the present, and a search of
+    /// all changes would miss the cache at nearly every step.
+    fn place(&mut self, revision: i64, key: &Arc<str>) -> usize {
+        let is_before = |it: &Revised| (it.revision, &it.change.0) < (revision, key);
+        let start = self.recent.saturating_sub(NEAR);
+        let near = &self.all[start..self.all.len().min(self.recent + NEAR)];
+        self.recent = match near.partition_point(is_before) {
+            at if at == 0 || at == near.len() => self.all.partition_point(is_before),
+            at => start + at,
+        };
+        self.recent
     }
 
     /// The updates without a known revision that may have made this change.
