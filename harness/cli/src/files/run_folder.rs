@@ -304,11 +304,13 @@ impl RunFolder {
 
     /// Replaces only a link to a run beside it; anything else of that name is the user's.
     fn move_link(&self, link: &Path) -> anyhow::Result<()> {
+        // Asked first, because another job may make the link at any moment.
+        let is_absent = fs::symlink_metadata(link).is_err();
         let is_ours = fs::read_link(link).is_ok_and(|to| {
             to.components().count() == 1 && without_the_time(&to.to_string_lossy()).is_some()
         });
         ensure!(
-            is_ours || fs::symlink_metadata(link).is_err(),
+            is_ours || is_absent,
             "it is not a link to a run; remove it, or name another folder with --out"
         );
         // The new link is made in our own folder, where it can take no other file's place.
