@@ -87,6 +87,7 @@ pub(crate) fn as_written(
     };
     let name = path.display().to_string();
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
+    let is_plan = text.as_ref().is_ok_and(|it| Plan::from_toml(it).is_ok());
     let scenario = text.and_then(|text| Draft::from_toml(&text).context(name.clone()));
     let mut scenario = scenario.map_err(|error| Failure::usage(mistaken(path).unwrap_or(error)))?;
     if scenario == Draft::default() {
@@ -96,7 +97,7 @@ pub(crate) fn as_written(
         )));
     }
     // The environment overrides the defaults of a scenario. A plan has none: it repeats a run.
-    if !is_plan(path) {
+    if !is_plan {
         let taken = scenario.take_variables(&|name| std::env::var(name).ok());
         taken.map_err(Failure::usage)?;
     }
