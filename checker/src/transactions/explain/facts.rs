@@ -105,7 +105,7 @@ impl<'a> Facts<'a> {
         } else {
             ""
         };
-        let who = t(reader) + query;
+        let source = t(reader) + query;
         for write in writes() {
             let (writer, what) = (self.writer(write), wrote(history, write));
             let replaced = self
@@ -115,7 +115,7 @@ impl<'a> Facts<'a> {
             if place(write) < shown.len() {
                 let text = match read.is_left_out() {
                     true => format!("{}, so it saw that {what}", did(history, reader, read)),
-                    false => format!("{who} saw that {what}"),
+                    false => format!("{source} saw that {what}"),
                 };
                 note(writer, reader, Why::ReadsFrom, text);
             } else if is_list || shown.is_empty() {
@@ -123,7 +123,7 @@ impl<'a> Facts<'a> {
                     reader,
                     writer,
                     Why::Missed,
-                    format!("{who} did not see that {what}"),
+                    format!("{source} did not see that {what}"),
                 );
             } else if replaced == read.version {
                 note(
@@ -135,7 +135,7 @@ impl<'a> Facts<'a> {
             }
             for later in writes().filter(|it| is_list && place(write) < place(*it)) {
                 let text = format!(
-                    "{what} before {} appended {}, as {who}'s read of {} shows",
+                    "{what} before {} appended {}, as {source}'s read of {} shows",
                     t(self.writer(later)),
                     value(&history.value(later.version)),
                     value(&history.micro(read).value)
