@@ -20,6 +20,8 @@ pub(super) struct Load {
     has_fixed_keys: bool,
     /// The other workloads that the target takes, unless one was chosen for it.
     others: Vec<WorkloadKind>,
+    /// Whether the target has watches, and no workload was chosen for it.
+    may_watch: bool,
 }
 
 impl Load {
@@ -36,21 +38,23 @@ impl Load {
         let is_taken = |name: &WorkloadKind| {
             let mut draft = scenario.clone();
             draft.workload.get_or_insert_default().name = Some(*name);
-            let is_other = *name != usual.workload.name && name.row().promise.is_none();
-            is_open && is_other && Plan::resolve(draft, target).is_ok()
+            is_open && *name != usual.workload.name && Plan::resolve(draft, target).is_ok()
         };
+        let others = WorkloadKind::all().filter(|name| name.row().promise.is_none());
         Load {
             usual: usual.workload.clone(),
             usual_rate: usual.rate,
             has_fixed_clients: profile.clients.is_some() || scenario.script.is_some(),
             has_fixed_keys: named.keys.or(profile.workload.keys).is_some(),
-            others: WorkloadKind::all().filter(is_taken).collect(),
+            others: others.filter(is_taken).collect(),
+            // Unlike the other promises, that of watches has no variants for a scenario to name.
+            may_watch: is_taken(&WorkloadKind::Watch),
         }
     }
 
     /// Whether the hunt may draw this workload in place of the usual one.
     pub(super) fn may_draw(&self, kind: WorkloadKind) -> bool {
-        self.others.contains(&kind)
+        self.others.contains(&kind) || (kind == WorkloadKind::Watch && self.may_watch)
     }
 
     /// Fills the gaps of the draft.
@@ -88,7 +92,7 @@ impl Load {
         if kind.watch() == Function::Read {
             let reads = match style {
                 Style::Sharp | Style::Staged => chance.one_of(&[30, 60]),
-                Style::Wide | Style::Usual => chance.one_of(&[30, 60, 80]),
+                Style::Wide | Style::Usual | Style::Watching => chance.one_of(&[30, 60, 80]),
             };
             let rest = mix.total() - u64::from(mix.read);
             mix.read = u32::try_from((rest * reads).div_ceil(100 - reads)).unwrap_or(u32::MAX);

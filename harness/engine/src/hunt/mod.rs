@@ -49,6 +49,8 @@ pub enum Style {
     Usual,
     /// Long cuts around the leader, each with a second fault in it.
     Staged,
+    /// The workload `watch`, under frequent compactions and a few other kinds of faults.
+    Watching,
 }
 
 impl Style {
@@ -70,6 +72,7 @@ impl fmt::Display for Style {
             Style::Wide => "wide",
             Style::Usual => "usual",
             Style::Staged => "staged",
+            Style::Watching => "watching",
         })
     }
 }
@@ -212,11 +215,13 @@ impl Hunt {
 
     /// The kind of run that a seed makes. On real programs, one seed in four is staged instead of
     /// wide or usual. A simulation makes so many runs that its wide ones come upon such faults.
+    /// If the programs have watches, one seed in eight tests those instead of being sharp.
     pub fn style(&self, seed: u64) -> Style {
-        let is_staged = matches!(seed % 8, 3 | 5) && !self.usual.lab_kind().is_simulated();
-        match is_staged && self.staged(seed).is_ok_and(|it| it.is_some()) {
-            true => Style::Staged,
-            false => Style::of(seed),
+        match seed % 8 {
+            _ if self.usual.lab_kind().is_simulated() => Style::of(seed),
+            3 | 5 if self.staged(seed).is_ok_and(|it| it.is_some()) => Style::Staged,
+            2 if self.load.may_draw(WorkloadKind::Watch) => Style::Watching,
+            _ => Style::of(seed),
         }
     }
 
@@ -244,6 +249,11 @@ impl Hunt {
         let time = self.failover().saturating_mul(FAILOVERS_IN_A_RUN);
         let time = *draft.time.get_or_insert(time.clamp(TIME_MIN, TIME_MAX));
         self.choose_settings(&mut draft, SETTING_DRAWN, seed)?;
+        if style == Style::Watching {
+            draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch);
+            draft.nemesis = self.repertoire.compactions(nodes, self.failover(), chance);
+            return Ok(draft);
+        }
         self.load.draw(&mut draft, style, chance);
         let mut chains = chains::draw(&self.repertoire, nodes, style, self.failover(), chance);
         if !self.usual.lab_kind().is_simulated() {

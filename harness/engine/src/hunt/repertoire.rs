@@ -12,6 +12,10 @@ use crate::plan::{Plan, TargetInfo};
 use crate::trigger::Strike;
 use crate::units::span::SpanRange;
 
+/// The weight of compactions under watches, for each kind of fault in the run. It is several times
+/// the usual weight of a kind.
+const COMPACTION_WEIGHT: u32 = 10;
+
 /// The kinds of faults of a hunt.
 #[derive(Clone, Debug)]
 pub(super) struct Repertoire {
@@ -143,5 +147,32 @@ impl Repertoire {
             overlap: named.overlap.or(Some(chance.one_of(&[0, 30, 60, 90]))),
             ..named
         })
+    }
+
+    /// The same with brief faults, of which most are compactions if the system has those. A watch
+    /// reads the history that they cut short, and each gives it only one edge to get wrong.
+    pub(super) fn compactions(
+        &self,
+        nodes: u32,
+        failover: Duration,
+        chance: &mut Chance,
+    ) -> Option<NemesisDraft> {
+        let mut drawn = self.nemesis(nodes, failover, chance)?;
+        let named = self.nemesis.clone().unwrap_or_default();
+        let range = |min, max| SpanRange {
+            min: scaled(failover, min),
+            max: scaled(failover, max),
+        };
+        drawn.duration = named.duration.or(Some(range(500, 3_000)));
+        drawn.gap = named.gap.or(Some(range(250, 1_000)));
+        let compaction = FaultKind::SnapshotNow;
+        if let Some(kinds) = &mut drawn.kinds
+            && self.chosen.contains(&compaction)
+        {
+            kinds.insert(compaction);
+            let weight = COMPACTION_WEIGHT * u32::try_from(kinds.len()).unwrap_or(1);
+            drawn.weights.entry(compaction).or_insert(weight);
+        }
+        Some(drawn)
     }
 }

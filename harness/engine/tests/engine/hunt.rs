@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use testimony_engine::hunt::{Hunt, Style};
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, FaultKind, Plan, RunSpec};
+use testimony_engine::{Draft, FaultKind, Plan, RunSpec, WorkloadKind};
 use testimony_history::Function;
 
 use crate::fixture::target;
@@ -99,6 +99,27 @@ fn transactions_get_a_first_run_only_if_the_workload_is_open() {
     };
     assert!(first("").unwrap().workload.name.is_transactional());
     assert_eq!(first("workload.name = 'kv'"), None);
+}
+
+#[test]
+fn watches_get_runs_of_their_own_with_only_the_faults_that_the_scenario_allows() {
+    let watching = |scenario: &str| {
+        let mut target = target();
+        target.models.push(testimony_history::Model::Watch);
+        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let plans = (0..8).map(|seed| Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()));
+        let mut plans = plans.map(Result::unwrap);
+        plans.find(|plan| plan.workload.name == WorkloadKind::Watch)
+    };
+    let compactions = |plan: &Plan| {
+        let kinds = plan.injections.iter().map(|it| it.kind);
+        kinds.filter(|it| *it == FaultKind::SnapshotNow).count()
+    };
+    let open = watching("").unwrap();
+    assert!(2 * compactions(&open) > open.injections.len());
+    assert_eq!(compactions(&watching("nemesis = 'halves'").unwrap()), 0);
+    assert_eq!(watching("workload.name = 'kv'"), None);
+    assert_eq!(plans("", Style::Watching, 8), []);
 }
 
 #[test]
