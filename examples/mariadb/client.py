@@ -17,6 +17,16 @@ class Sql:
         self.sql, self.has_lists = self.db.cursor(), node.workload == "txn"
         self.sql.execute("SET autocommit = 1, tx_isolation = %s", [node.isolation])
 
+    def status(self) -> None:
+        # A node of Galera accepts connections long before it has joined the others.
+        self.sql.execute("SHOW STATUS WHERE Variable_name = 'wsrep_ready' AND @@wsrep_on")
+        if self.sql.fetchone() == ("wsrep_ready", "OFF"):
+            raise Failed("the node is not part of a primary component")
+
+    def digest(self) -> str:
+        self.sql.execute("SELECT COUNT(*), BIT_XOR(CRC32(CONCAT(k, '=', v))) FROM t.kv")
+        return str(self.sql.fetchone())
+
     def step(self, verb: str, key: str, value: int) -> object:
         if verb == "delete":
             return self.sql.execute("DELETE FROM t.kv WHERE k = %s", [key])
