@@ -1,0 +1,2 @@
+channels: [conda-forge]
+dependencies: [mongodb=8.3.7]
