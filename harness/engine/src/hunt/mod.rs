@@ -260,7 +260,7 @@ impl Hunt {
             chains::add_rests(&mut chains, self.failover(), time, chance);
         }
         draft.nemesis = match style == Style::Sharp && !chains.is_empty() {
-            true => Some(NemesisDraft::only([])),
+            true => Some(self.repertoire.beside_strikes(nodes, self.failover())),
             false => self.repertoire.nemesis(nodes, self.failover(), chance),
         };
         draft.change_keys(|keys| keys.triggers.extend(chains))?;

@@ -117,6 +117,21 @@ impl Repertoire {
         Some((kind, fault))
     }
 
+    /// The planned faults of a sharp run, which has none unless it has a single node. That has no
+    /// elections and no messages to strike at. Its disk alone keeps its promises, and only a power
+    /// loss tests that.
+    pub(super) fn beside_strikes(&self, nodes: u32, failover: Duration) -> NemesisDraft {
+        if nodes > 1 || !self.chosen.contains(&FaultKind::PowerLoss) {
+            return NemesisDraft::only([]);
+        }
+        let named = self.nemesis.clone().unwrap_or_default();
+        NemesisDraft {
+            duration: named.duration.or(Some(range(failover, 100, 500))),
+            gap: named.gap.or(Some(range(failover, 1_000, 3_000))),
+            ..NemesisDraft::only([FaultKind::PowerLoss])
+        }
+    }
+
     /// Two to seven kinds at a tempo of their own, as far as the scenario leaves that open.
     pub(super) fn nemesis(
         &self,
@@ -159,12 +174,8 @@ impl Repertoire {
     ) -> Option<NemesisDraft> {
         let mut drawn = self.nemesis(nodes, failover, chance)?;
         let named = self.nemesis.clone().unwrap_or_default();
-        let range = |min, max| SpanRange {
-            min: scaled(failover, min),
-            max: scaled(failover, max),
-        };
-        drawn.duration = named.duration.or(Some(range(500, 3_000)));
-        drawn.gap = named.gap.or(Some(range(250, 1_000)));
+        drawn.duration = named.duration.or(Some(range(failover, 500, 3_000)));
+        drawn.gap = named.gap.or(Some(range(failover, 250, 1_000)));
         let compaction = FaultKind::SnapshotNow;
         if let Some(kinds) = &mut drawn.kinds
             && self.chosen.contains(&compaction)
@@ -174,5 +185,13 @@ impl Repertoire {
             drawn.weights.entry(compaction).or_insert(weight);
         }
         Some(drawn)
+    }
+}
+
+/// A range in thousandths of a failover.
+fn range(failover: Duration, min: u64, max: u64) -> SpanRange {
+    SpanRange {
+        min: scaled(failover, min),
+        max: scaled(failover, max),
     }
 }

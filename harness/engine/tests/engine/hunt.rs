@@ -123,6 +123,28 @@ fn watches_get_runs_of_their_own_with_only_the_faults_that_the_scenario_allows()
 }
 
 #[test]
+fn a_single_node_loses_power_in_every_sharp_run_if_it_has_to_survive_that() {
+    let losing = |scenario: &str| {
+        let mut target = target();
+        target.labs = vec!["netns".into()];
+        target.beyond.insert(FaultKind::PowerLoss);
+        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let sharp = (0..8).filter(|seed| hunt.style(*seed) == Style::Sharp);
+        let plans = sharp.map(|seed| Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()));
+        let loses = |plan: &Plan| {
+            plan.injections
+                .iter()
+                .any(|it| it.kind == FaultKind::PowerLoss)
+        };
+        plans.map(Result::unwrap).filter(loses).count()
+    };
+    assert_eq!(losing("nodes = 1"), 4);
+    assert_eq!(losing("nodes = 3"), 0);
+    assert_eq!(losing("nodes = 1\nnemesis = 'kill-all'"), 0);
+    assert_eq!(losing("nodes = 1\nnemesis.weights.power-loss = 0"), 0);
+}
+
+#[test]
 fn an_episode_on_real_servers_leaves_most_of_a_short_run_to_the_clients() {
     for plan in plans("time = '12s'\nhunt.failover = '3s'", Style::Sharp, 16) {
         let spec = RunSpec::of(&plan);
