@@ -339,7 +339,8 @@ impl Monitor {
     /// Since when that majority has completed no update, while waiting may still show a stall.
     pub(crate) fn stalled_since(&self, now: Nanos) -> Option<Nanos> {
         let (progress, limit) = self.progress.as_ref().zip(self.required.progress)?;
-        let is_judged = self.found.iter().any(|it| it.kind == FindingKind::Stall);
+        let is_stall = |it: &Finding| it.kind == FindingKind::Stall && it.is_violation();
+        let is_judged = self.found.iter().any(is_stall);
         progress.since(now, limit).filter(|_| !is_judged)
     }
 

@@ -304,6 +304,22 @@ fn only_a_connected_majority_has_to_make_progress() {
     }
 }
 
+#[test]
+fn a_fault_that_waits_for_progress_makes_up_for_starved_time() {
+    let (recovery, progress) = (None, Some(5 * SECOND));
+    let mut monitor = cluster("", Required { recovery, progress });
+    inject(&mut monitor, &isolate(1));
+    monitor.scheduled(2 * SECOND, &[(n(2), Scheduling::Starved)].into());
+    for (seconds, severity, waits) in [(3..8, Broken, true), (8..10, Violation, false)] {
+        let end = at(seconds.end);
+        for second in seconds {
+            monitor.refused([at(second), at(second + 1)], [&n(2), &n(2)], "timeout");
+        }
+        assert_eq!(severities(&monitor), [severity]);
+        assert_eq!(monitor.stalled_since(end).is_some(), waits);
+    }
+}
+
 type Told = [(u64, u64); 3];
 
 /// Each node's position, if it is not 0, and its digest.
