@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::Types;
 
+#[cfg(not(feature = "old-api"))]
+pub type Snapshot = openraft::type_config::alias::SnapshotOf<Types, String>;
+#[cfg(feature = "old-api")]
 pub type Snapshot = openraft::type_config::alias::SnapshotOf<Types>;
 
 /// A snapshot is the JSON text of this.
@@ -27,6 +30,7 @@ impl State {
         let meta = SnapshotMetaOf::<Types> {
             last_log_id: self.applied,
             last_membership: self.members.clone(),
+            #[cfg(feature = "old-api")]
             snapshot_id: format!("{:?}", self.applied.map(|it| it.index)),
         };
         let snapshot = encode(self);
@@ -53,6 +57,9 @@ impl Machine {
 }
 
 impl RaftSnapshotBuilder<Types> for Machine {
+    #[cfg(not(feature = "old-api"))]
+    type SnapshotData = String;
+
     async fn build_snapshot(&mut self) -> Result<Snapshot> {
         let state = self.state().clone();
         self.disk.save(vec![Change::set("snapshot", &state)]).await;
@@ -61,6 +68,8 @@ impl RaftSnapshotBuilder<Types> for Machine {
 }
 
 impl RaftStateMachine<Types> for Machine {
+    #[cfg(not(feature = "old-api"))]
+    type SnapshotData = String;
     type SnapshotBuilder = Machine;
 
     async fn applied_state(
@@ -96,6 +105,7 @@ impl RaftStateMachine<Types> for Machine {
         self.clone()
     }
 
+    #[cfg(feature = "old-api")]
     async fn begin_receiving_snapshot(&mut self) -> Result<String> {
         Ok(String::new())
     }

@@ -1,4 +1,4 @@
-//! A key-value server around openraft 0.10, with the API of its alphas 19 to 21.
+//! A key-value server around openraft 0.10.
 
 mod log;
 mod machine;
@@ -12,6 +12,9 @@ use machine::Machine;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{ChangeMembers, Config, EmptyNode, ReadPolicy, ServerState, SnapshotPolicy};
 
+#[cfg(not(feature = "old-api"))]
+openraft::declare_raft_types!(pub Types: D = Command, R = Answer, Node = EmptyNode);
+#[cfg(feature = "old-api")]
 openraft::declare_raft_types!(
     pub Types: D = Command, R = Answer, Node = EmptyNode, SnapshotData = String
 );
@@ -37,6 +40,11 @@ impl Replica for Server {
             install_snapshot_timeout: 1_000,
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: setting("ENTRIES_KEPT"),
+            // Only with this does a leader that has lost its quorum let the others elect a new one.
+            #[cfg(not(feature = "old-api"))]
+            quorum_loss_probe_interval: Some(1_500),
+            #[cfg(not(feature = "old-api"))]
+            enable_pre_vote: Some(setting("PRE_VOTE")),
             ..Config::default()
         };
         let config = Arc::new(config.validate().expect("a setting is out of range"));

@@ -16,11 +16,18 @@ use serde::de::DeserializeOwned;
 use crate::machine::{Snapshot, State};
 use crate::{Raft, Types};
 
+#[cfg(not(feature = "old-api"))]
+type Transferred = openraft::raft::TransferLeaderResponse<Types>;
+#[cfg(feature = "old-api")]
+type Transferred = ();
+
 /// What openraft answers a peer, unless it has stopped.
 pub async fn answer(raft: &Raft, kind: &str, request: &str) -> Option<String> {
     Some(match kind {
         "append" => encode(&raft.append_entries(decode(request)).await.ok()?),
         "vote" => encode(&raft.vote(decode(request)).await.ok()?),
+        #[cfg(not(feature = "old-api"))]
+        "pre-vote" => encode(&raft.pre_vote(decode(request)).await.ok()?),
         "transfer" => encode(&raft.handle_transfer_leader(decode(request)).await.ok()?),
         _ => {
             let (vote, text): (_, String) = decode(request);
@@ -60,6 +67,9 @@ impl Way {
 }
 
 impl RaftNetworkV2<Types> for Way {
+    #[cfg(not(feature = "old-api"))]
+    type SnapshotData = String;
+
     async fn append_entries(
         &mut self,
         request: AppendEntriesRequest<Types>,
@@ -76,11 +86,20 @@ impl RaftNetworkV2<Types> for Way {
         self.call("vote", request, option).await
     }
 
+    #[cfg(not(feature = "old-api"))]
+    async fn pre_vote(
+        &mut self,
+        request: VoteRequest<Types>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<Types>, RPCError<Types>> {
+        self.call("pre-vote", request, option).await
+    }
+
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<Types>,
         option: RPCOption,
-    ) -> Result<(), RPCError<Types>> {
+    ) -> Result<Transferred, RPCError<Types>> {
         self.call("transfer", request, option).await
     }
 
