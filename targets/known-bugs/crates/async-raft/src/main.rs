@@ -13,7 +13,7 @@ use async_raft::raft::{
     InstallSnapshotResponse, VoteRequest, VoteResponse,
 };
 use async_raft::{AppData, AppDataResponse, Config, Raft, RaftNetwork, SnapshotPolicy, State};
-use kv::{Answer, Command, Node, Peers, Refusal, Replica, Status, decode, encode, info, setting};
+use kv::{Answer, Command, Node, Peers, Refusal, Replica, Status, decode, encode, setting};
 use serde::{Deserialize, Serialize};
 use storage::Storage;
 
@@ -125,8 +125,7 @@ impl Server {
         let after = (request.prev_log_term, request.prev_log_index);
         let response = self.raft.append_entries(request).await.ok()?;
         if let Some(hint) = &response.conflict_opt {
-            let hint = (hint.term, hint.index);
-            info!("refused the entries after {after:?} with the hint {hint:?}");
+            kv::log_conflict(after, (hint.term, hint.index)).await;
         }
         Some(response)
     }
@@ -137,11 +136,8 @@ impl Server {
             (request.last_log_term, request.last_log_index),
         );
         let response = self.raft.vote(request).await.ok()?;
-        let verb = ["refused", "granted"][usize::from(response.vote_granted)];
         let ours = self.storage.last_log_id();
-        let age = ["no newer", "newer"][usize::from(theirs > ours)];
-        let length = ["no shorter", "shorter"][usize::from(theirs.1 < ours.1)];
-        info!("{verb} a vote in term {term}: the log up to {theirs:?} is {age} and {length}");
+        kv::log_vote(term, response.vote_granted, theirs, ours);
         Some(response)
     }
 }

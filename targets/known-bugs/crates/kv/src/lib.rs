@@ -11,6 +11,7 @@ mod mail;
 mod node;
 mod peers;
 mod store;
+mod verdicts;
 
 pub use api::{Refusal, Replica, Status, run};
 pub use disk::{Change, Disk};
@@ -19,6 +20,7 @@ pub use node::{Node, setting};
 pub use peers::Peers;
 pub use store::{Answer, Command, Store};
 pub use tracing::info;
+pub use verdicts::{log_conflict, log_vote};
 
 /// For a crate that runs on the server's own tasks: its state is unusable after a panic.
 pub fn exit_at_a_panic() {

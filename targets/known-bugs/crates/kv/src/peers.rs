@@ -14,7 +14,7 @@ use crate::http::Connection;
 use crate::{decode, encode};
 
 /// Some crates call again at once after an error, and would spin while a peer is down.
-const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(20);
+pub(crate) const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(20);
 
 /// The ways to the other nodes.
 #[derive(Clone)]

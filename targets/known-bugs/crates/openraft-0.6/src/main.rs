@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
-use kv::{Answer, Command, Node, Peers, Refusal, Replica, Status, decode, encode, info, setting};
+use kv::{Answer, Command, Node, Peers, Refusal, Replica, Status, decode, encode, setting};
 use openraft::async_trait::async_trait;
 use openraft::error::ClientReadError;
 use openraft::raft::{
@@ -111,13 +111,11 @@ impl Server {
         }
     }
 
-    // These log the same lines as the server around async-raft, so that the runs can be compared.
     async fn append(&self, request: AppendEntriesRequest<Update>) -> Option<AppendEntriesResponse> {
         let after = (request.prev_log_id.term, request.prev_log_id.index);
         let response = self.raft.append_entries(request).await.ok()?;
         if let Some(hint) = &response.conflict {
-            let hint = (hint.term, hint.index);
-            info!("refused the entries after {after:?} with the hint {hint:?}");
+            kv::log_conflict(after, (hint.term, hint.index)).await;
         }
         Some(response)
     }
@@ -125,12 +123,8 @@ impl Server {
     async fn vote(&self, request: VoteRequest) -> Option<VoteResponse> {
         let (term, theirs) = (request.term, request.last_log_id);
         let response = self.raft.vote(request).await.ok()?;
-        let verb = ["refused", "granted"][usize::from(response.vote_granted)];
-        let ours = self.storage.last_log_id();
-        let age = ["no newer", "newer"][usize::from(theirs > ours)];
-        let length = ["no shorter", "shorter"][usize::from(theirs.index < ours.index)];
-        let theirs = (theirs.term, theirs.index);
-        info!("{verb} a vote in term {term}: the log up to {theirs:?} is {age} and {length}");
+        let [theirs, ours] = [theirs, self.storage.last_log_id()].map(|it| (it.term, it.index));
+        kv::log_vote(term, response.vote_granted, theirs, ours);
         Some(response)
     }
 }
