@@ -6,6 +6,7 @@ import re
 import sys
 from collections import Counter
 from collections.abc import Callable
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -24,6 +25,14 @@ def nodes() -> set[str]:
 
 def log(node: str) -> str:
     return Path("nodes", node, "stderr").read_text()
+
+
+def log_before(finding: Record, node: str) -> str:
+    """What the node logged in the last five seconds before a finding."""
+    started = datetime.fromisoformat(records("history.jsonl")[0]["started"]).timestamp()
+    end = started + finding["time"] / 1e9
+    lines = re.findall(r"^(\d+\.\d+) (.*)", log(node), re.MULTILINE)
+    return "\n".join(text for time, text in lines if end - 5 <= float(time) <= end)
 
 
 def findings(*causes: str) -> list[Record]:
@@ -51,15 +60,19 @@ def leaders(time: int) -> list[str]:
 
 
 def read_without_any_peer() -> bool:
-    """A read of the counterexample was answered by a node that no peer could answer."""
+    """A read of the counterexample was answered by a node that no peer could confirm."""
     history = records("history.jsonl")[1:]
     for shown in records("counterexample.jsonl")[1:]:
         own = [it for it in history if it.get("process") == shown["process"]]
-        *_, call, answer = [{}, {}] + [it for it in own if it["time"] <= shown["time"]]
+        earlier: list[Record] = [{}, {}, *(it for it in own if it["time"] <= shown["time"])]
+        call, answer = earlier[-2:]
         if (answer.get("type"), answer.get("f")) != ("ok", "read"):
             continue
         node, cut = answer["node"], cut_links(call["time"], answer["time"])
         if all({f"{node}>{peer}", f"{peer}>{node}"} & cut for peer in nodes() - {node}):
+            return True
+        # Of three nodes, both others belong to the majority of a later leader.
+        if len(nodes()) == 3 and leaders(call["time"])[:1] not in ([], [node]):
             return True
     return False
 
@@ -67,12 +80,11 @@ def read_without_any_peer() -> bool:
 def same_conflict_for_ever() -> bool:
     """A node that stays behind keeps answering a conflict with the end of its own log."""
     refusal = r"refused the entries after \((\d+), (\d+)\) with the hint \((\d+), (\d+)\)"
-    for finding in findings("no convergence", "no progress"):
+    for finding in findings("no convergence", "no progress", "no recovery"):
         for node in finding["nodes"]:
-            latest = Counter(re.findall(refusal, log(node))[-100:])
-            for numbers, times in latest.most_common(1):
+            for numbers, times in Counter(re.findall(refusal, log_before(finding, node))).items():
                 term, index, hinted_term, hinted_index = map(int, numbers)
-                if times >= 50 and hinted_term != term and hinted_index >= index:
+                if times >= 30 and hinted_term != term and hinted_index >= index:
                     return True
     return False
 
@@ -81,8 +93,9 @@ def newer_log_refused() -> bool:
     """A node of a stalled majority refused, in many terms, a log that is newer but shorter."""
     refusal = r"refused a vote in term (\d+): .* is newer and shorter"
     return any(
-        len(set(re.findall(refusal, log(node)))) >= 3 and not has_leader_within(finding)
-        for finding in findings("no progress")
+        len(set(re.findall(refusal, log_before(finding, node)))) >= 3
+        and not has_leader_within(finding)
+        for finding in findings("no progress", "no recovery")
         for node in finding["nodes"]
     )
 
