@@ -1,0 +1,2 @@
+channels: [conda-forge]
+dependencies: [rabbitmq-server=4.2.5]
