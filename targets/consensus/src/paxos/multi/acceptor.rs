@@ -72,9 +72,6 @@ impl<M: StateMachine> MultiPaxos<M> {
         let sent = first + actions.len() as u64 - 1;
         self.accept(ballot, (first..).zip(actions));
         self.apply_up_to(commit.min(self.agreed(ballot)));
-        if self.is_left_alone_by(from, self.agreed(ballot)) {
-            self.apply_up_to(self.agreed(ballot));
-        }
         self.confirm(from, ballot, sent, beat);
     }
 
@@ -160,6 +157,9 @@ impl<M: StateMachine> MultiPaxos<M> {
 
     fn confirm(&mut self, to: NodeId, ballot: Ballot, sent: Position, beat: u64) {
         let agreed = self.agreed(ballot);
+        if self.is_left_alone_by(to, agreed) {
+            self.apply_up_to(agreed);
+        }
         let accepted = Accepted {
             ballot,
             agreed,

@@ -3,7 +3,7 @@
 use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::paxos::Paxos;
-use crate::replica::{Input, Replica, Request};
+use crate::replica::{Input, Replica, Request, Setup};
 use crate::testing::{Net, Stirred, add, seeds};
 
 type Logs = Net<MultiPaxos<Counter>>;
@@ -205,6 +205,43 @@ fn the_last_of_two_members_serves_once_the_removal_of_the_other_is_confirmed() {
         assert_eq!(net.leaders(), [3 - gone], "{removes_itself} {survive}");
         assert_eq!(net.done(3 - gone, add(session, 1)), Reply::Applied(1));
     }
+}
+
+#[test]
+fn the_last_of_two_members_also_takes_a_removal_that_waited_for_a_snapshot() {
+    let (leader, members) = (NodeId(1), [NodeId(1), NodeId(2)]);
+    let setup = Setup::new(NodeId(2), members.into());
+    let mut last = MultiPaxos::<Counter>::start(&setup, &MultiDisk::default()).unwrap();
+    let (ballot, beat) = (
+        Ballot {
+            round: 1,
+            node: leader,
+        },
+        0,
+    );
+    let removal = message::Accept {
+        ballot,
+        first: 2,
+        actions: vec![Action::Change {
+            after: 0,
+            members: [NodeId(2)].into(),
+        }],
+        commit: 1,
+        beat,
+    };
+    last.receive(leader, MultiBody::Accept(removal));
+    assert_eq!(last.members(), members.into());
+    let data = PaxosState::<Counter>::new(members.into()).encode();
+    let snapshot = PaxosSnapshot { position: 1, data };
+    last.receive(
+        leader,
+        MultiBody::Install {
+            ballot,
+            snapshot,
+            beat,
+        },
+    );
+    assert_eq!(last.members(), [NodeId(2)].into());
 }
 
 #[test]
