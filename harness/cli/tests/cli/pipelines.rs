@@ -195,6 +195,18 @@ fn the_evidence_is_a_tar_with_modes_and_links_and_without_hidden_files() {
 }
 
 #[test]
+fn the_evidence_has_a_pack_of_each_red_run_and_of_no_other() {
+    let mut github = Github::new();
+    let leaves = "mkdir 2-red 2-green
+        printf violation >2-red/.removable && printf pass >2-green/.removable";
+    github.place.write("leaves", leaves);
+    github.job(0, 1).uses(SCENARIO).exits_with(1);
+    let list = r#"cd "$PLACE"/temp/*.packed && grep -H . 2*.tar.gz"#;
+    let listed = github.place.shell(&["bash", "-e"], list, &[]);
+    assert_eq!(listed.said, "2-red.tar.gz:2-red\n");
+}
+
+#[test]
 fn a_release_is_downloaded_for_its_own_sources_only() {
     let (mut github, mut gitlab) = (Github::new(), Gitlab::new());
     github.place.release("");

@@ -24,9 +24,12 @@ case $1 in
 esac
 "#;
 
-/// Carries out the script `leaves`, if there is one, in the folder of the runs.
+/// Carries out the script `leaves`, if there is one, in the folder of the runs. A pack holds the
+/// name of its run.
 const TESTIMONY: &str = r#"#!/bin/sh
-if [ "$1" != --version ]; then
+if [ "$1" = pack ]; then
+  echo "$2" >"$4"
+elif [ "$1" != --version ]; then
   echo "$*" >>"$PLACE/calls"
   [ ! -f "$PLACE/leaves" ] || (cd "$5" && . "$PLACE/leaves")
   exit "$VERDICT"
