@@ -33,9 +33,9 @@ const COUNTS: [(&str, &[&str]); 4] = [
     ("with a finding", &["violations"]),
     ("broken or undecided", &["broken", "undecided"]),
 ];
-/// Only a power loss shows this bug on real servers, and only the netns lab has one.
+/// Only a power loss shows this bug on real servers. It stands for the hunts in real time.
 const NEEDS_POWER_LOSS: &str = "write-without-sync";
-/// Only watches show this bug, and a hunt draws no workload that has a promise of its own.
+/// Only watches show this bug, and a hunt draws them only on real servers.
 const NEEDS_WATCHES: &str = "watch-misses-removal";
 const REAL_TIME_LAB: &str = "netns";
 /// The starts of one bug are so many seeds apart, which no hunt uses up.
@@ -250,7 +250,8 @@ impl Column {
             let seed = (seed + runs).to_string();
             let words = ["--bug", bug, "--seed", &seed, "--runs", &count];
             let mut words = [&words[..], &["--no-audit"]].concat();
-            words.extend((bug == NEEDS_WATCHES).then_some("--workload=watch"));
+            let needs_help = bug == NEEDS_WATCHES && lab == SIMULATED.lab;
+            words.extend(needs_help.then_some("--workload=watch"));
             let (hunt, cpu_seconds) = hunt(program, lab, &words)?;
             seconds += match lab {
                 REAL_TIME_LAB => hunt["seconds"].as_f64().context("the hunt tells no time")?,
