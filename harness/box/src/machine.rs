@@ -147,7 +147,7 @@ impl Machine {
         call.thread.set_registers(&call.rewritten(number, args))?;
         call.thread.step()?;
         call.is_spent = true;
-        if self.await_stop(call.thread) != Stop::Step {
+        if self.await_plain_stop(call.thread, call.process) != Stop::Step {
             return Err(Errno::SRCH);
         }
         match call.thread.registers()?.rax.cast_signed() {

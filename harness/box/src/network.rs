@@ -1,20 +1,24 @@
-//! TCP between the programs of the box, carried by Unix sockets.
+//! TCP and UDP between the programs of the box, carried by Unix sockets.
 //!
 //! The kernel's TCP has timers, windows and buffers that follow real time, even on loopback. A Unix
 //! socket delivers within the sender's call, in order and without loss. Programs still see their
-//! addresses and options. Every connection is made here, by the supervisor, which is the place to
-//! lead one through a link of its own. UDP is the kernel's; only its ports are chosen here.
+//! addresses and options. The supervisor makes every connection. One between two `hosts` goes
+//! through its `relay`, and over `links` that can be cut or slow. So do `datagrams`.
 
 mod address;
 mod buffer;
 mod closing;
+mod datagrams;
+mod hosts;
+mod links;
 mod listening;
 mod options;
-mod ports;
+mod relay;
 mod socket;
 mod transfer;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::rc::Rc;
 
 use rustix::event::PollFlags;
@@ -25,55 +29,107 @@ use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::{Descriptor, FileId};
+use crate::terms::Order;
+use crate::terms::requests::{Conditions, Host, Route};
 use crate::waiting::locks::look_again;
 use crate::waiting::streams::{may_block, wait_for, without_blocking};
+use address::Slot;
 use buffer::BUFFER_BYTES;
-use ports::Ports;
+use datagrams::{Datagram, Mailbox};
+use hosts::{Hosts, Port};
+use links::Links;
+use relay::Relay;
 use socket::{Socket, index_in};
 
-#[derive(Default)]
 pub(crate) struct Network {
-    /// Every TCP socket that there has been. The supervisor does not see when one is closed.
+    /// Every socket that there has been. The supervisor does not see when one is closed.
     sockets: Vec<Socket>,
-    /// The index of the socket that an open file stands for.
+    /// The index of the socket that a program's open file stands for.
     indexes: BTreeMap<FileId, usize>,
     /// The sockets that programs have bound to each port. Some may be closed by now.
-    bound: BTreeMap<u16, Vec<usize>>,
+    bound: BTreeMap<Port, Vec<usize>>,
     /// The ports on which a connection has arrived.
-    served: BTreeSet<u16>,
-    ports: Ports,
+    served: BTreeSet<Port>,
+    hosts: Hosts,
+    pub(crate) links: Links,
+    relay: Relay,
+    /// By the indexes of the UDP sockets that may still be open.
+    mailboxes: BTreeMap<usize, Mailbox>,
+    /// Those that are on a link, the oldest first.
+    datagrams: Vec<Datagram>,
 }
 
 impl Network {
+    pub(crate) fn new(order: &Order) -> Result<Self> {
+        Ok(Network {
+            sockets: Vec::new(),
+            indexes: BTreeMap::new(),
+            bound: BTreeMap::new(),
+            served: BTreeSet::new(),
+            hosts: Hosts::new(order.has_addresses),
+            links: Links::new(order.seed, order.interleaving),
+            relay: Relay::new()?,
+            mailboxes: BTreeMap::new(),
+            datagrams: Vec::new(),
+        })
+    }
+
+    /// Moves on what is on the links. Returns when to do that again, even if no thread has run.
+    pub(crate) fn carry(&mut self, now: u64) -> Result<u64> {
+        let next = self.carry_connections(now)?.min(self.carry_datagrams(now)?);
+        Ok(next.min(self.links.watcher.tell(now)))
+    }
+
+    pub(crate) fn set_links(&mut self, links: Vec<(Route, Conditions)>) {
+        for (route, conditions) in links {
+            self.links.set(route, conditions);
+        }
+        self.reset_the_stranded();
+    }
+
     pub(crate) fn socket(&mut self, machine: &mut Machine, call: &mut Call) -> Answer {
         let is_v6 = call.int(0) == libc::AF_INET6;
-        if !(is_v6 || call.int(0) == libc::AF_INET) || call.int(1) & 0xf != libc::SOCK_STREAM {
-            return Ok(Reply::Kernel);
-        }
-        // Go asks for multipath TCP first, which not every kernel has.
-        if !matches!(call.int(2), 0 | libc::IPPROTO_TCP) {
-            return Err(Errno::PROTONOSUPPORT);
-        }
+        let is_udp = match (call.int(1) & 0xf, call.int(2)) {
+            _ if !is_v6 && call.int(0) != libc::AF_INET => return Ok(Reply::Kernel),
+            (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => false,
+            (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => true,
+            // Go asks for multipath TCP first, which not every kernel has.
+            _ => return Err(Errno::PROTONOSUPPORT),
+        };
         let args = [register(libc::AF_UNIX), call.args[1], 0];
         let number = machine.execute_as(call, call.number, &args)?;
         let made = machine.descriptor(call, int(register(number)))?;
+        let index = self.sockets.len();
         self.sockets.push(Socket {
             is_v6,
-            ..Socket::default()
+            is_udp,
+            ..Socket::on(machine.thread(call.thread)?.host)
         });
-        self.adopt(&made, self.sockets.len() - 1)?;
+        self.adopt(&made, index)?;
+        if is_udp {
+            self.open_mailbox(&made, index)?;
+        }
         Ok(Reply::Value(number))
     }
 
     fn adopt(&mut self, made: &Rc<Descriptor>, index: usize) -> Result<()> {
         self.indexes.insert(made.id(), index);
+        self.hold(made, index)
+    }
+
+    fn hold(&mut self, made: &Rc<Descriptor>, index: usize) -> Result<()> {
         self.sockets[index].file = Rc::downgrade(made);
         sockopt::set_socket_send_buffer_size(&made.file, BUFFER_BYTES)
     }
 
-    /// The index of the TCP socket that a descriptor stands for, if it does.
-    fn tcp(&self, descriptor: &Descriptor) -> Option<usize> {
+    /// The index of the TCP or UDP socket that a descriptor stands for, if it does.
+    fn index(&self, descriptor: &Descriptor) -> Option<usize> {
         self.indexes.get(&descriptor.id()).copied()
+    }
+
+    fn tcp(&self, descriptor: &Descriptor) -> Option<usize> {
+        self.index(descriptor)
+            .filter(|it| !self.sockets[*it].is_udp)
     }
 
     pub(crate) fn connect(
@@ -82,37 +138,58 @@ impl Network {
         call: &Call,
         on: &Descriptor,
     ) -> Answer {
-        let Some(index) = self.tcp(on) else {
-            return self.ports.number_datagram(on).map(|()| Reply::Kernel);
+        let index = match self.index(on) {
+            None => return Ok(Reply::Kernel),
+            Some(index) if self.sockets[index].is_udp => {
+                return self.connect_datagrams(call, on, index);
+            }
+            Some(index) => index,
         };
-        let server = address::destination(address::read(call)?)?;
-        let socket = &mut self.sockets[index];
+        let asked = address::read(call, call.args[1], call.int(2))?;
+        let (server, socket) = (self.hosts.destination(asked)?, &mut self.sockets[index]);
         if socket.peer.is_some() || socket.is_listening {
             return Err(Errno::ISCONN);
         }
         if socket.is_only_v6() && server.is_ipv4() {
             return Err(Errno::NETUNREACH);
         }
-        let client = address::source(socket.local, server, || self.ports.for_client());
+        let (from, to) = (socket.host, self.hosts.of(socket.host, server, false));
+        let client = address::source(from, socket.local, server, || self.hosts.port_for_client());
         socket.take_name(on, index)?;
         let place = machine.thread(call.thread)?.place;
         let chance = machine.scheduler.choices(place, machine.moment);
-        let listener = match without_blocking(on, || self.dial(on, server, chance)) {
-            Err(Errno::AGAIN) => return look_again(machine),
-            dialled => &self.sockets[dialled?],
+        let connect = || match is_link((from, to)) {
+            true => self.connect_over_link((on, index), [client, server], to, chance),
+            false => self.connect_directly((on, index), [client, server], to, chance),
         };
+        match without_blocking(on, connect) {
+            Err(Errno::AGAIN) => look_again(machine),
+            connected => connected.and(Reply::DONE),
+        }
+    }
+
+    /// Connects the named socket with this index to a listener on the host `to`.
+    fn connect_directly(
+        &mut self,
+        (on, index): (&Descriptor, usize),
+        [client, server]: [SocketAddr; 2],
+        to: Host,
+        chance: impl FnMut() -> u64,
+    ) -> Result<()> {
+        let port = self.hosts.port(to, server.port(), false);
+        let listener = &self.sockets[self.dial(on, port, server, chance)?];
         self.sockets.push(Socket {
             is_v6: listener.is_v6,
             local: Some(server),
             peer: Some(index),
             options: listener.options.clone(),
-            ..Socket::default()
+            ..Socket::on(listener.host)
         });
-        self.served.insert(server.port());
+        self.served.insert(port);
         let accepted = self.sockets.len() - 1;
         let socket = &mut self.sockets[index];
         (socket.local, socket.peer) = (Some(client), Some(accepted));
-        Reply::DONE
+        Ok(())
     }
 
     /// `accept` and `accept4`.
@@ -136,23 +213,32 @@ impl Network {
             .get(client)
             .and_then(|it| it.local.zip(it.peer));
         let (from, index) = ends.ok_or(Errno::CONNABORTED)?;
-        address::write(call, from, self.sockets[listener].is_v6)?;
+        let slot = Slot::of(call, call.args[1], call.args[2])?;
+        address::write(call, slot, from, self.sockets[listener].is_v6)?;
         self.adopt(&made, index)?;
         Ok(Reply::Value(accepted))
     }
 
     /// `getsockname` and `getpeername`.
     pub(crate) fn name(&self, call: &Call, of: &Descriptor) -> Answer {
-        let Some(socket) = self.tcp(of).map(|index| &self.sockets[index]) else {
+        let Some(index) = self.index(of) else {
             return Ok(Reply::Kernel);
         };
+        let socket = &self.sockets[index];
         let address = match call.number {
             libc::SYS_getsockname => socket.local.unwrap_or(address::nowhere(socket.is_v6)),
             _ => {
                 let peer = socket.peer.and_then(|peer| self.sockets[peer].local);
-                peer.ok_or(Errno::NOTCONN)?
+                let partner = || self.mailboxes.get(&index)?.partner;
+                peer.or_else(partner).ok_or(Errno::NOTCONN)?
             }
         };
-        address::write(call, address, socket.is_v6).and(Reply::DONE)
+        let slot = Slot::of(call, call.args[1], call.args[2])?;
+        address::write(call, slot, address, socket.is_v6).and(Reply::DONE)
     }
+}
+
+/// Whether bytes on this route cross a link.
+fn is_link((from, to): Route) -> bool {
+    from != to && ![from, to].contains(&Host::FIRST)
 }

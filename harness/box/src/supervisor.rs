@@ -1,6 +1,8 @@
 //! The loop of the box: the thread that is due first takes a turn, until the command has ended.
 
 mod calls;
+mod requests;
+mod spinning;
 mod turn;
 mod watchdog;
 
@@ -40,12 +42,14 @@ pub(crate) fn serve() -> io::Result<()> {
     let mut supervisor = Supervisor {
         machine: Machine::new(&order, clock, first)?,
         files: Files::new(&order),
-        network: Network::default(),
+        network: Network::new(&order)?,
         watchdog: Watchdog::start(order.patience)?,
     };
     let ending = supervisor.run()?;
     supervisor.watchdog.rest();
-    sandbox::mounts::put_away(&order)?;
+    if ending != Ending::Interrupted {
+        sandbox::mounts::put_away(&order)?;
+    }
     let Machine { journal, clock, .. } = supervisor.machine;
     Note::Ended(journal.close(ending, clock.elapsed())).send();
     Ok(())
@@ -62,10 +66,10 @@ fn first_line() -> io::Result<Vec<u8>> {
 
 impl Supervisor {
     fn run(&mut self) -> io::Result<Ending> {
-        let mut next_look = None;
+        let mut next_look = NEVER;
         loop {
-            if let Some(stall) = self.watchdog.stall() {
-                return Ok(Ending::Stalled(stall));
+            if let Some(ending) = self.watchdog.ending() {
+                return Ok(ending);
             }
             let (first, None) = self.machine.first else {
                 return Ok(Ending::Exited(self.machine.first.1.unwrap_or_default()));
@@ -78,8 +82,12 @@ impl Supervisor {
             let due = thread
                 .map_or(NEVER, |it| it.0)
                 .min(timer.map_or(NEVER, |it| it.0));
-            if let Some(look) = next_look.take_if(|look| *look <= due) {
-                self.advance(look);
+            if next_look <= due && next_look != NEVER {
+                self.advance(next_look);
+                next_look = match self.network.carry(self.machine.moment)? {
+                    NEVER => NEVER,
+                    due => waiting::next_look(self.machine.moment.max(due - 1)),
+                };
                 waiting::wake_the_ready(&mut self.machine)?;
                 continue;
             }
@@ -95,7 +103,7 @@ impl Supervisor {
                 }
                 _ => {}
             }
-            next_look.get_or_insert_with(|| waiting::next_look(self.machine.moment));
+            next_look = next_look.min(waiting::next_look(self.machine.moment));
         }
     }
 

@@ -1,5 +1,7 @@
 //! The order that the box is given, and the account that it returns.
 
+pub(crate) mod requests;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -25,8 +27,8 @@ pub mod paths {
 /// Set in the environment of the command.
 pub(crate) const INSIDE: &str = "TESTIMONY_BOX";
 
-/// The system call by which a program asks the supervisor to skew a clock. Linux has none near it.
-pub(crate) const SKEW_CALL: i64 = 0x7e57;
+/// The system call by which a program makes a request of the supervisor. Linux has none near it.
+pub(crate) const REQUEST_CALL: i64 = 0x7e57;
 
 /// What to run. Equal orders give equal runs, wherever their files and folders lie.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -44,6 +46,8 @@ pub struct Order {
     pub folder: PathBuf,
     /// Folders below it that are kept in memory during the run, so that no file system shows.
     pub in_memory: Vec<PathBuf>,
+    /// Whether each [host](crate::inside::Host) has an address and a loopback of its own.
+    pub has_addresses: bool,
     /// A program to show at [`paths::PROGRAM`].
     pub program: Option<PathBuf>,
     /// The files among which the command starts.
@@ -66,6 +70,7 @@ impl Order {
             interleaving: 0,
             folder,
             in_memory: Vec::new(),
+            has_addresses: false,
             program: None,
             project: None,
             shown: Vec::new(),
@@ -118,6 +123,8 @@ pub enum Ending {
     Exited(i32),
     /// Virtual time could not go on. The text names the thread.
     Stalled(String),
+    /// The caller interrupted the command, and it did not end within a second of real time.
+    Interrupted,
 }
 
 /// A line from the supervisor to its caller.

@@ -2,6 +2,7 @@
 //! at its descriptors through copies, and has the call tried again when it can go on.
 
 pub(crate) mod futex;
+pub(crate) mod interceptions;
 mod interests;
 pub(crate) mod locks;
 pub(crate) mod polls;

@@ -69,10 +69,15 @@ pub struct LabRow {
     pub name: &'static str,
     /// What it can do to a cluster.
     pub capabilities: &'static [Capability],
+    /// The capabilities that it has gained since its seeds got their schedules. `run` draws their
+    /// faults only when they are named.
+    pub named_only: &'static [Capability],
     /// What its nodes are.
     pub nodes: NodeSource,
     /// Whether the lab makes a network namespace with an IP address for each node.
     pub has_addresses: bool,
+    /// Whether the nodes get an IP address each if the plan has a place for its clients.
+    pub offers_addresses: bool,
     /// Whether time is virtual, so that a plan gives the same bytes again.
     pub repeatable: bool,
     /// Whether the order of threads follows `[virtual]` in the plan.
@@ -83,8 +88,10 @@ pub struct LabRow {
 const PLAIN: LabRow = LabRow {
     name: "",
     capabilities: &[],
+    named_only: &[Elections],
     nodes: NodeSource::Started,
     has_addresses: false,
+    offers_addresses: false,
     repeatable: false,
     has_interleavings: false,
 };
@@ -123,10 +130,12 @@ labs! {
             Cpu, Power, Elections, DataFiles,
         ],
         has_addresses: true,
+        offers_addresses: true,
     }
     /// A simulation of the bundled protocols. Nodes have no processor, and messages no bytes.
     Sim = "sim" {
         capabilities: &[Links, Processes, Admin, LoseMessages, Clocks, Disks, Internals, Elections],
+        named_only: &[],
         nodes: NodeSource::Simulated,
         repeatable: true,
     }
@@ -135,12 +144,15 @@ labs! {
         capabilities: &[Commands],
         nodes: NodeSource::Running,
     }
-    /// The process lab under a supervisor that decides time, chance and the order of threads. A
-    /// lost packet delays its stream.
+    /// Local processes under a supervisor that decides time, chance and the order of threads, and
+    /// carries their bytes.
     Virtual = "virtual" {
         capabilities: &[
-            Links, Processes, Admin, Programs, LoseMessages, Clocks, Elections, DataFiles,
+            Links, Processes, Admin, Programs, LoseMessages, Clocks, Disks, Mounts, Power,
+            Elections, DataFiles,
         ],
+        named_only: &[Elections, Disks, Mounts],
+        offers_addresses: true,
         repeatable: true,
         has_interleavings: true,
     }

@@ -136,6 +136,12 @@ impl Plan {
         LabKind::of(&self.lab)
     }
 
+    /// Whether every node has an IP address of its own, and so the same ports as the others.
+    pub fn has_addresses(&self) -> bool {
+        let lab = self.lab_kind().row();
+        lab.has_addresses || lab.offers_addresses && self.clients_at.is_some()
+    }
+
     /// The names of the nodes: `n1`, `n2`, ..., unless [`FIRST_NODE`] says `n0`.
     pub fn node_names(&self) -> Vec<NodeName> {
         (1..=self.nodes).map(|it| self.node(it)).collect()

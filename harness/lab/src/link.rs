@@ -14,10 +14,8 @@ use std::sync::Arc;
 
 use testimony_engine::{Link, NodeName};
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 
 pub(crate) use effect::{Effect, LinkFault, LinkFaults};
-pub(crate) use gate::RESEND;
 pub use gate::{Shape, Traffic};
 pub(crate) use probe::Probe;
 use proxy::{Proxy, Way};
@@ -97,24 +95,6 @@ impl Links {
     pub fn set(&self, link: &Link, shape: Shape) -> Result<(), NoSuchLink> {
         self.proxy(link)?.forward.gate.set(shape);
         Ok(())
-    }
-
-    /// Lets a link lose so many packets in a hundred. See [`RESEND`].
-    pub(crate) fn lose(&self, link: &Link, percent: u32) -> Result<(), NoSuchLink> {
-        self.proxy(link)?.forward.gate.lose(percent);
-        Ok(())
-    }
-
-    /// From now on tells of every piece of the nodes' traffic that crosses, and when it was sent.
-    pub(crate) fn watch(&self, watcher: impl Fn(&Link, Instant) + Send + Sync + 'static) {
-        let watcher = Arc::new(watcher);
-        for (link, proxy) in &self.proxies {
-            let (link, watcher) = (link.clone(), Arc::clone(&watcher));
-            proxy
-                .forward
-                .counters
-                .watch(move |sent| watcher(&link, sent));
-        }
     }
 
     /// From now on tells every piece that a node sends, also into a cut link. Each then waits a

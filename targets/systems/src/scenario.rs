@@ -16,7 +16,7 @@ mod target;
 
 pub use conformance::Finding;
 pub use conformance::store::practice_store;
-pub use offer::{NAME, about, info, info_in};
+pub use offer::{NAME, about, info, info_in, info_of};
 pub use target::OwnTarget;
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ pub(super) enum Content {
 }
 
 /// The files of a process that the run alone decides.
-const REAL: &str = "auxv children cmdline comm cwd environ exe fd limits maps root task";
+const REAL: &str = "auxv children cmdline comm cwd environ exe fd limits maps mem root task";
 
 pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Content {
     let Some(parts) = path.to_str().and_then(|path| path.strip_prefix("/proc/")) else {

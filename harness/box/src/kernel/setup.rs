@@ -10,7 +10,7 @@ use rustix::io::{Errno, Result};
 
 use super::tracee::Tracee;
 use super::{WORD_BYTES, checked, int, register, size};
-use crate::terms::SKEW_CALL;
+use crate::terms::REQUEST_CALL;
 
 /// `_NSIG` of the kernel.
 const LAST_SIGNAL: i32 = 64;
@@ -53,6 +53,16 @@ pub(crate) fn raise_loopback(socket: &OwnedFd) -> Result<()> {
     let (socket, command) = (socket.as_raw_fd(), libc::SIOCSIFFLAGS);
     // SAFETY: the request has the size that the kernel reads.
     let done = unsafe { libc::syscall(libc::SYS_ioctl, socket, command, request.as_ptr()) };
+    checked(done).map(drop)
+}
+
+/// Keeps this process and all that it starts from preempting another when they wake; see sched(7).
+pub(crate) fn never_preempt() -> Result<()> {
+    // `struct sched_param` has only a priority.
+    let (policy, priority) = (libc::SCHED_BATCH, 0_i32);
+    // SAFETY: the kernel reads one such structure.
+    let done =
+        unsafe { libc::syscall(libc::SYS_sched_setscheduler, 0, policy, &raw const priority) };
     checked(done).map(drop)
 }
 
@@ -114,9 +124,9 @@ pub(crate) fn test_lock(file: &OwnedFd, command: i32, lock: &mut [u64; 4]) -> Re
     checked(unsafe { libc::fcntl(file.as_raw_fd(), command, lock.as_mut_ptr()) }).map(drop)
 }
 
-/// In the box: asks the supervisor to skew the clock of a process.
-pub(crate) fn ask_for_skew(process: u32, jump_ms: i64, drift_ppm: i64) -> io::Result<usize> {
-    // SAFETY: all arguments are numbers. Outside the box the kernel knows no such call.
-    let changed = unsafe { libc::syscall(SKEW_CALL, u64::from(process), jump_ms, drift_ppm) };
-    Ok(size(register(checked(changed)?)))
+/// In the box: passes a request to the supervisor, and returns its answer.
+pub(crate) fn ask_the_supervisor(request: &[u8]) -> io::Result<usize> {
+    // SAFETY: the supervisor only reads these bytes. Outside the box the kernel knows no such call.
+    let answer = unsafe { libc::syscall(REQUEST_CALL, request.as_ptr(), request.len()) };
+    Ok(size(register(checked(answer)?)))
 }

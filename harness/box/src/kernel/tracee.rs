@@ -42,11 +42,11 @@ pub(crate) enum Stop {
     Gone(i32),
 }
 
-/// Waits for the next stop of any thread.
-pub(crate) fn next_stop() -> Result<(Tracee, Stop)> {
-    let mut status = 0;
+/// Waits for the next stop of this thread, or of any. For the latter the kernel walks all threads.
+pub(crate) fn next_stop(of: Option<Tracee>) -> Result<(Tracee, Stop)> {
+    let (mut status, wanted) = (0, of.map_or(-1, |thread| thread.0));
     // SAFETY: the pointer is to an int.
-    let wait = || checked(unsafe { libc::waitpid(-1, &raw mut status, libc::__WALL) });
+    let wait = || checked(unsafe { libc::waitpid(wanted, &raw mut status, libc::__WALL) });
     let thread = rustix::io::retry_on_intr(wait)?;
     let stop = match (libc::WSTOPSIG(status), status >> EVENT_SHIFT) {
         _ if libc::WIFEXITED(status) => Stop::Gone(libc::WEXITSTATUS(status)),
@@ -85,6 +85,11 @@ impl Tracee {
     /// Lets it run until it enters or leaves a call.
     pub(crate) fn step(self) -> Result<()> {
         self.tell(libc::PTRACE_SYSCALL, 0, 0)
+    }
+
+    /// Lets it run for one instruction, after which it stops with `SIGTRAP`.
+    pub(crate) fn step_instruction(self) -> Result<()> {
+        self.tell(libc::PTRACE_SINGLESTEP, 0, 0)
     }
 
     /// Overwrites eight bytes, also of code.

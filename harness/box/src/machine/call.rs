@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use rustix::event::PollFlags;
-use rustix::io::Result;
+use rustix::io::{Errno, Result};
 
 use super::descriptor::Descriptor;
 use crate::clocks::NEVER;
@@ -26,6 +26,17 @@ pub(crate) struct Call {
     pub(crate) progress: usize,
     /// Whether the kernel has carried it out, so that the thread stands at its end.
     pub(crate) is_spent: bool,
+    pub(crate) decision: Decision,
+}
+
+/// What the interceptor of a call has decided.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Decision {
+    NotAsked,
+    /// The call was told under this id.
+    Awaited(u64),
+    GoOn,
+    Fail(Errno),
 }
 
 impl Call {
@@ -41,6 +52,7 @@ impl Call {
             deadline: None,
             progress: 0,
             is_spent: false,
+            decision: Decision::NotAsked,
         }))
     }
 
@@ -144,6 +156,8 @@ pub(crate) enum Cause {
     Signals(u64),
     /// The exec or the end of a child that borrows the thread's memory.
     Vfork(Tracee),
+    /// The decision on the intercepted call with this id.
+    Decision(u64),
 }
 
 /// A process and an address in it, or a shared file and an offset in it.

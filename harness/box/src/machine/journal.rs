@@ -58,7 +58,7 @@ impl Difference {
 
 pub(crate) struct Journal {
     digest: Xxh64,
-    calls: u64,
+    pub(crate) calls: u64,
     trace: Option<BufWriter<File>>,
     pub(crate) unknown_calls: BTreeSet<String>,
     differences: BTreeSet<Difference>,

@@ -15,13 +15,23 @@ use crate::kernel::tracee::{SIGNALLED, Stop, Tracee, next_stop};
 impl Machine {
     /// Waits until a thread that runs has stopped. Its death stays noted for [`Machine::bury`].
     pub(crate) fn await_stop(&mut self, thread: Tracee) -> Stop {
+        self.await_among(thread, None)
+    }
+
+    /// The same, and faster, for a thread that is not in an exec. The end of a first thread, and an
+    /// exec, are told only after the other threads of their process have been waited for.
+    pub(crate) fn await_plain_stop(&mut self, thread: Tracee, process: Tracee) -> Stop {
+        self.await_among(thread, (thread != process).then_some(thread))
+    }
+
+    fn await_among(&mut self, thread: Tracee, only: Option<Tracee>) -> Stop {
         loop {
             match self.early.get(&thread).copied() {
                 Some(gone @ Stop::Gone(_)) => return gone,
                 Some(stop) => return self.early.remove(&thread).unwrap_or(stop),
                 None => {}
             }
-            match next_stop() {
+            match next_stop(only) {
                 // A thread that execs takes the number of its process.
                 Ok((_, Stop::Exec)) => return Stop::Exec,
                 Ok((stopped, stop)) if stopped == thread && !matches!(stop, Stop::Gone(_)) => {
@@ -55,6 +65,7 @@ impl Machine {
         let place = parent.place.child(parent.births, is_calm);
         parent.births += 1;
         let mut thread = Thread::new(if is_thread { call.process } else { child }, place, NEVER);
+        thread.host = parent.host;
         if flags & libc::CLONE_CHILD_CLEARTID != 0 && is_thread {
             thread.exit_futex = call.args[3];
         }

@@ -49,7 +49,7 @@ impl Signals {
     /// The pending signals that end this wait. A traced process is also sent those that it ignores.
     pub(crate) fn interrupting(&self, thread: Tracee, wait: &Wait) -> u64 {
         let blocked = match (wait.on_signal, &wait.cause) {
-            (_, Cause::Vfork(_)) => u64::MAX,
+            (_, Cause::Vfork(_) | Cause::Decision(_)) => u64::MAX,
             (OnSignal::FailUnderMask(mask), _) => thread.words(mask).map_or(0, |[mask]| mask),
             _ => self.blocked,
         };

@@ -13,6 +13,7 @@ use super::descriptor::Descriptor;
 use crate::clocks::day::Day;
 use crate::kernel::tracee::Tracee;
 use crate::scheduler::Place;
+use crate::terms::requests::{Host, Interception};
 
 /// How much of a command line a message shows.
 const COMMAND_CHARS: usize = 100;
@@ -21,6 +22,8 @@ const COMMAND_CHARS: usize = 100;
 pub(crate) struct Thread {
     pub(crate) process: Tracee,
     pub(crate) place: Place,
+    /// The host of the sockets that it makes.
+    pub(crate) host: Host,
     /// When it goes on, unless it is woken earlier.
     pub(crate) due: u64,
     /// The call that it stands before; none if it only has to be resumed.
@@ -45,6 +48,7 @@ impl Thread {
         Thread {
             process,
             place,
+            host: Host::FIRST,
             due,
             call: None,
             wait: None,
@@ -77,6 +81,13 @@ pub(crate) struct Process {
     pub(crate) change: Option<Change>,
     /// Whether it has asked for no `SIGCHLD` when a child stops or continues: `SA_NOCLDSTOP`.
     pub(crate) ignores_stops: bool,
+    pub(crate) interceptor: Option<Rc<Interceptor>>,
+}
+
+/// The calls of some processes that wait for a decision, and the socket on which they are told.
+pub(crate) struct Interceptor {
+    pub(crate) socket: Rc<Descriptor>,
+    pub(crate) calls: Vec<Interception>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -99,6 +110,7 @@ impl Process {
             busy: 0,
             change: None,
             ignores_stops: false,
+            interceptor: None,
         })
     }
 
@@ -112,6 +124,7 @@ impl Process {
             signal_files: self.signal_files.clone(),
             timers,
             ignores_stops: self.ignores_stops,
+            interceptor: self.interceptor.clone(),
             ..Process::new(child)?
         })
     }

@@ -5,28 +5,49 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use rustix::io::{Errno, Result};
 
 use crate::machine::call::Call;
+use crate::terms::requests::Host;
 
-/// The address in the second and third argument.
-pub(super) fn read(call: &Call) -> Result<SocketAddr> {
-    let length = usize::try_from(call.int(2)).map_err(|_| Errno::INVAL)?;
-    decode(
-        &call
-            .thread
-            .read(call.args[1], length.min(size_of::<libc::sockaddr_in6>()))?,
-    )
+/// The address of so many bytes at a place in the caller's memory.
+pub(super) fn read(call: &Call, place: u64, length: i32) -> Result<SocketAddr> {
+    let length = usize::try_from(length).map_err(|_| Errno::INVAL)?;
+    let length = length.min(size_of::<libc::sockaddr_in6>());
+    decode(&call.thread.read(place, length)?)
 }
 
-/// Writes it where the second and third argument say, unless that is null.
-pub(super) fn write(call: &Call, address: SocketAddr, is_v6: bool) -> Result<()> {
-    if call.args[1] == 0 {
-        return Ok(());
+/// Where a call wants an address, and its length.
+pub(super) struct Slot {
+    place: u64,
+    length_place: u64,
+    room: usize,
+}
+
+impl Slot {
+    /// None if the place is null.
+    pub(super) fn of(call: &Call, place: u64, length_place: u64) -> Result<Option<Slot>> {
+        if place == 0 {
+            return Ok(None);
+        }
+        let room = usize::try_from(call.thread.int(length_place)?).map_err(|_| Errno::INVAL)?;
+        Ok(Some(Slot {
+            place,
+            length_place,
+            room,
+        }))
     }
-    let room = usize::try_from(call.thread.int(call.args[2])?).map_err(|_| Errno::INVAL)?;
-    let bytes = encode(address, is_v6);
-    call.thread
-        .write(call.args[1], &bytes[..room.min(bytes.len())])?;
-    call.thread
-        .write(call.args[2], &bytes.len().to_le_bytes()[..4])
+}
+
+pub(super) fn write(
+    call: &Call,
+    slot: Option<Slot>,
+    address: SocketAddr,
+    is_v6: bool,
+) -> Result<()> {
+    let Some(slot) = slot else {
+        return Ok(());
+    };
+    let (thread, bytes) = (call.thread, encode(address, is_v6));
+    thread.write(slot.place, &bytes[..slot.room.min(bytes.len())])?;
+    thread.write(slot.length_place, &bytes.len().to_le_bytes()[..4])
 }
 
 fn decode(bytes: &[u8]) -> Result<SocketAddr> {
@@ -64,32 +85,25 @@ pub(super) fn nowhere(is_v6: bool) -> SocketAddr {
     }
 }
 
-/// The box has only loopback addresses.
-pub(super) fn is_here(address: SocketAddr) -> bool {
-    address.ip().is_loopback() || address.ip().is_unspecified()
-}
-
-/// Where a connection to this address arrives.
-pub(super) fn destination(address: SocketAddr) -> Result<SocketAddr> {
-    match address.ip() {
-        ip if ip.is_unspecified() => Ok(SocketAddr::new(localhost(ip), address.port())),
-        ip if ip.is_loopback() => Ok(address),
-        _ => Err(Errno::NETUNREACH),
-    }
-}
-
-/// Where a connection comes from, if its socket is `bound` or not.
+/// Where bytes from a host come from, if their socket is `bound` or not.
 pub(super) fn source(
+    host: Host,
     bound: Option<SocketAddr>,
     to: SocketAddr,
     port: impl FnOnce() -> u16,
 ) -> SocketAddr {
     let ip = bound.map(|it| it.ip()).filter(|ip| !ip.is_unspecified());
-    let port = bound.map_or_else(port, |it| it.port());
-    SocketAddr::new(ip.unwrap_or(localhost(to.ip())), port)
+    let nearest = match to.ip().is_loopback() {
+        true => localhost(to.ip()),
+        false => host.address().into(),
+    };
+    SocketAddr::new(
+        ip.unwrap_or(nearest),
+        bound.map_or_else(port, |it| it.port()),
+    )
 }
 
-fn localhost(like: IpAddr) -> IpAddr {
+pub(super) fn localhost(like: IpAddr) -> IpAddr {
     match like {
         IpAddr::V4(_) => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(_) => Ipv6Addr::LOCALHOST.into(),

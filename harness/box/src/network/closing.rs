@@ -72,13 +72,13 @@ impl Network {
     }
 
     pub(crate) fn shutdown(&mut self, call: &Call, on: &Descriptor) -> Answer {
-        let (Some(index), how @ libc::SHUT_RD..=libc::SHUT_RDWR) = (self.tcp(on), call.int(1))
+        let (Some(index), how @ libc::SHUT_RD..=libc::SHUT_RDWR) = (self.index(on), call.int(1))
         else {
             return Ok(Reply::Kernel);
         };
         self.look_at(index, on)?;
         let socket = &mut self.sockets[index];
-        if socket.is_reset || socket.peer.is_none() && !socket.is_listening {
+        if socket.is_reset || socket.peer.is_none() && !socket.is_listening && !socket.is_udp {
             return Err(Errno::NOTCONN);
         }
         socket.shut_read |= how != libc::SHUT_WR;

@@ -4,9 +4,10 @@ use std::net::SocketAddr;
 
 use libc::{SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET};
 use rustix::io::{Errno, Result};
-use rustix::net::{self, AddressFamily, SocketType};
+use rustix::net;
 
-use super::socket::{Socket, name};
+use super::hosts::{Port, RANGE};
+use super::socket::{Socket, is_closed, name};
 use super::{Network, address};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
@@ -18,65 +19,81 @@ const BACKLOG: i32 = 4096;
 
 impl Network {
     pub(crate) fn bind(&mut self, machine: &mut Machine, call: &Call, on: &Descriptor) -> Answer {
-        let Some(index) = self.tcp(on) else {
-            return self.ports.bind_datagram(call, on);
+        let Some(index) = self.index(on) else {
+            return Ok(Reply::Kernel);
         };
-        let (local, socket) = (address::read(call)?, &self.sockets[index]);
+        let (local, socket) = (
+            address::read(call, call.args[1], call.int(2))?,
+            &self.sockets[index],
+        );
         if socket.local.is_some() || socket.is_only_v6() && local.is_ipv4() {
             return Err(Errno::INVAL);
         }
-        if !address::is_here(local) {
+        if !self.hosts.has(socket.host, local.ip()) {
             return Err(Errno::ADDRNOTAVAIL);
         }
         let is_on = |option| socket.options.is_on(SOL_SOCKET, option);
         let may_reuse = is_on(SO_REUSEADDR) || is_on(SO_REUSEPORT);
         self.bind_to(on, index, local)?;
-        if !may_reuse && self.served.contains(&local.port()) {
+        if !may_reuse && self.served.contains(&self.port(index, local.port())) {
             machine.journal.differs(Difference::TimeWait);
         }
         Reply::DONE
     }
 
-    fn bind_to(&mut self, on: &Descriptor, index: usize, mut local: SocketAddr) -> Result<()> {
+    pub(super) fn bind_to(
+        &mut self,
+        on: &Descriptor,
+        index: usize,
+        mut local: SocketAddr,
+    ) -> Result<()> {
         if local.port() == 0 {
-            local.set_port(self.free_port()?);
+            local.set_port(self.free_port(index)?);
         }
         self.sockets[index].local = Some(local);
         if self.is_in_use(index, local.port())? {
             self.sockets[index].local = None;
             return Err(Errno::ADDRINUSE);
         }
-        self.bound.entry(local.port()).or_default().push(index);
+        let port = self.port(index, local.port());
+        self.bound.entry(port).or_default().push(index);
+        self.hosts.claim(port, self.sockets[index].host);
         self.sockets[index].take_name(on, index)
     }
 
-    fn free_port(&mut self) -> Result<u16> {
-        for _ in 0..super::ports::RANGE {
-            let port = self.ports.for_server();
+    /// The port with this number that the socket with this index would have.
+    fn port(&self, index: usize, number: u16) -> Port {
+        let socket = &self.sockets[index];
+        self.hosts.port(socket.host, number, socket.is_udp)
+    }
+
+    fn free_port(&mut self, index: usize) -> Result<u16> {
+        for _ in 0..RANGE {
+            let number = self.hosts.port_for_server();
+            let port = self.port(index, number);
             self.forget_closed(port)?;
             if self.bound.get(&port).is_none_or(Vec::is_empty) {
-                return Ok(port);
+                return Ok(number);
             }
         }
         Err(Errno::ADDRINUSE)
     }
 
     /// Whether another open socket keeps this one from its port.
-    fn is_in_use(&mut self, index: usize, port: u16) -> Result<bool> {
+    fn is_in_use(&mut self, index: usize, number: u16) -> Result<bool> {
+        let port = self.port(index, number);
         self.forget_closed(port)?;
         let mut others = self.bound.get(&port).into_iter().flatten();
         let socket = &self.sockets[index];
         Ok(others.any(|other| *other != index && conflicts(socket, &self.sockets[*other])))
     }
 
-    /// The name of a socket becomes free when its last descriptor is closed.
-    fn forget_closed(&mut self, port: u16) -> Result<()> {
+    pub(super) fn forget_closed(&mut self, port: Port) -> Result<()> {
         let Some(bound) = self.bound.get_mut(&port) else {
             return Ok(());
         };
         for index in bound.clone() {
-            let probe = net::socket(AddressFamily::UNIX, SocketType::STREAM, None)?;
-            if net::bind(&probe, &name(index)?).is_ok() {
+            if is_closed(index, &self.sockets[index])? {
                 bound.retain(|other| *other != index);
             }
         }
@@ -107,15 +124,11 @@ impl Network {
     pub(super) fn dial(
         &self,
         from: &Descriptor,
+        port: Port,
         server: SocketAddr,
         mut chance: impl FnMut() -> u64,
     ) -> Result<usize> {
-        let bound = self
-            .bound
-            .get(&server.port())
-            .into_iter()
-            .flatten()
-            .copied();
+        let bound = self.bound.get(&port).into_iter().flatten().copied();
         let mut listeners = Vec::from_iter(bound.filter(|index| {
             let socket = &self.sockets[*index];
             socket.is_listening && socket.covers(server.ip())

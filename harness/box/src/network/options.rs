@@ -1,4 +1,4 @@
-//! The options of TCP sockets. Those that a Unix socket lacks are remembered here.
+//! The options of TCP and UDP sockets. Those that a Unix socket lacks are remembered here.
 
 use std::collections::BTreeMap;
 
@@ -27,6 +27,12 @@ impl Options {
         value.is_some_and(|value| value.iter().any(|byte| *byte != 0))
     }
 
+    /// Makes its close a reset.
+    pub(super) fn abort(&mut self) {
+        let linger = [1_i32, 0].map(i32::to_ne_bytes).concat();
+        self.0.insert((SOL_SOCKET, SO_LINGER), linger);
+    }
+
     /// Whether it lingers for no time at all, so that closing it resets the connection.
     pub(super) fn aborts(&self) -> bool {
         let value = self.0.get(&(SOL_SOCKET, SO_LINGER));
@@ -51,7 +57,7 @@ fn is_passed_on(call: &Call) -> bool {
 
 impl Network {
     pub(crate) fn setsockopt(&mut self, call: &Call, on: &Descriptor) -> Answer {
-        let Some(index) = self.tcp(on).filter(|_| !is_passed_on(call)) else {
+        let Some(index) = self.index(on).filter(|_| !is_passed_on(call)) else {
             return Ok(Reply::Kernel);
         };
         let (socket, option) = (&mut self.sockets[index], (call.int(1), call.int(2)));
@@ -72,7 +78,7 @@ impl Network {
         call: &Call,
         on: &Descriptor,
     ) -> Answer {
-        let Some(index) = self.tcp(on).filter(|_| !is_passed_on(call)) else {
+        let Some(index) = self.index(on).filter(|_| !is_passed_on(call)) else {
             return Ok(Reply::Kernel);
         };
         let room = usize::try_from(call.thread.int(call.args[4])?).map_err(|_| Errno::INVAL)?;
@@ -91,6 +97,7 @@ impl Network {
             (Some(value), _) => value.clone(),
             (_, (SOL_SOCKET, SO_DOMAIN)) if socket.is_v6 => int(libc::AF_INET6),
             (_, (SOL_SOCKET, SO_DOMAIN)) => int(libc::AF_INET),
+            (_, (SOL_SOCKET, SO_PROTOCOL)) if socket.is_udp => int(libc::IPPROTO_UDP),
             (_, (SOL_SOCKET, SO_PROTOCOL)) => int(IPPROTO_TCP),
             (_, (SOL_SOCKET, SO_RCVBUF | SO_SNDBUF)) => BUFFER_BYTES.to_le_bytes()[..4].to_vec(),
             _ => vec![0; VALUE_BYTES_MAX],

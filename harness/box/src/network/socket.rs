@@ -1,18 +1,21 @@
-//! A TCP socket as its program sees it, and the name of the Unix socket that carries it.
+//! A TCP or UDP socket as its program sees it, and the name of the Unix socket that carries it.
 
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Weak;
 
 use rustix::io::{Errno, Result};
-use rustix::net::{self, SocketAddrAny, SocketAddrUnix};
+use rustix::net::{self, AddressFamily, SocketAddrAny, SocketAddrUnix, SocketType};
 
 use super::buffer::Burst;
 use super::options::Options;
 use crate::machine::descriptor::Descriptor;
+use crate::terms::requests::Host;
 
 #[derive(Default)]
 pub(super) struct Socket {
+    pub(super) host: Host,
     pub(super) is_v6: bool,
+    pub(super) is_udp: bool,
     pub(super) local: Option<SocketAddr>,
     /// The index of the other end of its connection.
     pub(super) peer: Option<usize>,
@@ -34,6 +37,13 @@ pub(super) struct Socket {
 }
 
 impl Socket {
+    pub(super) fn on(host: Host) -> Self {
+        Socket {
+            host,
+            ..Socket::default()
+        }
+    }
+
     pub(super) fn is_only_v6(&self) -> bool {
         self.is_v6 && self.options.is_on(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY)
     }
@@ -59,13 +69,27 @@ impl Socket {
 
 /// Clients reach a listener by this name, and it tells the accepting side which client it has.
 pub(super) fn name(index: usize) -> Result<SocketAddrUnix> {
-    SocketAddrUnix::new_abstract_name(format!("tcp {index}").as_bytes())
+    SocketAddrUnix::new_abstract_name(format!("inet {index}").as_bytes())
+}
+
+/// Whether the named socket with this index is closed. Its name is then free.
+pub(super) fn is_closed(index: usize, socket: &Socket) -> Result<bool> {
+    if socket.file.strong_count() > 0 {
+        return Ok(false);
+    }
+    // Each type of socket has names of its own.
+    let kind = match socket.is_udp {
+        true => SocketType::DGRAM,
+        false => SocketType::STREAM,
+    };
+    let probe = net::socket(AddressFamily::UNIX, kind, None)?;
+    Ok(net::bind(&probe, &name(index)?).is_ok())
 }
 
 /// The index in a [`name`].
 pub(super) fn index_in(name: SocketAddrAny) -> Result<usize> {
     let name = SocketAddrUnix::try_from(name)?;
     let text = name.abstract_name().and_then(|it| str::from_utf8(it).ok());
-    let index = text.and_then(|it| it.strip_prefix("tcp ")?.parse().ok());
+    let index = text.and_then(|it| it.strip_prefix("inet ")?.parse().ok());
     index.ok_or(Errno::INVAL)
 }

@@ -58,9 +58,6 @@ impl Network {
         to: Rc<Descriptor>,
     ) -> Answer {
         let Some(index) = self.tcp(&to).filter(|_| flags(call) & libc::MSG_OOB == 0) else {
-            if matches!(call.number, SYS_sendto | SYS_sendmsg) {
-                self.ports.number_datagram(&to)?;
-            }
             return streams::write(machine, call, to);
         };
         let Some(peer) = self.sockets[index].peer else {
@@ -155,8 +152,7 @@ impl Network {
         to: &Descriptor,
     ) -> Result<()> {
         let Some(index) = self.tcp(to) else {
-            // The kernel would draw a port for a UDP socket that has none.
-            return self.ports.number_datagram(to);
+            return Ok(());
         };
         self.sockets[index].burst.is_crowded = true;
         if self

@@ -88,13 +88,13 @@ pub(crate) fn count_cycles(machine: &Machine, thread: Tracee) -> Result<bool> {
 }
 
 /// The harness asks to skew the time of day of a node.
-pub(crate) fn skew(machine: &mut Machine, call: &Call) -> Answer {
+pub(crate) fn skew(machine: &mut Machine, process: Tracee, jump_ms: i64, drift_ppm: i64) -> Answer {
     let day = Day {
-        jump_ms: call.args[1].cast_signed(),
-        drift_ppm: call.args[2].cast_signed(),
+        jump_ms,
+        drift_ppm,
         since: machine.clock.now(),
     };
-    let family = family(machine, Tracee(call.int(0)));
+    let family = family(machine, process);
     for member in &family {
         machine.process(*member)?.day = day;
     }

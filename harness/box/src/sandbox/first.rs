@@ -57,7 +57,7 @@ pub(crate) fn start(order: &Order, free: &[i64]) -> io::Result<Tracee> {
             "this kernel was built without CONFIG_PROC_CHILDREN",
         ));
     }
-    next_stop()?;
+    next_stop(None)?;
     opener.write_all(b"!")?;
     // The supervisor holds a copy of every descriptor that a thread waits for.
     let most = getrlimit(Resource::Nofile).maximum;

@@ -51,6 +51,9 @@ pub(crate) fn enter(order: &Order) -> io::Result<bool> {
     let mut core = CpuSet::new();
     core.set(sched_getcpu());
     sched_setaffinity(None, &core)?;
+    // Each side waits right after it wakes the other, so a preemption is one switch too many.
+    // Where this is refused, the box is only slower.
+    let _ = setup::never_preempt();
     Ok(true)
 }
 

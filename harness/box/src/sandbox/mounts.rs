@@ -5,8 +5,11 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use rustix::io::Errno;
 use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags};
-use rustix::mount::{mount, mount_bind, mount_bind_recursive, mount_change, unmount};
+use rustix::mount::{
+    mount, mount_bind, mount_bind_recursive, mount_change, mount_remount, unmount,
+};
 
 use super::facts::FILES;
 use super::refusal;
@@ -17,6 +20,8 @@ use crate::terms::{Order, Project, paths};
 pub(crate) const OWN_FOLDERS: [&str; 5] = ["/box", "/dev", "/run", "/tmp", "/var/tmp"];
 /// For the supervisor's files.
 pub(crate) const SPARE: &str = "/box/.supervisor";
+/// For the folders that are kept in memory.
+const KEPT: &str = "/box/.supervisor/kept";
 /// The machine's root while the box is built.
 const OLD: &str = "/.outside";
 const DEVICES: [&str; 5] = ["full", "null", "random", "urandom", "zero"];
@@ -68,6 +73,7 @@ pub(super) fn build(order: &Order) -> io::Result<()> {
     bind(&folder, Path::new(paths::FOLDER))?;
     for (own, kept) in kept_in_memory(order) {
         fs::create_dir_all(&kept)?;
+        in_memory(&kept)?;
         bind(&kept, &own)?;
     }
     unmount(OLD, UnmountFlags::DETACH)?;
@@ -82,12 +88,33 @@ pub(crate) fn put_away(order: &Order) -> io::Result<()> {
     })
 }
 
+/// Sets the size of a folder that is kept in memory, and whether it can be written.
+pub(crate) fn remount(folder: &Path, bytes: u64, is_read_only: bool) -> rustix::io::Result<()> {
+    let mut flags = MountFlags::empty();
+    flags.set(MountFlags::RDONLY, is_read_only);
+    mount_remount(kept(folder)?, flags, format!("size={bytes}"))
+}
+
+/// How much of such a folder is used.
+pub(crate) fn used_bytes(folder: &Path) -> rustix::io::Result<u64> {
+    let disk = rustix::fs::statvfs(kept(folder)?)?;
+    Ok((disk.f_blocks - disk.f_bfree) * disk.f_frsize)
+}
+
+/// Where a folder below the order's folder is kept, if it is kept in memory.
+fn kept(folder: &Path) -> rustix::io::Result<PathBuf> {
+    let below = folder
+        .strip_prefix(paths::FOLDER)
+        .map_err(|_| Errno::INVAL)?;
+    Ok(Path::new(KEPT).join(below))
+}
+
 /// Where each such folder is seen, and where it is kept.
 fn kept_in_memory(order: &Order) -> impl Iterator<Item = (PathBuf, PathBuf)> {
     let places = |path| {
         (
             Path::new(paths::FOLDER).join(path),
-            Path::new(SPARE).join("kept").join(path),
+            Path::new(KEPT).join(path),
         )
     };
     order.in_memory.iter().map(places)

@@ -12,8 +12,8 @@ use crate::kernel::names;
 use crate::machine::call::{Answer, Call, Reply};
 use crate::machine::descriptor::Descriptor;
 use crate::processes::{children, duplicates, inquiries, kills};
-use crate::terms::SKEW_CALL;
-use crate::waiting::{futex, locks, polls, signalfd, sleeps, streams, timers};
+use crate::terms::REQUEST_CALL;
+use crate::waiting::{futex, interceptions, locks, polls, signalfd, sleeps, streams, timers};
 
 /// What the kernel's `getpriority` returns for a nice value of 0.
 const NICE_ZERO: i64 = 20;
@@ -101,6 +101,9 @@ impl Supervisor {
 
     pub(super) fn decide(&mut self, call: &mut Call) -> Answer {
         let machine = &mut self.machine;
+        if let Some(reply) = interceptions::hold(machine, call)? {
+            return Ok(reply);
+        }
         let translate = &mut |file, found| self.network.translate_hang_up(file, found);
         match call.number {
             SYS_futex => futex::futex(machine, call),
@@ -163,6 +166,16 @@ impl Supervisor {
             SYS_read if let Some(set) = signalfd::set_of(machine, call) => {
                 signalfd::read(machine, call, &on, set)
             }
+            SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg | SYS_recvmmsg
+                if let Some(index) = network.udp(&on) =>
+            {
+                network.receive_datagram(machine, call, (on, index))
+            }
+            SYS_write | SYS_writev | SYS_sendto | SYS_sendmsg | SYS_sendmmsg
+                if let Some(index) = network.udp(&on) =>
+            {
+                network.send_datagram(machine, call, (&on, index))
+            }
             SYS_recvmmsg => streams::messages(machine, call, on),
             SYS_read | SYS_readv | SYS_recvfrom | SYS_recvmsg => network.receive(machine, call, on),
             SYS_pread64 | SYS_preadv | SYS_preadv2 => streams::read(machine, call, on),
@@ -215,7 +228,7 @@ impl Supervisor {
             SYS_sched_getaffinity => inquiries::sched_getaffinity(call),
             SYS_sched_getparam => call.thread.write(call.args[1], &[0; 4]).and(Reply::DONE),
             SYS_getcpu => inquiries::getcpu(call),
-            SKEW_CALL => inquiries::skew(machine, call),
+            REQUEST_CALL => self.answer_request(call),
             SYS_getpriority => Ok(Reply::Value(NICE_ZERO)),
             // As for a file that does not support it; Go and Rust then read and write.
             SYS_splice => Err(Errno::INVAL),

@@ -5,8 +5,9 @@ use std::io;
 use rustix::io::{Errno, Result};
 
 use super::Supervisor;
+use super::spinning::{self, Activity};
 use super::watchdog::SLICE_NANOS;
-use crate::clocks::{MICROSECOND, NEVER, span_words};
+use crate::clocks::{MICROSECOND, MILLISECOND, NEVER, span_words};
 use crate::files;
 use crate::kernel::tracee::{Stop, Tracee};
 use crate::machine::call::{Answer, Call, OnSignal, Reply, Wait};
@@ -86,7 +87,23 @@ impl Supervisor {
                 program = files::path_of(call).ok();
             }
             thread.resume(std::mem::take(&mut signal))?;
-            match self.machine.await_stop(thread) {
+            let mut stop = match last.as_ref().is_some_and(|call| is_exec(call)) {
+                true => self.machine.await_stop(thread),
+                false => self.machine.await_plain_stop(thread, process),
+            };
+            // Only the watchdog sends it: programs' stops never reach the kernel.
+            if stop == Stop::Signal(libc::SIGSTOP) {
+                match spinning::examine(&mut self.machine, thread)? {
+                    Activity::Spins => return self.set_aside(thread),
+                    Activity::Computes if self.watchdog.is_overdue() => {
+                        return self.preempt(thread);
+                    }
+                    Activity::Computes => continue,
+                    Activity::Stopped(other) => stop = other,
+                }
+            }
+            self.watchdog.count_stop();
+            match stop {
                 Stop::Call => {
                     let call = Call::of(thread, process)?;
                     timeless += 1;
@@ -108,11 +125,9 @@ impl Supervisor {
                     exec::prepare(&mut self.machine, process)?;
                 }
                 Stop::Gone(_) => return self.end(thread),
-                // Only the watchdog sends it: programs' stops never reach the kernel.
-                Stop::Signal(libc::SIGSTOP) => return self.preempt(thread),
                 Stop::Signal(libc::SIGSEGV) if inquiries::count_cycles(&self.machine, thread)? => {}
+                Stop::Step | Stop::Notice | Stop::Signal(libc::SIGSTOP) => {}
                 Stop::Signal(received) => signal = received,
-                Stop::Step | Stop::Notice => {}
             }
         }
     }
@@ -216,6 +231,15 @@ impl Supervisor {
             }
             OnSignal::Return(done) => Reply::count(done),
         }
+    }
+
+    /// The thread waits in a loop for another one. The longer it does, the later it looks again.
+    fn set_aside(&mut self, thread: Tracee) -> Result<()> {
+        let now = self.machine.clock.now();
+        let thread = self.machine.thread(thread)?;
+        thread.due = now + (MILLISECOND << thread.yields.min(6));
+        thread.yields = thread.yields.saturating_add(1);
+        Ok(())
     }
 
     /// The thread has computed for too long. Others get as much virtual time as it may go on for.

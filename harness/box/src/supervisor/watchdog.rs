@@ -11,7 +11,7 @@ use crate::clocks::MILLISECOND;
 use crate::kernel::names;
 use crate::kernel::tracee::Tracee;
 use crate::machine::thread::describe;
-use crate::terms::Note;
+use crate::terms::{Ending, Note};
 
 /// The processor time after which a turn is interrupted. An interruption costs the run its
 /// repeatability, so a slow machine must be able to start a large program within it.
@@ -20,6 +20,11 @@ const TURN_NANOS: u64 = 3_000 * MILLISECOND;
 pub(super) const SLICE_NANOS: u64 = 50 * MILLISECOND;
 /// The unit of processor time in `/proc`.
 const TICK_NANOS: u64 = 10 * MILLISECOND;
+/// The fields that hold it, by their numbers in proc_pid_stat(5).
+const USER_TIME: usize = 14;
+const SYSTEM_TIME: usize = 15;
+/// The real time that an interrupted command gets to end by itself.
+const GRACE: Duration = Duration::from_secs(1);
 const INTERVAL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 25_000_000,
@@ -29,12 +34,25 @@ const INTERVAL: Timespec = Timespec {
 pub(super) struct Watchdog {
     /// Counts the turns.
     turn: AtomicU64,
+    /// Counts the stops of running threads. One turn may have many.
+    stops: AtomicU64,
     thread: AtomicI32,
+    /// Whether the running thread has used up the processor time of its turn.
+    is_overdue: AtomicBool,
     spins: AtomicBool,
     elapsed_nanos: AtomicU64,
     is_interrupted: AtomicBool,
     is_resting: AtomicBool,
-    stall: OnceLock<String>,
+    ending: OnceLock<Ending>,
+}
+
+/// The time since the running thread has last stopped.
+#[derive(Default)]
+struct Quiet {
+    stops: u64,
+    /// Its ticks in user mode when that was noticed, and how many more it had when last examined.
+    first_ticks: Option<u64>,
+    examined_after: u64,
 }
 
 impl Watchdog {
@@ -49,7 +67,17 @@ impl Watchdog {
     pub(super) fn watch(&self, thread: Tracee, spins: bool) {
         self.thread.store(thread.0, Relaxed);
         self.spins.store(spins, Relaxed);
+        self.is_overdue.store(false, Relaxed);
         self.turn.fetch_add(1, Relaxed);
+        self.count_stop();
+    }
+
+    pub(super) fn count_stop(&self) {
+        self.stops.fetch_add(1, Relaxed);
+    }
+
+    pub(super) fn is_overdue(&self) -> bool {
+        self.is_overdue.load(Relaxed)
     }
 
     pub(super) fn advance(&self, elapsed: Duration) {
@@ -67,9 +95,9 @@ impl Watchdog {
         self.is_interrupted.swap(false, Relaxed)
     }
 
-    /// Why virtual time has stood still for too long, if it has.
-    pub(super) fn stall(&self) -> Option<String> {
-        self.stall.get().cloned()
+    /// Why the run cannot go on, if it cannot.
+    pub(super) fn ending(&self) -> Option<Ending> {
+        self.ending.get().cloned()
     }
 
     #[expect(
@@ -79,19 +107,27 @@ impl Watchdog {
     fn keep_watch(&self, patience: Duration) {
         let (mut turn, mut spent_before) = (0, None);
         let (mut elapsed, mut advanced) = (0, Instant::now());
+        let (mut interrupted, mut quiet) = (None, Quiet::default());
         for round in 0_u64.. {
-            self.listen();
+            if self.listen() {
+                interrupted.get_or_insert_with(Instant::now);
+            }
             let now = self.elapsed_nanos.load(Relaxed);
             if round % 4 == 0 {
                 Note::Elapsed(Duration::from_nanos(now)).send();
             }
             let thread = Tracee(self.thread.load(Relaxed));
-            if now != elapsed || self.is_resting.load(Relaxed) {
+            if self.is_resting.load(Relaxed) {
+                continue;
+            }
+            if interrupted.is_some_and(|since| since.elapsed() >= GRACE) {
+                self.end(thread, Ending::Interrupted);
+            } else if now != elapsed {
                 (elapsed, advanced) = (now, Instant::now());
             } else if advanced.elapsed() >= patience {
-                self.stall.get_or_init(|| stalled(thread, patience));
-                let _ = thread.kill(libc::SIGKILL);
+                self.end(thread, Ending::Stalled(stalled(thread, patience)));
             }
+            self.look_for_a_loop(thread, &mut quiet);
             let latest = self.turn.load(Relaxed);
             if latest != turn {
                 (turn, spent_before) = (latest, None);
@@ -105,30 +141,60 @@ impl Watchdog {
             let spent = processor_nanos(thread);
             if spent.saturating_sub(*spent_before.get_or_insert(spent)) >= allowed {
                 spent_before = None;
+                self.is_overdue.store(true, Relaxed);
                 let _ = thread.interrupt(libc::SIGSTOP);
             }
         }
     }
 
-    /// Waits a moment for the caller. Without the caller the box ends, and all in it.
-    fn listen(&self) {
+    /// Interrupts a thread that has run its own code for a while without a stop, so that the
+    /// supervisor can see whether it spins. A thread that computes is interrupted ever more rarely.
+    fn look_for_a_loop(&self, thread: Tracee, quiet: &mut Quiet) {
+        let stops = self.stops.load(Relaxed);
+        if stops != quiet.stops {
+            *quiet = Quiet {
+                stops,
+                ..Quiet::default()
+            };
+            return;
+        }
+        let ticks = ticks(thread, USER_TIME);
+        let spent = ticks.saturating_sub(*quiet.first_ticks.get_or_insert(ticks));
+        // A signal that reached a thread in a call would change the run.
+        if spent > 2 * quiet.examined_after + 1 && self.stops.load(Relaxed) == stops {
+            quiet.examined_after = spent;
+            let _ = thread.interrupt(libc::SIGSTOP);
+        }
+    }
+
+    /// The running thread is killed, because it may never stop by itself.
+    fn end(&self, thread: Tracee, ending: Ending) {
+        self.ending.get_or_init(|| ending);
+        let _ = thread.kill(libc::SIGKILL);
+    }
+
+    /// Waits a moment for the caller, and returns whether it interrupts. Without the caller the box
+    /// ends, and all in it.
+    fn listen(&self) -> bool {
         let input = io::stdin();
         if poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&INTERVAL)) != Ok(1) {
-            return;
+            return false;
         }
         match rustix::io::read(&input, &mut [0]) {
             Ok(1) => self.is_interrupted.store(true, Relaxed),
             _ => std::process::exit(1),
         }
+        true
     }
 }
 
 fn processor_nanos(thread: Tracee) -> u64 {
-    // Fields, by their numbers in proc_pid_stat(5).
-    const USER_TIME: usize = 14;
-    const SYSTEM_TIME: usize = 15;
-    let ticks = |field| thread.stat_field(field)?.parse::<u64>().ok();
-    (ticks(USER_TIME).unwrap_or(0) + ticks(SYSTEM_TIME).unwrap_or(0)) * TICK_NANOS
+    (ticks(thread, USER_TIME) + ticks(thread, SYSTEM_TIME)) * TICK_NANOS
+}
+
+fn ticks(thread: Tracee, field: usize) -> u64 {
+    let ticks = thread.stat_field(field).and_then(|it| it.parse().ok());
+    ticks.unwrap_or(0)
 }
 
 fn stalled(thread: Tracee, patience: Duration) -> String {

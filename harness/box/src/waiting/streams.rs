@@ -190,7 +190,7 @@ fn buffers(call: &Call) -> Result<Vec<(u64, usize)>> {
         SYS_read | SYS_pread64 | SYS_recvfrom | SYS_write | SYS_pwrite64 | SYS_sendto => {
             return Ok(vec![(call.args[1], length(call.args[2]))]);
         }
-        SYS_recvmsg | SYS_sendmsg => {
+        SYS_recvmsg | SYS_sendmsg | libc::SYS_sendmmsg => {
             let [_, _, list, count] = call.thread.words(call.args[1])?;
             (list, count)
         }

@@ -59,6 +59,7 @@ struct WorkOrder {
     runs: Runs,
     limits: Limits,
     to_the_end: bool,
+    repeats_findings: bool,
     require_recovery: Option<Duration>,
 }
 
@@ -108,12 +109,22 @@ impl<'a> Workers<'a> {
     /// # Errors
     /// If the user has to change something, so that no other run would do better.
     pub(crate) fn perform(&self, turn: Turn, plan: Plan) -> Result<RunResult, Failure> {
+        self.perform_unless(turn, plan, &|| false)
+    }
+
+    /// The same, but a run in a process of its own is killed and lost once it `is_late`.
+    pub(crate) fn perform_unless(
+        &self,
+        turn: Turn,
+        plan: Plan,
+        is_late: &dyn Fn() -> bool,
+    ) -> Result<RunResult, Failure> {
         let result = match self.are_apart {
             false => perform_here(&mut self.runner(), turn, &plan, self.earlier.as_ref()),
             true => {
                 let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
                 let job = idle().pop().unwrap_or_default();
-                let result = self.delegate(turn, &plan, job);
+                let result = self.delegate(turn, &plan, job, is_late);
                 idle().push(job);
                 result
             }
@@ -130,7 +141,13 @@ impl<'a> Workers<'a> {
         self.runner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn delegate(&self, turn: Turn, plan: &Plan, job: usize) -> Result<RunResult, Failure> {
+    fn delegate(
+        &self,
+        turn: Turn,
+        plan: &Plan,
+        job: usize,
+        is_late: &dyn Fn() -> bool,
+    ) -> Result<RunResult, Failure> {
         let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
         let secrets = secrets::settle(&mut spec)?;
         let folder = tempfile::tempdir()?;
@@ -141,7 +158,7 @@ impl<'a> Workers<'a> {
         command.args(["--quiet", terminal::color_option(), "__run"]);
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);
-        let status = wait_for(command.spawn()?)?;
+        let status = wait_for(command.spawn()?, is_late)?;
         let read = |name| fs::read(folder.path().join(name)).unwrap_or_default();
         let said = String::from_utf8_lossy(&read(STDERR)).into_owned();
         let Ok(answer) = serde_json::from_slice(&read(ANSWER)) else {
@@ -177,6 +194,7 @@ impl<'a> Workers<'a> {
             runs: runner.runs.for_a_worker(),
             limits: runner.limits.clone(),
             to_the_end: runner.to_the_end,
+            repeats_findings: runner.repeats_findings,
             require_recovery: runner.require_recovery,
         }
     }
@@ -209,6 +227,7 @@ pub(crate) fn work(arguments: &WorkerArguments, inside: bool) -> Result<u8, Fail
     }
     let mut runner = Runner {
         to_the_end: order.to_the_end,
+        repeats_findings: order.repeats_findings,
         require_recovery: order.require_recovery,
         ..Runner::new(order.runs, &order.limits)
     };
@@ -256,13 +275,15 @@ pub(crate) fn bound_to_this_thread() -> Result<Command, Failure> {
 }
 
 /// Passes on every interrupt meanwhile.
-fn wait_for(mut child: Child) -> Result<ExitStatus, Failure> {
+fn wait_for(mut child: Child, is_late: &dyn Fn() -> bool) -> Result<ExitStatus, Failure> {
     let mut passed_on = 0;
     loop {
         if let Some(status) = child.try_wait()? {
             return Ok(status);
         }
-        if passed_on < interrupts::count() {
+        if is_late() {
+            child.kill()?;
+        } else if passed_on < interrupts::count() {
             passed_on += 1;
             // It may have ended meanwhile, which is seen next.
             let _ = kill_process(Pid::from_child(&child), Signal::INT);

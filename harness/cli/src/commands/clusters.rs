@@ -7,7 +7,5 @@ pub(crate) mod node;
 pub(crate) mod replay;
 pub(crate) mod report;
 pub(crate) mod run;
-mod shrink_real;
 pub(crate) mod shrink_run;
-mod shrink_virtual;
 pub(crate) mod simulate;

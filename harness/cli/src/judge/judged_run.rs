@@ -8,7 +8,7 @@ use std::path::Path;
 use testimony_checker::Verdict;
 use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{
-    FaultKind, LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, TargetInfo, story,
+    LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, TargetInfo, story,
 };
 use testimony_lab::maelstrom::MessageCounts;
 use testimony_report::{LogFile, Report, RunOutcome, power, recap};
@@ -208,12 +208,10 @@ impl JudgedRun {
             let mut labs = info.labs.iter().map(|lab| LabKind::of(lab).row());
             info.name == plan.target && labs.any(|lab| lab.has_interleavings)
         };
-        // A system of the user's own is in the netns lab because it needs addresses of its own.
         let lab = plan.lab_kind().row();
-        let is_on_loopback = lab.nodes == NodeSource::Started && !lab.has_addresses;
-        let fits = !lab.has_interleavings && (is_on_loopback || plan.system.is_none());
-        let loses_power = RunSpec::of(plan).fault_kinds().any(FaultKind::is_of_power);
-        let can = self.outcome == RunOutcome::Violation && fits && !loses_power;
+        let fits =
+            !lab.has_interleavings && (lab.nodes == NodeSource::Started || plan.system.is_none());
+        let can = self.outcome == RunOutcome::Violation && fits;
         (can && testimony_systems::targets().iter().any(has_it)).then(|| {
             self.with_limits(format!(
                 "testimony replay {} --interleavings 0..200",

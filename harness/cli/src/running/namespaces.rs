@@ -26,11 +26,6 @@ pub(crate) fn is_elsewhere(command: &Command) -> bool {
             let folder = RunFolder::open(&arguments.run).ok();
             folder.and_then(|folder| Some(folder.plan().ok()?.lab))
         }
-        Command::Shrink(arguments) if arguments.output.is_none() && arguments.key.is_none() => {
-            let folder = RunFolder::open(&arguments.input).ok();
-            let folder = folder.filter(|it| arguments.plan || it.has_only_a_finding());
-            folder.and_then(|folder| Some(folder.plan().ok()?.lab))
-        }
         Command::Try => return true,
         _ => None,
     };

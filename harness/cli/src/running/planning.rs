@@ -111,11 +111,7 @@ pub(crate) fn lab(arguments: &RunArguments) -> Option<String> {
 pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
     let name = target_name(draft);
     match &draft.description() {
-        Some(system) if name == scenario::NAME => Ok(scenario::info_in(
-            system,
-            draft.external.as_ref(),
-            scenario::about().lab_for(draft),
-        )),
+        Some(system) if name == scenario::NAME => Ok(scenario::info_of(system, draft)),
         _ => {
             let mut all = targets().into_iter().chain([maelstrom::info()]);
             let info = all.find(|info| info.name == name);

@@ -26,6 +26,8 @@ pub(crate) struct Runner<'a> {
     pub(crate) require_recovery: Option<Duration>,
     /// Whether each plan is told before it begins.
     pub(crate) announces: bool,
+    /// Whether a finding of the virtual lab is run again, to see whether it is repeatable.
+    pub(crate) repeats_findings: bool,
 }
 
 impl<'a> Runner<'a> {
@@ -36,6 +38,7 @@ impl<'a> Runner<'a> {
             to_the_end: false,
             require_recovery: None,
             announces: true,
+            repeats_findings: true,
         }
     }
 
@@ -78,7 +81,7 @@ impl<'a> Runner<'a> {
         }
         let judge = |run_end| self.judge(&folder, run_end);
         let mut judged = match &virtual_lab {
-            Some(virtual_lab) => virtual_lab.perform(&folder, judge),
+            Some(virtual_lab) => virtual_lab.perform(&folder, self.repeats_findings, judge),
             None => {
                 let ended = launch.run_here(spec, &folder, self.to_the_end);
                 secrets::remove_from(folder.path(), &secrets);
@@ -105,7 +108,9 @@ impl<'a> Runner<'a> {
 pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
     let plan = folder.plan().map_err(Failure::Broken)?;
-    let spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
+    let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
+    // The box has another working folder, and may have another `PATH`.
+    spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|it| it.path));
     let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
     folder.close(&secrets::redact(ended, &secrets::of(&spec)?)?)
 }

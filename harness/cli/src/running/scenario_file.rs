@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
-use testimony_engine::{Draft, LabKind, NodeSource, Plan};
+use testimony_engine::{ClientPlace, Draft, LabKind, NodeSource, Plan};
 
 use crate::shell::args::RunArguments;
 use crate::shell::failure::Failure;
@@ -71,7 +71,9 @@ pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> 
         return Ok(outside(draft, &lab));
     }
     if old.row().has_addresses && new.row().has_interleavings {
-        draft.clients_at = None;
+        // A place for the clients is how a system of the user's own asks for addresses.
+        let usual = draft.system.as_ref().map(|_| ClientPlace::default());
+        draft.clients_at = draft.clients_at.or(usual);
         draft = only_possible(draft, &lab, &format!("only the {old} lab can do that"));
     }
     Ok(draft)

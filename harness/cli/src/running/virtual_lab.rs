@@ -1,4 +1,4 @@
-//! One run in the virtual lab: the process lab runs in the box, and is judged outside of it.
+//! One run in the virtual lab: the lab runs in the box, and is judged outside of it.
 
 mod dependencies;
 mod interrupts;
@@ -64,10 +64,11 @@ impl VirtualRun {
         })
     }
 
-    /// Runs it in the folder that holds its plan, has it judged, and repeats a finding.
+    /// Runs it in the folder that holds its plan, and has it judged. It may repeat a finding.
     pub(crate) fn perform(
         &self,
         folder: &RunFolder,
+        repeats_findings: bool,
         judge: impl FnOnce(RunEnd) -> Result<JudgedRun, Failure>,
     ) -> Result<JudgedRun, Failure> {
         let account = self.enter(folder)?;
@@ -82,23 +83,17 @@ impl VirtualRun {
         let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
         let mut judged = judge(run_end)?;
         if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
-            fingerprint.repeated = self.repeats(folder, &fingerprint);
+            if repeats_findings {
+                fingerprint.repeated = self.repeats(folder, &fingerprint);
+            }
             terminal::survive(self.surroundings.carry(&fingerprint, folder));
         }
         judged.complete(self.write_plan(folder, &fingerprint));
         Ok(judged)
     }
 
-    /// Only runs it, in a folder that is made and given its plan here.
-    pub(crate) fn try_in(&self, path: &Path) -> Result<(RunFolder, RunEnd), Failure> {
-        let folder = RunFolder::make_at(path, &self.plan)?;
-        let account = self.enter(&folder)?;
-        let run_end = run_end(&folder, &account, &take_output(&folder).1)?;
-        Ok((folder, run_end))
-    }
-
     /// Whether a person has interrupted one of its runs.
-    pub(crate) fn was_interrupted(&self) -> bool {
+    fn was_interrupted(&self) -> bool {
         self.interrupted.get()
     }
 
@@ -153,6 +148,7 @@ impl VirtualRun {
         order.environment.extend(self.secrets.values().clone());
         let data = |node| format!("nodes/{node}/data").into();
         order.in_memory = self.plan.node_names().into_iter().map(data).collect();
+        order.has_addresses = self.plan.has_addresses();
         order.project.clone_from(&self.surroundings.project);
         order.shown.clone_from(&self.surroundings.shown);
         order.trace = std::env::var_os(TRACE).is_some();
@@ -235,6 +231,12 @@ fn run_end(folder: &RunFolder, account: &Account, error: &str) -> Result<RunEnd,
                 ..RunEnd::default()
             });
         }
+        Ending::Interrupted if has_events => {
+            let mut end = RunEnd::default();
+            end.summary.interrupted = true;
+            return Ok(end);
+        }
+        Ending::Interrupted => "the run was interrupted before its first call".to_owned(),
         Ending::Stalled(why) => why.clone(),
         ending if error.is_empty() => format!("the harness in the box ended: {ending:?}"),
         _ => error.to_owned(),

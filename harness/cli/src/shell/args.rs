@@ -402,6 +402,10 @@ pub(crate) struct ShrinkArguments {
     /// For a plan: stop after this time. [default: 10m; sim lab: 2m]
     #[arg(long, value_parser = humantime::parse_duration)]
     pub(crate) within: Option<Duration>,
+    /// For a plan on real programs: how many tries at a time. [default: one per core in the virtual
+    /// lab, or else a core for each node]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) jobs: Option<u16>,
     /// For a plan: create the smaller run's folder here.
     #[arg(long, default_value = "runs")]
     pub(crate) out: PathBuf,
@@ -421,6 +425,7 @@ impl ShrinkArguments {
             plan: true,
             tries: SHRINK_TRIES,
             within: None,
+            jobs: None,
             out: out.to_owned(),
             reading: Reading::default(),
             limits: limits.clone(),

@@ -102,8 +102,9 @@ fn unshared(program: &Path, script: &str) -> Command {
 }
 
 /// Replays a packed run as another user, if root may become one, and with another folder, host
-/// name, environment, file system, mask and number of processors. Returns that folder.
-fn replay_elsewhere(run: &Path) -> io::Result<(TempDir, Answer)> {
+/// name, environment, file system, mask and number of processors. Returns that folder. If `run`
+/// only holds a pack, `below` is the way down to it.
+fn replay_elsewhere(run: &Path, below: &str) -> io::Result<(TempDir, Answer)> {
     let place = tempfile::tempdir_in("/dev/shm")?;
     fs::set_permissions(&place, fs::Permissions::from_mode(0o777))?;
     // The binary may lie in a home that others cannot enter.
@@ -119,7 +120,7 @@ fn replay_elsewhere(run: &Path) -> io::Result<(TempDir, Answer)> {
     }
     let core = rustix::thread::sched_getcpu();
     let script = format!(
-        "hostname other && umask 077 && exec taskset -c {core} $0 replay packed --keep-data"
+        "hostname other && umask 077 && exec taskset -c {core} $0 replay packed{below} --keep-data"
     );
     let mut command = unshared(&program, &script);
     command.current_dir(&place).env_clear();
@@ -156,11 +157,52 @@ fn a_run_under_faults_gives_the_same_bytes_for_another_user_in_other_surrounding
     ] {
         assert!(plan.contains(part), "{part} is not in {plan}");
     }
-    let (there, answer) = replay_elsewhere(&run).unwrap();
+    let (there, answer) = replay_elsewhere(&run, "").unwrap();
     answer
         .exits_with(0)
         .complains(&["the same run as recorded, byte for byte\n"]);
     assert_same_bytes(&run, &there.path().join("runs/latest"));
+}
+
+#[test]
+fn a_power_loss_takes_unsynced_writes_only_and_does_so_again_in_a_second_run() {
+    let Some(folder) = workplace() else { return };
+    let run = "run --lab virtual --nodes 3 --rate 20 --time 5s --seed 1 --nemesis power-loss-all";
+    typed(folder.path(), run).exits_with(0);
+    let lost = typed(folder.path(), &format!("{run} --bug write-without-sync"));
+    lost.exits_with(1)
+        .says(&["repeatable: two runs gave the same bytes"]);
+}
+
+#[test]
+fn disks_are_slow_fail_fill_up_and_are_locked() {
+    let Some(folder) = workplace() else { return };
+    file(
+        folder.path(),
+        "scenario.toml",
+        include_str!("boxed/disks.toml"),
+    );
+    let passed = typed(folder.path(), "run").exits_with(0);
+    passed.says(&["4 planned, 4 verified, 4 healed"]);
+}
+
+#[test]
+fn stale_reads_of_etcd_replay_byte_for_byte_from_their_pack_for_another_user() {
+    let Some(folder) = workplace() else { return };
+    let here = folder.path();
+    let run = "run --target etcd:serializable --lab virtual --nemesis isolate-leader --time 6s \
+               --rate 50 --seed 1";
+    let found = typed(here, run);
+    if found.stderr.contains("is not installed") {
+        return skip_without("etcd", found.stderr.trim());
+    }
+    found.exits_with(1);
+    fs::create_dir(here.join("packs")).unwrap();
+    typed(here, "pack runs/latest --output packs/red.tar.gz").exits_with(0);
+    let (there, answer) = replay_elsewhere(&here.join("packs"), "/red.tar.gz").unwrap();
+    answer.exits_with(1).complains(&["byte for byte\n"]);
+    let history = |place: &Path| text_of(place, "runs/latest/history.jsonl");
+    assert_eq!(history(here), history(there.path()));
 }
 
 #[test]
@@ -175,7 +217,7 @@ fn a_race_is_found_among_interleavings_and_its_packed_folder_is_red_elsewhere() 
     let page = text_of(&run, "report.html");
     assert!(page.contains("What happened") && page.contains("Space and time"));
 
-    let (there, answer) = replay_elsewhere(&run).unwrap();
+    let (there, answer) = replay_elsewhere(&run, "").unwrap();
     answer
         .exits_with(1)
         .complains(&["uses packed/project", "byte for byte\n"]);

@@ -112,8 +112,8 @@ pub enum PlanError {
     },
     /// Clients cannot be beside the nodes.
     #[error(
-        "the {lab} lab cannot place clients beside nodes: use --lab netns, or place clients \
-         outside"
+        "the {lab} lab cannot place clients beside nodes: use --lab netns or --lab virtual, or \
+         place clients outside"
     )]
     NoPlace {
         /// Where it runs.

@@ -108,10 +108,8 @@ impl Plan {
         }
         let draft = &chosen.map_or_else(|| profile.clone(), |chosen| profile.overlay(chosen));
         let mut params = self.nemesis(draft, target)?;
-        // Seeds had their schedules on real servers before these kinds worked there.
-        let is_named_only = |kind: &FaultKind| {
-            kind.needs() == Capability::Elections && !self.lab_kind().is_simulated()
-        };
+        let is_named_only =
+            |kind: &FaultKind| self.lab_kind().row().named_only.contains(&kind.needs());
         params
             .weights
             .retain(|kind, _| named.contains(kind) || !is_named_only(kind));
@@ -282,7 +280,8 @@ fn profile(
     )
 }
 
-/// Only where the network is one of packets do clients have a place in it.
+/// Only among nodes with addresses do clients have a place. A system of the user's own may rely on
+/// a shared loopback, so it gets addresses only if it asks for a place, or the lab has no choice.
 fn clients_at(
     draft: &Draft,
     profile: &RunProfile,
@@ -290,7 +289,14 @@ fn clients_at(
 ) -> Result<Option<ClientPlace>, PlanError> {
     let lab = lab(draft, target)?;
     let usual = profile.clients_at.unwrap_or_default();
-    match (LabKind::of(&lab).row().has_addresses, draft.clients_at) {
+    let (row, may_have_them) = (
+        LabKind::of(&lab).row(),
+        draft.system.is_none() || draft.clients_at.is_some(),
+    );
+    match (
+        row.has_addresses || row.offers_addresses && may_have_them,
+        draft.clients_at,
+    ) {
         (true, asked) => Ok(Some(asked.unwrap_or(usual))),
         (_, Some(ClientPlace::Beside)) => Err(PlanError::NoPlace { lab }),
         _ => Ok(None),

@@ -5,6 +5,7 @@
 //! and keys; when nothing more can go, times are made shorter and rounder. Each makes room for the
 //! others, so all are tried again until nothing changes.
 
+mod cuts;
 mod ddmin;
 mod fewer;
 mod timeline;
@@ -15,6 +16,7 @@ use std::time::Duration;
 use crate::chance::Chance;
 use crate::plan::{Plan, PlannedCall, RunSpec, Script};
 
+pub use cuts::likely_cuts;
 pub use ddmin::ddmin;
 
 /// Rounds at most; nothing has taken more than four so far.
@@ -100,12 +102,7 @@ impl<'a> Shrinker<'a> {
     }
 
     fn attempt(&mut self, what: &'static str, plan: &Plan) -> bool {
-        let fits = |plan: &Plan| {
-            let mut kinds = plan.injections.iter().map(|injection| injection.kind);
-            RunSpec::try_from(plan).is_ok_and(|it| it.validate().is_ok())
-                && kinds.all(|kind| kind.nodes_min() <= plan.nodes)
-        };
-        if *plan == self.best || !fits(plan) {
+        if *plan == self.best || !is_valid(plan) {
             return false;
         }
         let found = (self.judge)(plan, what);
@@ -317,6 +314,12 @@ impl<'a> Shrinker<'a> {
         halve(&mut plan);
         self.attempt(what, &plan)
     }
+}
+
+fn is_valid(plan: &Plan) -> bool {
+    let mut kinds = plan.injections.iter().map(|injection| injection.kind);
+    RunSpec::try_from(plan).is_ok_and(|it| it.validate().is_ok())
+        && kinds.all(|kind| kind.nodes_min() <= plan.nodes)
 }
 
 fn with_calls(plan: &Plan, calls: Vec<PlannedCall>) -> Plan {

@@ -69,7 +69,7 @@ impl RunSpec {
         Err(PlanError::Size {
             field: "disk",
             value: self.keys.disk.clone().into(),
-            problem: "only a lab with power losses has such a disk; set `lab = \"netns\"`",
+            problem: "only a lab with power losses has such a disk; set `lab` to \"netns\" or \"virtual\"",
         })
     }
 

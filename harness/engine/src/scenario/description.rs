@@ -92,11 +92,15 @@ impl Description {
     /// Whether `lab` can cut the links between the nodes. Proxies carry only the addresses that a
     /// node is started with; namespaces also carry those that it learns.
     pub fn is_connected_in(&self, lab: &str) -> bool {
-        let learns = self.setup.is_some() || self.starts_with(&["first-ip"]);
         let lab = LabKind::of(lab).row();
         self.starts_with(&["peers", "members"])
-            || (lab.has_addresses && learns)
+            || (lab.has_addresses && self.learns_addresses())
             || lab.nodes == NodeSource::Containers
+    }
+
+    /// Whether its nodes may hear of each other after their start.
+    pub fn learns_addresses(&self) -> bool {
+        self.setup.is_some() || self.starts_with(&["first-ip"])
     }
 
     /// Whether it uses an `image` or `{service}`, which only containers have.

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use serde::{Deserialize, Serialize};
+
 use crate::chance::fingerprint;
 
 /// So many words count. The later words of a message are mostly the clients' data.
@@ -12,7 +14,7 @@ const UNPRINTABLE_SHARE: usize = 8;
 const HEADER_BYTES: usize = 4;
 
 /// What the messages of one kind have in common.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Form {
     /// The fingerprint of the first words of a text. It is short, since a report shows it and a

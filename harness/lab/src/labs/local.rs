@@ -1,5 +1,5 @@
-//! The `process` and `netns` labs: a cluster of local processes, joined by proxies or by a bridge.
-//! The `virtual` lab is the process lab, run in the box by its caller.
+//! The `process`, `netns` and `virtual` labs: a cluster of local processes, joined by proxies, by a
+//! bridge, or by the supervisor of the box. The caller of the `virtual` lab runs it in that box.
 
 pub(crate) mod cluster;
 mod equipment;
@@ -183,8 +183,8 @@ impl Lab for LocalLab {
         let is_cluster = self.local.cluster.nodes.len() > 1;
         (is_cluster && self.local.network.is_unused()).then_some(
             "no node has connected to another over the links of this lab: do the nodes understand \
-             `{peers}` as it is written? The process and virtual labs carry no UDP between nodes; \
-             for UDP, use --lab netns",
+             `{peers}` as it is written? The process lab carries no UDP between nodes; for UDP, \
+             use --lab virtual or --lab netns",
         )
     }
 

@@ -66,19 +66,19 @@ pub(crate) struct Counters {
     passed_bytes: AtomicU64,
     passed_messages: AtomicU64,
     connections: AtomicU64,
-    /// Hears of bytes that have crossed, and when they were sent.
-    watcher: OnceLock<Watcher<Instant>>,
     /// Hears the bytes that have reached the link, whether they will cross or not.
-    arrival_watcher: OnceLock<Watcher<[u8]>>,
+    arrival_watcher: OnceLock<Watcher>,
 }
 
-struct Watcher<T: ?Sized>(Box<dyn Fn(&T) + Send + Sync>);
+struct Watcher(Box<Watch>);
+
+type Watch = dyn Fn(&[u8]) + Send + Sync;
 
 // `Links` was released as unwind safe. A watcher only passes on what it is told.
-impl<T: ?Sized> std::panic::UnwindSafe for Watcher<T> {}
-impl<T: ?Sized> std::panic::RefUnwindSafe for Watcher<T> {}
+impl std::panic::UnwindSafe for Watcher {}
+impl std::panic::RefUnwindSafe for Watcher {}
 
-impl<T: ?Sized> std::fmt::Debug for Watcher<T> {
+impl std::fmt::Debug for Watcher {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Watcher")
     }
@@ -110,20 +110,12 @@ impl Counters {
         self.connections.fetch_add(1, Ordering::SeqCst);
     }
 
-    pub(crate) fn watch(&self, watcher: impl Fn(Instant) + Send + Sync + 'static) {
-        self.watcher
-            .get_or_init(|| Watcher(Box::new(move |sent| watcher(*sent))));
-    }
-
     pub(crate) fn watch_arrivals(&self, watcher: impl Fn(&[u8]) + Send + Sync + 'static) {
         self.arrival_watcher
             .get_or_init(|| Watcher(Box::new(watcher)));
     }
 
-    fn passed(&self, bytes: usize, sent: Instant) {
-        if let Some(watcher) = self.watcher.get() {
-            watcher.0(&sent);
-        }
+    fn passed(&self, bytes: usize) {
         self.passed_bytes.fetch_add(bytes as u64, Ordering::SeqCst);
         self.passed_messages.fetch_add(1, Ordering::SeqCst);
     }
@@ -163,8 +155,6 @@ pub(crate) struct Gate {
 #[derive(Debug)]
 struct GateState {
     shape: Shape,
-    /// How many packets in a hundred are lost.
-    losses: u32,
     /// When the throttle lets the next byte through.
     free_at: Option<Instant>,
 }
@@ -172,11 +162,6 @@ struct GateState {
 /// A throttled link passes at most what it may carry in this time at once, and at least this much.
 const THROTTLE_PIECES_PER_SECOND: u64 = 50;
 const THROTTLE_PIECE_MIN: u64 = 64;
-
-/// A lost packet holds up its stream until TCP sends it again: after Linux's least timeout
-/// (`TCP_RTO_MIN`), and twice as long after each further loss.
-pub(crate) const RESEND: Duration = Duration::from_millis(200);
-const RESENDS_MAX: i32 = 5;
 
 /// How long bytes wait on a link whose arrivals are watched. A strike at a send is in effect before
 /// that, and so catches the very message that caused it.
@@ -186,7 +171,6 @@ impl Gate {
     pub(crate) fn new() -> Self {
         let state = GateState {
             shape: Shape::default(),
-            losses: 0,
             free_at: None,
         };
         Gate {
@@ -198,11 +182,6 @@ impl Gate {
     /// Changes the shape. When this returns, no byte passes any more under the old one.
     pub(crate) fn set(&self, shape: Shape) {
         self.lock().shape = shape;
-        self.changes.send_replace(());
-    }
-
-    pub(crate) fn lose(&self, percent: u32) {
-        self.lock().losses = percent;
         self.changes.send_replace(());
     }
 
@@ -225,7 +204,7 @@ impl Gate {
         match receiver.try_write(&offer.bytes[..most]) {
             Ok(written) => {
                 state.charge(written, now);
-                offer.counters.passed(written, offer.arrived);
+                offer.counters.passed(written);
                 Turn::Passed(written)
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Turn::Full,
@@ -261,10 +240,8 @@ impl GateState {
         if self.shape.cut {
             return Err(Turn::Cut);
         }
-        let lost = f64::from(self.losses) / 100.0;
-        let resends = (1..=RESENDS_MAX).take_while(|times| offer.luck < lost.powi(*times));
         let is_watched = offer.counters.arrival_watcher.get().is_some();
-        let held = RESEND * ((1 << resends.count()) - 1) + WATCHED_HOLD * u32::from(is_watched);
+        let held = WATCHED_HOLD * u32::from(is_watched);
         let due = offer.arrived + held + self.shape.delay + self.shape.jitter.mul_f64(offer.luck);
         if now < due {
             return Err(Turn::Until(due));

@@ -13,14 +13,14 @@ pub(crate) mod starvation;
 mod system;
 
 pub(crate) use child::Child;
-pub(crate) use exec::has_become_its_program;
 pub use exec::{EXEC_SUBCOMMAND, Entrance};
+pub(crate) use exec::{has_become_its_program, path_of_host};
 pub(crate) use port::ReservedPort;
 pub use spawner::Launcher;
 pub(crate) use spawner::{Pipes, Spawner, Start, secrets_of};
 pub use system::sees_processes;
 #[cfg(target_os = "linux")]
-pub(crate) use system::{bind_to_parent, of_threads};
+pub(crate) use system::{bind_to_parent, enter_network, of_threads};
 pub use testimony_engine::finding::Exit;
 
 /// The error for a feature that only Linux has.

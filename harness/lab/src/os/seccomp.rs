@@ -1,15 +1,18 @@
-//! Installs the seccomp filter that stops a node's syncs, just before the node starts.
+//! Installs the seccomp filter that stops a node's syncs, just before the node starts, and answers
+//! the calls that it stops. In the box, the supervisor takes the part of the kernel.
 
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 
 use libc::sock_filter;
 use rustix::fs::{Mode, OFlags, open};
+use rustix::net::{AddressFamily, SocketFlags, SocketType, socketpair};
 use rustix::net::{RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, recv, sendmsg};
 use rustix::stdio::dup2_stdin;
+use testimony_box::inside::{self, Intercepted, Interception};
 
-use super::kernel::{self, StoppedCall};
+use super::kernel::{self, Decision, StoppedCall};
 
 /// The calls that make what was written last: those by which programs save. What is written with
 /// `O_DSYNC`, or through a ring of requests, is not among them.
@@ -106,7 +109,10 @@ pub fn announce_saves() -> io::Result<()> {
     let stdin = rustix::stdio::stdin();
     let mut wish = [0];
     let for_shadow = recv(stdin, &mut wish, RecvFlags::DONTWAIT).is_ok() && wish == WANTS_SHADOW;
-    let listener = kernel::listen_to_calls(&program(machine, for_shadow)?).map_err(explained)?;
+    let listener = match inside::is_inside() {
+        true => listen_in_the_box(for_shadow)?,
+        false => kernel::listen_to_calls(&program(machine, for_shadow)?).map_err(explained)?,
+    };
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut rights = SendAncillaryBuffer::new(&mut space);
     let listeners = [listener.as_fd()];
@@ -119,6 +125,56 @@ pub fn announce_saves() -> io::Result<()> {
     )?;
     let nothing = open("/dev/null", OFlags::RDONLY | OFlags::CLOEXEC, Mode::empty())?;
     Ok(dup2_stdin(nothing)?)
+}
+
+/// The box refuses queues of requests by itself.
+fn listen_in_the_box(for_shadow: bool) -> io::Result<OwnedFd> {
+    let interceptions = rules(for_shadow).filter_map(|(number, rule)| {
+        let only_with = match rule {
+            Rule::Stop => None,
+            Rule::StopIf(index, bits) => Some((index as usize, bits.cast_unsigned().into())),
+            Rule::Refuse => return None,
+        };
+        Some(Interception { number, only_with })
+    });
+    let (kind, flags) = (SocketType::SEQPACKET, SocketFlags::CLOEXEC);
+    let (listener, teller) = socketpair(AddressFamily::UNIX, kind, flags, None)?;
+    inside::intercept(teller.as_fd(), interceptions.collect())?;
+    Ok(listener)
+}
+
+/// The next call that was stopped. Waits for one; `None` if its thread was killed meanwhile.
+pub(crate) fn next_stopped_call(listener: &OwnedFd) -> io::Result<Option<StoppedCall>> {
+    if !inside::is_inside() {
+        return kernel::next_stopped_call(listener);
+    }
+    let mut packet = [0; 512];
+    let (length, _) = recv(listener, &mut packet, RecvFlags::DONTWAIT)?;
+    let call: Intercepted = serde_json::from_slice(&packet[..length])?;
+    Ok(Some(StoppedCall {
+        id: call.id,
+        thread: call.thread,
+        number: call.number.try_into().map_err(io::Error::other)?,
+        machine: MACHINE.unwrap_or_default(),
+        arguments: call.arguments,
+    }))
+}
+
+/// Answers a stopped call. In the box no sync is skipped, because it has to take its virtual time.
+pub(crate) fn decide(listener: &OwnedFd, id: u64, decision: Decision) -> io::Result<()> {
+    match decision {
+        _ if !inside::is_inside() => kernel::decide(listener, id, decision),
+        Decision::Fail(error) => inside::decide(id, Some(error)),
+        Decision::GoOn | Decision::Succeed => inside::decide(id, None),
+    }
+}
+
+fn rules(for_shadow: bool) -> impl Iterator<Item = (libc::c_long, Rule)> {
+    let shadowed = SHADOWED.iter().copied().filter(move |_| for_shadow);
+    SAVING
+        .map(|call| (call, Rule::Stop))
+        .into_iter()
+        .chain(shadowed)
 }
 
 fn explained(error: io::Error) -> io::Error {
@@ -155,9 +211,8 @@ fn program(machine: u32, for_shadow: bool) -> io::Result<Vec<sock_filter>> {
         if for_shadow { stop } else { allow },
         instruction(LOAD, 0, 0, NUMBER_AT),
     ];
-    let saving = SAVING.map(|call| (call, Rule::Stop));
-    for (call, rule) in saving.iter().chain(SHADOWED.iter().filter(|_| for_shadow)) {
-        let body = match *rule {
+    for (call, rule) in rules(for_shadow) {
+        let body = match rule {
             Rule::Stop => vec![stop],
             Rule::Refuse => vec![answer(
                 libc::SECCOMP_RET_ERRNO | libc::ENOSYS.cast_unsigned(),
@@ -170,7 +225,7 @@ fn program(machine: u32, for_shadow: bool) -> io::Result<Vec<sock_filter>> {
             ],
         };
         let length = u8::try_from(body.len()).map_err(io::Error::other)?;
-        let call = u32::try_from(*call).map_err(io::Error::other)?;
+        let call = u32::try_from(call).map_err(io::Error::other)?;
         program.push(instruction(JUMP_IF_EQUAL, 0, length, call));
         program.extend(body);
     }

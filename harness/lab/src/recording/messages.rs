@@ -2,39 +2,44 @@
 
 use std::fs::File;
 use std::io::{BufWriter, Write};
-use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
-use testimony_engine::{Happening, Link, Moment};
-use tokio::time::Instant;
+use testimony_engine::{Happening, Moment};
 
 use super::folder::Folder;
 use crate::lab::error::LabError;
 use crate::os::clock::Clock;
 
-/// Makes `story.jsonl`. Returns what notes that bytes, sent at an instant, have crossed a link.
-pub(crate) fn note_in(
-    folder: &Folder,
-    clock: Clock,
-) -> Result<impl Fn(&Link, Instant) + Send + Sync + 'static, LabError> {
-    let path = folder.file("story.jsonl");
-    let file = File::create(&path).map_err(LabError::write(&path))?;
-    let out = Mutex::new(BufWriter::with_capacity(1 << 16, file));
-    Ok(move |link: &Link, sent| {
+/// The file `story.jsonl`.
+pub(crate) struct Messages {
+    out: BufWriter<File>,
+    /// The time of the run at which the file was made.
+    since: Duration,
+}
+
+impl Messages {
+    pub(crate) fn create(folder: &Folder, clock: Clock) -> Result<Self, LabError> {
+        let path = folder.file("story.jsonl");
+        let file = File::create(&path).map_err(LabError::write(&path))?;
+        Ok(Messages {
+            out: BufWriter::with_capacity(1 << 16, file),
+            since: clock.now().into(),
+        })
+    }
+
+    /// Notes that bytes have crossed a link. Both times count from the making of the file.
+    pub(crate) fn note(&mut self, [from, to]: [&str; 2], sent: Duration, arrived: Duration) {
         let what = Happening::Message {
-            from: link.from.to_string(),
-            to: link.to.to_string(),
+            from: from.to_owned(),
+            to: to.to_owned(),
             kind: "data".to_owned(),
-            sent: clock.point(sent),
+            sent: (self.since + sent).into(),
             arrived: true,
         };
-        let line = Moment::to_lines(&[Moment {
-            time: clock.now(),
-            what,
-        }]);
+        let time = (self.since + arrived).into();
         // A full disk is met by the history, which matters more.
-        let _ = out
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .write_all(&line);
-    })
+        let _ = self
+            .out
+            .write_all(&Moment::to_lines(&[Moment { time, what }]));
+    }
 }

@@ -24,7 +24,7 @@ pub(crate) struct LabHost {
     pub(crate) shell: Shell,
     folder: Folder,
     /// Whether every node has an address of its own.
-    is_bridged: bool,
+    has_addresses: bool,
     /// The nodes' network namespaces, once they exist.
     pub(crate) spaces: OnceLock<BTreeMap<NodeName, Option<PathBuf>>>,
     breaks: mpsc::UnboundedSender<LabError>,
@@ -50,7 +50,7 @@ impl LabHost {
         let host = Arc::new(LabHost {
             shell: Shell::new(spawner, folder.file("commands"))?,
             folder: folder.clone(),
-            is_bridged: plan.lab_kind().row().has_addresses,
+            has_addresses: plan.has_addresses(),
             spaces: OnceLock::new(),
             breaks,
             held: Mutex::default(),
@@ -95,7 +95,7 @@ impl Host for LabHost {
     }
 
     fn extra_port(&self, number: u16) -> Result<u16, String> {
-        if self.is_bridged {
+        if self.has_addresses {
             return Ok(EXTRA_PORT + number);
         }
         let port =

@@ -1,7 +1,8 @@
 //! Follows the nodes' output files, line by line.
 
 use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io::{Seek, SeekFrom};
+use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ pub(super) struct LogFollower {
 struct LogFile {
     node: NodeName,
     stream: Stream,
-    path: PathBuf,
+    file: OutputFile,
     /// How many bytes have been handed on.
     read: u64,
 }
@@ -40,7 +41,7 @@ impl LogFollower {
                 LogFile {
                     node,
                     stream,
-                    path,
+                    file: OutputFile::at(path),
                     read: 0,
                 }
             }));
@@ -59,7 +60,7 @@ impl LogFollower {
     }
 
     /// Hands on the complete lines since the last call, and also the incomplete line of a node that
-    /// has `ended`. A node that the lab does not start has no files.
+    /// has `ended`.
     pub(super) fn read(
         &mut self,
         ended: Option<&NodeName>,
@@ -75,21 +76,39 @@ impl LogFollower {
 }
 
 impl LogFile {
-    fn read(&mut self, has_ended: bool) -> io::Result<Vec<u8>> {
-        let (length, mut bytes) = (self.path.metadata()?.len(), Vec::new());
-        if length <= self.read {
-            return Ok(bytes);
-        }
+    fn read(&mut self, has_ended: bool) -> Option<Vec<u8>> {
+        let (file, length) = self.file.look().filter(|it| it.1 > self.read)?;
         self.read = self.read.max(length.saturating_sub(CHUNK_MAX));
-        let mut file = File::open(&self.path)?;
-        file.seek(SeekFrom::Start(self.read))?;
-        file.take(CHUNK_MAX).read_to_end(&mut bytes)?;
+        let mut bytes = vec![0; usize::try_from(length - self.read).ok()?];
+        file.read_exact_at(&mut bytes, self.read).ok()?;
         if !has_ended {
             let last = bytes.iter().rposition(|byte| *byte == b'\n');
             bytes.truncate(last.map_or(0, |at| at + 1));
         }
         self.read += bytes.len() as u64;
-        Ok(bytes)
+        Some(bytes)
+    }
+}
+
+/// One of a node's output files. It stays open once it exists, because a seek then tells its
+/// length, and takes no turn in the box.
+pub(super) struct OutputFile {
+    path: PathBuf,
+    file: Option<File>,
+}
+
+impl OutputFile {
+    pub(super) fn at(path: PathBuf) -> Self {
+        OutputFile { path, file: None }
+    }
+
+    /// The file and its present length. A node that the lab does not start has none.
+    pub(super) fn look(&mut self) -> Option<(&File, u64)> {
+        if self.file.is_none() {
+            self.file = File::open(&self.path).ok();
+        }
+        let mut file = self.file.as_ref()?;
+        Some((file, file.seek(SeekFrom::End(0)).ok()?))
     }
 }
 

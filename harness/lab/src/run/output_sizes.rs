@@ -1,24 +1,25 @@
 //! Notes how the nodes' output grows, so that a report can quote the lines of a moment.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::Write;
-use std::path::PathBuf;
 
 use testimony_engine::{Nanos, NodeName, OutputSizes};
 
+use super::logs::OutputFile;
 use crate::recording::folder::Folder;
 
 /// The file of sizes, and each node's output files with their last sizes. Quotes are a courtesy, so
 /// no error here ends a run.
 pub(super) struct OutputWatch {
     file: Option<File>,
-    nodes: Vec<(NodeName, [PathBuf; 2], [u64; 2])>,
+    nodes: Vec<(NodeName, [OutputFile; 2], [u64; 2])>,
 }
 
 impl OutputWatch {
     pub(super) fn create(folder: &Folder, nodes: &[NodeName]) -> Self {
-        let paths = |node| OutputSizes::STREAMS.map(|name| folder.node(node).join(name));
-        let nodes = nodes.iter().map(|node| (node.clone(), paths(node), [0; 2]));
+        let files =
+            |node| OutputSizes::STREAMS.map(|it| OutputFile::at(folder.node(node).join(it)));
+        let nodes = nodes.iter().map(|node| (node.clone(), files(node), [0; 2]));
         OutputWatch {
             file: File::create(folder.file(OutputSizes::FILE)).ok(),
             nodes: nodes.collect(),
@@ -26,9 +27,9 @@ impl OutputWatch {
     }
 
     pub(super) fn note(&mut self, time: Nanos) {
-        let size = |path: &PathBuf| fs::metadata(path).map_or(0, |it| it.len());
-        for (node, paths, known) in &mut self.nodes {
-            let bytes = paths.each_ref().map(size);
+        let size = |file: &mut OutputFile| file.look().map_or(0, |(_, length)| length);
+        for (node, files, known) in &mut self.nodes {
+            let bytes = files.each_mut().map(size);
             if std::mem::replace(known, bytes) == bytes {
                 continue;
             }

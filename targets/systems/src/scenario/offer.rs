@@ -3,7 +3,7 @@
 use testimony_engine::NodeSource::{Containers, Running, Started};
 use testimony_engine::scenario::{Description, External, OwnSystem};
 use testimony_engine::{
-    FaultKind, LabKind, Mix, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind,
+    Draft, FaultKind, LabKind, Mix, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind,
 };
 use testimony_history::{Function, Model};
 
@@ -43,7 +43,23 @@ pub fn info(system: &OwnSystem, external: Option<&External>) -> TargetInfo {
 
 /// The same of a whole `[system]`, in the lab that a scenario names.
 pub fn info_in(system: &Description, external: Option<&External>, lab: Option<&str>) -> TargetInfo {
-    let connected = system.is_connected_in(lab.unwrap_or_default());
+    offer(
+        system,
+        external,
+        system.is_connected_in(lab.unwrap_or_default()),
+    )
+}
+
+/// The same in the lab of a scenario, which may ask for addresses there.
+pub fn info_of(system: &Description, scenario: &Draft) -> TargetInfo {
+    let about = about();
+    let lab = about.lab_for(scenario).unwrap_or_default();
+    let has_addresses = LabKind::of(lab).row().offers_addresses && scenario.clients_at.is_some();
+    let connected = system.is_connected_in(lab) || has_addresses && system.learns_addresses();
+    offer(system, scenario.external.as_ref(), connected)
+}
+
+fn offer(system: &Description, external: Option<&External>, connected: bool) -> TargetInfo {
     TargetInfo {
         leaderless: !system.is_led(),
         faults: faults(system, external, connected).collect(),

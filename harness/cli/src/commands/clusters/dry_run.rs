@@ -117,8 +117,8 @@ fn nodes(target: &dyn Target, cluster: &Cluster) -> Lines {
 
 fn sample_cluster(plan: &RunSpec) -> Cluster {
     let numbered: Vec<(NodeName, u8)> = plan.node_names().into_iter().zip(1..).collect();
-    // In the netns lab every node has an address of its own, and the same ports.
-    let at = |port: u16, number: u8| match plan.lab_kind().row().has_addresses {
+    // Nodes with addresses of their own have the same ports.
+    let at = |port: u16, number: u8| match plan.has_addresses() {
         true => SocketAddr::from(([10, 99, 0, number], port)),
         false => SocketAddr::from((Ipv4Addr::LOCALHOST, port + u16::from(number))),
     };

@@ -1,8 +1,8 @@
-//! `testimony shrink` on a simulated run: a smaller plan that shows the same, as a run of its own.
-//!
-//! The operations that the run called are listed in the plan, so that each can be left out without
-//! moving the others. What is left out moves other things, though: messages take other times. So a
-//! plan that does not show what was found is tried with a few more seeds.
+//! `testimony shrink` on a run: a smaller plan that shows the same, as a run of its own.
+
+mod recorded;
+mod simulated;
+mod tries;
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -11,34 +11,19 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_checker::Counterexample;
 use testimony_engine::finding::FindingKind;
-use testimony_engine::shrink::Shrinker;
-use testimony_engine::trigger::StrikeLog;
 use testimony_engine::workload::steps;
-use testimony_engine::{LabKind, NodeSource, Plan, RunSpec, Script};
+use testimony_engine::{LabKind, NodeSource, Plan, Script};
 use testimony_history::{Event, Kind, Process};
-use testimony_lab::sim::{self, SimOptions};
 use testimony_report::{RunOutcome, counted};
 
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::runner::Runner;
-use crate::running::simulation;
-use crate::shell::args::{Limits, ShrinkArguments};
+use crate::shell::args::ShrinkArguments;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::terminal;
-
-/// Seeds tried with a plan that has few operations, and with any other.
-const SEEDS_OF_SMALL: u64 = 8;
-const SEEDS: u64 = 2;
-/// Few operations.
-const SMALL: usize = 64;
-/// A plan with a fraction of the operations is worth as many times more seeds, up to so many.
-const SEEDS_MAX: u64 = 64;
-/// Progress is told after so many tries.
-const TOLD_EVERY: u64 = 250;
-const WITHIN: Duration = Duration::from_secs(120);
 
 /// Whether `shrink` has a plan to make smaller there: the folder of a run in virtual time, or of a
 /// run with a finding and no counterexample.
@@ -77,9 +62,8 @@ pub(crate) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
             "an external cluster keeps its state from one try to the next, so its plans are not \
              shrunk"
         ))),
-        Some(lab) if lab.has_interleavings => super::shrink_virtual::run(arguments, &earlier),
-        Some(lab) if !lab.repeatable => super::shrink_real::run(arguments, &earlier),
-        _ => simulated(arguments, &earlier),
+        Some(lab) if lab.nodes != NodeSource::Simulated => recorded::run(arguments, &earlier),
+        _ => simulated::run(arguments, &earlier),
     }?;
     for folder in [earlier, RunFolder::open(&shrunk.folder)?] {
         folder.note_shrunk(&shrunk.folder);
@@ -87,23 +71,8 @@ pub(crate) fn shrink(arguments: &ShrinkArguments) -> Result<Shrunk, Failure> {
     Ok(shrunk)
 }
 
-fn simulated(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Shrunk, Failure> {
-    let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
-    let report = judged.report();
-    let (plan, events) = (judged.plan(), report.recording.events.as_slice());
-    let mut trials = SimulatedTrials::new(arguments, plan)?;
-    let start = trials.start(plan, earlier.strikes().as_ref(), events);
-    let guesses = guesses(report.counterexample(), events);
-    let before = Size::of(&start);
-    let shrunk = Shrinker::new(start, &mut |plan, what| trials.shows(plan, what)).shrink(&guesses);
-    let summary = trials
-        .allowance
-        .summary(&trials.finding, &before, &Size::of(&shrunk));
-    conclude(arguments, earlier, &shrunk, summary)
-}
-
 /// Carries the smallest plan out as a run of its own, and tells its story after `text`.
-pub(super) fn conclude(
+fn conclude(
     arguments: &ShrinkArguments,
     earlier: &RunFolder,
     shrunk: &Plan,
@@ -122,7 +91,7 @@ pub(super) fn conclude(
 }
 
 /// The `text`, and then the folder, the story and the finding of the smallest plan's run.
-pub(super) fn told(mut text: String, again: &JudgedRun) -> Shrunk {
+fn told(mut text: String, again: &JudgedRun) -> Shrunk {
     let _ = writeln!(text, "  recorded in {}\n", again.folder().display());
     let report = again.report();
     let finding = report
@@ -140,7 +109,7 @@ pub(super) fn told(mut text: String, again: &JudgedRun) -> Shrunk {
 }
 
 /// How long after the first call the history has become illegal, or a finding was complete.
-pub(super) fn end_of_finding(run: &JudgedRun) -> Option<Duration> {
+fn end_of_finding(run: &JudgedRun) -> Option<Duration> {
     let report = run.report();
     let events: &[Event] = &report.recording.events;
     let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
@@ -157,96 +126,8 @@ pub(super) fn end_of_finding(run: &JudgedRun) -> Option<Duration> {
     Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
 }
 
-/// Carries plans out and looks whether they show what was found; a limited number of times.
-struct SimulatedTrials<'a> {
-    limits: &'a Limits,
-    finding: String,
-    /// How many operations the last plan has that showed it, and how large it is.
-    calls: usize,
-    size: String,
-    allowance: Allowance,
-}
-
-impl<'a> SimulatedTrials<'a> {
-    fn new(arguments: &'a ShrinkArguments, plan: &Plan) -> Result<Self, Failure> {
-        let mut trials = SimulatedTrials {
-            limits: &arguments.limits,
-            finding: String::new(),
-            calls: 0,
-            size: Size::of(plan).to_string(),
-            allowance: Allowance::new(arguments, WITHIN),
-        };
-        let nothing =
-            || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
-        trials.finding = trials.finding(plan).ok_or_else(nothing)?;
-        Ok(trials)
-    }
-
-    /// The plan with its strikes and operations listed, if it still shows what was found; else as
-    /// it was.
-    fn start(&mut self, plan: &Plan, strikes: Option<&StrikeLog>, events: &[Event]) -> Plan {
-        let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(strikes));
-        let mut listed = pinned.as_deref().unwrap_or(plan).scripted(events);
-        if let Some(script) = &mut listed.script {
-            script.probes = self.finding.starts_with(FindingKind::Stall.name());
-        }
-        let shown = self.shows(&listed, "list of operations");
-        shown.unwrap_or_else(|| plan.clone())
-    }
-
-    /// The plan, with another seed perhaps, if it shows what was found.
-    fn shows(&mut self, plan: &Plan, what: &'static str) -> Option<Plan> {
-        let calls = plan
-            .script
-            .as_ref()
-            .map_or(usize::MAX, |script| script.calls.len());
-        let usual = if calls <= SMALL {
-            SEEDS_OF_SMALL
-        } else {
-            SEEDS
-        };
-        let gain = (self.calls / calls.max(1)) as u64;
-        let shown = (0..usual.max(gain).min(SEEDS_MAX)).find_map(|more| {
-            let plan = Plan {
-                seed: plan.seed.wrapping_add(more),
-                ..plan.clone()
-            };
-            self.try_once(&plan, what).then_some(plan)
-        });
-        if let Some(shown) = &shown {
-            (self.calls, self.size) = (calls, Size::of(shown).to_string());
-        }
-        shown
-    }
-
-    fn try_once(&mut self, plan: &Plan, what: &'static str) -> bool {
-        if !self.allowance.take() {
-            return false;
-        }
-        let shows = self.finding(plan).as_ref() == Some(&self.finding);
-        if self.allowance.made.is_multiple_of(TOLD_EVERY) {
-            let (made, size) = (self.allowance.made, &self.size);
-            terminal::progress(&format!("{made} tries: {size}; trying less: {what}"));
-        }
-        shows
-    }
-
-    /// The signature of the violation that a plan shows.
-    fn finding(&self, plan: &Plan) -> Option<String> {
-        // Nodes that disagree may do much useless work, which says nothing more about the finding.
-        let options = SimOptions {
-            until_breach: [FindingKind::Invariant, FindingKind::Divergence]
-                .iter()
-                .any(|kind| self.finding.starts_with(kind.name())),
-            ..SimOptions::default()
-        };
-        let ended = sim::run(plan, options).ok()?;
-        simulation::judge(plan, ended, self.limits).signature
-    }
-}
-
 /// How many tries are left, by their number and by time.
-pub(super) struct Allowance {
+struct Allowance {
     left: u64,
     made: u64,
     seconds_max: f64,
@@ -254,7 +135,7 @@ pub(super) struct Allowance {
 }
 
 impl Allowance {
-    pub(super) fn new(arguments: &ShrinkArguments, usual: Duration) -> Self {
+    fn new(arguments: &ShrinkArguments, usual: Duration) -> Self {
         Allowance {
             left: arguments.tries,
             made: 0,
@@ -264,7 +145,7 @@ impl Allowance {
     }
 
     /// Whether one more try may be made, which is then counted.
-    pub(super) fn take(&mut self) -> bool {
+    fn take(&mut self) -> bool {
         if self.is_spent() {
             self.give_up();
             return false;
@@ -274,15 +155,15 @@ impl Allowance {
         true
     }
 
-    pub(super) fn is_spent(&self) -> bool {
+    fn is_spent(&self) -> bool {
         self.left == 0 || self.watch.seconds() > self.seconds_max
     }
 
-    pub(super) fn give_up(&mut self) {
+    fn give_up(&mut self) {
         self.left = 0;
     }
 
-    pub(super) fn summary(&self, finding: &str, before: &Size, after: &Size) -> String {
+    fn summary(&self, finding: &str, before: &Size, after: &Size) -> String {
         let (made, seconds) = (self.made, self.watch.seconds());
         let bound = match self.is_spent() {
             true => "; stopped at the limit, so a smaller plan may exist (--tries, --within)",
@@ -293,7 +174,7 @@ impl Allowance {
 }
 
 /// How large a plan is.
-pub(super) struct Size {
+struct Size {
     operations: Option<usize>,
     injections: usize,
     nodes: u32,
@@ -303,7 +184,7 @@ pub(super) struct Size {
 }
 
 impl Size {
-    pub(super) fn of(plan: &Plan) -> Self {
+    fn of(plan: &Plan) -> Self {
         let script = plan.script.as_ref();
         let keys = |script: &Script| {
             let keys = script
@@ -346,7 +227,7 @@ impl std::fmt::Display for Size {
 }
 
 /// The operations that may be all it takes: those of the counterexample, or of its key.
-pub(super) fn guesses(found: Option<&Counterexample>, events: &[Event]) -> Vec<Vec<usize>> {
+fn guesses(found: Option<&Counterexample>, events: &[Event]) -> Vec<Vec<usize>> {
     let Some(found) = found else {
         return Vec::new();
     };

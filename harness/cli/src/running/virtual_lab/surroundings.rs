@@ -65,7 +65,7 @@ impl Surroundings {
         fingerprint: Option<&Fingerprint>,
     ) -> Result<(Self, RunSpec), Failure> {
         if plan.system.is_none() {
-            return Ok((Surroundings::default(), plan.clone()));
+            return Ok(Surroundings::of_a_target(plan));
         }
         let (here, mut virtual_lab) = (env::current_dir()?, plan.virtual_lab().clone());
         let bare = plan.with_virtual_lab(|it| *it = Virtual::default());
@@ -110,6 +110,21 @@ impl Surroundings {
             Surroundings { project, shown },
             plan.with_virtual_lab(|it| *it = virtual_lab),
         ))
+    }
+
+    /// A third party's server may need other programs, such as `java`, from the first run's `PATH`.
+    fn of_a_target(plan: &RunSpec) -> (Self, RunSpec) {
+        let Some(server) = &plan.keys().server.ran else {
+            return (Surroundings::default(), plan.clone());
+        };
+        let plan = plan.with_virtual_lab(|it| {
+            let path = it.environment.entry("PATH".to_owned());
+            path.or_insert_with(|| env::var("PATH").unwrap_or_default());
+        });
+        let values = plan.virtual_lab().environment.values().map(String::as_str);
+        let shown = temporary(values.chain([server.path.as_str()]));
+        let project = None;
+        (Surroundings { project, shown }, plan)
     }
 
     /// Where a file of the box is on this machine.

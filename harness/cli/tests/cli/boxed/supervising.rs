@@ -68,6 +68,19 @@ fn processes_share_locks_and_timers_and_hear_of_each_other_as_on_linux() {
 }
 
 #[test]
+fn udp_behaves_as_on_linux() {
+    passes_on_linux_and_in_the_box(include_str!("udp.py"));
+}
+
+#[test]
+fn links_between_hosts_are_cut_slowed_and_reset() {
+    let ran = boxed(include_str!("links.py"), |it| it.has_addresses = true);
+    if let Some((account, said)) = ran {
+        assert_eq!(account.ending, Ending::Exited(0), "{said}");
+    }
+}
+
+#[test]
 fn tcp_behaves_as_on_linux_and_the_interleaving_chooses_among_listeners() {
     let Some(said) = passes_on_linux_and_in_the_box(include_str!("tcp.py")) else {
         return;
@@ -148,13 +161,21 @@ fn an_unknown_call_fails_and_is_reported_by_its_name() {
 
 #[test]
 fn a_thread_that_computes_without_end_is_interrupted_and_named() {
-    let program = "import os, time\nif os.fork() == 0:\n    while True: pass\ntime.sleep(0.2)";
+    let program = "import os, time\nif os.fork() == 0:\n    sum(range(1 << 60))\ntime.sleep(0.2)";
     let Some((account, _)) = boxed(program, |_| ()) else {
         return;
     };
     assert_eq!(account.ending, Ending::Exited(0));
     let named = r#"thread 4 (python3) of "/usr/bin/python3 program.py""#;
     assert_eq!(Vec::from_iter(account.preempted), [named]);
+}
+
+#[test]
+fn a_thread_that_spins_until_another_writes_is_set_aside_alike_in_every_run() {
+    let program = "import mmap, os, time\nflag = mmap.mmap(-1, 1)\nif os.fork() == 0:\n    \
+                   while not flag[0]: pass\nelse:\n    time.sleep(0.01)\n    flag[0] = 1\n    \
+                   os.wait()\nprint(time.monotonic_ns())";
+    passes_on_linux_and_in_the_box(program);
 }
 
 #[test]

@@ -136,3 +136,44 @@ fn a_node_less_renames_those_behind_it() {
     assert_eq!(named, ["n4"]);
     assert!(RunSpec::of(&fewer).validate().is_ok());
 }
+
+#[test]
+fn the_first_likely_cuts_keep_the_last_faults_and_begin_with_them_at_once() {
+    let mut plan = plan();
+    (plan.script, plan.time) = (None, Duration::from_secs(8));
+    let cuts = likely_cuts(&plan);
+    let outline = |(_, cut): &(&str, Plan)| {
+        let times = cut.injections.iter().map(|it| (it.id, it.at.as_millis()));
+        (Vec::from_iter(times), cut.time.as_millis())
+    };
+    let first = Vec::from_iter(cuts.iter().take(3).map(outline));
+    let last_two = vec![(6, 1_000), (7, 2_000)];
+    assert_eq!(
+        first,
+        [
+            (vec![], 1_000),
+            (vec![(7, 1_000)], 2_000),
+            (last_two, 3_000)
+        ]
+    );
+}
+
+#[test]
+fn likely_cuts_reach_any_two_faults_and_then_end() {
+    let has = |plan: &Plan, id| plan.injections.iter().any(|it| it.id == id);
+    for (one, other) in (1..8).flat_map(|one| (one + 1..8).map(move |other| (one, other))) {
+        let mut plan = Plan {
+            script: None,
+            ..plan()
+        };
+        let shows = |(_, cut): &(&str, Plan)| has(cut, one) && has(cut, other);
+        for _ in 0..50 {
+            let Some((_, cut)) = likely_cuts(&plan).into_iter().find(shows) else {
+                break;
+            };
+            plan = cut;
+        }
+        assert!(!likely_cuts(&plan).iter().any(shows));
+        assert_eq!((plan.injections.len(), plan.workload.keys), (2, 1));
+    }
+}

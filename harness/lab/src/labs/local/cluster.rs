@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use testimony_engine::{
@@ -15,6 +15,7 @@ use super::equipment::{self, Equipment};
 use super::network::Network;
 use super::network::bridge::Bridge;
 use super::network::proxies::Proxies;
+use super::network::supervised::Supervised;
 use super::nodes::{Nodes, Place};
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
@@ -24,7 +25,8 @@ use crate::namespaces::netns::{self, ClientThread};
 use crate::os::clock::Clock;
 use crate::os::process::{Launcher, ReservedPort, Spawner};
 use crate::recording::folder::Folder;
-use crate::recording::messages;
+use crate::recording::messages::Messages;
+use crate::run::host::EXTRA_PORT;
 
 /// Where a node with an address of its own hears the others.
 const PEER_PORT: u16 = 7_000;
@@ -59,11 +61,8 @@ impl LocalCluster {
         clock: Clock,
     ) -> Result<LocalCluster, LabError> {
         let names = plan.node_names();
-        let (nodes, network, mut ports) = match plan.lab_kind().row().has_addresses {
-            true => bridged(&names, equipment::switch_seed(plan), folder).await,
-            false => proxied(plan, folder, clock).await,
-        }
-        .map_err(LabError::Network)?;
+        let wired = wire(plan, folder, clock).await;
+        let (nodes, network, mut ports) = wired.map_err(LabError::Network)?;
         let cluster = Cluster { nodes };
         let equipment = Equipment::of(plan, folder).map_err(LabError::Equipment)?;
         let spec = |name: &NodeName| {
@@ -73,7 +72,10 @@ impl LocalCluster {
                 net: network.space(name),
                 supervisor: equipment.supervisor(name),
             };
-            let port = network.extra_port(&mut ports)?;
+            let port = match plan.has_addresses() {
+                true => EXTRA_PORT,
+                false => ports.push_mut(ReservedPort::new()?).address().port(),
+            };
             let spec = target.node_with_extra_port(&cluster, name, port);
             Ok((name.clone(), (spec, place)))
         };
@@ -139,66 +141,62 @@ impl LocalCluster {
 
 type Wired = (Vec<ClusterNode>, Arc<dyn Network>, Vec<ReservedPort>);
 
-/// Reserves the ports and opens the links.
-async fn proxied(plan: &Plan, folder: &Folder, clock: Clock) -> io::Result<Wired> {
-    let names = plan.node_names();
-    let reserve = || {
-        names
-            .iter()
-            .map(|_| ReservedPort::new())
-            .collect::<io::Result<Vec<_>>>()
+/// Where a node hears its peers, and where it hears clients.
+type Listens = [SocketAddr; 2];
+
+/// Makes the network of the plan's lab, and places the nodes in it.
+async fn wire(plan: &RunSpec, folder: &Folder, clock: Clock) -> io::Result<Wired> {
+    let (names, row) = (plan.node_names(), plan.lab_kind().row());
+    let mut ports = Vec::new();
+    let mut listens = |address: Option<IpAddr>| match address.filter(|_| plan.has_addresses()) {
+        Some(ip) => Ok([PEER_PORT, CLIENT_PORT].map(|port| (ip, port).into())),
+        None => {
+            let reserved = [ReservedPort::new()?, ReservedPort::new()?];
+            let listens = reserved.each_ref().map(ReservedPort::address);
+            ports.extend(reserved);
+            Ok(listens)
+        }
     };
-    let (peers, clients) = (reserve()?, reserve()?);
-    let listens = names
-        .iter()
-        .cloned()
-        .zip(peers.iter().map(ReservedPort::address));
-    let links = Links::open(&listens.collect(), plan.seed).await?;
-    if plan.lab_kind().row().has_interleavings {
-        links.watch(messages::note_in(folder, clock).map_err(io::Error::other)?);
-    }
-    let node = |(name, (peer, client)): (&NodeName, (&ReservedPort, &ReservedPort))| ClusterNode {
-        name: name.clone(),
-        ip: peer.address().ip(),
-        peer_listen: peer.address(),
-        client_listen: client.address(),
-        data: folder.data(name),
-        routes: links.routes(name),
+    let mut place = |address: &dyn Fn(&NodeName) -> Option<IpAddr>| {
+        let all = names.iter().map(|name| listens(address(name)));
+        io::Result::from_iter(all).map(|all: Vec<Listens>| nodes_at(&names, &all, folder))
     };
-    let nodes = names
-        .iter()
-        .zip(peers.iter().zip(&clients))
-        .map(node)
-        .collect();
-    let ports = peers.into_iter().chain(clients).collect();
-    Ok((nodes, Arc::new(Proxies::new(links)), ports))
+    let (nodes, network): (_, Arc<dyn Network>) = if row.has_addresses {
+        let network = netns::BridgeNetwork::build(&names, equipment::switch_seed(plan)).await?;
+        let nodes = place(&|name| network.address(name))?;
+        (nodes, Arc::new(Bridge::new(network)))
+    } else if row.has_interleavings {
+        let messages = Messages::create(folder, clock).map_err(io::Error::other)?;
+        let network = Supervised::open(&names, messages)?;
+        let nodes = place(&|name| Some(network.host(name)?.address().into()))?;
+        (nodes, Arc::new(network))
+    } else {
+        let mut nodes = place(&|_| None)?;
+        let peers = nodes.iter().map(|it| (it.name.clone(), it.peer_listen));
+        let links = Links::open(&peers.collect(), plan.seed).await?;
+        for node in &mut nodes {
+            node.routes = links.routes(&node.name);
+        }
+        (nodes, Arc::new(Proxies::new(links)))
+    };
+    Ok((nodes, network, ports))
 }
 
-/// Gives every node an address of its own.
-async fn bridged(names: &[NodeName], switched: Option<u64>, folder: &Folder) -> io::Result<Wired> {
-    let network = netns::BridgeNetwork::build(names, switched).await?;
-    let addresses: BTreeMap<_, _> = names
-        .iter()
-        .filter_map(|name| Some((name.clone(), network.address(name)?)))
-        .collect();
-    let peers = |own: &NodeName| {
-        let others = addresses.iter().filter(|(name, _)| *name != own);
-        let listens = others.map(|(name, ip)| (name.clone(), (*ip, PEER_PORT).into()));
-        listens.collect()
+/// Nodes that reach each other directly.
+fn nodes_at(names: &[NodeName], listens: &[Listens], folder: &Folder) -> Vec<ClusterNode> {
+    let node = |(name, [peer, client]): (&NodeName, &Listens)| {
+        let others = names
+            .iter()
+            .zip(listens)
+            .filter(|(other, _)| *other != name);
+        ClusterNode {
+            name: name.clone(),
+            ip: peer.ip(),
+            peer_listen: *peer,
+            client_listen: *client,
+            data: folder.data(name),
+            routes: others.map(|(other, at)| (other.clone(), at[0])).collect(),
+        }
     };
-    let node = |(name, ip): (&NodeName, &std::net::IpAddr)| ClusterNode {
-        name: name.clone(),
-        ip: *ip,
-        peer_listen: (*ip, PEER_PORT).into(),
-        client_listen: (*ip, CLIENT_PORT).into(),
-        data: folder.data(name),
-        routes: peers(name),
-    };
-    // In the order of the plan, which is not that of the names.
-    let nodes = names
-        .iter()
-        .filter_map(|name| Some((name, addresses.get(name)?)))
-        .map(node)
-        .collect();
-    Ok((nodes, Arc::new(Bridge::new(network)), Vec::new()))
+    names.iter().zip(listens).map(node).collect()
 }

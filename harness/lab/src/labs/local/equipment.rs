@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::{fs, io};
 
+use testimony_engine::labs::Capability;
 use testimony_engine::power::RuleEffect;
 use testimony_engine::trigger::{EventPattern, NodeEvent};
 use testimony_engine::{DiskRule, FaultKind, NodeName, RunSpec};
@@ -52,7 +53,7 @@ impl Equipment {
     /// Makes ready what the plan's faults need, in the lab that can do them.
     pub(crate) fn of(plan: &RunSpec, folder: &Folder) -> io::Result<Self> {
         let mut equipment = Equipment::default();
-        if !plan.lab_kind().row().has_addresses {
+        if !plan.lab_kind().can(Capability::Disks) {
             return Ok(equipment);
         }
         if plans(plan, |kind| {

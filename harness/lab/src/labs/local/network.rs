@@ -1,20 +1,30 @@
-//! The trait of the network between local nodes: proxies on loopback, or a bridge of namespaces.
+//! The trait of the network between local nodes: proxies on loopback, a bridge of namespaces, or
+//! the supervisor of the box.
 
 pub(crate) mod bridge;
 pub(crate) mod proxies;
+pub(crate) mod supervised;
 
 use std::any::Any;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use testimony_engine::NodeName;
+use tokio::time::{Instant, sleep};
 
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
+use crate::lab::verification::text;
 use crate::link::LinkFault;
 use crate::namespaces::netns::ClientThread;
-use crate::os::process::ReservedPort;
+
+const UNUSED: &str = "no node has connected to another over the links of this lab, so the fault \
+     has no effect: let nodes reach each other at the addresses in `{peers}`, or use --lab netns";
+/// How long a reset waits for a connection. Some nodes open one for each request.
+const CONNECTION_WAIT: Duration = Duration::from_secs(1);
+const LOOK_INTERVAL: Duration = Duration::from_millis(2);
 
 /// How the nodes reach each other. Each fault that it prepares brings its own heal.
 pub(crate) trait Network: Any + Send + Sync {
@@ -35,9 +45,6 @@ pub(crate) trait Network: Any + Send + Sync {
     /// Resets the connections over the fault's links. Without a connection it fails.
     fn reset(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared;
 
-    /// One more port for a node. Where nodes share an address, it is reserved among `ports`.
-    fn extra_port(&self, ports: &mut Vec<ReservedPort>) -> io::Result<u16>;
-
     /// The path of the node's network namespace, if it has one of its own.
     fn space(&self, _node: &NodeName) -> Option<PathBuf> {
         None
@@ -52,4 +59,22 @@ pub(crate) trait Network: Any + Send + Sync {
     fn is_unused(&self) -> bool {
         false
     }
+}
+
+/// Calls `reset` until it has dropped a connection. It returns how many it has dropped.
+fn reset_when_connected<F>(reset: impl Fn() -> F + Send + 'static) -> Prepared
+where
+    F: Future<Output = io::Result<usize>> + Send,
+{
+    Prepared::instant(async move {
+        let deadline = Instant::now() + CONNECTION_WAIT;
+        while Instant::now() < deadline {
+            let dropping = reset();
+            match dropping.await.map_err(text)? {
+                0 => sleep(LOOK_INTERVAL).await,
+                dropped => return Ok(Some(format!("{dropped} connections dropped"))),
+            }
+        }
+        Err("there was no connection to drop".to_owned())
+    })
 }

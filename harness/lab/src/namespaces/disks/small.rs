@@ -1,4 +1,6 @@
 //! Gives a node a disk in memory, which can be made full or read-only at once.
+//!
+//! In the box a data folder is such a disk already, and only the supervisor may remount it.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};
@@ -7,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::fs::statvfs;
 use rustix::mount::{MountFlags, UnmountFlags, mount, mount_remount, unmount};
+use testimony_box::inside;
 
 /// What is written to see whether anything can be. More than is left when a disk is full: what is
 /// measured in whole pages.
@@ -16,6 +19,7 @@ const PROBE: &str = ".testimony-probe";
 const TRIES: u32 = 20;
 /// A size of 0 would mean that there is no limit.
 const PAGE_BYTES: u64 = 4_096;
+const FLAGS: MountFlags = MountFlags::NOSUID.union(MountFlags::NODEV);
 
 /// A file system in memory, mounted over a folder. Dropping it unmounts it; what was in it is gone.
 #[derive(Debug)]
@@ -40,15 +44,16 @@ impl SmallDisk {
     /// # Errors
     /// If there is no such folder, or this process may not mount anything.
     pub fn mount(folder: &Path, bytes: u64) -> io::Result<SmallDisk> {
-        let options = format!("mode=0755,size={bytes}");
-        let options = std::ffi::CString::new(options).map_err(io::Error::other)?;
-        let flags = MountFlags::NOSUID | MountFlags::NODEV;
-        mount("tmpfs", folder, "tmpfs", flags, Some(options.as_c_str()))?;
-        Ok(SmallDisk {
+        let mounts = !inside::is_inside();
+        if mounts {
+            mount("tmpfs", folder, "tmpfs", FLAGS, c"mode=0755")?;
+        }
+        let disk = SmallDisk {
             folder: folder.to_owned(),
             bytes,
-            mounted: AtomicBool::new(true),
-        })
+            mounted: AtomicBool::new(mounts),
+        };
+        disk.remount(bytes, false).map(|()| disk)
     }
 
     /// Where it is.
@@ -63,11 +68,10 @@ impl SmallDisk {
     pub fn fill(&self) -> io::Result<u64> {
         let mut last = io::Error::other("it was not tried");
         for _ in 0..TRIES {
-            let disk = statvfs(&self.folder)?;
-            let used = (disk.f_blocks - disk.f_bfree) * disk.f_frsize;
+            let used = self.used()?;
             // Refused if more is used by now.
             match self
-                .limit(used.max(PAGE_BYTES))
+                .remount(used.max(PAGE_BYTES), false)
                 .and_then(|()| self.obstacle())
             {
                 Ok(Some(Obstacle::Full)) => return Ok(used),
@@ -87,7 +91,7 @@ impl SmallDisk {
     /// # Errors
     /// If nothing can.
     pub fn make_room(&self) -> io::Result<()> {
-        self.limit(self.bytes)?;
+        self.remount(self.bytes, false)?;
         self.expect(None)
     }
 
@@ -96,7 +100,7 @@ impl SmallDisk {
     /// # Errors
     /// If a process has a file open for writing: the kernel does not revoke that.
     pub fn lock(&self) -> io::Result<()> {
-        mount_remount(&self.folder, MountFlags::RDONLY, c"")?;
+        self.remount(self.bytes, true)?;
         self.expect(Some(Obstacle::ReadOnly))
     }
 
@@ -105,7 +109,7 @@ impl SmallDisk {
     /// # Errors
     /// If nothing can.
     pub fn unlock(&self) -> io::Result<()> {
-        mount_remount(&self.folder, MountFlags::NOSUID | MountFlags::NODEV, c"")?;
+        self.remount(self.bytes, false)?;
         self.expect(None)
     }
 
@@ -169,10 +173,21 @@ impl SmallDisk {
         )))
     }
 
-    fn limit(&self, bytes: u64) -> io::Result<()> {
-        let options = std::ffi::CString::new(format!("size={bytes}")).map_err(io::Error::other)?;
-        let flags = MountFlags::NOSUID | MountFlags::NODEV;
-        Ok(mount_remount(&self.folder, flags, options.as_c_str())?)
+    fn used(&self) -> io::Result<u64> {
+        if inside::is_inside() {
+            return Ok(inside::used_bytes(&self.folder)? as u64);
+        }
+        let disk = statvfs(&self.folder)?;
+        Ok((disk.f_blocks - disk.f_bfree) * disk.f_frsize)
+    }
+
+    fn remount(&self, bytes: u64, is_read_only: bool) -> io::Result<()> {
+        if inside::is_inside() {
+            return inside::remount(&self.folder, bytes, is_read_only);
+        }
+        let mut flags = FLAGS;
+        flags.set(MountFlags::RDONLY, is_read_only);
+        Ok(mount_remount(&self.folder, flags, format!("size={bytes}"))?)
     }
 }
 

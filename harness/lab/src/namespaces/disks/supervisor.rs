@@ -18,7 +18,7 @@ use testimony_engine::NodeName;
 use super::volatile::VolatileDisk;
 use super::{SaveCounts, Saves};
 use crate::os::kernel::{self, Decision, StoppedCall};
-use crate::os::seccomp::{WANTS_SHADOW, is_save};
+use crate::os::seccomp::{self, WANTS_SHADOW, is_save};
 
 /// Nothing is due for so long at most.
 const IDLE: Duration = Duration::from_secs(1);
@@ -301,7 +301,7 @@ impl SupervisorThread {
                 }
                 // A signal to this thread makes the listener report an error, once.
                 let call = match flags.contains(PollFlags::IN) {
-                    true => kernel::next_stopped_call(&*listener),
+                    true => seccomp::next_stopped_call(&listener),
                     false => Ok(None),
                 };
                 match call {
@@ -400,7 +400,7 @@ impl AsFd for Process {
 }
 
 fn decide(listener: &OwnedFd, id: u64, decision: Decision) {
-    if let Err(error) = kernel::decide(listener, id, decision) {
+    if let Err(error) = seccomp::decide(listener, id, decision) {
         tracing::warn!(%error, "cannot answer an intercepted save");
     }
 }

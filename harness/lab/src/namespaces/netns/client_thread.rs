@@ -3,16 +3,15 @@
 //! A socket belongs to the namespace of the thread that opens it. Tasks that are spawned here open
 //! theirs here, since the runtime has no other thread.
 
-use std::fs::File;
 use std::io;
-use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::sync::mpsc;
 use std::thread::{self, JoinHandle};
 
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
+
+use crate::os::process::enter_network;
 
 /// The thread; it ends, and its tasks with it, when this is dropped.
 #[derive(Debug)]
@@ -25,13 +24,12 @@ pub(crate) struct ClientThread {
 
 impl ClientThread {
     /// Opens one in the namespace that is found there.
-    pub(super) fn open(space: PathBuf) -> io::Result<Self> {
+    pub(crate) fn open(space: PathBuf) -> io::Result<Self> {
         let (open, closed) = oneshot::channel::<()>();
         let (answer, answered) = mpsc::channel();
         let work = move || {
             let ready = || {
-                let space = File::open(&space)?;
-                move_into_link_name_space(space.as_fd(), Some(LinkNameSpaceType::Network))?;
+                enter_network(&space)?;
                 Builder::new_current_thread().enable_all().build()
             };
             match ready() {

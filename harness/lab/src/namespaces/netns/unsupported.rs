@@ -62,6 +62,10 @@ pub(crate) struct BridgeNetwork(Infallible);
 pub(crate) struct ClientThread(Infallible);
 
 impl ClientThread {
+    pub(crate) fn open(_: PathBuf) -> io::Result<Self> {
+        Err(needs_linux())
+    }
+
     pub(crate) fn tasks(&self) -> &Handle {
         match self.0 {}
     }

@@ -14,6 +14,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use rustix::process::getppid;
+use testimony_box::inside::Host;
 
 use super::system;
 
@@ -54,6 +55,11 @@ impl Entrance {
             format!("cannot execute {}: {error}", program.display()),
         )
     }
+}
+
+/// What stands for a network namespace in the box, which has hosts instead.
+pub(crate) fn path_of_host(host: Host) -> PathBuf {
+    host.0.to_string().into()
 }
 
 /// The parent may have died before this process was bound to it; then nothing would kill it.

@@ -17,6 +17,7 @@ use rustix::thread::{
     LinkNameSpaceType, UnshareFlags, move_into_link_name_space, set_thread_gid, set_thread_groups,
     set_thread_uid,
 };
+use testimony_box::inside::{self, Host};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
@@ -158,8 +159,7 @@ fn children_by_parent(process: u32) -> io::Result<Vec<u32>> {
 /// Goes where the node is to be, and binds this process to the harness.
 pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
     if let Some(path) = &entrance.net {
-        let space = File::open(path)?;
-        move_into_link_name_space(space.as_fd(), Some(LinkNameSpaceType::Network))?;
+        enter_network(path)?;
     }
     if let Some(data) = &entrance.unprivileged
         && rustix::process::geteuid().is_root()
@@ -172,6 +172,16 @@ pub(super) fn enter(entrance: &Entrance) -> io::Result<()> {
         announce_saves()?;
     }
     Ok(())
+}
+
+/// Moves this thread into a network namespace, or onto a [host](super::path_of_host) of the box.
+pub(crate) fn enter_network(path: &Path) -> io::Result<()> {
+    if inside::is_inside() {
+        let number = path.to_string_lossy().parse().map_err(io::Error::other)?;
+        return inside::move_to(Host(number));
+    }
+    let (space, kind) = (File::open(path)?, Some(LinkNameSpaceType::Network));
+    Ok(move_into_link_name_space(space.as_fd(), kind)?)
 }
 
 /// Asks the kernel to kill this process when the thread that started it ends.

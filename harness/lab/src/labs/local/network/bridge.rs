@@ -15,8 +15,6 @@ use crate::lab::packet_faults::{self, PacketLinks, PacketNetwork};
 use crate::link::LinkFault;
 use crate::namespaces::netns::{BridgeNetwork, ClientThread, LinkCounts};
 use crate::namespaces::packets::{Counts, Treatment};
-use crate::os::process::ReservedPort;
-use crate::run::host::EXTRA_PORT;
 
 pub(crate) type Bridge = PacketLinks<BridgeNetwork>;
 
@@ -36,10 +34,6 @@ impl Network for Bridge {
 
     fn reset(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
         packet_faults::reset(self, fault)
-    }
-
-    fn extra_port(&self, _ports: &mut Vec<ReservedPort>) -> io::Result<u16> {
-        Ok(EXTRA_PORT)
     }
 
     fn space(&self, node: &NodeName) -> Option<PathBuf> {

@@ -1,33 +1,25 @@
 //! A network of proxies, one for each link. Probes through the proxies verify each fault.
 
 use std::collections::BTreeMap;
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use testimony_engine::{BoxFuture, Link};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-use super::Network;
+use super::{Network, UNUSED, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::{Seen, text};
-use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, RESEND, Shape, Traffic};
-use crate::os::process::ReservedPort;
+use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, Shape, Traffic};
 
-const UNUSED: &str = "no node has connected to another over the links of this lab, so the fault \
-     has no effect: let nodes reach each other at the addresses in `{peers}`, or use --lab netns, \
-     which also carries UDP";
 /// How long a cut is watched at its start. On a healthy link, a byte takes far less.
 const CUT_WATCH: Duration = Duration::from_millis(30);
 /// How long a byte may take on a healed link, beyond the delay of other faults.
 const PASS_DEADLINE: Duration = Duration::from_secs(2);
 /// A probe that is this much later than it must be has shown enough.
 const LATE_ENOUGH: Duration = Duration::from_secs(1);
-/// How long a reset waits for a connection. Some nodes open one for each request.
-const CONNECTION_WAIT: Duration = Duration::from_secs(1);
-const LOOK_INTERVAL: Duration = Duration::from_millis(2);
 /// The probe of a throttled link is so many times what the link passes at once.
 const THROTTLE_PIECES: u64 = 3;
 
@@ -61,22 +53,13 @@ impl Network for Proxies {
     }
 
     fn reset(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
-        Prepared::instant(async move {
-            let deadline = Instant::now() + CONNECTION_WAIT;
-            while Instant::now() < deadline {
-                let resets = try_join_all(fault.links.iter().map(|link| self.links.reset(link)));
-                let dropped: usize = resets.await.map_err(text)?.iter().sum();
-                if dropped > 0 {
-                    return Ok(Some(format!("{dropped} connections dropped")));
-                }
-                sleep(LOOK_INTERVAL).await;
+        reset_when_connected(move || {
+            let (proxies, fault) = (Arc::clone(&self), Arc::clone(&fault));
+            async move {
+                let resets = fault.links.iter().map(|link| proxies.links.reset(link));
+                Ok(try_join_all(resets).await?.into_iter().sum())
             }
-            Err("there was no connection to drop".to_owned())
         })
-    }
-
-    fn extra_port(&self, ports: &mut Vec<ReservedPort>) -> io::Result<u16> {
-        Ok(ports.push_mut(ReservedPort::new()?).address().port())
     }
 
     fn is_unused(&self) -> bool {
@@ -155,17 +138,12 @@ impl Injection for ProxyShape {
         let ProxyShape(proxies, fault) = &*self;
         Box::pin(async move {
             let Effect { shape, damaged, .. } = fault.effect;
-            let is_lossy = shape == Shape::default();
-            if damaged > 0 {
+            if damaged > 0 || shape == Shape::default() {
                 return Err(UNSUPPORTED.to_owned());
             }
-            if is_lossy && fault.effect.resent() == 0 {
-                return Err("the fault only doubles packets, which TCP hides".to_owned());
-            }
             let probes = proxies.apply_under_probes(fault).await?;
-            match is_lossy {
-                _ if probes.is_empty() => Err(ALL_CUT.to_owned()),
-                true => proxies.verify_losses(probes).await,
+            match probes.is_empty() {
+                true => Err(ALL_CUT.to_owned()),
                 false => proxies.verify_delay(shape, probes).await,
             }
         })
@@ -208,10 +186,8 @@ impl Proxies {
     }
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
-        effects.into_iter().try_for_each(|(link, effect)| {
-            self.links.set(&link, effect.shape).map_err(text)?;
-            self.links.lose(&link, effect.resent()).map_err(text)
-        })
+        let set = |(link, effect): (Link, Effect)| self.links.set(&link, effect.shape);
+        effects.into_iter().try_for_each(set).map_err(text)
     }
 
     /// Verified when the probes take as long as they must.
@@ -239,21 +215,6 @@ impl Proxies {
             Some(took) => Ok(Some(format!("probes took {took} ms or more"))),
             None => Err("no probe came through within the deadline".to_owned()),
         }
-    }
-
-    /// Verified when a byte of every probe has had to wait for its retransmission.
-    async fn verify_losses(&self, probes: Probes) -> Seen {
-        let held = probes.into_iter().map(|(link, mut probe)| async move {
-            loop {
-                probe.send(1).await.map_err(text)?;
-                let patience = self.faults.on(&link).shape.delay + RESEND / 2;
-                if probe.hear(1, patience).await.is_none() {
-                    return Ok::<_, String>(());
-                }
-            }
-        });
-        let held = try_join_all(held).await?.len();
-        Ok(Some(format!("a loss held up a probe on {held} links")))
     }
 
     /// Waits until the waiting byte or a new one crosses the link, unless another fault cuts it.

@@ -1,0 +1,300 @@
+//! UDP, carried by Unix datagram sockets.
+//!
+//! The supervisor takes each datagram out of the sender's call, leads it over its link, and writes
+//! it to the receiver through a *feed*: a socket of its own that is connected to the receiver's. It
+//! remembers the senders in the same order, and tells each in the call that reads the datagram.
+
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
+
+use libc::{SYS_recvfrom, SYS_recvmmsg, SYS_recvmsg, SYS_sendmmsg, SYS_sendmsg, SYS_sendto};
+use rustix::event::PollFlags;
+use rustix::io::{Errno, Result};
+use rustix::net::{self, AddressFamily, SendFlags, SocketAddrUnix, SocketType, sockopt};
+
+use super::address::{self, Slot};
+use super::buffer::BUFFER_BYTES;
+use super::links::{Departure, nanos};
+use super::socket::{is_closed, name};
+use super::{Network, is_link};
+use crate::clocks::{NEVER, SECOND};
+use crate::kernel::register;
+use crate::machine::Machine;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::descriptor::Descriptor;
+use crate::terms::requests::Host;
+use crate::waiting::streams::{self, flags, may_block, wait_for};
+
+/// The most that fits into an IPv4 packet.
+const PAYLOAD_BYTES_MAX: usize = 65_507;
+/// The offset of `msg_len` in a `struct mmsghdr`.
+const LENGTH_AT: u64 = 56;
+/// A throttled link drops a datagram that it could not carry within this time after its delay.
+const QUEUE_TIME: u64 = SECOND;
+
+/// What a UDP socket has beside its address.
+pub(super) struct Mailbox {
+    feed: OwnedFd,
+    /// The senders of its unread datagrams. `None` stands for the error of a refused datagram.
+    senders: VecDeque<Option<SocketAddr>>,
+    /// The only address that it talks to, if it is connected.
+    pub(super) partner: Option<SocketAddr>,
+}
+
+/// A datagram on its link.
+pub(super) struct Datagram {
+    departure: Departure,
+    lateness: u64,
+    letter: Letter,
+}
+
+#[derive(Clone)]
+struct Letter {
+    /// The index of the sending socket.
+    sender: usize,
+    from: SocketAddr,
+    to: SocketAddr,
+    bytes: Vec<u8>,
+}
+
+impl Mailbox {
+    /// Connects a new feed and the named socket with this index to each other. Linux then limits
+    /// the unread datagrams by the feed's buffer, and not by a setting of the machine.
+    fn of(file: &Descriptor, index: usize) -> Result<Self> {
+        let feed = net::socket(AddressFamily::UNIX, SocketType::DGRAM, None)?;
+        let feed_name = SocketAddrUnix::new_abstract_name(format!("feed {index}").as_bytes())?;
+        net::bind(&feed, &feed_name)?;
+        sockopt::set_socket_send_buffer_size(&feed, BUFFER_BYTES)?;
+        net::connect(&feed, &name(index)?)?;
+        net::connect(file, &feed_name)?;
+        Ok(Mailbox {
+            feed,
+            senders: VecDeque::new(),
+            partner: None,
+        })
+    }
+
+    /// A full socket drops the datagram.
+    fn put(&mut self, from: Option<SocketAddr>, bytes: &[u8]) {
+        if net::send(&self.feed, bytes, SendFlags::DONTWAIT | SendFlags::NOSIGNAL).is_ok() {
+            self.senders.push_back(from);
+        }
+    }
+}
+
+impl Network {
+    /// The index of the UDP socket that a descriptor stands for, if it does.
+    pub(crate) fn udp(&self, descriptor: &Descriptor) -> Option<usize> {
+        self.index(descriptor).filter(|it| self.sockets[*it].is_udp)
+    }
+
+    /// Prepares a new UDP socket. Each feed takes a descriptor, so those of closed sockets go.
+    pub(super) fn open_mailbox(&mut self, file: &Descriptor, index: usize) -> Result<()> {
+        let is_open = |index: usize| is_closed(index, &self.sockets[index]) != Ok(true);
+        self.mailboxes.retain(|index, _| is_open(*index));
+        self.sockets[index].take_name(file, index)?;
+        self.mailboxes.insert(index, Mailbox::of(file, index)?);
+        Ok(())
+    }
+
+    pub(super) fn connect_datagrams(
+        &mut self,
+        call: &Call,
+        on: &Descriptor,
+        index: usize,
+    ) -> Answer {
+        let [family] = call.thread.read(call.args[1], 1)?[..] else {
+            return Err(Errno::INVAL);
+        };
+        let mut partner = None;
+        if i32::from(family) != libc::AF_UNSPEC {
+            let asked = address::read(call, call.args[1], call.int(2))?;
+            let [from, to] = self.address_letter(on, index, asked)?.0;
+            (self.sockets[index].local, partner) = (Some(from), Some(to));
+        }
+        self.mailbox(index)?.partner = partner;
+        Reply::DONE
+    }
+
+    /// The `write` and `send` families. `sendmmsg` sends its first message only, as it may.
+    pub(crate) fn send_datagram(
+        &mut self,
+        machine: &mut Machine,
+        call: &Call,
+        (on, index): (&Descriptor, usize),
+    ) -> Answer {
+        let [place, length] = match call.number {
+            SYS_sendto => [call.args[4], call.args[5]],
+            SYS_sendmmsg if call.int(2) == 0 => return Reply::DONE,
+            SYS_sendmsg | SYS_sendmmsg => call.thread.words(call.args[1])?,
+            _ => [0, 0],
+        };
+        let asked = match place {
+            0 => self.mailbox(index)?.partner.ok_or(Errno::DESTADDRREQ)?,
+            _ => address::read(call, place, crate::kernel::int(length))?,
+        };
+        let (bytes, total) = streams::outgoing(machine, call)?;
+        if total > PAYLOAD_BYTES_MAX {
+            return Err(Errno::MSGSIZE);
+        }
+        let ([from, to], host) = self.address_letter(on, index, asked)?;
+        let letter = Letter {
+            sender: index,
+            from,
+            to,
+            bytes,
+        };
+        self.post(&letter, host, machine.moment)?;
+        count_message(call, (total as u64).cast_signed())
+    }
+
+    /// The `read` and `recv` families. `recvmmsg` takes one message, as it may.
+    pub(crate) fn receive_datagram(
+        &mut self,
+        machine: &mut Machine,
+        call: &mut Call,
+        (on, index): (Rc<Descriptor>, usize),
+    ) -> Answer {
+        let Some(sender) = self.mailbox(index)?.senders.front().copied() else {
+            return match may_block(call, &on)? {
+                true if self.sockets[index].shut_read => Reply::DONE,
+                true => wait_for(machine, call, on, PollFlags::IN),
+                false => Err(Errno::AGAIN),
+            };
+        };
+        let slot = match call.number {
+            SYS_recvfrom => Slot::of(call, call.args[4], call.args[5])?,
+            SYS_recvmsg | SYS_recvmmsg => {
+                let [place] = call.thread.words(call.args[1])?;
+                Slot::of(call, place, call.args[1] + 8)?
+            }
+            _ => None,
+        };
+        let [number, header, ..] = call.args;
+        let received = match call.number {
+            SYS_recvmmsg => {
+                let flags = register(flags(call) & !libc::MSG_WAITFORONE);
+                machine.execute_as(call, SYS_recvmsg, &[number, header, flags])
+            }
+            _ => machine.execute(call),
+        };
+        // A bad buffer loses the datagram too.
+        if flags(call) & libc::MSG_PEEK == 0 && matches!(received, Ok(_) | Err(Errno::FAULT)) {
+            self.mailbox(index)?.senders.pop_front();
+        }
+        let (received, sender) = (received?, sender.ok_or(Errno::CONNREFUSED)?);
+        address::write(call, slot, sender, self.sockets[index].is_v6)?;
+        count_message(call, received)
+    }
+
+    /// The two addresses of a datagram to the `asked` one, and the host that it goes to. A socket
+    /// without a port gets one.
+    fn address_letter(
+        &mut self,
+        on: &Descriptor,
+        index: usize,
+        asked: SocketAddr,
+    ) -> Result<([SocketAddr; 2], Host)> {
+        let socket = &self.sockets[index];
+        let (host, is_v6) = (socket.host, socket.is_v6);
+        let to = self.hosts.destination(asked)?;
+        if socket.local.is_none() {
+            self.bind_to(on, index, address::nowhere(is_v6))?;
+        }
+        let from = address::source(host, self.sockets[index].local, to, || 0);
+        Ok(([from, to], self.hosts.of(host, to, true)))
+    }
+
+    fn post(&mut self, letter: &Letter, to: Host, now: u64) -> Result<()> {
+        let route = (self.sockets[letter.sender].host, to);
+        if !is_link(route) {
+            return self.hand_over(letter, to);
+        }
+        self.links.note_use(route);
+        let departure = self.links.depart(route, &letter.bytes, now);
+        let flaws = self.links.conditions(route).flaws;
+        // The departure has drawn from this very moment.
+        let mut share = self.links.chance_at(route, now + 1);
+        let mut happens = |percent: u32| share() * 100.0 < f64::from(percent);
+        let copies = u32::from(!happens(flaws.lost)) << u32::from(happens(flaws.doubled));
+        for _ in 0..copies {
+            let lateness = nanos(flaws.lateness) * u64::from(happens(flaws.late));
+            self.datagrams.push(Datagram {
+                departure,
+                lateness,
+                letter: letter.clone(),
+            });
+        }
+        Ok(())
+    }
+
+    /// Delivers the datagrams that are due, and drops those on a cut link. Returns when more will
+    /// be due.
+    pub(super) fn carry_datagrams(&mut self, now: u64) -> Result<u64> {
+        let (mut next, mut held_up) = (NEVER, Vec::new());
+        for datagram in std::mem::take(&mut self.datagrams) {
+            let Datagram { departure, .. } = &datagram;
+            let due = self.links.due_after(departure, datagram.lateness);
+            let conditions = self.links.conditions(departure.route);
+            let patience = nanos(conditions.delay + conditions.jitter) + datagram.lateness;
+            if due > departure.at + patience + QUEUE_TIME {
+                continue;
+            }
+            if due <= now && !held_up.contains(&departure.route) {
+                self.links
+                    .cross(departure, datagram.letter.bytes.len(), now);
+                self.hand_over(&datagram.letter, departure.route.1)?;
+                continue;
+            }
+            // Only a late datagram is overtaken.
+            if !held_up.contains(&departure.route) {
+                next = next.min(due);
+                held_up.extend((datagram.lateness == 0).then_some(departure.route));
+            }
+            self.datagrams.push(datagram);
+        }
+        Ok(next)
+    }
+
+    fn hand_over(&mut self, letter: &Letter, host: Host) -> Result<()> {
+        let port = self.hosts.port(host, letter.to.port(), true);
+        self.forget_closed(port)?;
+        let bound = self.bound.get(&port).into_iter().flatten().copied();
+        let listens = |index: &usize| {
+            let partner = self.mailboxes.get(index).and_then(|it| it.partner);
+            self.sockets[*index].covers(letter.to.ip())
+                && partner.is_none_or(|it| it == letter.from)
+        };
+        let is_vague = |index: &usize| {
+            let partner = self.mailboxes.get(index).and_then(|it| it.partner);
+            let local = self.sockets[*index].local;
+            (partner.is_none(), local.map(|it| it.ip().is_unspecified()))
+        };
+        match bound.filter(listens).min_by_key(is_vague) {
+            Some(index) => self.mailbox(index)?.put(Some(letter.from), &letter.bytes),
+            // Only a connected socket hears that the port is closed; see udp(7).
+            None => {
+                let sender = self.mailboxes.get_mut(&letter.sender);
+                let sender = sender.filter(|it| it.partner == Some(letter.to));
+                sender.into_iter().for_each(|it| it.put(None, &[]));
+            }
+        }
+        Ok(())
+    }
+
+    fn mailbox(&mut self, index: usize) -> Result<&mut Mailbox> {
+        self.mailboxes.get_mut(&index).ok_or(Errno::BADF)
+    }
+}
+
+/// Answers a call that has passed one message of so many bytes.
+fn count_message(call: &Call, bytes: i64) -> Answer {
+    if !matches!(call.number, SYS_recvmmsg | SYS_sendmmsg) {
+        return Ok(Reply::Value(bytes));
+    }
+    let length = &bytes.to_le_bytes()[..4];
+    call.thread.write(call.args[1] + LENGTH_AT, length)?;
+    Reply::count(1)
+}

@@ -1,0 +1,307 @@
+//! Carries the connections between two hosts over their links.
+//!
+//! Such a connection is two: each program's socket is connected to an *end* that the supervisor
+//! holds. What an end reads waits in a queue until its link lets it cross, and the other end then
+//! writes it. A shutdown, a close and a reset travel the same way.
+//!
+//! A connection that is open when a cut comes stays open, and delivers after the heal. One that is
+//! attempted during a cut reaches no listener. It is reset at the heal, so that its owner tries
+//! again at once.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::mem::MaybeUninit;
+use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
+use std::rc::Rc;
+
+use rustix::event::{PollFlags, Timespec, epoll};
+use rustix::io::{Errno, Result};
+use rustix::net::{self, AddressFamily, RecvFlags, Shutdown, SocketAddrUnix, SocketType};
+
+use super::links::Departure;
+use super::socket::Socket;
+use super::{Network, buffer};
+use crate::clocks::{MILLISECOND, NEVER};
+use crate::kernel::size;
+use crate::machine::descriptor::Descriptor;
+use crate::terms::requests::{Host, Route};
+
+/// A link holds so many bytes of a connection. Then the sender has to wait, as for a full socket.
+const QUEUE_BYTES: usize = 256 * 1024;
+const READ_BYTES: usize = 16 * 1024;
+const EVENTS_MAX: usize = 256;
+/// How soon a receiver that took no more is offered its bytes again.
+const RETRY: u64 = MILLISECOND;
+
+pub(super) struct Relay {
+    /// Programs connect to this in place of a listener on another host.
+    entrance: OwnedFd,
+    /// Tells which ends have something new to read.
+    epoll: OwnedFd,
+    /// By the indexes of their sockets.
+    ends: BTreeMap<usize, End>,
+    /// The ends with a queue, or with bytes that they had no room for.
+    busy: BTreeSet<usize>,
+    buffer: Vec<u8>,
+}
+
+struct End {
+    file: Rc<Descriptor>,
+    /// The link of the bytes that it reads.
+    route: Route,
+    /// Whether its program opened the connection.
+    is_client: bool,
+    /// None if the connection was attempted during a cut.
+    other: Option<usize>,
+    queue: VecDeque<(Departure, Load)>,
+    queued_bytes: usize,
+    has_unread: bool,
+    /// Whether it has read the end of the stream.
+    is_shut: bool,
+}
+
+enum Load {
+    Bytes(Vec<u8>),
+    Shutdown,
+    Close,
+    Reset,
+}
+
+impl Relay {
+    pub(super) fn new() -> Result<Self> {
+        let entrance = stream_socket()?;
+        net::bind(&entrance, &entrance_name()?)?;
+        net::listen(&entrance, 1)?;
+        Ok(Relay {
+            entrance,
+            epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
+            ends: BTreeMap::new(),
+            busy: BTreeSet::new(),
+            buffer: vec![0; READ_BYTES],
+        })
+    }
+
+    fn add(&mut self, index: usize, end: End) -> Result<()> {
+        if end.other.is_some() {
+            let events = epoll::EventFlags::IN | epoll::EventFlags::RDHUP | epoll::EventFlags::ET;
+            let data = epoll::EventData::new_u64(index as u64);
+            epoll::add(&self.epoll, &end.file, data, events)?;
+        }
+        self.ends.insert(index, end);
+        Ok(())
+    }
+
+    /// The ends that have something new, each with whether its program has stopped sending.
+    fn news(&self) -> Result<BTreeMap<usize, bool>> {
+        let (mut news, mut room) = (BTreeMap::new(), [MaybeUninit::uninit(); EVENTS_MAX]);
+        while !self.ends.is_empty() {
+            let (events, rest) = epoll::wait(&self.epoll, &mut room, Some(&Timespec::default()))?;
+            for epoll::Event { flags, data } in events.iter().copied() {
+                news.insert(size(data.u64()), flags != epoll::EventFlags::IN);
+            }
+            if !rest.is_empty() {
+                break;
+            }
+        }
+        Ok(news)
+    }
+}
+
+impl End {
+    fn new(file: Rc<Descriptor>, route: Route, is_client: bool, other: Option<usize>) -> Self {
+        End {
+            file,
+            route,
+            is_client,
+            other,
+            queue: VecDeque::new(),
+            queued_bytes: 0,
+            has_unread: false,
+            is_shut: false,
+        }
+    }
+}
+
+impl Network {
+    /// Connects the socket with this index to a `server` on another host.
+    pub(super) fn connect_over_link(
+        &mut self,
+        (on, index): (&Descriptor, usize),
+        [client, server]: [SocketAddr; 2],
+        to: Host,
+        chance: impl FnMut() -> u64,
+    ) -> Result<()> {
+        let from = self.sockets[index].host;
+        self.links.note_use((from, to));
+        let (mut far, near) = (None, self.sockets.len());
+        if !self.links.is_severed((from, to)) {
+            let file = Rc::new(Descriptor::of(stream_socket()?)?);
+            self.sockets.extend([Socket::on(to), Socket::on(from)]);
+            let dialled = self.sockets[near + 1].take_name(&file, near + 1);
+            dialled
+                .and_then(|()| {
+                    self.connect_directly((&file, near + 1), [client, server], to, chance)
+                })
+                .inspect_err(|_| self.sockets.truncate(near))?;
+            far = Some(file);
+        } else {
+            self.sockets.push(Socket::on(to));
+        }
+        net::connect(on, &entrance_name()?)?;
+        let file = Rc::new(Descriptor::of(net::accept(&self.relay.entrance)?)?);
+        (self.sockets[near].local, self.sockets[near].peer) = (Some(server), Some(index));
+        (self.sockets[index].local, self.sockets[index].peer) = (Some(client), Some(near));
+        self.hold(&file, near)?;
+        let other = far.as_ref().map(|_| near + 1);
+        self.relay
+            .add(near, End::new(file, (from, to), true, other))?;
+        far.map_or(Ok(()), |file| {
+            self.hold(&file, near + 1)?;
+            let end = End::new(file, (to, from), false, Some(near));
+            self.relay.add(near + 1, end)
+        })
+    }
+
+    /// Resets the connections that were opened over these links, and returns how many there were.
+    pub(crate) fn reset(&mut self, routes: &[Route]) -> usize {
+        let ends = self.relay.ends.iter();
+        let opened = ends.filter(|(_, end)| end.is_client && routes.contains(&end.route));
+        let opened = Vec::from_iter(opened.map(|(index, _)| *index));
+        opened.iter().for_each(|index| self.hang_up(*index, true));
+        opened.len()
+    }
+
+    /// Resets the connections that were attempted during a cut that is now over.
+    pub(super) fn reset_the_stranded(&mut self) {
+        let is_free = |end: &End| end.other.is_none() && !self.links.is_severed(end.route);
+        let free = self.relay.ends.iter().filter(|(_, end)| is_free(end));
+        for index in Vec::from_iter(free.map(|(index, _)| *index)) {
+            self.hang_up(index, true);
+        }
+    }
+
+    /// Takes in what programs have sent, and delivers what is due. Returns when more will be due.
+    pub(super) fn carry_connections(&mut self, now: u64) -> Result<u64> {
+        for (index, has_stopped) in self.relay.news()? {
+            self.take_in(index, has_stopped, now)?;
+        }
+        // The oldest go first, so that connections share a throttled link.
+        let first = |index: &usize| Some((self.relay.ends.get(index)?.queue.front()?.0.at, *index));
+        let busy = BTreeSet::from_iter(self.relay.busy.iter().filter_map(first));
+        let mut next = NEVER;
+        for (_, index) in busy {
+            next = next.min(self.deliver(index, now));
+            let Some(end) = self.relay.ends.get(&index) else {
+                continue;
+            };
+            if end.has_unread && end.queued_bytes < QUEUE_BYTES {
+                self.take_in(index, true, now)?;
+                next = now;
+            } else if end.queue.is_empty() {
+                self.relay.busy.remove(&index);
+            }
+        }
+        Ok(next)
+    }
+
+    /// Reads into an end's queue. A short read has emptied the socket, unless its stream `may_end`.
+    fn take_in(&mut self, index: usize, may_end: bool, now: u64) -> Result<()> {
+        while let Some(end) = self.relay.ends.get_mut(&index) {
+            end.has_unread = end.queued_bytes >= QUEUE_BYTES;
+            if end.has_unread {
+                break;
+            }
+            let buffer = &mut self.relay.buffer[..];
+            let length = match net::recv(&end.file, &mut *buffer, RecvFlags::DONTWAIT) {
+                Err(Errno::AGAIN) => break,
+                Ok((length @ 1.., _)) => length,
+                read => return self.take_in_the_end(index, read.is_err(), now),
+            };
+            let bytes = buffer[..length].to_vec();
+            let departure = self.links.depart(end.route, &bytes, now);
+            end.queue.push_back((departure, Load::Bytes(bytes)));
+            end.queued_bytes += length;
+            self.relay.busy.insert(index);
+            if length < READ_BYTES && !may_end {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn take_in_the_end(&mut self, index: usize, has_failed: bool, now: u64) -> Result<()> {
+        let file = Rc::clone(&self.relay.ends.get(&index).ok_or(Errno::BADF)?.file);
+        let events = self.look_at(index, &file)?;
+        let end = self.relay.ends.get_mut(&index).ok_or(Errno::BADF)?;
+        let load = match std::mem::replace(&mut end.is_shut, true) {
+            _ if has_failed || self.sockets[index].is_reset => Load::Reset,
+            _ if events.contains(PollFlags::HUP) => Load::Close,
+            true => return Ok(()),
+            false => Load::Shutdown,
+        };
+        let departure = self.links.depart(end.route, &[], now);
+        end.queue.push_back((departure, load));
+        self.relay.busy.insert(index);
+        Ok(())
+    }
+
+    /// Has the other end write as much of an end's queue as is due. Returns when to go on.
+    fn deliver(&mut self, index: usize, now: u64) -> u64 {
+        let other = self.relay.ends.get(&index).and_then(|end| end.other);
+        let out = other.and_then(|it| Some((it, Rc::clone(&self.relay.ends.get(&it)?.file))));
+        while let Some(((other, out), end)) = out.as_ref().zip(self.relay.ends.get_mut(&index))
+            && let Some((departure, load)) = end.queue.front_mut()
+        {
+            let due = self.links.due(departure);
+            match load {
+                _ if due > now => return due,
+                Load::Bytes(bytes) => {
+                    let offered = bytes.len().min(self.links.room(end.route));
+                    // The close of a receiver that is gone is on its way back.
+                    let taken = buffer::send(out, &bytes[..offered]).unwrap_or(offered);
+                    if taken == 0 {
+                        return now + RETRY;
+                    }
+                    self.links.cross(departure, taken, now);
+                    end.queued_bytes -= taken;
+                    bytes.drain(..taken);
+                    if !bytes.is_empty() {
+                        continue;
+                    }
+                }
+                Load::Shutdown => {
+                    self.sockets[*other].shut_write = true;
+                    let _ = net::shutdown(out, Shutdown::Write);
+                }
+                Load::Close | Load::Reset => {
+                    let is_reset = matches!(load, Load::Reset);
+                    self.hang_up(index, is_reset);
+                    break;
+                }
+            }
+            end.queue.pop_front();
+        }
+        NEVER
+    }
+
+    /// Closes both ends of a connection.
+    fn hang_up(&mut self, index: usize, is_reset: bool) {
+        let other = self.relay.ends.get(&index).and_then(|end| end.other);
+        for index in [index].into_iter().chain(other) {
+            if is_reset {
+                self.sockets[index].options.abort();
+            }
+            self.relay.busy.remove(&index);
+            self.relay.ends.remove(&index);
+        }
+    }
+}
+
+fn stream_socket() -> Result<OwnedFd> {
+    let flags = net::SocketFlags::NONBLOCK | net::SocketFlags::CLOEXEC;
+    net::socket_with(AddressFamily::UNIX, SocketType::STREAM, flags, None)
+}
+
+fn entrance_name() -> Result<SocketAddrUnix> {
+    SocketAddrUnix::new_abstract_name(b"relay")
+}

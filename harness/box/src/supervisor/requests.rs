@@ -1,0 +1,59 @@
+//! Answers the requests of programs in the box.
+
+use std::rc::Rc;
+
+use rustix::io::Errno;
+
+use super::Supervisor;
+use crate::kernel::size;
+use crate::kernel::tracee::Tracee;
+use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::thread::Interceptor;
+use crate::processes::inquiries;
+use crate::sandbox::mounts;
+use crate::terms::requests::Request;
+use crate::waiting::interceptions;
+
+/// Room for the conditions of every link among 250 hosts.
+const REQUEST_BYTES_MAX: usize = 32 << 20;
+
+impl Supervisor {
+    pub(super) fn answer_request(&mut self, call: &Call) -> Answer {
+        let length = Some(size(call.args[1])).filter(|it| *it <= REQUEST_BYTES_MAX);
+        let length = length.ok_or(Errno::TOOBIG)?;
+        let request = serde_json::from_slice(&call.thread.read(call.args[0], length)?);
+        let (machine, network) = (&mut self.machine, &mut self.network);
+        match request.map_err(|_| Errno::INVAL)? {
+            Request::Skew {
+                process,
+                jump_ms,
+                drift_ppm,
+            } => {
+                let process = Tracee(process.cast_signed());
+                return inquiries::skew(machine, process, jump_ms, drift_ppm);
+            }
+            Request::MoveTo(host) => machine.thread(call.thread)?.host = host,
+            Request::SetLinks(links) => network.set_links(links),
+            Request::Reset(links) => return Reply::count(network.reset(&links)),
+            Request::Count(what, links) => return Reply::count(network.links.count(what, &links)),
+            Request::WatchLinks { socket } => {
+                let socket = machine.descriptor(call, socket)?;
+                network.links.watcher.begin(socket, machine.moment);
+            }
+            Request::AnnounceSends => network.links.watcher.hears_sends = true,
+            Request::Intercept { socket, calls } => {
+                let socket = machine.descriptor(call, socket)?;
+                let interceptor = Rc::new(Interceptor { socket, calls });
+                machine.process(call.process)?.interceptor = Some(interceptor);
+            }
+            Request::Decide { id, error } => interceptions::decide(machine, id, error),
+            Request::Remount {
+                folder,
+                bytes,
+                is_read_only,
+            } => mounts::remount(&folder, bytes, is_read_only)?,
+            Request::UsedBytes(folder) => return Reply::count(size(mounts::used_bytes(&folder)?)),
+        }
+        Reply::DONE
+    }
+}

@@ -1,0 +1,59 @@
+//! Finds out whether a thread only waits in a loop for another thread's write to memory.
+//!
+//! Such a thread makes no call, so it has to be interrupted in real time. But every round of its
+//! loop is the same, so it can be brought to the same instruction in every run. Go's sweeper waits
+//! like that, several times in a run of etcd.
+
+use rustix::io::Result;
+
+use crate::kernel::tracee::{Registers, Stop, Tracee};
+use crate::machine::Machine;
+
+/// Room for two rounds of a loop. A step takes as long as a system call does.
+const STEPS_MAX: usize = 2_000;
+
+/// What a thread was found to do.
+pub(super) enum Activity {
+    /// It waits in a loop, and now stands at the place of that loop that is the same in every run.
+    Spins,
+    Computes,
+    /// It has stopped for another reason meanwhile.
+    Stopped(Stop),
+}
+
+type State = [u64; 18];
+
+/// Steps through a thread's next instructions. It spins if its registers go twice through the same
+/// round. No program can tell that it was stepped.
+pub(super) fn examine(machine: &mut Machine, thread: Tracee) -> Result<Activity> {
+    let (mut states, mut goal) = (Vec::<State>::new(), None);
+    while goal.is_some() && states.len() < 2 * STEPS_MAX || states.len() < STEPS_MAX {
+        thread.step_instruction()?;
+        match machine.await_stop(thread) {
+            Stop::Signal(libc::SIGTRAP) => {}
+            stop => return Ok(Activity::Stopped(stop)),
+        }
+        let state = state_of(&thread.registers()?);
+        if goal.is_none() && states.first() == Some(&state) {
+            goal = round_of(&states).and_then(|round| round.iter().min().copied());
+        }
+        if goal == Some(state) {
+            return Ok(Activity::Spins);
+        }
+        states.push(state);
+    }
+    Ok(Activity::Computes)
+}
+
+/// The first half of the states, if the second repeats it.
+fn round_of(states: &[State]) -> Option<&[State]> {
+    let (first, second) = states.split_at(states.len() / 2);
+    (first == second).then_some(first)
+}
+
+fn state_of(it: &Registers) -> State {
+    [
+        it.rip, it.rsp, it.rbp, it.rax, it.rbx, it.rcx, it.rdx, it.rsi, it.rdi, it.r8, it.r9,
+        it.r10, it.r11, it.r12, it.r13, it.r14, it.r15, it.eflags,
+    ]
+}

@@ -1,0 +1,139 @@
+//! What a program in the box can ask of the supervisor, and what the supervisor tells it.
+
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use testimony_engine::Flaws;
+use testimony_engine::trigger::Form;
+
+/// A machine of the box's network. Every thread is on one, at first on that of its parent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Host(pub u8);
+
+impl Host {
+    /// The host of the order's command. No link leads to it, so it reaches every other one.
+    pub const FIRST: Host = Host(254);
+
+    /// Its address, if the order gives hosts [addresses](super::Order::has_addresses).
+    pub const fn address(self) -> Ipv4Addr {
+        Ipv4Addr::new(10, 99, 0, self.0)
+    }
+}
+
+impl Default for Host {
+    fn default() -> Self {
+        Host::FIRST
+    }
+}
+
+/// One direction between two hosts: the sender, and the receiver.
+pub type Route = (Host, Host);
+
+/// What a link does to the bytes that cross it. The default is a healthy link.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Conditions {
+    /// Nothing crosses. The bytes of connections wait, and datagrams are lost.
+    pub cut: bool,
+    /// Everything arrives at least so much later.
+    pub delay: Duration,
+    /// Up to so much is added to the delay. The order is kept.
+    pub jitter: Duration,
+    /// No more than so many bytes cross in a second.
+    pub bytes_per_second: Option<u64>,
+    /// Which datagrams are lost, doubled or late. A lost or late packet holds up a connection.
+    pub flaws: Flaws,
+}
+
+/// What can be counted on links, since the start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Count {
+    /// The connections that were attempted, and the datagrams that were sent.
+    Uses,
+    /// The bytes that have reached the links.
+    Sent,
+    /// The bytes that have crossed them.
+    Crossed,
+}
+
+/// Something that has happened on a link. Times count from the request to watch.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Traffic {
+    /// Bytes have reached the link, whether they will cross it or not.
+    Sent {
+        /// The link.
+        route: Route,
+        /// How many they are.
+        bytes: usize,
+        /// What they look like.
+        form: Form,
+    },
+    /// Bytes have crossed the link.
+    Crossed {
+        /// The link.
+        route: Route,
+        /// When they reached it.
+        sent: Duration,
+        /// When they left it.
+        arrived: Duration,
+    },
+}
+
+/// A system call that is to wait for a decision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Interception {
+    /// Its number.
+    pub number: i64,
+    /// If present, it waits only if the argument at this index has any of these bits.
+    pub only_with: Option<(usize, u64)>,
+}
+
+/// A system call that waits for a decision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Intercepted {
+    /// The supervisor's name for it.
+    pub id: u64,
+    /// The thread that made it.
+    pub thread: u32,
+    /// Its number.
+    pub number: i64,
+    /// Its arguments.
+    pub arguments: [u64; 6],
+}
+
+/// A request. The functions of `inside` say what each means. Its answer is one number.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum Request {
+    Skew {
+        process: u32,
+        jump_ms: i64,
+        drift_ppm: i64,
+    },
+    MoveTo(Host),
+    SetLinks(Vec<(Route, Conditions)>),
+    Reset(Vec<Route>),
+    Count(Count, Vec<Route>),
+    WatchLinks {
+        socket: i32,
+    },
+    AnnounceSends,
+    Intercept {
+        socket: i32,
+        calls: Vec<Interception>,
+    },
+    Decide {
+        id: u64,
+        error: Option<i32>,
+    },
+    Remount {
+        folder: PathBuf,
+        bytes: u64,
+        is_read_only: bool,
+    },
+    UsedBytes(PathBuf),
+}

@@ -1,0 +1,142 @@
+//! Shrinks the plan of a run on real programs, in virtual or in real time.
+//!
+//! Every try is a whole run, in which a race may not happen again. So the likely cuts come first,
+//! and when none shows the finding they are all tried more often. The virtual lab then goes on with
+//! single operations, as the simulator does. The finding's rate among interleavings decides how
+//! often each of those plans is tried.
+
+use std::time::Duration;
+
+use anyhow::anyhow;
+use testimony_engine::finding::FindingKind;
+use testimony_engine::shrink::{Shrinker, likely_cuts};
+use testimony_engine::{Plan, RunSpec};
+
+use super::tries::Tries;
+use super::{Allowance, Shrunk, Size, conclude, end_of_finding, guesses, told};
+use crate::files::disk;
+use crate::files::run_folder::RunFolder;
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::args::ShrinkArguments;
+use crate::shell::failure::Failure;
+use crate::shell::{interrupts, terminal};
+
+const WITHIN: Duration = Duration::from_secs(600);
+/// How often each likely cut is tried, round by round. A round in real time takes minutes.
+const VIRTUAL_ROUNDS: [u64; 4] = [1, 2, 4, 8];
+const REAL_ROUNDS: [u64; 2] = [1, 2];
+/// The rate is measured until so many interleavings have shown the finding, or so many have run.
+const HITS: u64 = 3;
+const SAMPLES: u64 = 20;
+/// A plan is tried often enough to show the finding twice, if it keeps the rate.
+const EXPECTED_HITS: u64 = 2;
+
+pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Shrunk, Failure> {
+    let allowance = Allowance::new(arguments, WITHIN);
+    let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
+    let nothing = || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
+    let signature = judged.report().signature().ok_or_else(nothing)?;
+    let (before, is_virtual) = (size_of(&judged), judged.plan().lab_kind().row().repeatable);
+    let start = resumed(earlier, &signature, arguments).unwrap_or(judged);
+    let mut tries = Tries::new(arguments, earlier, start, allowance)?;
+    let mut remark = String::new();
+    if is_virtual {
+        cut(&mut tries, &VIRTUAL_ROUNDS)?;
+        remark = shrink_operations(&mut tries)?;
+    } else {
+        terminal::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
+        cut(&mut tries, &REAL_ROUNDS)?;
+    }
+    let after = size_of(&tries.best);
+    let text = tries.allowance.summary(&signature, &before, &after) + &remark;
+    if !tries.has_shrunk {
+        return Ok(told(text, &tries.best));
+    }
+    if !is_virtual || interrupts::count() > 0 {
+        tries.best.write();
+        tries.best_folder()?.point_latest_here(&arguments.out);
+        return Ok(told(text, &tries.best));
+    }
+    // Its second run shows whether the smallest plan is repeatable.
+    let shrunk = conclude(arguments, &tries.best_folder()?, tries.best.plan(), text)?;
+    terminal::survive(disk::remove(tries.best.folder()));
+    Ok(shrunk)
+}
+
+/// The run at which an earlier call has stopped.
+fn resumed(earlier: &RunFolder, signature: &str, arguments: &ShrinkArguments) -> Option<JudgedRun> {
+    let path = earlier.shrunk()?;
+    let run = JudgedRun::of(RunFolder::open(&path).ok()?, &arguments.limits).ok()?;
+    let is_same = run.report().signature().as_deref() == Some(signature);
+    is_same.then(|| {
+        terminal::progress(&format!("going on from {}", path.display()));
+        run
+    })
+}
+
+fn size_of(run: &JudgedRun) -> Size {
+    Size::of(&with_strikes(run, run.plan()))
+}
+
+/// The plan that lists the strikes of the run in place of its triggers, so that each can be left
+/// out by itself.
+fn with_strikes(run: &JudgedRun, plan: &Plan) -> Plan {
+    let strikes = RunFolder::open(run.folder())
+        .ok()
+        .and_then(|it| it.strikes());
+    let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(&strikes).into_plan());
+    pinned.unwrap_or_else(|| plan.clone())
+}
+
+/// Takes likely cuts until none shows the finding in the last of the `rounds`.
+fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
+    let mut round = 0;
+    while let Some(times) = rounds.get(round).filter(|_| !tries.is_over()) {
+        let best = tries.best.plan().clone();
+        let brief = end_of_finding(&tries.best).map_or(best.clone(), |end| best.until(end));
+        let listed = with_strikes(&tries.best, &brief);
+        let mut cuts = likely_cuts(&listed);
+        cuts.extend((listed != brief).then_some(("triggers", listed)));
+        cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
+        match tries.first_of(&cuts, *times)? {
+            true => round = round.saturating_sub(1),
+            false => round += 1,
+        }
+    }
+    Ok(())
+}
+
+/// Leaves out single operations. Returns a line about the rate.
+fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
+    let (hits, samples) = tries.rate(HITS, SAMPLES)?;
+    let remark = format!("  {hits} of {samples} other interleavings showed it");
+    if hits == 0 {
+        return Ok(match tries.is_over() {
+            true => String::new(),
+            false => {
+                remark
+                    + ": that rate is too low to go on, since a smaller plan would not show it either\n"
+            }
+        });
+    }
+    let times = (EXPECTED_HITS * samples).div_ceil(hits);
+    let report = tries.best.report();
+    let events = report.recording.events.as_slice();
+    let guesses = guesses(report.counterexample(), events);
+    let mut listed = tries.best.plan().scripted(events);
+    if let Some(script) = &mut listed.script {
+        script.probes = report
+            .finding()
+            .is_some_and(|it| it.kind == FindingKind::Stall);
+    }
+    tries.first_of(&[("list of operations", listed)], times)?;
+    let (start, mut failure) = (tries.best.plan().clone(), None);
+    let mut shows = |plan: &Plan, what| {
+        let shown = tries.first_of(&[(what, plan.clone())], times);
+        let shown = shown.map_err(|it| failure = Some(it)).unwrap_or(false);
+        shown.then(|| tries.best.plan().clone())
+    };
+    Shrinker::new(start, &mut shows).shrink(&guesses);
+    let remark = format!("{remark}, so each plan was tried with up to {times}\n");
+    failure.map_or(Ok(remark), Err)
+}

@@ -1,0 +1,222 @@
+//! Runs smaller plans side by side, and keeps the last run that shows the finding.
+
+use std::panic::resume_unwind;
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use std::{fs, thread};
+
+use tempfile::TempDir;
+use testimony_engine::{Plan, RunSpec};
+
+use super::{Allowance, Size};
+use crate::campaign::schedule::Turn;
+use crate::campaign::workers::Workers;
+use crate::files::disk;
+use crate::files::run_folder::RunFolder;
+use crate::files::runs::{Hold, Runs};
+use crate::judge::judged_run::JudgedRun;
+use crate::running::runner::Runner;
+use crate::shell::args::ShrinkArguments;
+use crate::shell::failure::Failure;
+use crate::shell::interrupts::{self, Second};
+use crate::shell::stopwatch::Stopwatch;
+use crate::shell::{limits, terminal};
+
+/// A try that shows nothing is told if there has been no word for so many seconds.
+const SILENCE: f64 = 5.0;
+
+pub(super) struct Tries<'a> {
+    arguments: &'a ShrinkArguments,
+    /// The run that is being shrunk. It notes each better one, so that a later call can go on.
+    original: &'a RunFolder,
+    signature: Option<String>,
+    pub(super) best: JudgedRun,
+    /// Whether that run is one of these tries.
+    pub(super) has_shrunk: bool,
+    pub(super) allowance: Allowance,
+    /// The seconds that are kept back for a second run of the best plan.
+    reserve: f64,
+    /// How many interleavings have been tried besides a plan's own.
+    interleavings: u64,
+    workers: Workers<'a>,
+    jobs: usize,
+    silence: Stopwatch,
+    _scratch: TempDir,
+    _hold: Hold,
+}
+
+/// A run that shows the finding.
+struct Hit {
+    /// The place of its plan among those that were tried.
+    place: usize,
+    folder: RunFolder,
+    seconds: f64,
+}
+
+impl<'a> Tries<'a> {
+    pub(super) fn new(
+        arguments: &'a ShrinkArguments,
+        original: &'a RunFolder,
+        best: JudgedRun,
+        allowance: Allowance,
+    ) -> Result<Self, Failure> {
+        interrupts::listen(Second::IsCounted);
+        fs::create_dir_all(&arguments.out)?;
+        let scratch = tempfile::tempdir_in(&arguments.out)?;
+        let mut runner = Runner::new(Runs::unlimited(scratch.path()), &arguments.limits);
+        runner.repeats_findings = false;
+        // Real time does not wait for a busy core, so there each node gets one.
+        let cores_each = match best.plan().lab_kind().row().repeatable {
+            true => 1,
+            false => best.plan().nodes as usize,
+        };
+        let jobs = arguments
+            .jobs
+            .map_or((limits::cores() / cores_each).max(1), usize::from);
+        let signature = best.report().signature();
+        Ok(Tries {
+            arguments,
+            original,
+            signature,
+            workers: Workers::apart(runner, Some(RunFolder::open(best.folder())?), jobs),
+            best,
+            has_shrunk: false,
+            allowance,
+            reserve: 0.0,
+            interleavings: 0,
+            jobs,
+            silence: Stopwatch::start(),
+            _scratch: scratch,
+            _hold: Hold::on(original.path()),
+        })
+    }
+
+    pub(super) fn best_folder(&self) -> Result<RunFolder, Failure> {
+        RunFolder::open(self.best.folder())
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.allowance.is_spent()
+    }
+
+    /// Tries each plan so many `times`, and takes the first that shows the finding as the best.
+    /// Returns whether one did.
+    pub(super) fn first_of(&mut self, plans: &[(&str, Plan)], times: u64) -> Result<bool, Failure> {
+        let first = self.more_interleavings(times);
+        // A run in its own interleaving is the same up to the first change.
+        let varied = |plan: &Plan, time| match time {
+            0 => plan.clone(),
+            _ => interleaved(plan, first + time),
+        };
+        let all = plans
+            .iter()
+            .flat_map(|(_, plan)| (0..times).map(move |time| varied(plan, time)));
+        let hits = self.run(all, 1)?;
+        let mut hits = hits.into_iter();
+        let Some(hit) = hits.next() else {
+            return Ok(false);
+        };
+        hits.try_for_each(|other| disk::remove(other.folder.path()))?;
+        let kept = hit.folder.move_into(&self.arguments.out)?;
+        self.original.note_shrunk(kept.path());
+        let better = JudgedRun::of(kept, &self.arguments.limits)?;
+        let worse = std::mem::replace(&mut self.best, better);
+        if std::mem::replace(&mut self.has_shrunk, true) {
+            disk::remove(worse.folder())?;
+        }
+        if self.best.plan().lab_kind().row().repeatable {
+            self.reserve = hit.seconds;
+        }
+        let what = plans[hit.place / usize::try_from(times).unwrap_or(1)].0;
+        terminal::progress(&format!("{what}: {}", Size::of(self.best.plan())));
+        self.silence = Stopwatch::start();
+        Ok(true)
+    }
+
+    /// How many other interleavings of the best plan show the finding, of how many.
+    pub(super) fn rate(&mut self, enough: u64, most: u64) -> Result<(u64, u64), Failure> {
+        let (first, made) = (self.more_interleavings(most), self.allowance.made);
+        let best = self.best.plan().clone();
+        let plans = (1..=most).map(|more| interleaved(&best, first + more));
+        let hits = self.run(plans, usize::try_from(enough).unwrap_or(usize::MAX))?;
+        hits.iter()
+            .try_for_each(|hit| disk::remove(hit.folder.path()))?;
+        Ok((hits.len() as u64, self.allowance.made - made))
+    }
+
+    fn more_interleavings(&mut self, count: u64) -> u64 {
+        self.interleavings += count;
+        self.interleavings - count
+    }
+
+    /// Runs the plans in order until `enough` have shown the finding, and returns those in order.
+    fn run(
+        &mut self,
+        plans: impl Iterator<Item = Plan> + Send,
+        enough: usize,
+    ) -> Result<Vec<Hit>, Failure> {
+        let (watch, seconds) = (
+            self.allowance.watch,
+            self.allowance.seconds_max - self.reserve,
+        );
+        let is_late = || watch.seconds() > seconds || interrupts::count() > 0;
+        let (workers, signature) = (&self.workers, &self.signature);
+        let state = (
+            plans.enumerate(),
+            &mut self.allowance,
+            &mut self.silence,
+            Vec::new(),
+        );
+        let state = Mutex::new(state);
+        let lock = || state.lock().unwrap_or_else(PoisonError::into_inner);
+        let next = || {
+            let (plans, allowance, silence, hits) = &mut *lock();
+            let (place, plan) = plans.next().filter(|_| hits.len() < enough)?;
+            if silence.seconds() > SILENCE {
+                let (made, size) = (allowance.made, Size::of(&plan));
+                terminal::progress(&format!("{made} tries; now {size}"));
+                **silence = Stopwatch::start();
+            }
+            (!is_late() && allowance.take()).then_some((place, plan))
+        };
+        let work = || {
+            while let Some((place, plan)) = next() {
+                let watch = Stopwatch::start();
+                let run = workers.perform_unless(Turn::default(), plan, &is_late)?;
+                match run.folder().map(Path::new) {
+                    Some(folder) if run.signature == *signature => lock().3.push(Hit {
+                        place,
+                        folder: RunFolder::open(folder)?,
+                        seconds: watch.seconds(),
+                    }),
+                    Some(folder) => disk::remove(folder)?,
+                    None => {}
+                }
+            }
+            Ok(())
+        };
+        let worked: Result<(), Failure> = thread::scope(|scope| {
+            let jobs = Vec::from_iter((0..self.jobs).map(|_| scope.spawn(work)));
+            let mut ends = jobs.into_iter().map(|job| job.join());
+            ends.try_for_each(|end| end.unwrap_or_else(|panic| resume_unwind(panic)))
+        });
+        let (_, allowance, _, mut hits) =
+            state.into_inner().unwrap_or_else(PoisonError::into_inner);
+        if worked.is_err() || is_late() {
+            allowance.give_up();
+        }
+        hits.sort_by_key(|hit| hit.place);
+        worked.map(|()| hits)
+    }
+}
+
+/// The plan in another order of threads, if its lab decides that order.
+fn interleaved(plan: &Plan, more: u64) -> Plan {
+    let spec = RunSpec::of(plan);
+    match plan.lab_kind().row().has_interleavings {
+        true => spec
+            .interleaved(spec.virtual_lab().interleaving.wrapping_add(more))
+            .into_plan(),
+        false => plan.clone(),
+    }
+}

@@ -1,0 +1,104 @@
+//! The smaller plans that are worth trying first when every try starts real servers.
+//!
+//! Most contradictions come from the last few faults before them. A plan with only those is also
+//! brief, so it costs little whether it shows the finding or not.
+
+use std::time::Duration;
+
+use super::{fewer, is_valid};
+use crate::fault::PlannedInjection;
+use crate::plan::{Plan, RunSpec};
+
+/// A pause between two faults may last so long, or as long as the longest that the plan has.
+const PAUSE_MIN: Duration = Duration::from_secs(1);
+
+/// Smaller plans, the likeliest first, each with what it has less of. The plan should end soon
+/// after its finding.
+pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
+    let count = plan.injections.len();
+    let only = |is_kept: &dyn Fn(usize) -> bool| ("injections", with_only(plan, is_kept));
+    let sizes = || {
+        (0..usize::BITS)
+            .map(|power| 1 << power)
+            .take_while(|it| *it < count)
+    };
+    let mut cuts = Vec::from_iter(
+        [0].into_iter()
+            .chain(sizes())
+            .map(|size| only(&|it| it + size >= count)),
+    );
+    cuts.push(("time", with_only(plan, &|_| true)));
+    if plan.script.is_none() {
+        let mut one_key = plan.clone();
+        one_key.workload.keys = 1;
+        cuts.push(("keys", one_key));
+    }
+    // Without a half, then without a quarter, and so on. Early faults go first.
+    for size in Vec::from_iter(sizes()).into_iter().rev() {
+        cuts.extend((0..count.div_ceil(size)).map(|part| only(&|it| it / size != part)));
+    }
+    let without_node = |plan: Plan| fewer::without_node(&plan, plan.nodes);
+    let two_fewer = without_node(plan.clone()).and_then(without_node);
+    cuts.extend(two_fewer.map(|it| ("nodes", it)));
+    if plan.script.is_none() {
+        let clients = plan.clients / 2;
+        cuts.push((
+            "processes",
+            Plan {
+                clients,
+                ..plan.clone()
+            },
+        ));
+        let idle = plan.injections.iter().map(|it| it.at + it.duration).max();
+        let end = plan.warm_up + (plan.time + idle.unwrap_or_default()) / 2;
+        cuts.extend(
+            (end + PAUSE_MIN < plan.warm_up + plan.time).then(|| ("time", plan.until(end))),
+        );
+    }
+    let mut distinct: Vec<(&str, Plan)> = Vec::new();
+    for (what, cut) in cuts {
+        if cut != *plan && is_valid(&cut) && distinct.iter().all(|it| it.1 != cut) {
+            distinct.push((what, cut));
+        }
+    }
+    distinct
+}
+
+/// The plan with the injections at some places only, and without the time that the others took.
+fn with_only(plan: &Plan, is_kept: &dyn Fn(usize) -> bool) -> Plan {
+    let mut all = plan.injections.clone();
+    all.sort_by_key(|injection| injection.at);
+    let longest = pauses(&all, plan.time).into_iter().skip(1).max();
+    let longest = longest.unwrap_or_default().max(PAUSE_MIN);
+    let kept = all.into_iter().enumerate().filter(|it| is_kept(it.0));
+    let mut cut = Plan {
+        injections: kept.map(|it| it.1).collect(),
+        ..plan.clone()
+    };
+    // Listed calls and a quiet end have their times too.
+    if plan.script.is_some() || RunSpec::of(plan).keys().updates_until.is_some() {
+        return cut;
+    }
+    let mut saved = Duration::ZERO;
+    for (place, pause) in pauses(&cut.injections, plan.time).into_iter().enumerate() {
+        let is_first = place == 0 && !cut.injections.is_empty();
+        saved += pause.saturating_sub(if is_first { PAUSE_MIN } else { longest });
+        match cut.injections.get_mut(place) {
+            Some(injection) => injection.at -= saved,
+            None => cut.time -= saved,
+        }
+    }
+    cut
+}
+
+/// How long no fault is in effect before each injection, and before the end.
+fn pauses(injections: &[PlannedInjection], end: Duration) -> Vec<Duration> {
+    let spans = injections.iter().map(|it| (it.at, it.duration));
+    let spans = spans.chain([(end, Duration::ZERO)]);
+    let pauses = spans.scan(Duration::ZERO, |healed, (at, duration)| {
+        let pause = at.saturating_sub(*healed);
+        *healed = (at + duration).max(*healed);
+        Some(pause)
+    });
+    pauses.collect()
+}

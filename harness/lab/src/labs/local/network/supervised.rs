@@ -1,0 +1,197 @@
+//! The network of the box, whose supervisor carries every byte between two nodes itself.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::os::fd::AsFd;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+
+use testimony_box::inside::{self, Conditions, Count, Host, Route, Traffic};
+use testimony_engine::trigger::NodeEvent;
+use testimony_engine::{BoxFuture, Link, NodeName};
+use tokio::io::{AsyncBufReadExt, BufReader};
+use tokio::net::UnixStream;
+use tokio::task::JoinSet;
+
+use super::{Network, UNUSED, reset_when_connected};
+use crate::lab::events::EventSink;
+use crate::lab::injection::{ALL_CUT, Injection, Prepared};
+use crate::lab::verification::{Seen, text};
+use crate::link::{Effect, LinkFault, LinkFaults};
+use crate::namespaces::netns::ClientThread;
+use crate::os::process::path_of_host;
+use crate::recording::messages::Messages;
+
+pub(crate) struct Supervised {
+    hosts: BTreeMap<NodeName, Host>,
+    faults: LinkFaults,
+    sink: Arc<OnceLock<EventSink>>,
+    _listener: JoinSet<()>,
+}
+
+impl Supervised {
+    /// Gives each node a host, numbered from 1, and notes in `messages` what crosses their links.
+    pub(crate) fn open(nodes: &[NodeName], messages: Messages) -> io::Result<Self> {
+        let hosts = BTreeMap::from_iter(nodes.iter().cloned().zip((1..Host::FIRST.0).map(Host)));
+        if hosts.len() < nodes.len() {
+            let most = hosts.len();
+            let why = format!("the virtual lab has room for {most} nodes");
+            return Err(io::Error::other(why));
+        }
+        let (ours, theirs) = UnixStream::pair()?;
+        inside::watch_links(theirs.as_fd())?;
+        let (sink, mut listener) = (Arc::default(), JoinSet::new());
+        listener.spawn(listen(ours, nodes.to_vec(), messages, Arc::clone(&sink)));
+        Ok(Supervised {
+            hosts,
+            faults: LinkFaults::default(),
+            sink,
+            _listener: listener,
+        })
+    }
+
+    pub(crate) fn host(&self, node: &NodeName) -> Option<Host> {
+        self.hosts.get(node).copied()
+    }
+
+    fn route(&self, link: &Link) -> Option<Route> {
+        self.host(&link.from).zip(self.host(&link.to))
+    }
+
+    fn routes(&self, fault: &LinkFault) -> Vec<Route> {
+        Vec::from_iter(fault.links.iter().filter_map(|link| self.route(link)))
+    }
+
+    fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
+        let set = |(link, effect)| Some((self.route(&link)?, conditions(effect)));
+        inside::set_links(effects.into_iter().filter_map(set).collect()).map_err(text)
+    }
+
+    /// The bytes that have reached the fault's links, and those that have crossed them.
+    fn counts(&self, fault: &LinkFault) -> Result<[usize; 2], String> {
+        let count = |what| inside::count(what, self.routes(fault)).map_err(text);
+        Ok([count(Count::Sent)?, count(Count::Crossed)?])
+    }
+}
+
+impl Network for Supervised {
+    fn cut(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
+        self.shape(fault)
+    }
+
+    fn report_sends(&self, sink: EventSink) {
+        self.sink.get_or_init(|| sink);
+        if let Err(error) = inside::announce_sends() {
+            tracing::warn!(%error, "the triggers do not see what the nodes send");
+        }
+    }
+
+    fn shape(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
+        Prepared::lasting(Disturbance {
+            network: self,
+            fault,
+            before: None,
+        })
+    }
+
+    fn reset(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
+        let routes = self.routes(&fault);
+        reset_when_connected(move || std::future::ready(inside::reset(routes.clone())))
+    }
+
+    fn space(&self, node: &NodeName) -> Option<PathBuf> {
+        self.host(node).map(path_of_host)
+    }
+
+    fn client_thread(&self, node: &NodeName) -> Option<io::Result<ClientThread>> {
+        self.space(node).map(ClientThread::open)
+    }
+
+    fn is_unused(&self) -> bool {
+        let hosts = || self.hosts.values().copied();
+        let routes = hosts().flat_map(|from| hosts().map(move |to| (from, to)));
+        inside::count(Count::Uses, routes.collect()).is_ok_and(|uses| uses == 0)
+    }
+}
+
+/// A cut, or any other lasting fault of links. It needs no probes: no byte can bypass the
+/// supervisor, and its counts show what the fault has met.
+struct Disturbance {
+    network: Arc<Supervised>,
+    fault: Arc<LinkFault>,
+    before: Option<[usize; 2]>,
+}
+
+impl Injection for Disturbance {
+    fn inject(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let (network, fault) = (&self.network, &self.fault);
+            if network.is_unused() {
+                return Err(UNUSED.to_owned());
+            }
+            if !fault.effect.shape.cut && network.faults.open(fault).is_empty() {
+                return Err(ALL_CUT.to_owned());
+            }
+            network.set(network.faults.add(fault))?;
+            self.before = Some(network.counts(fault)?);
+            Ok(None)
+        })
+    }
+
+    /// It heals and then fails if a cut has leaked.
+    fn heal(&mut self) -> BoxFuture<'_, Seen> {
+        Box::pin(async {
+            let (network, fault) = (&self.network, &self.fault);
+            let now = network.counts(fault)?;
+            network.set(network.faults.remove(fault))?;
+            let before = self.before.take().unwrap_or(now);
+            let [sent, crossed] = [now[0] - before[0], now[1] - before[1]];
+            match (fault.effect.shape.cut, crossed) {
+                (true, 0) => Ok(Some(format!("{sent} bytes had met the cut"))),
+                (true, _) => Err(format!("{crossed} bytes crossed while the links were cut")),
+                (false, _) => Ok(Some(format!("{crossed} bytes had crossed under the fault"))),
+            }
+        })
+    }
+}
+
+fn conditions(effect: Effect) -> Conditions {
+    let mut conditions = Conditions::default();
+    conditions.cut = effect.shape.cut;
+    conditions.delay = effect.shape.delay;
+    conditions.jitter = effect.shape.jitter;
+    conditions.bytes_per_second = effect.shape.bytes_per_second;
+    conditions.flaws = effect.flaws;
+    conditions
+}
+
+/// Passes on what the supervisor tells of the links.
+async fn listen(
+    socket: UnixStream,
+    nodes: Vec<NodeName>,
+    mut messages: Messages,
+    sink: Arc<OnceLock<EventSink>>,
+) {
+    let place = |host: Host| usize::from(host.0).wrapping_sub(1);
+    let name = |host: Host| nodes.get(place(host)).map_or("", NodeName::as_str);
+    let mut lines = BufReader::with_capacity(1 << 16, socket).lines();
+    while let Ok(Some(line)) = lines.next_line().await {
+        match (serde_json::from_str(&line), sink.get()) {
+            (Ok(Traffic::Sent { route, bytes, form }), Some(sink)) => {
+                let (to, form) = (place(route.1), Some(form));
+                sink.report(name(route.0), NodeEvent::Send { to, bytes, form });
+            }
+            (
+                Ok(Traffic::Crossed {
+                    route,
+                    sent,
+                    arrived,
+                }),
+                _,
+            ) => {
+                messages.note([name(route.0), name(route.1)], sent, arrived);
+            }
+            _ => {}
+        }
+    }
+}
