@@ -76,7 +76,12 @@ pub(crate) fn overridden(plan: Plan, overrides: &Overrides) -> Result<Plan, Fail
 
 /// Records the program that a third-party target will run, and says if an earlier run had another.
 pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
-    let chosen = plan.keys().server.program.as_deref().map(Path::new);
+    let server = &plan.keys().server;
+    // A plan of the virtual lab keeps the `PATH` of its first run, and so the server found there.
+    let keeps_path = plan.virtual_lab().environment.contains_key("PATH");
+    let recorded = server.ran.as_ref().map(|it| Path::new(&it.path));
+    let recorded = recorded.filter(|it| keeps_path && it.is_file());
+    let chosen = server.program.as_deref().map(Path::new).or(recorded);
     let found = testimony_systems::server_program(&plan.target, chosen);
     let Some(found) = found.map_err(Failure::usage)? else {
         return Ok(());

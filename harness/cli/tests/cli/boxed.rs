@@ -225,7 +225,9 @@ fn a_race_is_found_among_interleavings_and_its_packed_folder_is_red_elsewhere() 
 
     let red = fs::canonicalize(&run).unwrap().display().to_string();
     let shrunk = testimony(here, &["shrink", &red, "--tries", "12"]).exits_with(1);
-    shrunk.says(&["other interleavings showed it", "calls add"]);
+    shrunk.says(&["12 tries", "calls add"]);
+    let late = testimony(here, &["shrink", &red, "--within", "1ms"]).exits_with(1);
+    late.says(&["0 tries"]).complains(&["going on from"]);
     assert!(text_of(&run, "plan.toml").contains("repeated = true"));
 
     change(here, "server.py", "nullcontext()", "threading.Lock()");

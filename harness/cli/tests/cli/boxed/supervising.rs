@@ -136,11 +136,12 @@ fn one_call_less_in_a_process_leaves_the_times_of_another() {
 
 #[test]
 fn a_skew_moves_one_time_of_day_and_no_monotonic_clock() {
-    let program = "import ctypes, os, time\n\
+    let program = "import ctypes, json, os, time\n\
         def clocks(): return round(time.time()), round(time.monotonic())\n\
         if (child := os.fork()) == 0:\n    \
             time.sleep(1)\n    print(*clocks(), flush=True)\n    os._exit(0)\n\
-        ctypes.CDLL(None).syscall(0x7E57, child, ctypes.c_long(60_000), ctypes.c_long(0))\n\
+        skew = json.dumps({'Skew': {'process': child, 'jump_ms': 60_000, 'drift_ppm': 0}})\n\
+        ctypes.CDLL(None).syscall(0x7E57, skew.encode(), len(skew))\n\
         os.wait()\n\
         print(*clocks())";
     let Some((_, said)) = boxed(program, |_| ()) else {
