@@ -3,6 +3,7 @@
 import errno
 import select
 import socket
+from collections.abc import Callable
 from socket import AF_INET6, MSG_DONTWAIT, MSG_PEEK, SOCK_DGRAM
 
 
@@ -13,13 +14,13 @@ def bound() -> socket.socket:
     return made
 
 
-def fails_with(number: int, code: str) -> None:
+def fails_with(number: int, act: Callable[[], object]) -> None:
     try:
-        exec(code)
+        act()
     except OSError as error:
-        assert error.errno == number, (code, error)
+        assert error.errno == number, error
     else:
-        raise AssertionError(code)
+        raise AssertionError(errno.errorcode[number])
 
 
 ear, one, other = bound(), bound(), socket.socket(type=SOCK_DGRAM)
@@ -32,10 +33,10 @@ assert ear.recvfrom(3) == (b"fir", one.getsockname())
 assert ear.recvmsg(9) == (b"second", [], 0, ("127.0.0.1", other.getsockname()[1]))
 assert ear.recvfrom(9) == (b"", one.getsockname())
 assert not select.select([ear], [], [], 0)[0]
-fails_with(errno.EAGAIN, "other.recv(1, MSG_DONTWAIT)")
-fails_with(errno.EMSGSIZE, "one.sendto(bytes(65508), there)")
-fails_with(errno.EDESTADDRREQ, "one.send(b'x')")
-fails_with(errno.EADDRINUSE, "socket.socket(type=SOCK_DGRAM).bind(there)")
+fails_with(errno.EAGAIN, lambda: other.recv(1, MSG_DONTWAIT))
+fails_with(errno.EMSGSIZE, lambda: one.sendto(bytes(65508), there))
+fails_with(errno.EDESTADDRREQ, lambda: one.send(b"x"))
+fails_with(errno.EADDRINUSE, lambda: socket.socket(type=SOCK_DGRAM).bind(there))
 
 # A connected socket hears only its partner, and learns that the partner's port is closed.
 one.connect(there)
@@ -45,7 +46,7 @@ ear.sendto(b"partner", one.getsockname())
 assert one.recv(9, MSG_DONTWAIT) == b"partner"
 ear.close()
 one.send(b"gone")
-fails_with(errno.ECONNREFUSED, "one.recv(9)")
+fails_with(errno.ECONNREFUSED, lambda: one.recv(9))
 
 both = socket.socket(AF_INET6, SOCK_DGRAM)
 both.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
