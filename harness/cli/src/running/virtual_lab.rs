@@ -32,6 +32,9 @@ const HARNESS: &str = "__boxed";
 const SECOND: &str = "second";
 /// If it is set, each run leaves a list of its calls.
 const TRACE: &str = "TESTIMONY_TRACE";
+/// The harness in the box had no time to write its summary.
+const CUT_OFF: &str = "the run was interrupted, and was ended before it had counted its operations \
+                       and faults; its history is judged as far as it goes";
 
 /// A plan that is ready for the box.
 pub(crate) struct VirtualRun {
@@ -79,7 +82,11 @@ impl VirtualRun {
         }
         self.write_plan(folder, &fingerprint);
         let (warnings, error) = take_output(folder);
-        warnings.lines().for_each(terminal::tell);
+        // This process has heard the same signal, and has said so.
+        let warnings = warnings
+            .lines()
+            .filter(|it| !it.starts_with("interrupted: "));
+        warnings.for_each(terminal::tell);
         let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
         let mut judged = judge(run_end)?;
         if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
@@ -234,6 +241,7 @@ fn run_end(folder: &RunFolder, account: &Account, error: &str) -> Result<RunEnd,
         Ending::Interrupted if has_events => {
             let mut end = RunEnd::default();
             end.summary.interrupted = true;
+            end.deaths.push(CUT_OFF.to_owned());
             return Ok(end);
         }
         Ending::Interrupted => "the run was interrupted before its first call".to_owned(),
