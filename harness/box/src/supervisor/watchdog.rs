@@ -20,7 +20,8 @@ const TURN_NANOS: u64 = 3_000 * MILLISECOND;
 pub(super) const SLICE_NANOS: u64 = 50 * MILLISECOND;
 /// The unit of processor time in `/proc`.
 const TICK_NANOS: u64 = 10 * MILLISECOND;
-/// The fields that hold it, by their numbers in proc_pid_stat(5).
+/// Fields, by their numbers in proc_pid_stat(5).
+const STATE: usize = 3;
 const USER_TIME: usize = 14;
 const SYSTEM_TIME: usize = 15;
 /// The real time that an interrupted command gets to end by itself.
@@ -160,8 +161,10 @@ impl Watchdog {
         }
         let ticks = ticks(thread, USER_TIME);
         let spent = ticks.saturating_sub(*quiet.first_ticks.get_or_insert(ticks));
-        // A signal that reached a thread in a call would change the run.
-        if spent > 2 * quiet.examined_after + 1 && self.stops.load(Relaxed) == stops {
+        // A signal that reached a thread at a call would change the run. The thread may have
+        // stopped before the supervisor has had the processor to count that.
+        let runs = || thread.stat_field(STATE).is_some_and(|state| state == "R");
+        if spent > 2 * quiet.examined_after + 1 && runs() && self.stops.load(Relaxed) == stops {
             quiet.examined_after = spent;
             let _ = thread.interrupt(libc::SIGSTOP);
         }
