@@ -7,7 +7,7 @@ mod life;
 pub(crate) mod signals;
 pub(crate) mod thread;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 
@@ -16,7 +16,7 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open}
 use testimony_engine::Moments;
 use testimony_engine::Nanos;
 
-use crate::clocks::{Clock, START};
+use crate::clocks::{Clock, NEVER, START};
 use crate::kernel::tracee::{Stop, Tracee};
 use crate::scheduler::{Place, Scheduler};
 use crate::terms::Order;
@@ -38,6 +38,8 @@ pub(crate) struct Machine {
     pub(crate) journal: Journal,
     /// The process of the order's command, and its exit code once it has ended.
     pub(crate) first: (Tracee, Option<i32>),
+    /// The threads in the order in which they are due. An entry may outlast its thread.
+    agenda: BTreeSet<(u64, Place, Tracee)>,
     chance: Moments,
     /// The stops that came while another thread was waited for.
     early: BTreeMap<Tracee, Stop>,
@@ -47,8 +49,8 @@ impl Machine {
     /// A machine whose only process stands still.
     pub(crate) fn new(order: &Order, clock: Clock, first: Tracee) -> std::io::Result<Self> {
         let place = Place::default().child(0, true);
-        Ok(Machine {
-            threads: [(first, Thread::new(first, place, START))].into(),
+        let mut machine = Machine {
+            threads: [(first, Thread::new(first, place))].into(),
             processes: [(first, Process::new(first)?)].into(),
             clock,
             moment: START,
@@ -56,8 +58,11 @@ impl Machine {
             journal: Journal::new(order.trace)?,
             first: (first, None),
             chance: Moments::new(order.seed, "random bytes"),
+            agenda: BTreeSet::new(),
             early: BTreeMap::new(),
-        })
+        };
+        machine.schedule(first, START);
+        Ok(machine)
     }
 
     pub(crate) fn thread(&mut self, thread: Tracee) -> Result<&mut Thread> {
@@ -69,17 +74,57 @@ impl Machine {
     }
 
     /// The thread that is due first, and when. Threads of stopped processes are never due.
-    pub(crate) fn next(&self) -> Option<(u64, Tracee)> {
-        let running = self.threads.iter().filter(|(_, it)| !it.is_stopped);
-        let first = running.min_by_key(|(_, it)| (it.due, it.place))?;
-        Some((first.1.due, *first.0))
+    pub(crate) fn next(&mut self) -> Option<(u64, Tracee)> {
+        loop {
+            let (due, place, thread) = *self.agenda.first()?;
+            let is_due = |it: &Thread| (it.due, it.place) == (due, place) && !it.is_stopped;
+            if self.threads.get(&thread).is_some_and(is_due) {
+                return Some((due, thread));
+            }
+            self.agenda.pop_first();
+        }
+    }
+
+    /// Sets when a thread goes on.
+    pub(crate) fn schedule(&mut self, thread: Tracee, due: u64) {
+        if let Some(it) = self.threads.get_mut(&thread) {
+            self.agenda.remove(&(it.due, it.place, thread));
+            it.due = due;
+            if due != NEVER {
+                self.agenda.insert((due, it.place, thread));
+            }
+        }
+    }
+
+    /// The same for a thread that is ready at `moment`, and goes on after its delay.
+    pub(crate) fn schedule_after(&mut self, thread: Tracee, moment: u64) {
+        if let Some(it) = self.threads.get(&thread) {
+            self.schedule(thread, self.scheduler.due(it.place, moment));
+        }
+    }
+
+    /// Stops the threads of a process, or lets them go on. Returns whether that changed any.
+    pub(crate) fn set_stopped(&mut self, process: Tracee, is_stopped: bool) -> bool {
+        let (mut has_changed, mut dues) = (false, Vec::new());
+        for (number, thread) in self.threads.iter_mut().filter(|it| it.1.process == process) {
+            has_changed |= std::mem::replace(&mut thread.is_stopped, is_stopped) != is_stopped;
+            dues.push((*number, thread.due));
+        }
+        for (thread, due) in dues {
+            match due <= self.moment {
+                // What fell due during a pause happens after it, in an order of its own.
+                true => self.schedule_after(thread, self.moment),
+                false => self.schedule(thread, due),
+            }
+        }
+        has_changed
     }
 
     /// Ends a thread's wait: it tries its call again after a delay.
     pub(crate) fn wake(&mut self, thread: Tracee) {
-        if let Some(thread) = self.threads.get_mut(&thread) {
-            thread.wait = None;
-            thread.due = self.scheduler.due(thread.place, self.moment);
+        if let Some(it) = self.threads.get_mut(&thread) {
+            it.wait = None;
+            self.schedule_after(thread, self.moment);
         }
     }
 
@@ -144,13 +189,14 @@ impl Machine {
     /// Has the kernel carry out another call in place of the thread's, and returns its result. The
     /// thread then stands at the end of its call. That call must not block.
     pub(crate) fn execute_as(&mut self, call: &mut Call, number: i64, args: &[u64]) -> Result<i64> {
-        call.thread.set_registers(&call.rewritten(number, args))?;
+        call.thread
+            .set_call_registers(call.rewritten(number, args))?;
         call.thread.step()?;
         call.is_spent = true;
         if self.await_plain_stop(call.thread, call.process) != Stop::Step {
             return Err(Errno::SRCH);
         }
-        match call.thread.registers()?.rax.cast_signed() {
+        match call.thread.call_registers()?.rax.cast_signed() {
             error @ LOWEST_ERROR..0 => Err(Errno::from_raw_os_error(-crate::kernel::int(
                 error.cast_unsigned(),
             ))),

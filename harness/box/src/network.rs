@@ -3,7 +3,7 @@
 //! The kernel's TCP has timers, windows and buffers that follow real time, even on loopback. A Unix
 //! socket delivers within the sender's call, in order and without loss. Programs still see their
 //! addresses and options. The supervisor makes every connection. One between two `hosts` goes
-//! through its `relay`, and over `links` that can be cut or slow. So do `datagrams`.
+//! through its `relay`, and between nodes over `links` that can be cut or slow. So do `datagrams`.
 
 mod address;
 mod buffer;
@@ -158,8 +158,8 @@ impl Network {
         socket.take_name(on, index)?;
         let place = machine.thread(call.thread)?.place;
         let chance = machine.scheduler.choices(place, machine.moment);
-        let connect = || match is_link((from, to)) {
-            true => self.connect_over_link((on, index), [client, server], to, chance),
+        let connect = || match from != to {
+            true => self.connect_by_relay((on, index), [client, server], to, chance),
             false => self.connect_directly((on, index), [client, server], to, chance),
         };
         match without_blocking(on, connect) {
@@ -238,7 +238,8 @@ impl Network {
     }
 }
 
-/// Whether bytes on this route cross a link.
+/// Whether bytes on this route cross a link. Those of the first host, which has the clients, meet
+/// no fault and are not watched.
 fn is_link((from, to): Route) -> bool {
     from != to && ![from, to].contains(&Host::FIRST)
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use crate::clocks::{Clock, NEVER};
 use crate::files::Files;
-use crate::kernel::names;
+use crate::kernel::{names, setup};
 use crate::machine::Machine;
 use crate::machine::thread::describe;
 use crate::network::Network;
@@ -45,7 +45,12 @@ pub(crate) fn serve() -> io::Result<()> {
         network: Network::new(&order)?,
         watchdog: Watchdog::start(order.patience)?,
     };
-    let ending = supervisor.run()?;
+    // A switch between threads that differ in this writes a control register, which takes a tenth
+    // of a run's time in a virtual machine. Of the supervisor's threads only the watchdog needs it.
+    setup::allow_counting_cycles(false)?;
+    let ending = supervisor.run();
+    setup::allow_counting_cycles(true)?;
+    let ending = ending?;
     supervisor.watchdog.rest();
     if ending != Ending::Interrupted {
         sandbox::mounts::put_away(&order)?;

@@ -93,8 +93,17 @@ pub(crate) fn forget_the_caller() -> Result<()> {
         let (first, at_exec) = (libc::STDERR_FILENO + 1, libc::CLOSE_RANGE_CLOEXEC);
         checked(libc::syscall(libc::SYS_close_range, first, all, at_exec))?;
         checked(libc::personality(register(libc::ADDR_NO_RANDOMIZE)))?;
-        checked(libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV)).map(drop)
     }
+    allow_counting_cycles(false)
+}
+
+/// Decides whether `rdtsc` works or faults in this thread. Reading the real clock needs it.
+pub(crate) fn allow_counting_cycles(is_allowed: bool) -> Result<()> {
+    use rustix::process::TimeStampCounterReadability::{RaiseSIGSEGV, Readable};
+    rustix::process::set_time_stamp_counter_readability(match is_allowed {
+        true => Readable,
+        false => RaiseSIGSEGV,
+    })
 }
 
 /// Has the kernel run a filter on every call of this process and of all that it starts.

@@ -133,6 +133,31 @@ impl Tracee {
         checked(unsafe { libc::ptrace(libc::PTRACE_SETREGS, self.0, 0, registers) }).map(drop)
     }
 
+    /// Those that hold a call, and zeros for the others. The kernel copies registers one by one.
+    pub(crate) fn call_registers(self) -> Result<Registers> {
+        // SAFETY: all its fields are numbers.
+        let mut registers: Registers = unsafe { std::mem::zeroed() };
+        self.copy_call_registers(libc::PTRACE_GETREGSET, &mut registers)?;
+        Ok(registers)
+    }
+
+    /// Sets those that hold a call, and leaves the others as they are.
+    pub(crate) fn set_call_registers(self, mut registers: Registers) -> Result<()> {
+        self.copy_call_registers(libc::PTRACE_SETREGSET, &mut registers)
+    }
+
+    fn copy_call_registers(self, request: impl Into<i64>, registers: &mut Registers) -> Result<()> {
+        let mut span = libc::iovec {
+            iov_base: std::ptr::from_mut(registers).cast(),
+            iov_len: std::mem::offset_of!(Registers, rip),
+        };
+        let (thread, set) = (i64::from(self.0), i64::from(libc::NT_PRSTATUS));
+        // SAFETY: the kernel reads or writes the span, which lies within the registers.
+        let done =
+            unsafe { libc::syscall(libc::SYS_ptrace, request.into(), thread, set, &raw mut span) };
+        checked(done).map(drop)
+    }
+
     /// Sends a signal to its process.
     pub(crate) fn kill(self, signal: i32) -> Result<()> {
         // SAFETY: both arguments are numbers.

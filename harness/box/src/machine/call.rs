@@ -41,7 +41,7 @@ pub(crate) enum Decision {
 
 impl Call {
     pub(crate) fn of(thread: Tracee, process: Tracee) -> Result<Box<Self>> {
-        let it = thread.registers()?;
+        let it = thread.call_registers()?;
         Ok(Box::new(Call {
             thread,
             process,
@@ -80,7 +80,7 @@ impl Call {
         let skipped = if self.is_spent { self.number } else { -1 };
         let mut registers = self.rewritten(skipped, &[]);
         registers.rax = register(result);
-        self.thread.set_registers(&registers)
+        self.thread.set_call_registers(registers)
     }
 }
 

@@ -64,7 +64,7 @@ impl Machine {
         let is_calm = is_thread && parent.place.is_calm;
         let place = parent.place.child(parent.births, is_calm);
         parent.births += 1;
-        let mut thread = Thread::new(if is_thread { call.process } else { child }, place, NEVER);
+        let mut thread = Thread::new(if is_thread { call.process } else { child }, place);
         thread.host = parent.host;
         if flags & libc::CLONE_CHILD_CLEARTID != 0 && is_thread {
             thread.exit_futex = call.args[3];
@@ -73,9 +73,8 @@ impl Machine {
         self.wake(child);
         self.wake(call.thread);
         if flags & libc::CLONE_VFORK != 0 {
-            let parent = self.thread(call.thread)?;
-            parent.wait = Some(Wait::on(Cause::Vfork(child)));
-            parent.due = NEVER;
+            self.thread(call.thread)?.wait = Some(Wait::on(Cause::Vfork(child)));
+            self.schedule(call.thread, NEVER);
         }
         Ok(())
     }
@@ -86,6 +85,7 @@ impl Machine {
         survivor.exit_futex = 0;
         self.threads.retain(|_, it| it.process != process);
         self.threads.insert(process, survivor);
+        self.schedule(process, self.moment);
         self.process(process)?.exec();
         self.release_robust_futexes();
         self.wake_all(|_, cause| matches!(cause, Cause::Vfork(child) if *child == process));

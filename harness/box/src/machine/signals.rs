@@ -63,8 +63,8 @@ impl Machine {
     /// Whichever thread runs next would take a signal of the process. Linux prefers the first
     /// thread, and Python depends on that, so the chosen thread is due at once.
     pub(crate) fn signalled(&mut self, process: Tracee) {
-        let (mut taken, mut pending) = (0, 0);
-        for (number, thread) in self.threads.iter_mut().filter(|it| it.1.process == process) {
+        let (mut taken, mut pending, mut takers) = (0, 0, Vec::new());
+        for (number, thread) in self.threads.iter().filter(|it| it.1.process == process) {
             let signals = Signals::of(*number);
             pending |= signals.pending();
             let takes = match &thread.wait {
@@ -77,8 +77,11 @@ impl Machine {
             };
             if takes & (signals.own | !taken) != 0 {
                 taken |= takes & signals.shared;
-                thread.due = thread.due.min(self.moment);
+                takers.push((*number, thread.due.min(self.moment)));
             }
+        }
+        for (thread, due) in takers {
+            self.schedule(thread, due);
         }
         if let Some(process) = self.processes.get_mut(&process) {
             process.is_signalled = pending != 0;

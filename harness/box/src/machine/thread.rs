@@ -10,6 +10,7 @@ use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open}
 
 use super::call::{Call, Wait};
 use super::descriptor::Descriptor;
+use crate::clocks::NEVER;
 use crate::clocks::day::Day;
 use crate::kernel::tracee::Tracee;
 use crate::scheduler::Place;
@@ -24,8 +25,9 @@ pub(crate) struct Thread {
     pub(crate) place: Place,
     /// The host of the sockets that it makes.
     pub(crate) host: Host,
-    /// When it goes on, unless it is woken earlier.
-    pub(crate) due: u64,
+    /// When it goes on, unless it is woken earlier. Only [`schedule`](super::Machine::schedule)
+    /// changes it.
+    pub(super) due: u64,
     /// The call that it stands before; none if it only has to be resumed.
     pub(crate) call: Option<Box<Call>>,
     pub(crate) wait: Option<Wait>,
@@ -44,12 +46,12 @@ pub(crate) struct Thread {
 }
 
 impl Thread {
-    pub(crate) fn new(process: Tracee, place: Place, due: u64) -> Self {
+    pub(crate) fn new(process: Tracee, place: Place) -> Self {
         Thread {
             process,
             place,
             host: Host::FIRST,
-            due,
+            due: NEVER,
             call: None,
             wait: None,
             is_stopped: false,

@@ -126,7 +126,7 @@ impl Links {
             return NEVER;
         }
         let delay = conditions.delay + conditions.jitter.mul_f64(departure.jitter);
-        let due = departure.at + self.watcher.hold() + lateness;
+        let due = departure.at + self.watcher.hold(departure.route) + lateness;
         let free_at = self.links.get(&departure.route).map_or(0, |it| it.free_at);
         due.saturating_add(nanos(delay)).max(free_at)
     }

@@ -2,7 +2,8 @@
 //!
 //! Such a connection is two: each program's socket is connected to an *end* that the supervisor
 //! holds. What an end reads waits in a queue until its link lets it cross, and the other end then
-//! writes it. A shutdown, a close and a reset travel the same way.
+//! writes it. A shutdown, a close and a reset travel the same way. Most sends skip the first
+//! socket and go straight into the queue.
 //!
 //! A connection that is open when a cut comes stays open, and delivers after the heal. One that is
 //! attempted during a cut reaches no listener. It is reset at the heal, so that its owner tries
@@ -55,6 +56,7 @@ struct End {
     other: Option<usize>,
     queue: VecDeque<(Departure, Load)>,
     queued_bytes: usize,
+    /// Whether bytes may be waiting in its socket.
     has_unread: bool,
     /// Whether it has read the end of the stream.
     is_shut: bool,
@@ -124,7 +126,7 @@ impl End {
 
 impl Network {
     /// Connects the socket with this index to a `server` on another host.
-    pub(super) fn connect_over_link(
+    pub(super) fn connect_by_relay(
         &mut self,
         (on, index): (&Descriptor, usize),
         [client, server]: [SocketAddr; 2],
@@ -180,6 +182,36 @@ impl Network {
         }
     }
 
+    /// Queues a send to the end with this index, if it is one that has room and nothing unread.
+    /// Otherwise returns false, and the bytes have to go through the socket.
+    ///
+    /// Unlike TCP, a Unix socket wakes its sender's edge-triggered epoll whenever its peer reads.
+    pub(super) fn queue_at_once(&mut self, index: usize, bytes: &[u8], now: u64) -> bool {
+        let has_room = |end: &End| end.queued_bytes + bytes.len() <= QUEUE_BYTES;
+        let takes = |end: &End| end.other.is_some() && !end.has_unread && has_room(end);
+        let is_queued = !bytes.is_empty() && self.relay.ends.get(&index).is_some_and(takes);
+        if is_queued {
+            self.queue(index, bytes.to_vec(), now);
+        }
+        is_queued
+    }
+
+    /// Bytes go into the socket that leads to the end with this index, if it is one.
+    pub(super) fn expect_unread(&mut self, index: usize) {
+        if let Some(end) = self.relay.ends.get_mut(&index) {
+            end.has_unread = true;
+        }
+    }
+
+    fn queue(&mut self, index: usize, bytes: Vec<u8>, now: u64) {
+        if let Some(end) = self.relay.ends.get_mut(&index) {
+            let departure = self.links.depart(end.route, &bytes, now);
+            end.queued_bytes += bytes.len();
+            end.queue.push_back((departure, Load::Bytes(bytes)));
+            self.relay.busy.insert(index);
+        }
+    }
+
     /// Takes in what programs have sent, and delivers what is due. Returns when more will be due.
     pub(super) fn carry_connections(&mut self, now: u64) -> Result<u64> {
         for (index, has_stopped) in self.relay.news()? {
@@ -218,10 +250,7 @@ impl Network {
                 read => return self.take_in_the_end(index, read.is_err(), now),
             };
             let bytes = buffer[..length].to_vec();
-            let departure = self.links.depart(end.route, &bytes, now);
-            end.queue.push_back((departure, Load::Bytes(bytes)));
-            end.queued_bytes += length;
-            self.relay.busy.insert(index);
+            self.queue(index, bytes, now);
             if length < READ_BYTES && !may_end {
                 break;
             }

@@ -68,6 +68,11 @@ impl Network {
         };
         let (bytes, total) = streams::outgoing(machine, call)?;
         self.sockets[index].file = Rc::downgrade(&to);
+        let is_whole = bytes.len() == total && !self.sockets[index].shut_write;
+        if is_whole && self.queue_at_once(peer, &bytes, machine.moment) {
+            return Reply::count(total);
+        }
+        self.expect_unread(peer);
         if !call.has_waited && self.count_send(machine, &to, [index, peer], total)? {
             let has_address = call.number == SYS_sendto && call.args[4] != 0;
             if !has_address && call.number != SYS_sendmsg {
@@ -155,6 +160,9 @@ impl Network {
             return Ok(());
         };
         self.sockets[index].burst.is_crowded = true;
+        if let Some(peer) = self.sockets[index].peer {
+            self.expect_unread(peer);
+        }
         if self
             .check_sendable(call, to, index)?
             .contains(PollFlags::HUP)

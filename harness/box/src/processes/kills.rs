@@ -45,20 +45,7 @@ pub(crate) fn kill(machine: &mut Machine, call: &mut Call) -> Answer {
 }
 
 fn stop(machine: &mut Machine, process: Tracee, is_stopped: bool) {
-    let mut has_changed = false;
-    for thread in machine
-        .threads
-        .values_mut()
-        .filter(|it| it.process == process)
-    {
-        has_changed |= thread.is_stopped != is_stopped;
-        thread.is_stopped = is_stopped;
-        // What fell due during a pause happens after it, in an order of its own.
-        if thread.due <= machine.moment {
-            thread.due = machine.scheduler.due(thread.place, machine.moment);
-        }
-    }
-    if has_changed {
+    if machine.set_stopped(process, is_stopped) {
         let change = match is_stopped {
             true => Change::Stopped,
             false => Change::Continued,

@@ -7,7 +7,7 @@ use rustix::io::{Errno, Result};
 use super::Supervisor;
 use super::spinning::{self, Activity};
 use super::watchdog::SLICE_NANOS;
-use crate::clocks::{MICROSECOND, MILLISECOND, NEVER, span_words};
+use crate::clocks::{MICROSECOND, MILLISECOND, span_words};
 use crate::files;
 use crate::kernel::tracee::{Stop, Tracee};
 use crate::machine::call::{Answer, Call, OnSignal, Reply, Wait};
@@ -135,8 +135,8 @@ impl Supervisor {
     /// The thread has reached a call after reading the clock for so long, and waits for its turn.
     fn line_up(&mut self, call: Box<Call>, spent: u64) -> Result<()> {
         let machine = &mut self.machine;
-        let thread = machine.threads.get_mut(&call.thread).ok_or(Errno::SRCH)?;
-        thread.due = machine.scheduler.due(thread.place, machine.moment + spent);
+        machine.schedule_after(call.thread, machine.moment + spent);
+        let thread = machine.thread(call.thread)?;
         if call.number != libc::SYS_sched_yield {
             thread.yields = 0;
         }
@@ -190,8 +190,10 @@ impl Supervisor {
         if call.number == libc::SYS_exit && call.thread == call.process && siblings.count() > 1 {
             return self.end_first_thread(call.thread).map(|()| Next::Rests);
         }
+        if let Some(due) = hold {
+            self.machine.schedule(call.thread, due);
+        }
         let thread = self.machine.thread(call.thread)?;
-        thread.due = hold.unwrap_or(thread.due);
         Ok(match hold.is_some() || thread.is_stopped {
             true => Next::Rests,
             false => Next::Runs,
@@ -200,13 +202,8 @@ impl Supervisor {
 
     fn park(&mut self, mut call: Box<Call>, wait: Wait) -> Result<()> {
         let machine = &mut self.machine;
-        let thread = machine.threads.get_mut(&call.thread).ok_or(Errno::SRCH)?;
-        thread.due = match wait.until {
-            NEVER => NEVER,
-            until => machine
-                .scheduler
-                .due(thread.place, until.max(machine.moment)),
-        };
+        machine.schedule_after(call.thread, wait.until.max(machine.moment));
+        let thread = machine.thread(call.thread)?;
         call.has_waited = true;
         (thread.call, thread.wait) = (Some(call), Some(wait));
         Ok(())
@@ -236,9 +233,10 @@ impl Supervisor {
     /// The thread waits in a loop for another one. The longer it does, the later it looks again.
     fn set_aside(&mut self, thread: Tracee) -> Result<()> {
         let now = self.machine.clock.now();
-        let thread = self.machine.thread(thread)?;
-        thread.due = now + (MILLISECOND << thread.yields.min(6));
-        thread.yields = thread.yields.saturating_add(1);
+        let it = self.machine.thread(thread)?;
+        let due = now + (MILLISECOND << it.yields.min(6));
+        it.yields = it.yields.saturating_add(1);
+        self.machine.schedule(thread, due);
         Ok(())
     }
 
@@ -246,8 +244,8 @@ impl Supervisor {
     fn preempt(&mut self, thread: Tracee) -> Result<()> {
         self.machine.journal.preempted.insert(describe(thread));
         let due = self.machine.clock.now() + SLICE_NANOS;
-        let thread = self.machine.thread(thread)?;
-        (thread.due, thread.spins) = (due, true);
+        self.machine.thread(thread)?.spins = true;
+        self.machine.schedule(thread, due);
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use testimony_engine::trigger::Form;
 use super::Departure;
 use crate::clocks::{MICROSECOND, MILLISECOND, NEVER};
 use crate::machine::descriptor::Descriptor;
-use crate::network::buffer;
+use crate::network::{buffer, is_link};
 use crate::terms::requests::{Route, Traffic};
 
 /// How long bytes wait on a link whose sends are announced.
@@ -34,18 +34,21 @@ impl Watcher {
         (self.socket, self.since) = (Some(socket), now);
     }
 
-    pub(super) fn hold(&self) -> u64 {
-        HOLD * u64::from(self.hears_sends)
+    pub(super) fn hold(&self, route: Route) -> u64 {
+        HOLD * u64::from(self.hears_sends && is_link(route))
     }
 
     pub(super) fn sent(&mut self, route: Route, sent: &[u8], now: u64) {
-        if self.hears_sends && !sent.is_empty() {
+        if self.hears_sends && is_link(route) && !sent.is_empty() {
             let (bytes, form) = (sent.len(), Form::of(sent));
             self.note(&Traffic::Sent { route, bytes, form }, now + SEND_DELAY);
         }
     }
 
     pub(super) fn crossed(&mut self, departure: &Departure, now: u64) {
+        if !is_link(departure.route) {
+            return;
+        }
         let span = |until: u64| Duration::from_nanos(until.saturating_sub(self.since));
         let crossed = Traffic::Crossed {
             route: departure.route,
