@@ -40,8 +40,20 @@ pub(crate) struct Sender {
 }
 
 impl Sender {
-    /// Puts a message on its way, without waiting. What has no way is dropped.
+    /// Puts a message on its way, without waiting.
+    #[cfg(any(test, feature = "systems"))]
     pub(crate) fn send<M: Serialize>(&self, to: NodeId, message: &M) {
+        self.queue(to, message);
+        self.flush();
+    }
+
+    /// Puts the queued messages on their way. Those for one peer share a write.
+    pub(crate) fn flush(&self) {
+        self.outboxes.values().for_each(|outbox| outbox.flush());
+    }
+
+    /// Keeps a message for the next [`flush`](Self::flush). What has no way is dropped.
+    pub(crate) fn queue<M: Serialize>(&self, to: NodeId, message: &M) {
         let Some(outbox) = self.outboxes.get(&to) else {
             tracing::debug!(%to, "no address for a member");
             return;
@@ -79,22 +91,14 @@ impl Transport {
         tasks.spawn(Arc::new(receiver).run(listener));
         let mut outboxes = BTreeMap::new();
         for (&to, &address) in peers {
-            let outbox = Arc::new(Outbox::default());
+            let outbox = Arc::new(Outbox::new(counters.sent[&to].clone()));
             outboxes.insert(to, Arc::clone(&outbox));
             let route = Route {
                 from: me,
                 to,
                 address,
             };
-            let sent = counters.sent[&to].clone();
-            tasks.spawn(
-                Link {
-                    route,
-                    outbox,
-                    sent,
-                }
-                .run(),
-            );
+            tasks.spawn(Link { route, outbox }.run());
         }
         let sender = Sender {
             outboxes: Arc::new(outboxes),

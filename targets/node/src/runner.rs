@@ -144,6 +144,7 @@ impl<R: Servable> Runner<R> {
         self.commit()?;
         self.seen.send_replace(Seen::of(&self.core));
         leaving.into_iter().for_each(|output| self.release(output));
+        self.sender.flush();
         Ok(())
     }
 
@@ -158,7 +159,7 @@ impl<R: Servable> Runner<R> {
 
     fn release(&mut self, output: Output<R>) {
         match output {
-            Output::Send { to, message } => self.sender.send(to, &message),
+            Output::Send { to, message } => self.sender.queue(to, &message),
             Output::Reply { ticket, reply } => self.waiting.answer(ticket, reply),
             Output::Note(note) => tell(&note),
             Output::Save(_) => {}

@@ -14,8 +14,7 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, timeout};
 
-use super::connection::{Connection, Progress, Route};
-use super::counters::Counter;
+use super::connection::{Connection, Route};
 use super::outbox::Outbox;
 
 /// Time between two attempts to connect.
@@ -35,7 +34,6 @@ type Attempts = FuturesUnordered<BoxFuture<'static, io::Result<Connection>>>;
 pub(crate) struct Link {
     pub(crate) route: Route,
     pub(crate) outbox: Arc<Outbox>,
-    pub(crate) sent: Counter,
 }
 
 impl Link {
@@ -51,7 +49,11 @@ impl Link {
                 Some(connection) => connection,
                 None => self.connect(&mut retry).await,
             };
-            next = self.feed(connection).await;
+            let fed = self.feed(connection).await;
+            let to = self.route.to;
+            next = fed
+                .inspect_err(|error| tracing::debug!(%to, %error, "a connection broke"))
+                .ok();
         }
     }
 
@@ -67,31 +69,22 @@ impl Link {
     }
 
     /// Feeds the connection until it breaks, or until a challenger replaces it.
-    async fn feed(&self, mut connection: Connection) -> Option<Connection> {
+    async fn feed(&self, mut connection: Connection) -> io::Result<Connection> {
         let mut challengers = Attempts::new();
         let mut silence = SilentSince::default();
         let mut pings = interval(PING_EVERY);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let writer = Arc::clone(&connection.writer);
         loop {
-            let flushed = connection.is_flushed();
             tokio::select! {
-                progress = connection.progress() => match progress {
-                    Ok(Progress::Wrote) => {}
-                    Ok(Progress::Pong) => {
-                        silence = SilentSince::default();
-                        challengers.clear();
-                    }
-                    Err(error) => {
-                        tracing::debug!(to = %self.route.to, %error, "a connection broke");
-                        return None;
-                    }
-                },
-                batch = self.outbox.take(), if flushed => {
-                    self.sent.add(batch.frames);
-                    connection.load(batch);
+                pong = connection.pong() => {
+                    pong?;
+                    silence = SilentSince::default();
+                    challengers.clear();
                 }
+                Err(error) = self.outbox.feed(&writer) => return Err(error),
                 _ = pings.tick() => match silence.tick() {
-                    LinkStep::Ping => connection.ping(),
+                    LinkStep::Ping => connection.ping()?,
                     LinkStep::Wait => {}
                     LinkStep::Challenge => {
                         challengers.push(attempt(Connection::open_proven(self.route)));
@@ -99,7 +92,7 @@ impl Link {
                 },
                 Some(Ok(challenger)) = challengers.next() => {
                     tracing::debug!(to = %self.route.to, "a silent connection was replaced");
-                    return Some(challenger);
+                    return Ok(challenger);
                 }
             }
         }

@@ -2,52 +2,88 @@
 //! dropped, which the protocol takes for a lossy network.
 
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::convert::Infallible;
+use std::io;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 use tokio::sync::Notify;
+
+use super::connection::Writer;
+use super::counters::Counter;
 
 const FRAMES_MAX: usize = 1024;
 const BYTES_MAX: usize = 16 * 1024 * 1024;
 /// So much is handed to the socket at once.
 const BATCH_BYTES: usize = 64 * 1024;
 
-/// A bounded queue of encoded frames.
-#[derive(Debug, Default)]
+/// A bounded queue of encoded frames, and the connection that they leave by.
+#[derive(Debug)]
 pub(crate) struct Outbox {
     queue: Mutex<Queue>,
-    filled: Notify,
+    /// Wakes the link when the socket has not taken everything.
+    stuck: Notify,
+    sent: Counter,
 }
 
 #[derive(Debug, Default)]
 struct Queue {
     frames: VecDeque<Vec<u8>>,
     bytes: usize,
+    writer: Weak<Writer>,
 }
 
 /// Several frames on their way to the socket.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Batch {
-    pub(crate) bytes: Vec<u8>,
-    pub(crate) frames: u64,
+struct Batch {
+    bytes: Vec<u8>,
+    frames: u64,
 }
 
 impl Outbox {
-    /// Adds a frame and drops the oldest ones if that is too much. Returns how many were dropped.
-    pub(crate) fn push(&self, frame: Vec<u8>) -> usize {
-        let dropped = self.lock().push(frame);
-        self.filled.notify_one();
-        dropped
+    pub(crate) fn new(sent: Counter) -> Self {
+        Outbox {
+            queue: Mutex::default(),
+            stuck: Notify::new(),
+            sent,
+        }
     }
 
-    /// Waits for frames. Only one task may wait at a time. Dropping the future loses none.
-    pub(crate) async fn take(&self) -> Batch {
-        loop {
-            let batch = self.lock().take();
-            if batch.frames > 0 {
-                return batch;
-            }
-            self.filled.notified().await;
+    /// Adds a frame and drops the oldest ones if that is too much. Returns how many were dropped.
+    pub(crate) fn push(&self, frame: Vec<u8>) -> usize {
+        self.lock().push(frame)
+    }
+
+    /// Writes the frames from the caller's thread, which saves waking another one. What the socket
+    /// does not take at once is left to the link, and so is an error.
+    pub(crate) fn flush(&self) {
+        let mut queue = self.lock();
+        let writer = queue.writer.upgrade().filter(|_| !queue.frames.is_empty());
+        if writer.is_some_and(|writer| !self.write(&mut queue, &writer).unwrap_or(false)) {
+            self.stuck.notify_one();
         }
+    }
+
+    /// Lets the frames leave by this connection, until it breaks. Dropping the future loses none.
+    pub(crate) async fn feed(&self, writer: &Arc<Writer>) -> io::Result<Infallible> {
+        self.lock().writer = Arc::downgrade(writer);
+        loop {
+            let is_written = self.write(&mut self.lock(), writer)?;
+            match is_written {
+                true => self.stuck.notified().await,
+                false => writer.flush().await?,
+            }
+        }
+    }
+
+    /// Writes as much as the socket takes without waiting. Returns whether that was everything.
+    fn write(&self, queue: &mut Queue, writer: &Writer) -> io::Result<bool> {
+        let mut has_room = writer.write(&[])?;
+        while has_room && !queue.frames.is_empty() {
+            let batch = queue.take();
+            self.sent.add(batch.frames);
+            has_room = writer.write(&batch.bytes)?;
+        }
+        Ok(has_room)
     }
 
     /// The queue stays whole at every step, so a panic elsewhere does not spoil it.
@@ -89,13 +125,13 @@ impl Queue {
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn frames_leave_in_the_order_in_which_they_came() {
-        let outbox = Outbox::default();
-        outbox.push(vec![1, 2]);
-        outbox.push(vec![3]);
+    #[test]
+    fn frames_leave_in_the_order_in_which_they_came() {
+        let mut queue = Queue::default();
+        queue.push(vec![1, 2]);
+        queue.push(vec![3]);
         assert_eq!(
-            outbox.take().await,
+            queue.take(),
             Batch {
                 bytes: vec![1, 2, 3],
                 frames: 2
@@ -103,22 +139,22 @@ mod tests {
         );
     }
 
-    #[tokio::test]
-    async fn the_oldest_frames_are_dropped_when_there_are_too_many() {
-        let outbox = Outbox::default();
+    #[test]
+    fn the_oldest_frames_are_dropped_when_there_are_too_many() {
+        let mut queue = Queue::default();
         let frames = [0, 1, 2]
             .into_iter()
             .chain(std::iter::repeat_n(3, FRAMES_MAX));
-        let dropped: usize = frames.map(|byte| outbox.push(vec![byte])).sum();
+        let dropped: usize = frames.map(|byte| queue.push(vec![byte])).sum();
         assert_eq!(dropped, 3);
-        assert_eq!(outbox.take().await.bytes[0], 3);
+        assert_eq!(queue.take().bytes[0], 3);
     }
 
-    #[tokio::test]
-    async fn the_newest_frame_is_kept_however_large() {
-        let outbox = Outbox::default();
-        outbox.push(vec![0; 10]);
-        assert_eq!(outbox.push(vec![0; BYTES_MAX + 1]), 1);
-        assert_eq!(outbox.take().await.bytes.len(), BYTES_MAX + 1);
+    #[test]
+    fn the_newest_frame_is_kept_however_large() {
+        let mut queue = Queue::default();
+        queue.push(vec![0; 10]);
+        assert_eq!(queue.push(vec![0; BYTES_MAX + 1]), 1);
+        assert_eq!(queue.take().bytes.len(), BYTES_MAX + 1);
     }
 }
