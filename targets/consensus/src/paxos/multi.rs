@@ -29,7 +29,9 @@
 //! does not know of, besides what it proposed again when it began.
 //!
 //! *Snapshots* take the place of positions that are chosen. An acceptor that is asked for positions
-//! which it does not keep any more promises with its snapshot.
+//! which it does not keep any more promises with its snapshot. A candidate promises its own ballot
+//! before it takes that over. Otherwise it would tell an older leader that it agrees up to there,
+//! although other actions than that leader's were chosen.
 
 mod acceptor;
 mod audit;
@@ -90,7 +92,7 @@ pub struct MultiPaxos<M: StateMachine> {
     deadline: u64,
     handover: Option<Handover>,
     elections: u64,
-    /// What this step has learnt to be chosen.
+    /// What this step has learnt to be chosen by several members. The audit reads it.
     learnt: Vec<(Position, Action<M::Command>)>,
     outputs: Vec<Output<Self>>,
     /// What this step has proposed.
@@ -157,9 +159,11 @@ impl<M: StateMachine> MultiPaxos<M> {
                 break;
             };
             self.commit += 1;
+            if self.state.members.len() > 1 {
+                self.learnt.push((self.commit, slot.action.clone()));
+            }
             let reply = self.state.apply(&slot.action);
             changed |= slot.action.may_change_members();
-            self.learnt.push((self.commit, slot.action.clone()));
             if changed && self.state.members.len() == 1 {
                 self.take_snapshot();
             }

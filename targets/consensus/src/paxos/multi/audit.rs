@@ -1,9 +1,8 @@
 //! Checks that each position has one action for ever. The runner, which has the states of all
 //! nodes, checks that equal prefixes give equal states.
 //!
-//! A leader holds for chosen what others accepted after its own disk had it; one that is alone in
-//! the step in which it proposes, and forgets it if it dies before its disk is done, so that is not
-//! looked at.
+//! What a sole member chooses is left out, even if it adds another member. It chooses in the step
+//! in which it proposes, and forgets the choice unheard if it dies before its disk has it.
 
 use super::MultiPaxos;
 use crate::machine::StateMachine;
@@ -37,9 +36,6 @@ impl<M: StateMachine> Audit<MultiPaxos<M>> for MultiAudit<M> {
         node: &MultiPaxos<M>,
         _: &[Output<MultiPaxos<M>>],
     ) -> Result<(), Breach> {
-        if node.state.members.len() == 1 {
-            return Ok(());
-        }
         let mut learnt = node.learnt.iter();
         learnt.try_for_each(|(position, action)| self.agreement.enter(id, position, action))
     }

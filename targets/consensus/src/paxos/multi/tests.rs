@@ -1,5 +1,7 @@
 //! A log with a leader, stepped by hand.
 
+use std::collections::BTreeSet;
+
 use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::paxos::Paxos;
@@ -242,6 +244,50 @@ fn the_last_of_two_members_also_takes_a_removal_that_waited_for_a_snapshot() {
         },
     );
     assert_eq!(last.members(), [NodeId(2)].into());
+}
+
+#[test]
+fn a_candidate_that_took_over_a_snapshot_does_not_agree_with_an_older_leader() {
+    let members = BTreeSet::from_iter((1..=5).map(NodeId));
+    let setup = Setup::new(NodeId(2), members.clone());
+    let mut node = MultiPaxos::<Counter>::start(&setup, &MultiDisk::default()).unwrap();
+    let ballot = |round, id| Ballot {
+        round,
+        node: NodeId(id),
+    };
+    node.round = 2;
+    node.campaign(false);
+    let data = PaxosState::<Counter>::new(members).encode();
+    let snapshot = Some(PaxosSnapshot { position: 9, data });
+    node.on_promise(NodeId(3), ballot(3, 2), snapshot, Vec::new());
+    let stale = message::Accept {
+        ballot: ballot(1, 1),
+        first: 9,
+        actions: vec![Action::OpenSession],
+        commit: 8,
+        beat: 0,
+    };
+    node.receive(NodeId(1), MultiBody::Accept(stale));
+    let Some(Output::Send { message, .. }) = node.outputs.pop() else {
+        panic!("the leader gets no answer");
+    };
+    assert!(
+        matches!(message.0, MultiBody::Refused { .. }),
+        "{message:?}"
+    );
+}
+
+#[test]
+fn a_sole_member_may_forget_an_addition_that_its_disk_never_had() {
+    let mut net = Logs::new(1, None, None, 1);
+    let session = net.session();
+    let (ticket, request) = (1_000, Request::AddNode(NodeId(2)));
+    net.step(1, Input::Request { ticket, request }, Some(0));
+    net.start(1);
+    let id = net.leader();
+    assert_eq!(net.done(id, add(session, 1)), Reply::Applied(1));
+    net.done(id, Request::AddNode(NodeId(3)));
+    assert_eq!(net.breaches, []);
 }
 
 #[test]
