@@ -414,16 +414,16 @@ impl Monitor {
         if has_died || !(self.rules.stall || self.required.recovery.is_some()) {
             return None;
         }
+        let all = self.nodes.len();
         let (limit, nodes) = match self.required.recovery {
             Some(limit) => (limit, silence.nodes.clone()),
-            None if !self.is_real => (silence.recovery, silence.nodes.clone()),
+            None if !self.is_real => (silence.recovery, silence.members(&self.faults, all)),
             None if silence.is_interrupted || self.is_decided() => return None,
             None => (
                 self.patience
                     .limit(self.rules.patience)
                     .max(silence.recovery),
-                self.service
-                    .suspects(silence, &self.faults, self.nodes.len()),
+                self.service.suspects(silence, &self.faults, all),
             ),
         };
         let wait = self.recovery.unwrap_or_default();

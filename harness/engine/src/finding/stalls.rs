@@ -30,6 +30,19 @@ pub(crate) struct Silence {
     pub(crate) is_interrupted: bool,
 }
 
+impl Silence {
+    /// The silent nodes without those that may still be removed while others serve. If none of
+    /// `all` nodes serves, that is why a node could not be added again, and all of them count.
+    pub(super) fn members(&self, faults: &Faults, all: usize) -> Vec<NodeName> {
+        let may_be_removed = |node: &NodeName| {
+            let removes = |it: &Action| matches!(it, Action::Remove { node: gone } if gone == node);
+            faults.unsure_members.contains(node) || faults.in_effect().any(removes)
+        };
+        let counts = |node: &&NodeName| self.nodes.len() == all || !may_be_removed(node);
+        self.nodes.iter().filter(counts).cloned().collect()
+    }
+}
+
 /// What the run has shown that the nodes can do. Only the loss of that is a stall: a replica that
 /// never takes updates, or a scenario that cannot read the answers, is no bug of the system.
 #[derive(Clone, Debug, Default)]

@@ -237,6 +237,24 @@ fn patience_follows_the_slowest_restart_and_skips_starved_time() {
 }
 
 #[test]
+fn a_simulated_node_that_is_still_removed_stalls_only_with_all_others() {
+    for (silent, expected) in [(vec![n(2)], &[][..]), (vec![n(1), n(2)], &[Violation])] {
+        let (rules, required) = (FindingRules::default(), Required::default());
+        let mut monitor = Monitor::new(vec![n(1), n(2)], rules, required);
+        inject(&mut monitor, &Action::Remove { node: n(2) });
+        monitor.await_recovery(at(100));
+        let silence = Silence {
+            nodes: silent,
+            unanswering: Vec::new(),
+            recovery: SECOND,
+            is_interrupted: false,
+        };
+        monitor.not_recovered(at(200), &silence);
+        assert_eq!(severities(&monitor), expected);
+    }
+}
+
+#[test]
 fn silence_that_something_else_explains_is_no_stall() {
     let fresh = || {
         let nodes = vec![n(1), n(2), n(3)];

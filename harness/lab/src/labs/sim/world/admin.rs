@@ -43,6 +43,12 @@ pub(in crate::labs::sim) enum What {
     },
 }
 
+impl What {
+    fn needs_the_leader(self) -> bool {
+        !matches!(self, What::Snapshot { .. })
+    }
+}
+
 impl World<'_> {
     /// Begins to ask the cluster for something.
     pub(in crate::labs::sim) fn send_for(
@@ -54,7 +60,7 @@ impl World<'_> {
     ) {
         let at = match what {
             What::Snapshot { at } => at,
-            What::Add(_) | What::Remove(_) | What::Transfer(_) => self.leader_place(),
+            What::Add(_) | What::Remove(_) | What::Transfer(_) => self.leader_place().unwrap_or(0),
         };
         let task = AdminTask {
             action: action.clone(),
@@ -96,7 +102,7 @@ impl World<'_> {
 
     /// Something came of what an operator asked for.
     pub(in crate::labs::sim) fn admin_heard(&mut self, injection: u64, heard: Heard) {
-        let count = self.nodes.len();
+        let (count, leader) = (self.nodes.len(), self.leader_place());
         let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
             return;
         };
@@ -109,10 +115,15 @@ impl World<'_> {
             Heard::Reply(Reply::Refused(why)) => task.last = why,
             other => {
                 task.last = format!("{other:?}");
-                if !matches!(task.what, What::Snapshot { .. }) {
+                if task.what.needs_the_leader() {
                     task.at = (task.at + 1) % count;
                 }
             }
+        }
+        // Removed nodes name a former leader for ever, and can send the operator round in a circle.
+        let is_late = task.deadline < self.now + self.faults.verify_timeout / 2;
+        if let Some(leader) = leader.filter(|_| is_late && task.what.needs_the_leader()) {
+            task.at = leader;
         }
         self.agenda
             .put(self.now + ADMIN_PAUSE, Event::Admin { injection });
@@ -134,13 +145,13 @@ impl World<'_> {
         self.healed(injection, Some(&task.action), seen);
     }
 
-    /// A node that takes itself for the leader; the first if none does.
-    fn leader_place(&self) -> usize {
+    /// A node that takes itself for the leader.
+    fn leader_place(&self) -> Option<usize> {
         let views = self.views();
         let leaders = views.enumerate().filter_map(|(place, view)| {
             let view = view.filter(|view| view.role == Role::Leader)?;
             Some((view.term, place))
         });
-        leaders.max().map_or(0, |(_, place)| place)
+        leaders.max().map(|(_, place)| place)
     }
 }
