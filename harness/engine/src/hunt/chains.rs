@@ -1,4 +1,4 @@
-//! Draws the triggers of one seed: one that opens episodes, and two that strike at rare events.
+//! Draws the triggers of one seed: one that opens episodes, and two that strike within them.
 //!
 //! Restarts and cuts are separate triggers. A bug of persistence needs a restart at one event and a
 //! cut at another, and a single list of strikes rarely gives both. Times are in thousandths of the
@@ -24,7 +24,7 @@ const CUTS: [(Strike, &[usize]); 8] = [
     (Strike::Delay, &[0, 2, 4]),
 ];
 
-/// The triggers of a run; none if it can have no strike at all.
+/// The triggers of a run that strikes at rare events; none if it can have no strike at all.
 pub(super) fn draw(
     repertoire: &Repertoire,
     nodes: u32,
@@ -82,6 +82,46 @@ pub(super) fn draw(
     };
     let mut triggers = vec![opening, restart, moving_cut];
     triggers.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
+    triggers
+}
+
+/// The triggers of a run in which no leader lasts. The repertoire must allow an isolation.
+///
+/// A node is cut off right after it has answered or synced, and the cut before that ends. The cut
+/// thus moves on until it hits the node without which the cluster cannot serve, and again when
+/// another one begins to serve. Rare events alone seldom give three such leaders in a row, because
+/// most of their strikes hit candidates and voters, and so prevent the next election.
+pub(super) fn deposing(
+    repertoire: &Repertoire,
+    nodes: u32,
+    failover: Duration,
+    chance: &mut Chance,
+) -> Vec<Trigger> {
+    let mut cuts = cuts(|strike| repertoire.allows(*strike, nodes), chance);
+    cuts.retain(|it| matches!(it, Strike::Isolate | Strike::Pause | Strike::Mute));
+    let resets = chance.one_of(&[50, 100]) * u32::from(repertoire.may_reset(nodes));
+    let trigger = |on, percent| Trigger {
+        percent,
+        duration: SpanRange {
+            min: scaled(failover, 2_000),
+            max: scaled(failover, 4_000),
+        },
+        resets,
+        max_down: repertoire.max_down(),
+        ..Trigger::new(on, cuts.clone())
+    };
+    let times = Some(chance.log_uniform_u32(24, 96));
+    let moving = |on, percent| Trigger {
+        times,
+        moves: 100,
+        ..trigger(on, percent)
+    };
+    let mut triggers = vec![
+        trigger(EventPattern::Calm(failover), 25),
+        moving(EventPattern::Answer, chance.one_of(&[25, 50, 100])),
+    ];
+    let at_syncs = moving(EventPattern::Sync, chance.one_of(&[5, 15]));
+    triggers.extend(repertoire.sees_syncs.then_some(at_syncs));
     triggers
 }
 

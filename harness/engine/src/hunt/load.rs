@@ -71,6 +71,7 @@ impl Load {
             .or((!self.has_fixed_clients).then_some(clients));
         let workload = draft.workload.get_or_insert_default();
         let other = self.other_kind(style, chance);
+        let is_focused = matches!(style, Style::Sharp | Style::Staged | Style::Deposing);
         workload.name = other.or(workload.name);
         let kind = other.unwrap_or(self.usual.name);
         let mut mix = other.map_or(self.usual.mix, WorkloadKind::default_mix);
@@ -78,9 +79,7 @@ impl Load {
             let keys = chance.log_uniform_u32(1, 8);
             workload.keys = workload.keys.or((!self.has_fixed_keys).then_some(keys));
             // A write hides the loss of the write before it, and an append does not.
-            if mix.append > 0
-                && (matches!(style, Style::Sharp | Style::Staged) || chance.percent(33))
-            {
+            if mix.append > 0 && (is_focused || chance.percent(33)) {
                 let Mix { read, append, .. } = mix;
                 mix = Mix {
                     read,
@@ -90,9 +89,9 @@ impl Load {
             }
         }
         if kind.watch() == Function::Read {
-            let reads = match style {
-                Style::Sharp | Style::Staged => chance.one_of(&[30, 60]),
-                Style::Wide | Style::Usual | Style::Watching => chance.one_of(&[30, 60, 80]),
+            let reads = match is_focused {
+                true => chance.one_of(&[30, 60]),
+                false => chance.one_of(&[30, 60, 80]),
             };
             let rest = mix.total() - u64::from(mix.read);
             mix.read = u32::try_from((rest * reads).div_ceil(100 - reads)).unwrap_or(u32::MAX);

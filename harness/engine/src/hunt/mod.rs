@@ -16,6 +16,7 @@ use std::time::Duration;
 use crate::chance::Chance;
 use crate::plan::draft::{Draft, NemesisDraft};
 use crate::plan::{Choices, HuntKeys, Plan, PlanError, RunProfile, RunSpec, TargetInfo, Until};
+use crate::trigger::Strike;
 use crate::workload::WorkloadKind;
 use load::Load;
 use repertoire::Repertoire;
@@ -51,6 +52,8 @@ pub enum Style {
     Staged,
     /// The workload `watch`, under frequent compactions and a few other kinds of faults.
     Watching,
+    /// Each new leader is cut off as soon as it serves.
+    Deposing,
 }
 
 impl Style {
@@ -73,6 +76,7 @@ impl fmt::Display for Style {
             Style::Usual => "usual",
             Style::Staged => "staged",
             Style::Watching => "watching",
+            Style::Deposing => "deposing",
         })
     }
 }
@@ -215,14 +219,21 @@ impl Hunt {
 
     /// The kind of run that a seed makes. On real programs, one seed in four is staged instead of
     /// wide or usual. A simulation makes so many runs that its wide ones come upon such faults.
-    /// If the programs have watches, one seed in eight tests those instead of being sharp.
+    /// Of the four sharp seeds in eight, one deposes leaders instead and one tests watches, if the
+    /// programs have those.
     pub fn style(&self, seed: u64) -> Style {
         match seed % 8 {
             _ if self.usual.lab_kind().is_simulated() => Style::of(seed),
             3 | 5 if self.staged(seed).is_ok_and(|it| it.is_some()) => Style::Staged,
             2 if self.load.may_draw(WorkloadKind::Watch) => Style::Watching,
+            6 if self.may_depose() => Style::Deposing,
             _ => Style::of(seed),
         }
+    }
+
+    fn may_depose(&self) -> bool {
+        let nodes = self.few_nodes;
+        nodes >= 3 && !self.target.leaderless && self.repertoire.allows(Strike::Isolate, nodes)
     }
 
     /// The run of a seed.
@@ -241,6 +252,7 @@ impl Hunt {
         };
         let chance = &mut Chance::new(seed, "hunt");
         let nodes = match self.keys.nodes[..] {
+            _ if style == Style::Deposing => self.few_nodes,
             [] if style == Style::Wide && chance.percent(33) => self.usual.nodes,
             [] => self.few_nodes,
             ref declared => chance.one_of(declared),
@@ -255,11 +267,14 @@ impl Hunt {
             return Ok(draft);
         }
         self.load.draw(&mut draft, style, chance);
-        let mut chains = chains::draw(&self.repertoire, nodes, style, self.failover(), chance);
+        let mut chains = match style {
+            Style::Deposing => chains::deposing(&self.repertoire, nodes, self.failover(), chance),
+            _ => chains::draw(&self.repertoire, nodes, style, self.failover(), chance),
+        };
         if !self.usual.lab_kind().is_simulated() {
             chains::add_rests(&mut chains, self.failover(), time, chance);
         }
-        draft.nemesis = match style == Style::Sharp && !chains.is_empty() {
+        draft.nemesis = match style != Style::Wide && !chains.is_empty() {
             true => Some(self.repertoire.beside_strikes(nodes, self.failover())),
             false => self.repertoire.nemesis(nodes, self.failover(), chance),
         };

@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::chains::scaled;
 use crate::chance::Chance;
 use crate::fault::{Fault, FaultKind, Selector};
+use crate::labs::Capability;
 use crate::plan::draft::{Draft, NemesisDraft};
 use crate::plan::{Plan, TargetInfo};
 use crate::trigger::Strike;
@@ -27,6 +28,8 @@ pub(super) struct Repertoire {
     nemesis: Option<NemesisDraft>,
     /// Whether a late message can arrive behind newer ones. On a TCP connection it cannot.
     reorders: bool,
+    /// Whether a trigger can wait for a sync in this lab.
+    pub(super) sees_syncs: bool,
 }
 
 impl Repertoire {
@@ -46,6 +49,7 @@ impl Repertoire {
             supported,
             nemesis: scenario.nemesis.clone(),
             reorders: usual.lab_kind().is_simulated(),
+            sees_syncs: usual.lab_kind().can(Capability::Disks),
         }
     }
 

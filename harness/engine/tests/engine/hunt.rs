@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use testimony_engine::hunt::{Hunt, Style};
 use testimony_engine::plan::Choices;
+use testimony_engine::trigger::{EventPattern, Strike, Trigger};
 use testimony_engine::{Draft, FaultKind, Plan, RunSpec, WorkloadKind};
 use testimony_history::Function;
 
@@ -120,6 +121,22 @@ fn watches_get_runs_of_their_own_with_only_the_faults_that_the_scenario_allows()
     assert_eq!(compactions(&watching("nemesis = 'halves'").unwrap()), 0);
     assert_eq!(watching("workload.name = 'kv'"), None);
     assert_eq!(plans("", Style::Watching, 8), []);
+}
+
+#[test]
+fn leaders_are_deposed_at_their_answers_only_where_the_scenario_allows_an_isolation() {
+    let deposing = plans("nemesis = 'isolate-leader'", Style::Deposing, 16);
+    assert_eq!(deposing.len(), 2);
+    for plan in deposing {
+        let triggers = RunSpec::of(&plan).keys().triggers.clone();
+        let mut strikes = triggers.iter().flat_map(|it| &it.strike);
+        assert!(strikes.all(|it| *it == Strike::Isolate) && plan.injections.is_empty());
+        let moves = |it: &Trigger| it.on == EventPattern::Answer && it.moves == 100;
+        assert!(triggers.iter().any(moves) && triggers.iter().all(|it| it.resets == 0));
+    }
+    for scenario in ["nodes = 2", "nemesis = 'kill-one'"] {
+        assert_eq!(plans(scenario, Style::Deposing, 16), [], "{scenario}");
+    }
 }
 
 #[test]
