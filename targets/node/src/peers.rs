@@ -12,6 +12,7 @@ use serde::Serialize;
 use testimony_consensus::NodeId;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 mod connection;
 mod counters;
@@ -89,7 +90,7 @@ impl Transport {
         let mut tasks = JoinSet::new();
         let receiver = Receiver::new(me, counters.received.clone(), decode, deliver);
         tasks.spawn(Arc::new(receiver).run(listener));
-        let mut outboxes = BTreeMap::new();
+        let (mut outboxes, began) = (BTreeMap::new(), Instant::now());
         for (&to, &address) in peers {
             let outbox = Arc::new(Outbox::new(counters.sent[&to].clone()));
             outboxes.insert(to, Arc::clone(&outbox));
@@ -98,7 +99,12 @@ impl Transport {
                 to,
                 address,
             };
-            tasks.spawn(Link { route, outbox }.run());
+            let link = Link {
+                route,
+                outbox,
+                began,
+            };
+            tasks.spawn(link.run());
         }
         let sender = Sender {
             outboxes: Arc::new(outboxes),

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt};
-use tokio::time::{Instant, Interval, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval, interval_at, timeout};
 
 use super::connection::{Connection, Route};
 use super::outbox::Outbox;
@@ -34,6 +34,8 @@ type Attempts = FuturesUnordered<BoxFuture<'static, io::Result<Connection>>>;
 pub(crate) struct Link {
     pub(crate) route: Route,
     pub(crate) outbox: Arc<Outbox>,
+    /// All links of a node count their pings from this time, so that it wakes once for all.
+    pub(crate) began: Instant,
 }
 
 impl Link {
@@ -72,8 +74,8 @@ impl Link {
     async fn feed(&self, mut connection: Connection) -> io::Result<Connection> {
         let mut challengers = Attempts::new();
         let mut silence = SilentSince::default();
-        let mut pings = interval(PING_EVERY);
-        pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut pings = interval_at(self.began, PING_EVERY);
+        pings.set_missed_tick_behavior(MissedTickBehavior::Skip);
         let writer = Arc::clone(&connection.writer);
         loop {
             tokio::select! {
