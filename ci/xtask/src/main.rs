@@ -6,7 +6,9 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 
-use crate::measure::{bench_table, build_cost, campaigns, costs, hunts, known_bugs, readme, speed};
+use crate::measure::{
+    bench_table, build_cost, campaigns, costs, hunts, known_bugs, readme, shrinking, speed,
+};
 use crate::rules::{layers, tidy};
 use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
@@ -58,6 +60,9 @@ enum Chore {
     /// Hunt every planted bug and every correct protocol, and put the results into the
     /// documentation.
     Hunts(hunts::Hunts),
+    /// Shrink a red run of every planted bug on real servers, and put the results into the
+    /// documentation.
+    Shrinking(shrinking::Shrinking),
     /// Hunt blind for public bugs in released code, and put the results into the documentation.
     ///
     /// It installs the versions, and resumes where it stopped. TESTIMONY names the program; without
@@ -127,6 +132,7 @@ fn run(chore: &Chore) -> Result<ExitCode> {
         }
         .write(),
         Chore::Hunts(hunts) => hunts.write(),
+        Chore::Shrinking(shrinking) => shrinking.write(),
         Chore::KnownBugs(bugs) => return Ok(exit_code(bugs.run())),
         Chore::Costs { time } => costs::Costs {
             program: toolbox::program()?,

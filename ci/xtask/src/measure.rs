@@ -8,4 +8,5 @@ pub(crate) mod hunts;
 pub(crate) mod known_bugs;
 pub(crate) mod readme;
 mod region;
+pub(crate) mod shrinking;
 pub(crate) mod speed;

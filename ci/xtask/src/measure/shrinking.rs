@@ -1,0 +1,90 @@
+//! Measures how far `testimony shrink` gets with each planted bug on real servers, and writes the
+//! results into the documentation.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use serde_json::Value;
+
+use super::campaigns::{targets, text};
+use super::region;
+use crate::toolbox;
+
+const FILE: &str = "docs/results/bugs.md";
+const COLUMN: &str = "shrinking";
+const RUN: &str = "run --lab virtual --nemesis all --nodes 3 --rate 50 --jobs 1 --no-regressions";
+/// A run is small enough with so many injections.
+const INJECTIONS_MAX: usize = 4;
+/// `shrink` is resumed for so many seconds, five minutes in all, until the run is small enough.
+const TURNS: [u32; 5] = [15, 15, 30, 60, 180];
+
+/// What to measure.
+#[derive(Args)]
+pub(crate) struct Shrinking {
+    /// Only these bugs.
+    #[arg(long, value_delimiter = ',')]
+    bug: Vec<String>,
+    /// A bug that does not show in so many seeds is left out.
+    #[arg(long, default_value_t = 5)]
+    seeds: u64,
+}
+
+impl Shrinking {
+    /// Measures, and sets each cell as soon as it is known.
+    pub(crate) fn write(&self) -> Result<()> {
+        let (program, mut measured) = (toolbox::program()?, 0);
+        for target in targets(&program)? {
+            let bugs = target["bugs"].as_array().into_iter().flatten();
+            for bug in bugs.filter_map(Value::as_str) {
+                if self.bug.is_empty() || self.bug.iter().any(|it| it == bug) {
+                    let cell = self.measure(&program, &text(&target, "name"), bug)?;
+                    toolbox::say(&format!("{bug}: {cell}"));
+                    region::set_cell(FILE, &format!("`{bug}`"), COLUMN, &cell)?;
+                    measured += 1;
+                }
+            }
+        }
+        ensure!(measured > 0, "there is no such planted bug");
+        Ok(())
+    }
+
+    fn measure(&self, program: &Path, target: &str, bug: &str) -> Result<String> {
+        let folder = toolbox::root().join("target").join("shrinking").join(bug);
+        // What an earlier measurement has shrunk must not be resumed.
+        let _ = fs::remove_dir_all(&folder);
+        let [red, small] = ["red", "small"].map(|it| folder.join(it).display().to_string());
+        let seeds = format!("0..{}", self.seeds);
+        let mut words = Vec::from_iter(RUN.split(' '));
+        words.extend(["--target", target, "--bug", bug]);
+        words.extend(["--seeds", &seeds, "--out", &red]);
+        match toolbox::timed_output(program, &words)?.0.code {
+            Some(1) => {}
+            Some(0) => return Ok("not found".to_owned()),
+            _ => anyhow::bail!("`testimony {}` has no verdict", words.join(" ")),
+        }
+        let (red, mut seconds) = (format!("{red}/latest"), 0);
+        let before = injections(&red)?;
+        let mut after = before;
+        for turn in TURNS {
+            let within = format!("{turn}s");
+            let words = ["--within", &within, "--jobs", "1", "--out", &small];
+            toolbox::timed_output(program, &[&["shrink", &red], &words[..]].concat())?;
+            seconds += turn;
+            // A turn that finds no smaller plan may record no run.
+            after = injections(&format!("{small}/latest")).unwrap_or(after);
+            if after <= INJECTIONS_MAX {
+                break;
+            }
+        }
+        Ok(format!("{before} to {after}, within {seconds} s"))
+    }
+}
+
+fn injections(run: &str) -> Result<usize> {
+    let path = format!("{run}/plan.toml");
+    let plan: Value = toml::from_str(&fs::read_to_string(&path).context(path)?)?;
+    let injections = plan["injections"].as_array();
+    Ok(injections.context("the plan lists no injections")?.len())
+}
