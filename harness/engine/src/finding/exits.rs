@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use super::faults::{Faults, reaches};
+use super::faults::{Faults, reaches, removes};
 use super::output::{is_panic, printable, reason, without_numbers};
 use super::record::{Finding, FindingKind, Severity, listed};
 use super::rules::{ExpectedExit, FindingRules};
@@ -141,7 +141,7 @@ impl Ended {
             has_code && !self.lines.iter().any(|line| is_panic(line))
         });
         let is_clean = is_deliberate && self.exit.is_some_and(|exit| exit.code == Some(0));
-        let removes = |it: &Action| matches!(it, Action::Remove { node } if *node == self.node);
+        let removes = |it: &Action| removes(it, &self.node);
         if it.rules.expected_exits.iter().any(|rule| self.fits(rule)) {
             Some("the scenario expects this exit")
         } else if self.exit.is_none() {

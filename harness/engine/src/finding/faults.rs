@@ -154,6 +154,11 @@ pub(super) fn reaches<'a>(
     })
 }
 
+/// Whether the fault takes this node out of the members.
+pub(super) fn removes(action: &Action, node: &NodeName) -> bool {
+    matches!(action, Action::Remove { node: removed } if removed == node)
+}
+
 /// The nodes that the heal of this fault starts again, if they do not run.
 pub(super) fn restarted(action: &Action) -> BTreeSet<&NodeName> {
     match action {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::faults::Faults;
+use super::faults::{Faults, removes};
 use super::output::shortened;
 use super::patience::{Patience, Wait};
 use super::record::{Finding, FindingKind, Severity, listed};
@@ -35,8 +35,7 @@ impl Silence {
     /// `all` nodes serves, that is why a node could not be added again, and all of them count.
     pub(super) fn members(&self, faults: &Faults, all: usize) -> Vec<NodeName> {
         let may_be_removed = |node: &NodeName| {
-            let removes = |it: &Action| matches!(it, Action::Remove { node: gone } if gone == node);
-            faults.unsure_members.contains(node) || faults.in_effect().any(removes)
+            faults.unsure_members.contains(node) || faults.in_effect().any(|it| removes(it, node))
         };
         let counts = |node: &&NodeName| self.nodes.len() == all || !may_be_removed(node);
         self.nodes.iter().filter(counts).cloned().collect()

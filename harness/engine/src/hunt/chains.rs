@@ -38,10 +38,7 @@ pub(super) fn draw(
         return Vec::new();
     };
     let span = |thousandths| scaled(failover, thousandths);
-    let range = |min: u64, max: u64| SpanRange {
-        min: span(min),
-        max: span(max),
-    };
+    let range = |min, max| range(failover, min, max);
     let opening = Trigger {
         percent: 25,
         duration: range(1_000, 4_000),
@@ -102,10 +99,7 @@ pub(super) fn deposing(
     let resets = chance.one_of(&[50, 100]) * u32::from(repertoire.may_reset(nodes));
     let trigger = |on, percent| Trigger {
         percent,
-        duration: SpanRange {
-            min: scaled(failover, 2_000),
-            max: scaled(failover, 4_000),
-        },
+        duration: range(failover, 2_000, 4_000),
         resets,
         max_down: repertoire.max_down(),
         ..Trigger::new(on, cuts.clone())
@@ -148,6 +142,14 @@ pub(super) fn add_rests(
 pub(super) fn scaled(failover: Duration, thousandths: u64) -> Duration {
     let millis = (failover.as_millis() * u128::from(thousandths)).div_ceil(1_000);
     Duration::from_millis(u64::try_from(millis).unwrap_or(u64::MAX))
+}
+
+/// A range in thousandths of a failover.
+pub(super) fn range(failover: Duration, min: u64, max: u64) -> SpanRange {
+    SpanRange {
+        min: scaled(failover, min),
+        max: scaled(failover, max),
+    }
 }
 
 fn cuts(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::chains::scaled;
+use super::chains::{range, scaled};
 use crate::chance::Chance;
 use crate::fault::{Fault, FaultKind, Selector};
 use crate::labs::Capability;
@@ -189,13 +189,5 @@ impl Repertoire {
             drawn.weights.entry(compaction).or_insert(weight);
         }
         Some(drawn)
-    }
-}
-
-/// A range in thousandths of a failover.
-fn range(failover: Duration, min: u64, max: u64) -> SpanRange {
-    SpanRange {
-        min: scaled(failover, min),
-        max: scaled(failover, max),
     }
 }

@@ -109,10 +109,7 @@ impl<M: StateMachine> MultiPaxos<M> {
             self.refuse(from, ballot);
             return false;
         }
-        if ballot > self.promised {
-            self.promised = ballot;
-            self.save(MultiRecord::Promise(ballot));
-        }
+        self.promise(ballot);
         match self.post {
             MultiRole::Leader(_) => self.step_down(Some(from)),
             MultiRole::Follower | MultiRole::Candidate(_) => self.post = MultiRole::Follower,
@@ -122,6 +119,14 @@ impl<M: StateMachine> MultiPaxos<M> {
         self.wait_for_a_leader();
         self.conclude_handover(from);
         true
+    }
+
+    /// Accepts nothing of lower ballots from now on, and saves that.
+    pub(super) fn promise(&mut self, ballot: Ballot) {
+        if self.promised < ballot {
+            self.promised = ballot;
+            self.save(MultiRecord::Promise(ballot));
+        }
     }
 
     /// Accepts what is not known to be chosen. A ballot has one action for a position, so what was

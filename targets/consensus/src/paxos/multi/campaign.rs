@@ -109,17 +109,10 @@ impl<M: StateMachine> MultiPaxos<M> {
             campaign.note(position, slot);
         }
         if let Some(snapshot) = snapshot {
-            self.promise_itself(answered);
+            self.promise(answered);
             self.install(snapshot);
         }
         self.count_promises();
-    }
-
-    fn promise_itself(&mut self, ballot: Ballot) {
-        if self.promised < ballot {
-            self.promised = ballot;
-            self.save(MultiRecord::Promise(ballot));
-        }
     }
 
     /// Leads if a majority has promised, this node included: it promises last, so that until then
@@ -142,7 +135,7 @@ impl<M: StateMachine> MultiPaxos<M> {
         if *members != self.state.members || self.promised > ballot {
             return self.give_up(*members != self.state.members);
         }
-        self.promise_itself(ballot);
+        self.promise(ballot);
         self.take_office();
     }
 
