@@ -1,7 +1,6 @@
 //! Nodes of any protocol, their disks and the wire between them, for tests.
 
 mod led;
-pub(crate) mod stage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,10 +12,14 @@ use rand_chacha::ChaCha8Rng;
 use crate::bug::Bug;
 use crate::replica::node_id::NodeId;
 use crate::replica::{
-    Audit, Breach, Description, Disk, Input, Output, Replica, Reply, Request, Setup, View,
+    Audit, Breach, Description, Disk, Input, Note, Output, Replica, Reply, Request, Setup, TICK,
+    View,
 };
 
 pub(crate) use led::{Stirred, add};
+
+/// A protocol that causes so many deliveries without a tick will never come to rest.
+const DELIVERIES_MAX: usize = 100_000;
 
 /// The seeds of a random test; `TESTIMONY_SEEDS` sets how many.
 pub(crate) fn seeds(usual: u64) -> Range<u64> {
@@ -31,8 +34,13 @@ pub(crate) struct Net<R: Replica> {
     pub(crate) disks: BTreeMap<NodeId, R::Disk>,
     /// The messages under way, oldest first, each with its sender and receiver.
     pub(crate) wire: Vec<(NodeId, NodeId, R::Message)>,
-    /// What goes from the first to the second is lost.
+    /// Messages from the first node to the second are lost when they are due to arrive.
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
+    /// Messages from the first node to the second stay on the wire unless a test delivers them.
+    pub(crate) slow: BTreeSet<(NodeId, NodeId)>,
+    /// Each node's clock, which its ticks advance.
+    pub(crate) clocks: BTreeMap<NodeId, Duration>,
+    pub(crate) notes: Vec<(NodeId, Note)>,
     pub(crate) replies: BTreeMap<u64, Reply<R::Machine>>,
     pub(crate) audit: R::Audit,
     pub(crate) breaches: Vec<Breach>,
@@ -40,7 +48,6 @@ pub(crate) struct Net<R: Replica> {
     pub(crate) sent: BTreeMap<&'static str, usize>,
     pub(crate) chance: ChaCha8Rng,
     tickets: u64,
-    now: Duration,
 }
 
 impl<R: Replica> Net<R> {
@@ -63,20 +70,22 @@ impl<R: Replica> Net<R> {
             disks: BTreeMap::new(),
             wire: Vec::new(),
             cut: BTreeSet::new(),
+            slow: BTreeSet::new(),
+            clocks: BTreeMap::new(),
+            notes: Vec::new(),
             replies: BTreeMap::new(),
             audit: R::Audit::default(),
             breaches: Vec::new(),
             sent: BTreeMap::new(),
             chance: ChaCha8Rng::seed_from_u64(setup.seed),
             tickets: 0,
-            now: Duration::ZERO,
             setup,
         };
         ids.into_iter().for_each(|id| net.start(id));
         net
     }
 
-    /// Starts a node with what its disk has; a node of a new number begins with nothing.
+    /// Starts or restarts a node from its disk. A node with a new id has an empty disk.
     pub(crate) fn start(&mut self, id: u64) {
         let id = NodeId(id);
         let setup = Setup {
@@ -86,6 +95,7 @@ impl<R: Replica> Net<R> {
         let node = R::start(&setup, self.disks.entry(id).or_default()).unwrap();
         self.breaches.extend(self.audit.started(id, &node).err());
         self.nodes.insert(id, Some(node));
+        self.clocks.entry(id).or_insert(Duration::from_secs(1));
     }
 
     pub(crate) fn crash(&mut self, id: u64) {
@@ -104,6 +114,14 @@ impl<R: Replica> Net<R> {
         self.node(id).view()
     }
 
+    /// Cuts the links from each of `senders` to each of `receivers`.
+    pub(crate) fn cut_links(&mut self, senders: &[u64], receivers: &[u64]) {
+        for &from in senders {
+            let links = receivers.iter().map(|&to| (NodeId(from), NodeId(to)));
+            self.cut.extend(links);
+        }
+    }
+
     /// Cuts a node off, in both directions.
     pub(crate) fn isolate(&mut self, id: u64) {
         for other in self.nodes.keys().copied() {
@@ -120,7 +138,24 @@ impl<R: Replica> Net<R> {
         ticket
     }
 
+    /// Takes the reply to a request.
+    pub(crate) fn reply(&mut self, ticket: u64) -> Option<Reply<R::Machine>> {
+        self.replies.remove(&ticket)
+    }
+
+    /// Hands a request to a node, and returns the reply that it gets before any time passes.
+    pub(crate) fn call(
+        &mut self,
+        id: u64,
+        request: Request<R::Machine>,
+    ) -> Option<Reply<R::Machine>> {
+        let ticket = self.ask(id, request);
+        self.flush();
+        self.reply(ticket)
+    }
+
     pub(crate) fn tick(&mut self, id: u64) {
+        *self.clocks.entry(NodeId(id)).or_default() += TICK;
         self.step(id, Input::Tick, None);
     }
 
@@ -131,7 +166,7 @@ impl<R: Replica> Net<R> {
             return;
         };
         let mut outputs = Vec::new();
-        node.step(self.now, input, &mut outputs);
+        node.step(self.clocks[&id], input, &mut outputs);
         self.breaches
             .extend(self.audit.stepped(id, node, &outputs).err());
         let done = survive.unwrap_or(usize::MAX);
@@ -149,7 +184,7 @@ impl<R: Replica> Net<R> {
                     let before = self.replies.insert(ticket, reply);
                     assert!(before.is_none(), "request {ticket} is answered twice");
                 }
-                Output::Note(_) => {}
+                Output::Note(note) => self.notes.push((id, note)),
             }
         }
         if survive.is_some() {
@@ -165,15 +200,30 @@ impl<R: Replica> Net<R> {
         }
     }
 
+    /// Delivers the oldest message that is not on a slow link, and returns whether there was one.
+    fn deliver_next(&mut self) -> bool {
+        let mut links = self.wire.iter().map(|(from, to, _)| (*from, *to));
+        let place = links.position(|link| !self.slow.contains(&link));
+        place.inspect(|&place| self.deliver(place)).is_some()
+    }
+
+    /// Delivers all messages and those that they cause, except on slow links. No time passes.
+    ///
+    /// # Panics
+    /// If the audit has found a breach.
+    pub(crate) fn flush(&mut self) {
+        let rests = (0..DELIVERIES_MAX).any(|_| !self.deliver_next());
+        assert!(rests, "the nodes never stop sending");
+        assert_eq!(self.breaches, []);
+    }
+
     /// Lets time pass and everything arrive, in order.
     pub(crate) fn pass(&mut self, ticks: u32) {
         for _ in 0..ticks {
             let ids: Vec<NodeId> = self.nodes.keys().copied().collect();
             ids.into_iter().for_each(|id| self.tick(id.0));
             for _ in 0..self.wire.len() * 20 {
-                if !self.wire.is_empty() {
-                    self.deliver(0);
-                }
+                self.deliver_next();
             }
         }
     }
@@ -215,6 +265,7 @@ impl<R: Replica> Net<R> {
     /// All nodes run, and every message arrives.
     pub(crate) fn heal(&mut self) {
         self.cut.clear();
+        self.slow.clear();
         let down: Vec<u64> = self.nodes.keys().map(|id| id.0).collect();
         for id in down {
             if !self.is_up(id) {

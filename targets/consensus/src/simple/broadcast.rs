@@ -144,7 +144,7 @@ impl<M: StateMachine> Broadcast<M> {
 mod tests {
     use super::*;
     use crate::machine::register::{Register, RegisterCommand, RegisterQuery, RegisterResponse};
-    use crate::testing::stage::Stage;
+    use crate::testing::Net;
 
     fn write(value: u64) -> Request<Register> {
         Request::Apply {
@@ -154,8 +154,8 @@ mod tests {
         }
     }
 
-    fn read(stage: &mut Stage<Broadcast<Register>>, node: u64) -> Option<Reply<Register>> {
-        stage.ask(node, Request::Query(RegisterQuery))
+    fn read(net: &mut Net<Broadcast<Register>>, node: u64) -> Option<Reply<Register>> {
+        net.call(node, Request::Query(RegisterQuery))
     }
 
     fn value(value: u64) -> Option<Reply<Register>> {
@@ -164,37 +164,37 @@ mod tests {
 
     #[test]
     fn a_read_elsewhere_misses_what_was_acknowledged() {
-        let mut stage = Stage::<Broadcast<Register>>::new(2, None);
-        let ticket = stage.send(1, write(5));
+        let mut net = Net::<Broadcast<Register>>::new(2, None, None, 7);
+        let ticket = net.ask(1, write(5));
         assert_eq!(
-            stage.reply(ticket),
+            net.reply(ticket),
             Some(Reply::Applied(RegisterResponse::Done))
         );
-        let early = stage.send(2, Request::Query(RegisterQuery));
+        let early = net.ask(2, Request::Query(RegisterQuery));
         let nothing = Reply::Answer(RegisterResponse::Value(None));
-        assert_eq!(stage.reply(early), Some(nothing));
-        stage.deliver();
-        assert_eq!(read(&mut stage, 2), value(5));
+        assert_eq!(net.reply(early), Some(nothing));
+        net.flush();
+        assert_eq!(read(&mut net, 2), value(5));
     }
 
     #[test]
     fn nodes_that_write_at_the_same_time_differ_for_ever() {
-        let mut stage = Stage::<Broadcast<Register>>::new(2, None);
-        stage.send(1, write(5));
-        stage.send(2, write(6));
-        stage.deliver();
-        stage.tick(1000);
-        assert_eq!(read(&mut stage, 1), value(6));
-        assert_eq!(read(&mut stage, 2), value(5));
+        let mut net = Net::<Broadcast<Register>>::new(2, None, None, 7);
+        net.ask(1, write(5));
+        net.ask(2, write(6));
+        net.flush();
+        net.pass(1000);
+        assert_eq!(read(&mut net, 1), value(6));
+        assert_eq!(read(&mut net, 2), value(5));
     }
 
     #[test]
     fn a_crash_loses_nothing_that_was_applied() {
-        let mut stage = Stage::<Broadcast<Register>>::new(2, None);
-        stage.ask(1, write(5));
-        stage.crash(1);
-        stage.crash(2);
-        assert_eq!(read(&mut stage, 1), value(5));
-        assert_eq!(read(&mut stage, 2), value(5));
+        let mut net = Net::<Broadcast<Register>>::new(2, None, None, 7);
+        net.call(1, write(5));
+        net.start(1);
+        net.start(2);
+        assert_eq!(read(&mut net, 1), value(5));
+        assert_eq!(read(&mut net, 2), value(5));
     }
 }

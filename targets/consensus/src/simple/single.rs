@@ -173,10 +173,10 @@ mod tests {
     use super::*;
     use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
     use crate::replica::Request;
-    use crate::testing::stage::Stage;
+    use crate::testing::Net;
 
-    fn stage(mode: Option<&str>) -> Stage<Single<Counter>> {
-        Stage::new(3, mode)
+    fn cluster(mode: Option<&str>) -> Net<Single<Counter>> {
+        Net::new(3, mode, None, 7)
     }
 
     fn add(session: u64, sequence: u64) -> Request<Counter> {
@@ -189,54 +189,57 @@ mod tests {
 
     #[test]
     fn the_lowest_id_serves_and_the_others_say_so() {
-        let mut stage = stage(None);
-        assert_eq!(stage.ask(1, Request::OpenSession), Some(Reply::Session(1)));
-        assert_eq!(stage.ask(1, add(1, 1)), Some(Reply::Applied(1)));
+        let mut net = cluster(None);
+        assert_eq!(net.call(1, Request::OpenSession), Some(Reply::Session(1)));
+        assert_eq!(net.call(1, add(1, 1)), Some(Reply::Applied(1)));
         let leader = Some(NodeId(1));
         assert_eq!(
-            stage.ask(2, Request::Query(CounterQuery)),
+            net.call(2, Request::Query(CounterQuery)),
             Some(Reply::NotLeader { leader })
         );
-        assert_eq!(stage.view(1).role, Role::Leader);
-        assert_eq!(stage.view(3).role, Role::Follower);
+        assert_eq!(net.view(1).role, Role::Leader);
+        assert_eq!(net.view(3).role, Role::Follower);
     }
 
     #[test]
     fn what_was_acknowledged_survives_a_crash_with_its_sessions() {
-        let mut stage = stage(None);
-        stage.ask(1, Request::OpenSession);
+        let mut net = cluster(None);
+        net.call(1, Request::OpenSession);
         for sequence in 1..=2_500 {
-            stage.ask(1, add(1, sequence));
+            net.call(1, add(1, sequence));
         }
-        assert!(stage.view(1).kept < UPDATES_MAX as u64);
-        stage.crash(1);
-        assert_eq!(stage.ask(1, add(1, 2_500)), Some(Reply::Applied(2_500)));
-        assert_eq!(stage.ask(1, add(1, 2_501)), Some(Reply::Applied(2_501)));
+        assert!(net.view(1).kept < UPDATES_MAX as u64);
+        net.start(1);
+        assert_eq!(net.call(1, add(1, 2_500)), Some(Reply::Applied(2_500)));
+        assert_eq!(net.call(1, add(1, 2_501)), Some(Reply::Applied(2_501)));
     }
 
     #[test]
     fn a_volatile_node_loses_all_and_does_not_know_its_old_sessions() {
-        let mut stage = stage(Some("volatile"));
-        let Some(Reply::Session(session)) = stage.ask(1, Request::OpenSession) else {
+        let mut net = cluster(Some("volatile"));
+        let Some(Reply::Session(session)) = net.call(1, Request::OpenSession) else {
             panic!("no session");
         };
-        assert_eq!(stage.ask(1, add(session, 1)), Some(Reply::Applied(1)));
-        stage.crash(1);
-        stage.tick(1);
+        assert_eq!(net.call(1, add(session, 1)), Some(Reply::Applied(1)));
+        net.start(1);
+        net.pass(1);
         assert_eq!(
-            stage.ask(1, Request::Query(CounterQuery)),
+            net.call(1, Request::Query(CounterQuery)),
             Some(Reply::Answer(0))
         );
-        let Some(Reply::Session(other)) = stage.ask(1, Request::OpenSession) else {
+        let Some(Reply::Session(other)) = net.call(1, Request::OpenSession) else {
             panic!("no session");
         };
         assert_ne!(other, session);
-        assert_eq!(stage.ask(1, add(session, 2)), Some(Reply::SessionExpired));
+        assert_eq!(net.call(1, add(session, 2)), Some(Reply::SessionExpired));
     }
 
     #[test]
     fn there_is_no_other_mode() {
-        let setup = Stage::<Single<Counter>>::setup(1, 3, Some("fast"));
+        let setup = Setup {
+            mode: Some("fast".to_owned()),
+            ..Setup::new(NodeId(1), [NodeId(1)].into())
+        };
         assert!(Single::<Counter>::start(&setup, &Journal::default()).is_err());
     }
 }

@@ -229,9 +229,9 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::testing::stage::Stage;
+    use crate::testing::Net;
 
-    type Cluster = Stage<Timestamp>;
+    type Cluster = Net<Timestamp>;
 
     fn write(value: u64) -> Request<Store> {
         apply(Command::Write {
@@ -248,11 +248,11 @@ mod tests {
         }
     }
 
-    fn read(stage: &mut Cluster, node: u64) -> Value {
+    fn read(net: &mut Cluster, node: u64) -> Value {
         let query = Query::Read {
             key: "k".to_owned(),
         };
-        match stage.ask(node, Request::Query(query)) {
+        match net.call(node, Request::Query(query)) {
             Some(Reply::Answer(Response::Value(value))) => value,
             other => panic!("{other:?}"),
         }
@@ -260,41 +260,41 @@ mod tests {
 
     #[test]
     fn nodes_agree_on_the_last_writer_in_any_order_of_arrival() {
-        let mut stage = Cluster::new(3, None);
-        stage.set_clock(2, Duration::from_secs(2));
-        stage.send(2, write(2));
-        stage.send(1, write(1));
-        stage.wire.make_contiguous().reverse();
-        stage.deliver();
+        let mut net = Cluster::new(3, None, None, 7);
+        net.clocks.insert(NodeId(2), Duration::from_secs(2));
+        net.ask(2, write(2));
+        net.ask(1, write(1));
+        net.wire.reverse();
+        net.flush();
         for node in 1..=3 {
-            assert_eq!(read(&mut stage, node), 2);
+            assert_eq!(read(&mut net, node), 2);
         }
     }
 
     #[test]
     fn the_higher_id_wins_a_tie() {
-        let mut stage = Cluster::new(3, None);
-        stage.send(2, write(2));
-        stage.send(1, write(1));
-        stage.deliver();
+        let mut net = Cluster::new(3, None, None, 7);
+        net.ask(2, write(2));
+        net.ask(1, write(1));
+        net.flush();
         for node in 1..=3 {
-            assert_eq!(read(&mut stage, node), 2);
+            assert_eq!(read(&mut net, node), 2);
         }
     }
 
     #[test]
     fn an_acknowledged_write_is_lost_to_a_clock_that_is_ahead() {
-        let mut stage = Cluster::new(2, None);
-        stage.set_clock(1, Duration::from_secs(2));
-        stage.ask(1, write(1));
-        assert_eq!(stage.ask(2, write(2)), Some(Reply::Applied(Response::Done)));
-        assert_eq!(read(&mut stage, 1), 1);
-        assert_eq!(read(&mut stage, 2), 1);
+        let mut net = Cluster::new(2, None, None, 7);
+        net.clocks.insert(NodeId(1), Duration::from_secs(2));
+        net.call(1, write(1));
+        assert_eq!(net.call(2, write(2)), Some(Reply::Applied(Response::Done)));
+        assert_eq!(read(&mut net, 1), 1);
+        assert_eq!(read(&mut net, 2), 1);
     }
 
     #[test]
     fn the_clients_clocks_count_in_their_mode() {
-        let mut stage = Cluster::new(2, Some("client"));
+        let mut net = Cluster::new(2, Some("client"), None, 7);
         let write_at = |sequence, value| Request::Apply {
             session: 0,
             sequence,
@@ -303,38 +303,38 @@ mod tests {
                 value: json!(value),
             },
         };
-        stage.ask(1, write_at(2_000, 1));
-        stage.set_clock(2, Duration::from_secs(5));
-        stage.ask(2, write_at(1_000, 2));
-        assert_eq!(read(&mut stage, 1), 1);
-        assert_eq!(read(&mut stage, 2), 1);
-        stage.ask(2, write_at(3_000, 3));
-        assert_eq!(read(&mut stage, 1), 3);
+        net.call(1, write_at(2_000, 1));
+        net.clocks.insert(NodeId(2), Duration::from_secs(5));
+        net.call(2, write_at(1_000, 2));
+        assert_eq!(read(&mut net, 1), 1);
+        assert_eq!(read(&mut net, 2), 1);
+        net.call(2, write_at(3_000, 3));
+        assert_eq!(read(&mut net, 1), 3);
     }
 
     #[test]
     fn a_delay_alone_makes_a_read_stale() {
-        let mut stage = Cluster::new(2, None);
-        let ticket = stage.send(1, write(1));
-        assert_eq!(stage.reply(ticket), Some(Reply::Applied(Response::Done)));
-        stage.slow.insert((NodeId(1), NodeId(2)));
-        assert_eq!(read(&mut stage, 2), Value::Null);
+        let mut net = Cluster::new(2, None, None, 7);
+        let ticket = net.ask(1, write(1));
+        assert_eq!(net.reply(ticket), Some(Reply::Applied(Response::Done)));
+        net.slow.insert((NodeId(1), NodeId(2)));
+        assert_eq!(read(&mut net, 2), Value::Null);
     }
 
     #[test]
     fn a_removed_key_does_not_come_back_by_an_earlier_write() {
-        let mut stage = Cluster::new(2, None);
-        stage.send(1, write(1));
-        stage.deliver();
-        stage.set_clock(2, Duration::from_secs(3));
+        let mut net = Cluster::new(2, None, None, 7);
+        net.ask(1, write(1));
+        net.flush();
+        net.clocks.insert(NodeId(2), Duration::from_secs(3));
         let key = "k".to_owned();
-        let removed = stage.send(2, apply(Command::Remove { key }));
+        let removed = net.ask(2, apply(Command::Remove { key }));
         let found = Reply::Applied(Response::Found(true));
-        assert_eq!(stage.reply(removed), Some(found));
-        stage.send(1, write(1));
-        stage.deliver();
-        stage.crash(2);
-        assert_eq!(read(&mut stage, 2), Value::Null);
-        assert_eq!(read(&mut stage, 1), Value::Null);
+        assert_eq!(net.reply(removed), Some(found));
+        net.ask(1, write(1));
+        net.flush();
+        net.start(2);
+        assert_eq!(read(&mut net, 2), Value::Null);
+        assert_eq!(read(&mut net, 1), Value::Null);
     }
 }
