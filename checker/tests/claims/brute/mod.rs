@@ -300,6 +300,12 @@ impl Key {
                     && lax.iter().all(|&(a, b)| place(a) <= place(b))
             })
         };
+        // Real time that contradicts the versions says nothing about what any process did.
+        let timed = if exists(&timed, &[]) {
+            timed
+        } else {
+            base.clone()
+        };
         Kept {
             read_your_writes: exists(&timed, &[&own]),
             monotonic_reads: exists(&timed, &[&reads]),
