@@ -28,10 +28,8 @@ fn count() -> u64 {
 /// that hangs.
 fn drawn(rng: &mut impl Rng) -> (Schedule, RecordedHistory) {
     let schedule = Schedule {
-        model: Kind::Register,
         processes: rng.random_range(1..=9),
         operations: rng.random_range(5..=70),
-        keys: 0,
         values: [0, 0, 0, 9, 40][rng.random_range(0..5)],
         unknown: [0.0, 0.03, 0.2][rng.random_range(0..3)],
         failed: [0.0, 0.1][rng.random_range(0..2)],
@@ -43,8 +41,8 @@ fn drawn(rng: &mut impl Rng) -> (Schedule, RecordedHistory) {
             Some((Fault::Stale, 0.2)),
         ][rng.random_range(0..4)],
         haste: [0.3, 0.6, 0.9][rng.random_range(0..3)],
-        actual: false,
         initial: [Value::Null, Value::Int(1)][rng.random_range(0..2)].clone(),
+        ..Schedule::of(Kind::Register)
     };
     let (history, _) = simulate(&schedule, rng);
     let mut operations = history.operations().to_vec();

@@ -90,7 +90,6 @@ fn explains<M: Model>(model: &M, ops: &[Op<M::Input, M::Output>], order: &[u32])
 /// A history that brute force can judge, and that has no order now and then.
 pub(super) fn small(kind: Kind, rng: &mut impl Rng) -> Schedule {
     Schedule {
-        model: kind,
         processes: rng.random_range(2..=5),
         operations: rng.random_range(4..=9),
         keys: 1,
@@ -100,8 +99,7 @@ pub(super) fn small(kind: Kind, rng: &mut impl Rng) -> Schedule {
         tie: [0.0, 0.6][rng.random_range(0..2)],
         fault: Some((Fault::Stale, 0.3)),
         haste: 0.5,
-        actual: false,
-        initial: Value::Null,
+        ..Schedule::of(kind)
     }
 }
 
@@ -124,7 +122,6 @@ fn combinations_of_prunings_agree_where_more_than_64_operations_are_open() {
         for seed in 0..4 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let schedule = Schedule {
-                model: kind,
                 processes: [70, 135][rng.random_range(0..2)],
                 operations: 150,
                 keys: 1,
@@ -134,8 +131,7 @@ fn combinations_of_prunings_agree_where_more_than_64_operations_are_open() {
                 tie: 0.1,
                 fault: rng.random_bool(0.5).then_some((Fault::Stale, 0.02)),
                 haste: 0.1,
-                actual: false,
-                initial: Value::Null,
+                ..Schedule::of(kind)
             };
             let (history, faulty) = simulate(&schedule, &mut rng);
             decided += for_object!(kind, B => agree::<B>(&history, faulty, seed));

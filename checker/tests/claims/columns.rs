@@ -51,7 +51,6 @@ fn schedule(model: Model, operations: usize, rng: &mut ChaCha8Rng) -> Schedule {
     ];
     let fault = faults[rng.random_range(0..4)];
     Schedule {
-        model,
         processes: rng.random_range(1..=8),
         operations,
         keys: rng.random_range(u64::from(model == Model::Kv)..=3),
@@ -62,7 +61,7 @@ fn schedule(model: Model, operations: usize, rng: &mut ChaCha8Rng) -> Schedule {
         fault: fault.map(|fault| (fault, 0.1)),
         haste: [0.3, 0.6, 0.9][rng.random_range(0..3)],
         actual: rng.random_bool(0.5),
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

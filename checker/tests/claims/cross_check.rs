@@ -33,7 +33,6 @@ fn small(model: Model, rng: &mut impl Rng) -> Schedule {
     ];
     let fault = faults[rng.random_range(0..4)];
     Schedule {
-        model,
         processes: rng.random_range(1..=5),
         operations: rng.random_range(1..=11),
         keys: if model == Model::Kv {
@@ -53,6 +52,7 @@ fn small(model: Model, rng: &mut impl Rng) -> Schedule {
         haste: [0.3, 0.6, 0.9][rng.random_range(0..3)],
         actual: rng.random_bool(0.5),
         initial: initial(model, rng),
+        ..Schedule::of(model)
     }
 }
 

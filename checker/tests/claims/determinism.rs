@@ -4,14 +4,13 @@
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{Budget, Verdict, check_recorded, decide_compact};
-use testimony_history::{CompactHistory, Model, RecordedHistory, Value};
+use testimony_history::{CompactHistory, Model, RecordedHistory};
 
 use crate::load::{Load, Object};
 use crate::simulated::{Fault, Schedule, simulate};
 
 fn keyed(model: Model, fault: Option<Fault>) -> Schedule {
     Schedule {
-        model,
         processes: 12,
         operations: 360,
         keys: 6,
@@ -21,8 +20,7 @@ fn keyed(model: Model, fault: Option<Fault>) -> Schedule {
         tie: 0.1,
         fault: fault.map(|fault| (fault, 0.02)),
         haste: 0.6,
-        actual: false,
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

@@ -22,7 +22,6 @@ fn small(rng: &mut impl Rng) -> Schedule {
     let faults = [Fault::Stale, Fault::Stale, Fault::Lost, Fault::Twice];
     let models = [Model::Register, Model::CasRegister, Model::Kv];
     Schedule {
-        model: models[rng.random_range(0..3)],
         processes: rng.random_range(1..=4),
         operations: rng.random_range(1..=11),
         keys: 1,
@@ -34,6 +33,7 @@ fn small(rng: &mut impl Rng) -> Schedule {
         haste: [0.3, 0.6, 0.9][rng.random_range(0..3)],
         actual: rng.random_bool(0.8),
         initial: [Value::Null, Value::Null, Value::Int(1)][rng.random_range(0..3)].clone(),
+        ..Schedule::of(models[rng.random_range(0..3)])
     }
 }
 

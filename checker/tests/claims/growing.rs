@@ -28,7 +28,6 @@ fn small(rng: &mut impl Rng) -> Schedule {
         _ => Value::list([Value::Int(100), Value::Int(101)]),
     };
     Schedule {
-        model,
         processes: rng.random_range(1..=4),
         operations: rng.random_range(1..=10),
         keys: 1,
@@ -40,6 +39,7 @@ fn small(rng: &mut impl Rng) -> Schedule {
         haste: [0.3, 0.6, 0.9][rng.random_range(0..3)],
         actual: true,
         initial: [Value::Null, Value::Null, started][rng.random_range(0..3)].clone(),
+        ..Schedule::of(model)
     }
 }
 

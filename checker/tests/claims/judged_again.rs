@@ -10,7 +10,7 @@ use std::env;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{Budget, ConfirmedBy, Verdict, check_recorded};
-use testimony_history::{Model, Value};
+use testimony_history::Model;
 
 use crate::seeds;
 use crate::simulated::{Fault, Schedule, simulate};
@@ -19,7 +19,6 @@ use crate::simulated::{Fault, Schedule, simulate};
 fn schedule(model: Model, rng: &mut impl Rng) -> Schedule {
     let fault = [Fault::Stale, Fault::Lost, Fault::Twice][rng.random_range(0..3)];
     Schedule {
-        model,
         processes: rng.random_range(2..=10),
         operations: rng.random_range(60..=600),
         keys: if model == Model::Kv { 3 } else { 0 },
@@ -30,7 +29,7 @@ fn schedule(model: Model, rng: &mut impl Rng) -> Schedule {
         fault: Some((fault, 0.01)),
         haste: [0.5, 0.8][rng.random_range(0..2)],
         actual: rng.random_bool(0.5),
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

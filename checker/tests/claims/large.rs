@@ -17,18 +17,15 @@ use crate::simulated::{Fault, Schedule, simulate};
 /// of the 400 with unknown outcome.
 fn one_key(model: Model, fault: Option<Fault>) -> Schedule {
     Schedule {
-        model,
         processes: 15,
         operations: 400,
         keys: u64::from(model == Model::Kv),
-        values: 0,
         unknown: 0.025,
         failed: 0.02,
-        tie: 0.0,
         fault: fault.map(|fault| (fault, 0.005)),
         haste: 0.7,
         actual: true,
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

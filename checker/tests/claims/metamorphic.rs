@@ -5,7 +5,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{Budget, Reason, Verdict, decide_compact, verify_recorded};
 use testimony_history::{
-    Answer, Call, CompactHistory, Function, Model, Origin, Outcome, RecordedHistory, Value,
+    Answer, Call, CompactHistory, Function, Model, Origin, Outcome, RecordedHistory,
 };
 
 use crate::relaxed;
@@ -19,7 +19,6 @@ fn schedule(model: Model, rng: &mut impl Rng) -> Schedule {
     // Of a mutex, little can be lost: most calls are refused.
     let chance = if model == Model::Mutex { 0.1 } else { 0.01 };
     Schedule {
-        model,
         processes: rng.random_range(2..=10),
         operations: rng.random_range(20..=400),
         keys: if model == Model::Kv {
@@ -38,7 +37,7 @@ fn schedule(model: Model, rng: &mut impl Rng) -> Schedule {
         fault: rng.random_bool(0.5).then_some((fault, chance)),
         haste: [0.5, 0.8][rng.random_range(0..2)],
         actual: rng.random_bool(0.5),
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

@@ -3,25 +3,21 @@
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{Budget, ConfirmedBy, Counterexample, Verdict, check_recorded};
-use testimony_history::{Answer, Call, Model, Value};
+use testimony_history::{Answer, Call, Model};
 
 use crate::simulated::{Fault, Schedule, simulate};
 
 /// The load of a harness, in which one of twenty outcomes is unknown.
 fn schedule(model: Model, fault: Fault) -> Schedule {
     Schedule {
-        model,
         processes: 10,
         operations: 400,
-        keys: 0,
-        values: 0,
         unknown: 0.05,
         failed: 0.02,
-        tie: 0.0,
         fault: Some((fault, 0.01)),
         haste: 0.7,
         actual: true,
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

@@ -200,7 +200,6 @@ fn small(model: Model, rng: &mut impl Rng) -> Schedule {
         Some(Fault::Twice),
     ][rng.random_range(0..4)];
     Schedule {
-        model,
         processes: rng.random_range(1..=6),
         operations: rng.random_range(1..=12),
         keys: if model == Model::Kv {
@@ -215,7 +214,7 @@ fn small(model: Model, rng: &mut impl Rng) -> Schedule {
         fault: fault.map(|fault| (fault, 0.25)),
         haste: [0.3, 0.6, 0.9][rng.random_range(0..3)],
         actual: rng.random_bool(0.5),
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use testimony_checker::{
     Budget, Judgement, Reason, Verdict, check_recorded, decide_compact, verify_recorded,
 };
-use testimony_history::{CompactHistory, Model, RecordedHistory, Value};
+use testimony_history::{CompactHistory, Model, RecordedHistory};
 
 use crate::load::{Load, Object};
 use crate::seeds;
@@ -17,7 +17,6 @@ use crate::simulated::{Fault, Schedule, simulate};
 
 fn wide(model: Model, processes: u64, values: i64, fault: Option<Fault>) -> Schedule {
     Schedule {
-        model,
         processes,
         operations: 220,
         keys: u64::from(model == Model::Kv),
@@ -28,7 +27,7 @@ fn wide(model: Model, processes: u64, values: i64, fault: Option<Fault>) -> Sche
         fault: fault.map(|fault| (fault, 0.05)),
         haste: 0.1,
         actual: true,
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

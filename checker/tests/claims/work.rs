@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{Algorithm, Budget, Judgement, Verdict, decide_compact};
-use testimony_history::{CompactHistory, Model, Value};
+use testimony_history::{CompactHistory, Model};
 
 use crate::simulated::{Fault, Schedule, simulate};
 
@@ -74,7 +74,6 @@ const FAULTS: [Option<Fault>; 4] = [
 
 fn schedule(model: Model, shape: &Shape, fault: Option<Fault>) -> Schedule {
     Schedule {
-        model,
         processes: shape.processes,
         operations: shape.operations,
         keys: if model == Model::Kv { 3 } else { 0 },
@@ -84,8 +83,7 @@ fn schedule(model: Model, shape: &Shape, fault: Option<Fault>) -> Schedule {
         tie: 0.05,
         fault: fault.map(|fault| (fault, 0.01)),
         haste: shape.haste,
-        actual: false,
-        initial: Value::Null,
+        ..Schedule::of(model)
     }
 }
 

@@ -24,7 +24,6 @@ const CELLS: [Kind; 3] = [Kind::Register, Kind::CasRegister, Kind::Kv];
 
 fn drawn(kind: Kind, operations: usize, rng: &mut impl Rng) -> Schedule {
     Schedule {
-        model: kind,
         processes: rng.random_range(2..=6),
         operations,
         keys: u64::from(kind == Kind::Kv),
@@ -36,6 +35,7 @@ fn drawn(kind: Kind, operations: usize, rng: &mut impl Rng) -> Schedule {
         haste: 0.5,
         actual: rng.random_bool(0.5),
         initial: [Value::Null, Value::Int(1)][rng.random_range(0..2)].clone(),
+        ..Schedule::of(kind)
     }
 }
 

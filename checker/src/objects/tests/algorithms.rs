@@ -23,12 +23,14 @@ use crate::objects::mutex::decide::MutexHints;
 use crate::objects::mutex::model::{Mutex, MutexInput, MutexOutput};
 use crate::objects::object::Object;
 use crate::search::{Limits, Prunings, SearchAnswer, search};
+use crate::simulated::Schedule;
+use crate::simulated::schedule::Wish;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Decode, decode_by_key};
 use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::{Algorithm, PartitionWitness, Verdict, Witness};
-use drawn::{Mix, Wish, draw, mutate};
+use drawn::{draw, large, mixed, mutate, small};
 
 /// How many histories of each kind are judged.
 fn count() -> u64 {
@@ -46,12 +48,12 @@ fn ops<B: Object>(history: &RecordedHistory) -> Vec<Op<B::Input, B::Output>> {
 }
 
 /// What the object says of a history of one object, by an algorithm or a search of its own.
-fn decided(mix: &Mix, history: &RecordedHistory) -> Option<Decided> {
+fn decided(mix: &Schedule, history: &RecordedHistory) -> Option<Decided> {
     decided_within(20_000, mix, history)
 }
 
 /// The same, if the search takes no more than these steps.
-fn decided_within(steps: u64, mix: &Mix, history: &RecordedHistory) -> Option<Decided> {
+fn decided_within(steps: u64, mix: &Schedule, history: &RecordedHistory) -> Option<Decided> {
     for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
         let (hints, ops) = (B::hints(), ops::<B>(history));
@@ -77,7 +79,7 @@ fn decided_within(steps: u64, mix: &Mix, history: &RecordedHistory) -> Option<De
 }
 
 /// What the search says that knows no object.
-fn searched(mix: &Mix, history: &RecordedHistory, steps: u64) -> Option<bool> {
+fn searched(mix: &Schedule, history: &RecordedHistory, steps: u64) -> Option<bool> {
     let budget = Budget::for_tests();
     let limits = Limits {
         steps,
@@ -110,7 +112,7 @@ fn searched_plainly<M: Model>(model: &M, ops: &[Op<M::Input, M::Output>]) -> boo
 }
 
 /// Replays the order.
-fn holds(mix: &Mix, history: &RecordedHistory, order: &[u32]) -> Result<(), String> {
+fn holds(mix: &Schedule, history: &RecordedHistory, order: &[u32]) -> Result<(), String> {
     let index = |&number: &u32| history.operations()[number as usize].call.index;
     let witness = Witness {
         partitions: vec![PartitionWitness {
@@ -126,7 +128,7 @@ fn holds(mix: &Mix, history: &RecordedHistory, order: &[u32]) -> Result<(), Stri
 }
 
 /// The whole check says the same, with evidence that has been judged again.
-fn concludes(mix: &Mix, history: &RecordedHistory, linearizable: bool) {
+fn concludes(mix: &Schedule, history: &RecordedHistory, linearizable: bool) {
     let budget = Budget::for_tests();
     let judgement = crate::check_recorded(mix.model, Some(&mix.initial), history, &budget);
     match judgement.verdict {
@@ -153,7 +155,7 @@ impl AlgorithmTally {
 
     fn judge(
         &mut self,
-        mix: &Mix,
+        mix: &Schedule,
         history: &RecordedHistory,
         algorithm: Algorithm,
         seed: u64,
@@ -202,7 +204,7 @@ fn agrees(
         } else {
             &Value::Null
         };
-        let mix = Mix::small(model, wish, told, start, &mut rng);
+        let mix = small(mixed(model, wish, told, start), &mut rng);
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
             let truth = || judge_recorded(model, Some(&mix.initial), &history).ok()?;
@@ -218,7 +220,7 @@ fn agrees(
         } else {
             &Value::Null
         };
-        let mix = Mix::large(model, wish, told, start, &mut rng);
+        let mix = large(mixed(model, wish, told, start), &mut rng);
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
             let truth = || searched(&mix, &history, 20_000);
@@ -235,20 +237,7 @@ fn agrees(
 #[test]
 fn nothing_is_linearizable() {
     for kind in Kind::ALL {
-        let mix = Mix {
-            model: kind,
-            initial: Value::Null,
-            wish: |_, _| (Function::Read, None),
-            told: 0.0,
-            operations: 0,
-            processes: 1,
-            unknown: 0.0,
-            failed: 0.0,
-            tie: 0.0,
-            haste: 0.5,
-            spanning: false,
-            fault: 0.0,
-        };
+        let mix = Schedule::of(kind);
         let history = draw(&mix, &mut ChaCha8Rng::seed_from_u64(0));
         let order = decided(&mix, &history).map(|decided| decided.order);
         assert!(

@@ -21,18 +21,15 @@ pub(crate) fn drawn(model: Kind, rng: &mut impl Rng) -> (Value, RecordedHistory)
         _ => Value::Null,
     };
     let schedule = Schedule {
-        model,
         processes: rng.random_range(1..=4),
         operations: rng.random_range(4..=12),
-        keys: 0,
         values: rng.random_range(1..=3),
         unknown: [0.0, 0.1, 0.3][rng.random_range(0..3)],
-        failed: 0.0,
         tie: [0.0, 0.3][rng.random_range(0..2)],
         fault: rng.random_bool(0.5).then_some((Fault::Stale, 0.2)),
         haste: rng.random_range(0.3..0.9),
-        actual: false,
         initial: initial.clone(),
+        ..Schedule::of(model)
     };
     (initial, simulate(&schedule, rng).0)
 }

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use rand::{Rng, RngExt};
 use testimony_history::{Answer, Call, Function, Model, Value};
 
 /// An object that keeps its state in place.
@@ -51,15 +50,9 @@ impl Object {
         }
     }
 
-    /// Applies a call. `None` if the object refuses it; nothing has changed then. Answers that need
-    /// not be told are told half the time.
-    pub(crate) fn apply(
-        &mut self,
-        process: u64,
-        call: &Call,
-        rng: &mut impl Rng,
-    ) -> Option<Answer> {
-        let told = rng.random_bool(0.5);
+    /// Applies a call. `None` if the object refuses it; nothing has changed then. `told` says
+    /// whether the answer has its optional parts, such as the sum after an add.
+    pub(crate) fn apply(&mut self, process: u64, call: &Call, told: bool) -> Option<Answer> {
         let argument = call.value.clone().unwrap_or_default();
         let mut answer = Answer::default();
         match self {

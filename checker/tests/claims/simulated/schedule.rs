@@ -10,6 +10,9 @@ use testimony_history::{
 
 use super::object::{Fault, Object};
 
+/// Chooses a call from the number of calls so far and a die from 0 to 99.
+pub(crate) type Wish = fn(i64, u32) -> (Function, Option<Value>);
+
 /// The size and the hazards of a simulated history.
 #[derive(Clone, Debug)]
 pub(crate) struct Schedule {
@@ -29,10 +32,42 @@ pub(crate) struct Schedule {
     pub(crate) fault: Option<(Fault, f64)>,
     /// How often an operation is ended rather than another begun: more means less concurrency.
     pub(crate) haste: f64,
-    /// Whether a compare-and-set that did not match tells the value, always or half the time.
+    /// Whether a compare-and-set that did not match always tells the value.
     pub(crate) actual: bool,
     /// What every object starts as.
     pub(crate) initial: Value,
+    /// The mix of calls. Without it, a history has all calls of its model.
+    pub(crate) wish: Option<Wish>,
+    /// The chance that an answer has its optional parts.
+    pub(crate) told: f64,
+    /// Whether the first operation stays open to the end.
+    pub(crate) spanning: bool,
+    /// Whether a process may go on after an unknown outcome. A mutex then knows it as the holder.
+    pub(crate) resuming: bool,
+}
+
+impl Schedule {
+    /// One process without operations or hazards, for the fields that a test does not set.
+    pub(crate) fn of(model: Model) -> Self {
+        Schedule {
+            model,
+            processes: 1,
+            operations: 0,
+            keys: 0,
+            values: 0,
+            unknown: 0.0,
+            failed: 0.0,
+            tie: 0.0,
+            fault: None,
+            haste: 0.5,
+            actual: false,
+            initial: Value::Null,
+            wish: None,
+            told: 0.5,
+            spanning: false,
+            resuming: false,
+        }
+    }
 }
 
 struct Pending {
@@ -42,6 +77,8 @@ struct Pending {
     answer: Option<Answer>,
     /// Whether its process has stopped waiting for it.
     abandoned: bool,
+    /// Whether it may not return yet.
+    spanning: bool,
 }
 
 struct Run<'r, R> {
@@ -93,15 +130,19 @@ impl<R: Rng> Run<'_, R> {
             let may_begin = begun < self.schedule.operations && !self.idle.is_empty();
             if may_begin && (self.pending.is_empty() || !self.rng.random_bool(self.schedule.haste))
             {
-                self.begin();
+                self.begin(self.schedule.spanning && begun == 0 && self.schedule.processes > 1);
                 begun += 1;
             } else if !self.pending.is_empty() {
+                let waits = |op: &Pending| !op.abandoned && !op.spanning;
+                if begun == self.schedule.operations && !self.pending.iter().any(waits) {
+                    self.pending.iter_mut().for_each(|op| op.spanning = false);
+                }
                 self.go_on();
             }
         }
     }
 
-    fn begin(&mut self) {
+    fn begin(&mut self, spanning: bool) {
         let at = self.rng.random_range(0..self.idle.len());
         let process = self.idle.swap_remove(at);
         let call = self.call();
@@ -111,6 +152,7 @@ impl<R: Rng> Run<'_, R> {
             call,
             answer: None,
             abandoned: false,
+            spanning,
         });
     }
 
@@ -121,11 +163,17 @@ impl<R: Rng> Run<'_, R> {
             self.pending[at].abandoned,
             self.pending[at].answer.is_some(),
         );
-        if !abandoned && self.rng.random_bool(self.schedule.unknown) {
+        if self.pending[at].spanning {
+            if !effected {
+                self.take_effect(at);
+            }
+        } else if !abandoned && self.rng.random_bool(self.schedule.unknown) {
             let (process, call) = (self.pending[at].process, self.pending[at].call.clone());
             self.write(process, Kind::Info, &call, None);
             self.pending[at].abandoned = true;
-            self.idle.push(self.next_process);
+            let resumes = self.schedule.resuming && self.rng.random_bool(0.5);
+            self.idle
+                .push(if resumes { process } else { self.next_process });
             self.next_process += 1;
         } else if !abandoned && !effected && self.rng.random_bool(self.schedule.failed) {
             self.end(at, Kind::Fail);
@@ -141,13 +189,13 @@ impl<R: Rng> Run<'_, R> {
     fn take_effect(&mut self, at: usize) {
         let (process, call) = (self.pending[at].process, self.pending[at].call.clone());
         let key = key_number(&call);
-        let model = self.schedule.model;
+        let Schedule { model, told, .. } = *self.schedule;
         let object = self
             .objects
             .entry(key)
             .or_insert_with(|| Object::new(model, &self.schedule.initial));
         let mut after = object.clone();
-        let Some(mut answer) = after.apply(process, &call, self.rng) else {
+        let Some(mut answer) = after.apply(process, &call, self.rng.random_bool(told)) else {
             if self.pending[at].abandoned {
                 self.pending.swap_remove(at);
             } else {
@@ -162,13 +210,15 @@ impl<R: Rng> Run<'_, R> {
             match fault {
                 Fault::Lost => after = object.clone(),
                 Fault::Twice => {
-                    after.apply(process, &call, self.rng);
+                    after.apply(process, &call, self.rng.random_bool(told));
                 }
                 Fault::Stale => {
                     let older = self.older.entry(key).or_default();
                     if !older.is_empty() {
                         let mut old = older[self.rng.random_range(0..older.len())].clone();
-                        answer = old.apply(process, &call, self.rng).unwrap_or(answer);
+                        answer = old
+                            .apply(process, &call, self.rng.random_bool(told))
+                            .unwrap_or(answer);
                     }
                 }
             }
@@ -244,6 +294,10 @@ impl<R: Rng> Run<'_, R> {
     fn wish(&mut self, key: u64) -> (Function, Option<Value>) {
         use Function::*;
         let dice = self.rng.random_range(0..100);
+        if let Some(wish) = self.schedule.wish {
+            self.written += 1;
+            return wish(self.written - 1, dice);
+        }
         match self.schedule.model {
             Model::Register if dice < 45 => (Write, Some(self.value())),
             Model::CasRegister if dice < 25 => (Write, Some(self.value())),

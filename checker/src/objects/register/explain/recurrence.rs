@@ -205,10 +205,8 @@ mod tests {
         for seed in seeds(1000, 20) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let schedule = Schedule {
-                model: Model::CasRegister,
                 processes: rng.random_range(1..=5),
                 operations: 30,
-                keys: 0,
                 values: rng.random_range(1..=3),
                 unknown: 0.1,
                 failed: 0.1,
@@ -217,6 +215,7 @@ mod tests {
                 haste: 0.5,
                 actual: rng.random_bool(0.5),
                 initial: Value::Int(1),
+                ..Schedule::of(Model::CasRegister)
             };
             let (history, faulty) = simulate(&schedule, &mut rng);
             let words = Words::new(wording(schedule.model), &history);

@@ -21,7 +21,7 @@ const ELEMENTS: Wish = |_, die| match die {
 };
 
 /// Whether the operations have an order, if states of the model are taken for one.
-fn has_order(mix: &Mix, history: &RecordedHistory) -> bool {
+fn has_order(mix: &Schedule, history: &RecordedHistory) -> bool {
     for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
         let ops = ops::<B>(history);
@@ -41,7 +41,7 @@ fn says_the_same(model: Kind, wish: Wish, initial: &Value) {
             Kind::Log => [0.0, 0.5, 1.0][rng.random_range(0..3)],
             _ => 0.0,
         };
-        let mix = Mix::small(model, wish, told, initial, &mut rng);
+        let mix = small(mixed(model, wish, told, initial), &mut rng);
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
             let truth = judge_recorded(model, Some(initial), &history);

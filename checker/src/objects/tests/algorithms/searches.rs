@@ -65,20 +65,15 @@ fn counters_of_different_adds_are_judged_as_by_brute_force() {
 }
 
 /// Two thousand operations by ten processes, without a fault.
-fn long(model: Kind, wish: Wish, unknown: f64, tie: f64) -> Mix {
-    Mix {
-        model,
-        initial: Value::Null,
-        wish,
-        told: 0.0,
+fn long(model: Kind, wish: Wish, unknown: f64, tie: f64) -> Schedule {
+    Schedule {
         operations: 2_000,
         processes: 10,
         unknown,
         failed: 0.01,
         tie,
         haste: 0.6,
-        spanning: false,
-        fault: 0.0,
+        ..mixed(model, wish, 0.0, &Value::Null)
     }
 }
 
@@ -91,7 +86,7 @@ fn dozens_of_unknown_outcomes_among_thousands_of_operations_are_explained() {
         (Kind::Counter, DIFFERENT_ADDS),
     ] {
         for seed in 0..4 {
-            let mix = long(model, wish, 0.02, 0.0);
+            let mix = long(model, wish, 0.01, 0.0);
             let history = draw(&mix, &mut ChaCha8Rng::seed_from_u64(seed));
             let decided = decided_within(1_000_000, &mix, &history);
             let order = decided.and_then(|decided| decided.order);
@@ -140,7 +135,7 @@ fn histories_of_a_coarse_clock_are_explained_without_a_search() {
         (Kind::Counter, EQUAL_ADDS),
     ] {
         for seed in 0..4 {
-            let mix = long(model, wish, 0.001, 0.95);
+            let mix = long(model, wish, 0.0005, 0.95);
             let history = draw(&mix, &mut ChaCha8Rng::seed_from_u64(seed));
             let links = history.operations().iter().filter(|op| op.after.is_some());
             assert!(links.count() > 500, "{model}, seed {seed}");

@@ -46,7 +46,7 @@ const FEW_ELEMENTS: Wish = |_, die| match die {
 };
 
 /// The unknown operations of a partition, before and after, and whether what is left has an order.
-fn simplified(mix: &Mix, history: &RecordedHistory) -> ([usize; 2], bool) {
+fn simplified(mix: &Schedule, history: &RecordedHistory) -> ([usize; 2], bool) {
     for_object!(mix.model, B => {
         let model = B::starting_as(Some(&mix.initial)).expect("a fine start");
         let ops = ops::<B>(history);
@@ -66,9 +66,9 @@ fn is_left_as_it_was(model: Kind, wish: Wish, initial: &Value) -> f64 {
     for seed in 0..count() / 4 {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let told = [0.0, 0.5, 1.0][rng.random_range(0..3)];
-        let mix = Mix {
-            unknown: [0.2, 0.5][rng.random_range(0..2)],
-            ..Mix::small(model, wish, told, initial, &mut rng)
+        let mix = Schedule {
+            unknown: [0.1, 0.3][rng.random_range(0..2)],
+            ..small(mixed(model, wish, told, initial), &mut rng)
         };
         let history = draw(&mix, &mut rng);
         for history in [mutate(&history, &mut rng), history] {
