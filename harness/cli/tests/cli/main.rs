@@ -1,7 +1,7 @@
 //! The program, called as a person calls it: on files, and on real processes.
 
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod accounting;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod boxed;
 mod campaigns;
 mod checking;
