@@ -84,9 +84,6 @@ pub mod online;
 mod parallel;
 pub mod promises;
 mod search;
-#[cfg(test)]
-#[path = "../tests/claims/seeds/mod.rs"]
-mod seeds;
 mod shrink;
 #[cfg(test)]
 #[path = "../tests/claims/simulated/mod.rs"]

@@ -1,10 +1,19 @@
 //! How fast histories are read, as events and into columns: `cargo bench -p testimony-history`.
 
+#![expect(
+    clippy::print_stdout,
+    clippy::disallowed_methods,
+    reason = "it times and prints"
+)]
+
 use std::fmt::Write as _;
 use std::hint::black_box;
+use std::time::Instant;
 
-use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use testimony_history::{CompactOptions, Format, Model, ReadOptions, read, read_compact, write};
+
+const EVENTS: u32 = 200_000;
+const SAMPLES: usize = 20;
 
 /// A key-value history of so many events: reads, writes and compare-and-sets of ten processes.
 fn history(events: u64) -> String {
@@ -45,56 +54,41 @@ fn history(events: u64) -> String {
     text
 }
 
-fn reading(criterion: &mut Criterion) {
-    const EVENTS: u64 = 200_000;
-    let text = history(EVENTS);
-    let options = ReadOptions::default();
-    let recording = read(text.as_bytes(), &options).expect("it is well-formed");
+/// Prints the fastest and the median time for each event.
+fn measure<T>(name: &str, work: impl Fn() -> T) {
+    let mut times = [(); SAMPLES].map(|()| {
+        let begun = Instant::now();
+        black_box(work());
+        begun.elapsed() / EVENTS
+    });
+    times.sort();
+    let (best, median) = (times[0], times[SAMPLES / 2]);
+    println!("{name:<42} {best:>8?} for each event at best, median {median:?}");
+}
+
+fn main() {
+    let text = history(EVENTS.into());
+    let (text, options) = (text.as_bytes(), ReadOptions::default());
+    let events = |text| read(text, &options).expect("it is well-formed");
+    let recording = events(text);
     let mut edn = Vec::new();
     write(&recording, Format::Edn, &mut edn).expect("a vector takes every byte");
 
-    let mut group = criterion.benchmark_group("events");
-    group
-        .throughput(Throughput::Elements(EVENTS))
-        .sample_size(20);
-    group.bench_function("read json lines", |bencher| {
-        bencher.iter(|| read(black_box(text.as_bytes()), &options));
-    });
-    group.bench_function("read json lines and pair", |bencher| {
-        bencher.iter(|| {
-            let recording = read(black_box(text.as_bytes()), &options).expect("it is well-formed");
-            recording.history(Model::Kv).expect("it is a history")
-        });
+    measure("read json lines", || events(text));
+    measure("read json lines and pair", || {
+        events(text).history(Model::Kv)
     });
     for threads in [1, 2] {
         let options = CompactOptions {
             threads,
             ..CompactOptions::default()
         };
-        group.bench_function(
-            format!("read json lines into columns, {threads} threads"),
-            |bencher| {
-                bencher.iter(|| read_compact(|| Ok(black_box(text.as_bytes())), &options));
-            },
-        );
+        let name = format!("read json lines into columns, {threads} threads");
+        measure(&name, || read_compact(|| Ok(text), &options));
     }
-    group.bench_function("read edn", |bencher| {
-        bencher.iter(|| read(black_box(&edn), &options));
+    measure("read edn", || events(&edn));
+    measure("pair", || recording.history(Model::Kv));
+    measure("write json lines", || {
+        write(&recording, Format::JsonLines, &mut std::io::sink())
     });
-    group.bench_function("pair", |bencher| {
-        bencher.iter(|| black_box(&recording).history(Model::Kv));
-    });
-    group.bench_function("write json lines", |bencher| {
-        bencher.iter(|| {
-            write(
-                black_box(&recording),
-                Format::JsonLines,
-                &mut std::io::sink(),
-            )
-        });
-    });
-    group.finish();
 }
-
-criterion_group!(benches, reading);
-criterion_main!(benches);

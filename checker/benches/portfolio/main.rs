@@ -1,4 +1,5 @@
-//! How fast and how lean the checker is, beside the crate `porcupine-rs` in the same run.
+//! How fast and how lean the checker is. With `--features porcupine`, the crate `porcupine-rs`
+//! judges the same histories in the same run.
 //!
 //! `cargo bench -p testimony-checker` prints a table in a few minutes. Arguments after `--`:
 //!
@@ -8,12 +9,18 @@
 //! | `--markdown` | the tables of `checker/benches/results.md` |
 //! | any word | only the rows whose name contains it, such as `register/1000000` |
 
+#![cfg_attr(
+    not(feature = "porcupine"),
+    expect(dead_code, reason = "some limits are only for the peer")
+)]
+
 mod case;
 #[path = "../../tests/claims/load/mod.rs"]
 mod load;
 mod measured;
 mod memory;
 mod objects;
+#[cfg(feature = "porcupine")]
 mod peer;
 mod recorded;
 mod table;

@@ -14,6 +14,7 @@ use testimony_history::{CompactHistory, Value};
 
 use crate::case::Case;
 use crate::memory;
+#[cfg(feature = "porcupine")]
 use crate::peer::{self, Prepared};
 use crate::recorded::Set;
 
@@ -166,6 +167,12 @@ impl Judge {
         items.iter().all(short).then(|| times.sum())
     }
 
+    #[cfg(not(feature = "porcupine"))]
+    fn peer(&self, _: &[Item]) -> Measured {
+        Measured::Skipped("--features porcupine")
+    }
+
+    #[cfg(feature = "porcupine")]
     fn peer(&self, items: &[Item]) -> Measured {
         if items
             .iter()

@@ -185,7 +185,7 @@ mod tests {
     #[test]
     fn verdicts_and_reductions_agree_with_brute_force() {
         let mut reduced = 0;
-        for seed in 0..5_000 {
+        for seed in prerequisites::seeds(500) {
             let rng = &mut ChaCha8Rng::seed_from_u64(seed);
             let (history, initial) = (
                 arbitrary::history(Kind::Queue, rng),
@@ -207,6 +207,6 @@ mod tests {
                 reduced += 1;
             }
         }
-        assert!(reduced > 500, "{reduced}");
+        assert!(reduced > 50, "{reduced}");
     }
 }

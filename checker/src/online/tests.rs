@@ -1,7 +1,5 @@
 //! Zones against the search and the batch check, event by event.
 
-use std::env;
-
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{
@@ -18,10 +16,7 @@ use crate::spec::decode::Decode;
 use crate::{Budget, Verdict, check_recorded};
 
 fn count() -> u64 {
-    let histories = env::var("TESTIMONY_CROSS_CHECK").ok();
-    histories.map_or(2_000, |count| {
-        count.parse().expect("TESTIMONY_CROSS_CHECK is a number")
-    })
+    prerequisites::histories(200)
 }
 
 /// A register whose values are mostly written once, read wrongly now and then, with one operation

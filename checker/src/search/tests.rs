@@ -106,7 +106,7 @@ pub(super) fn small(kind: Kind, rng: &mut impl Rng) -> Schedule {
 #[test]
 fn every_combination_of_prunings_agrees_with_brute_force() {
     for kind in Kind::ALL {
-        for seed in 0..150 {
+        for seed in prerequisites::seeds(15) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let (history, _) = simulate(&small(kind, &mut rng), &mut rng);
             for_object!(kind, B => agrees::<B>(kind, &history, seed));
@@ -199,7 +199,8 @@ fn reads_right(returning: usize, unknown: usize, read: i128) -> bool {
 
 #[test]
 fn any_number_of_operations_may_be_open_at_once() {
-    for returning in [1, 63, 64, 65, 127, 128, 129, 300] {
+    let widths = [1, 63, 64, 65, 127, 128, 129, 300].into_iter();
+    for returning in widths.take(prerequisites::cases(4) as usize) {
         let count = i128::try_from(returning).unwrap();
         assert!(reads_right(returning, 0, count));
         assert!(!reads_right(returning, 0, count - 1));
@@ -209,7 +210,8 @@ fn any_number_of_operations_may_be_open_at_once() {
 
 #[test]
 fn any_number_of_outcomes_may_be_unknown() {
-    for unknown in [1, 63, 64, 65, 129, 300] {
+    let widths = [1, 63, 64, 65, 129, 300].into_iter();
+    for unknown in widths.take(prerequisites::cases(5) as usize) {
         let count = i128::try_from(unknown).unwrap();
         assert!(reads_right(2, unknown, 2));
         assert!(reads_right(2, unknown, 2 + count));

@@ -68,31 +68,12 @@ fn schedule(model: Model, operations: usize, rng: &mut ChaCha8Rng) -> Schedule {
 #[test]
 fn small_histories_of_every_model_are_judged_alike() {
     for model in Model::ALL {
-        for seed in 0..600 {
+        for seed in prerequisites::seeds(60) {
             let rng = &mut ChaCha8Rng::seed_from_u64(seed);
             let schedule = schedule(model, 12, rng);
             let (history, _) = simulate(&schedule, rng);
             agrees(&schedule, &history, seed);
         }
-    }
-}
-
-#[test]
-fn long_registers_and_maps_are_judged_alike() {
-    for model in [Model::Register, Model::CasRegister, Model::Kv] {
-        let mut legal = 0;
-        for seed in 0..60 {
-            let rng = &mut ChaCha8Rng::seed_from_u64(seed);
-            let schedule = Schedule {
-                values: 0,
-                fault: [None, Some((Fault::Stale, 0.002))][rng.random_range(0..2)],
-                unknown: 0.01,
-                ..schedule(model, 400, rng)
-            };
-            let (history, _) = simulate(&schedule, rng);
-            legal += u32::from(agrees(&schedule, &history, seed));
-        }
-        assert!((10..60).contains(&legal), "{model}: {legal}");
     }
 }
 
@@ -155,4 +136,28 @@ fn a_history_without_operations_is_linearizable() {
     );
     assert!(matches!(judgement.verdict, Verdict::Linearizable(_)));
     assert_eq!((judgement.partitions, judgement.operations), (0, 0));
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn long_registers_and_maps_are_judged_alike() {
+        for model in [Model::Register, Model::CasRegister, Model::Kv] {
+            let mut legal = 0;
+            for seed in 0..60 {
+                let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+                let schedule = Schedule {
+                    values: 0,
+                    fault: [None, Some((Fault::Stale, 0.002))][rng.random_range(0..2)],
+                    unknown: 0.01,
+                    ..schedule(model, 400, rng)
+                };
+                let (history, _) = simulate(&schedule, rng);
+                legal += u32::from(agrees(&schedule, &history, seed));
+            }
+            assert!((10..60).contains(&legal), "{model}: {legal}");
+        }
+    }
 }

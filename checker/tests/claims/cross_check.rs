@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::env;
 
+use prerequisites::history_seeds;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{
@@ -18,7 +19,6 @@ use testimony_history::{
 };
 
 use crate::relaxed;
-use crate::seeds;
 use crate::simulated::{Fault, Schedule, simulate};
 
 /// Histories of one seed: of each model, as simulated and with one answer changed.
@@ -224,7 +224,7 @@ impl Tally {
 
 fn cross_check(model: Model) {
     let mut tally = Tally::default();
-    for seed in seeds::seeds(2_500, HISTORIES_EACH) {
+    for seed in history_seeds(250, HISTORIES_EACH) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let schedule = small(model, &mut rng);
         let (history, faulty) = simulate(&schedule, &mut rng);

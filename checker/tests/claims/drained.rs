@@ -4,17 +4,16 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Range;
 
+use prerequisites::history_seeds;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{Budget, StreamLimits, StreamVerdict, Verdict, check_recorded};
 use testimony_history::{Answer, Call, Event, Header, Kind, Model, Process, Recording, Value};
 
-use crate::followed;
 use crate::followed::followed;
-use crate::seeds;
 
 fn all() -> Range<u64> {
-    seeds::seeds(1_000, 1)
+    history_seeds(100, 1)
 }
 
 /// What an open operation has done.
@@ -289,71 +288,77 @@ fn a_drain_that_is_open_for_too_long_is_never_called_right_or_wrong_for_that() {
     assert!(decided > 0);
 }
 
-/// The end of most tests of queues: all clients drain at once, and elements leave in turn.
-fn drained_by_all(clients: u64, elements: i64, rng: &mut impl Rng) -> Vec<Event> {
-    let mut simulated = Simulated {
-        rng,
-        state: State::default(),
-        events: Vec::new(),
-        next: 0,
-    };
-    while simulated.next < elements {
-        let process = simulated.rng.random_range(0..clients);
-        let doing = simulated.state.1.remove(&process);
-        if let Some(doing) = doing {
-            let doing = simulated.act(doing);
-            if simulated.rng.random_bool(0.3) {
-                simulated.event(process, Kind::Ok, "enqueue", None);
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+    use crate::followed;
+
+    /// The end of most tests of queues: all clients drain at once, and elements leave in turn.
+    fn drained_by_all(clients: u64, elements: i64, rng: &mut impl Rng) -> Vec<Event> {
+        let mut simulated = Simulated {
+            rng,
+            state: State::default(),
+            events: Vec::new(),
+            next: 0,
+        };
+        while simulated.next < elements {
+            let process = simulated.rng.random_range(0..clients);
+            let doing = simulated.state.1.remove(&process);
+            if let Some(doing) = doing {
+                let doing = simulated.act(doing);
+                if simulated.rng.random_bool(0.3) {
+                    simulated.event(process, Kind::Ok, "enqueue", None);
+                } else {
+                    simulated.state.1.insert(process, doing);
+                }
             } else {
+                simulated.next += 1;
+                let value = simulated.next;
+                simulated.event(process, Kind::Invoke, "enqueue", Some(Value::Int(value)));
+                let doing = Doing::Enqueue { value, done: false };
                 simulated.state.1.insert(process, doing);
             }
-        } else {
-            simulated.next += 1;
-            let value = simulated.next;
-            simulated.event(process, Kind::Invoke, "enqueue", Some(Value::Int(value)));
-            let doing = Doing::Enqueue { value, done: false };
-            simulated.state.1.insert(process, doing);
         }
+        for (process, doing) in std::mem::take(&mut simulated.state.1) {
+            simulated.act(doing);
+            simulated.event(process, Kind::Ok, "enqueue", None);
+        }
+        for process in 0..clients {
+            simulated.event(process, Kind::Invoke, "drain", None);
+        }
+        let mut took = vec![Vec::new(); usize::try_from(clients).expect("they are few")];
+        for value in std::mem::take(&mut simulated.state.0) {
+            let client = simulated.rng.random_range(0..took.len());
+            took[client].push(Value::Int(value));
+        }
+        for (process, took) in (0..).zip(took) {
+            simulated.event(process, Kind::Ok, "drain", Some(Value::list(took)));
+        }
+        simulated.events
     }
-    for (process, doing) in std::mem::take(&mut simulated.state.1) {
-        simulated.act(doing);
-        simulated.event(process, Kind::Ok, "enqueue", None);
-    }
-    for process in 0..clients {
-        simulated.event(process, Kind::Invoke, "drain", None);
-    }
-    let mut took = vec![Vec::new(); usize::try_from(clients).expect("they are few")];
-    for value in std::mem::take(&mut simulated.state.0) {
-        let client = simulated.rng.random_range(0..took.len());
-        took[client].push(Value::Int(value));
-    }
-    for (process, took) in (0..).zip(took) {
-        simulated.event(process, Kind::Ok, "drain", Some(Value::list(took)));
-    }
-    simulated.events
-}
 
-#[test]
-fn thousands_of_elements_that_several_clients_drain_at_once_are_decided() {
-    let mut events = drained_by_all(5, 3_000, &mut ChaCha8Rng::seed_from_u64(0));
-    assert!(matches!(judged(&events), Verdict::Linearizable(_)));
-    let followed_to_the_end = followed(Model::Queue, &events, StreamLimits::DEFAULT);
-    assert_eq!(followed_to_the_end, StreamVerdict::Linearizable);
+    #[test]
+    fn thousands_of_elements_that_several_clients_drain_at_once_are_decided() {
+        let mut events = drained_by_all(5, 3_000, &mut ChaCha8Rng::seed_from_u64(0));
+        assert!(matches!(judged(&events), Verdict::Linearizable(_)));
+        let followed_to_the_end = followed(Model::Queue, &events, StreamLimits::DEFAULT);
+        assert_eq!(followed_to_the_end, StreamVerdict::Linearizable);
 
-    let last = events.last_mut().expect("somebody drained");
-    if let Some(Value::List(items)) = &last.value {
-        let mut items = items.to_vec();
-        let end = items.len() - 1;
-        items.swap(0, end);
-        last.value = Some(Value::list(items));
+        let last = events.last_mut().expect("somebody drained");
+        if let Some(Value::List(items)) = &last.value {
+            let mut items = items.to_vec();
+            let end = items.len() - 1;
+            items.swap(0, end);
+            last.value = Some(Value::list(items));
+        }
+        let Verdict::Illegal(found) = judged(&events) else {
+            panic!("the last element came first");
+        };
+        assert!(found.operations.operations().len() <= 4, "{found:#?}");
+        let followed = followed::followed(Model::Queue, &events, StreamLimits::DEFAULT);
+        assert!(
+            matches!(followed, StreamVerdict::Illegal(_)),
+            "{followed:?}"
+        );
     }
-    let Verdict::Illegal(found) = judged(&events) else {
-        panic!("the last element came first");
-    };
-    assert!(found.operations.operations().len() <= 4, "{found:#?}");
-    let followed = followed::followed(Model::Queue, &events, StreamLimits::DEFAULT);
-    assert!(
-        matches!(followed, StreamVerdict::Illegal(_)),
-        "{followed:?}"
-    );
 }

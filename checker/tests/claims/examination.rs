@@ -12,10 +12,7 @@ use testimony_history::{
 };
 
 fn count() -> u64 {
-    let histories = std::env::var("TESTIMONY_CROSS_CHECK").ok();
-    histories.map_or(20_000, |count| {
-        count.parse().expect("TESTIMONY_CROSS_CHECK is a number")
-    })
+    prerequisites::histories(2_000)
 }
 
 fn small(rng: &mut impl Rng) -> Schedule {

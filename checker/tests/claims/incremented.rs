@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use prerequisites::history_seeds;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{
@@ -14,10 +15,9 @@ use testimony_history::{
 };
 
 use crate::followed::followed;
-use crate::seeds;
 
 fn all() -> Range<u64> {
-    seeds::seeds(2_500, 1)
+    history_seeds(250, 1)
 }
 
 /// An operation that is open, and what it was answered once it took effect.

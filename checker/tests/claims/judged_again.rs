@@ -7,12 +7,12 @@
 use std::collections::HashMap;
 use std::env;
 
+use prerequisites::history_seeds;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{Budget, ConfirmedBy, Verdict, check_recorded};
 use testimony_history::Model;
 
-use crate::seeds;
 use crate::simulated::{Fault, Schedule, simulate};
 
 /// A load with few different values as often as not, and a fault now and then.
@@ -37,7 +37,7 @@ fn schedule(model: Model, rng: &mut impl Rng) -> Schedule {
 #[expect(clippy::print_stderr, reason = "a long run says what it has done")]
 fn judges(model: Model) -> HashMap<ConfirmedBy, u64> {
     let mut by = HashMap::new();
-    for seed in seeds::seeds(12, 1) {
+    for seed in history_seeds(12, 1) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let (history, _) = simulate(&schedule(model, &mut rng), &mut rng);
         let judgement = check_recorded(model, None, &history, &Budget::for_tests());
@@ -65,11 +65,6 @@ fn assert_plainly_judged(model: Model) {
 }
 
 #[test]
-fn counters_are_judged_by_a_simpler_program() {
-    assert_plainly_judged(Model::Counter);
-}
-
-#[test]
 fn registers_and_maps_are_judged_by_a_simpler_program() {
     assert_plainly_judged(Model::CasRegister);
     assert_plainly_judged(Model::Kv);
@@ -84,4 +79,14 @@ fn queues_are_judged_by_a_simpler_program() {
 #[test]
 fn logs_are_judged_by_a_simpler_program() {
     assert_plainly_judged(Model::Log);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn counters_are_judged_by_a_simpler_program() {
+        assert_plainly_judged(Model::Counter);
+    }
 }

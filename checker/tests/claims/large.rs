@@ -9,7 +9,7 @@ use rand_chacha::ChaCha8Rng;
 use testimony_checker::{
     Algorithm, Budget, Judgement, Reason, Verdict, check_recorded, verify_recorded,
 };
-use testimony_history::{Function, History, Model, Outcome, RecordedHistory, Value};
+use testimony_history::{Model, RecordedHistory};
 
 use crate::simulated::{Fault, Schedule, simulate};
 
@@ -106,18 +106,6 @@ fn stale_reads_are_found() {
             "{model}"
         );
     }
-}
-
-#[test]
-fn lost_updates_are_found() {
-    for model in [Model::CasRegister, Model::Counter, Model::Set] {
-        assert!(judge_many(model, Some(Fault::Lost), 75_000) >= 3, "{model}");
-    }
-}
-
-#[test]
-fn updates_applied_twice_are_found() {
-    assert!(judge_many(Model::Counter, Some(Fault::Twice), 50_000) >= 3);
 }
 
 /// The general search does not get through these: the sweep does.
@@ -229,34 +217,53 @@ fn a_raised_stop_flag_ends_the_check() {
     assert_eq!(*reason(&judgement), Reason::Stopped);
 }
 
-/// From some point on every read is two off. Each alone can be explained by some of the updates
-/// with unknown outcome, all together cannot: that is a matter of counting.
-#[test]
-fn more_wrong_reads_than_unknown_updates_explain_are_found() {
-    let schedule = Schedule {
-        model: Model::CasRegister,
-        processes: 6,
-        operations: 5000,
-        keys: 0,
-        values: 5,
-        unknown: 0.005,
-        ..one_key(Model::CasRegister, None)
-    };
-    for seed in 0..4 {
-        let (history, faulty) = drawn(&schedule, seed);
-        assert!(!faulty);
-        let mut operations = history.operations().to_vec();
-        for operation in &mut operations[4500..] {
-            if let Outcome::Completed(answer) = &mut operation.outcome
-                && let Some(Value::Int(value)) = &mut answer.value
-                && operation.input.f == Function::Read
-            {
-                *value = (*value + 1) % 5 + 1;
-            }
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use testimony_history::{Function, History, Outcome, Value};
+
+    use super::*;
+
+    #[test]
+    fn lost_updates_are_found() {
+        for model in [Model::CasRegister, Model::Counter, Model::Set] {
+            assert!(judge_many(model, Some(Fault::Lost), 75_000) >= 3, "{model}");
         }
-        let judgement = judge(schedule.model, &History::from_operations(operations));
-        let word = word(schedule.model, &history, &judgement);
-        assert_eq!((word, seed), ("illegal", seed));
-        assert!(judgement.steps < 1_000_000, "{} steps", judgement.steps);
+    }
+
+    #[test]
+    fn updates_applied_twice_are_found() {
+        assert!(judge_many(Model::Counter, Some(Fault::Twice), 50_000) >= 3);
+    }
+
+    /// From some point on every read is two off. Each alone can be explained by some of the updates
+    /// with unknown outcome, all together cannot: that is a matter of counting.
+    #[test]
+    fn more_wrong_reads_than_unknown_updates_explain_are_found() {
+        let schedule = Schedule {
+            model: Model::CasRegister,
+            processes: 6,
+            operations: 5000,
+            keys: 0,
+            values: 5,
+            unknown: 0.005,
+            ..one_key(Model::CasRegister, None)
+        };
+        for seed in 0..4 {
+            let (history, faulty) = drawn(&schedule, seed);
+            assert!(!faulty);
+            let mut operations = history.operations().to_vec();
+            for operation in &mut operations[4500..] {
+                if let Outcome::Completed(answer) = &mut operation.outcome
+                    && let Some(Value::Int(value)) = &mut answer.value
+                    && operation.input.f == Function::Read
+                {
+                    *value = (*value + 1) % 5 + 1;
+                }
+            }
+            let judgement = judge(schedule.model, &History::from_operations(operations));
+            let word = word(schedule.model, &history, &judgement);
+            assert_eq!((word, seed), ("illegal", seed));
+            assert!(judgement.steps < 1_000_000, "{} steps", judgement.steps);
+        }
     }
 }

@@ -14,6 +14,7 @@ mod incremented;
 mod judged_again;
 mod large;
 mod load;
+#[cfg(feature = "slow-tests")]
 mod long;
 mod metamorphic;
 mod one_pass;
@@ -23,10 +24,10 @@ mod ranked;
 mod relaxed;
 mod released_api;
 mod scripted;
-mod seeds;
 mod shrink_log;
 mod simulated;
 mod small;
+#[cfg(feature = "slow-tests")]
 mod stopping;
 mod streaming;
 mod timeless;

@@ -1,6 +1,7 @@
 //! A sound relaxation keeps a linearizable history linearizable, and a history that becomes illegal
 //! by it was illegal before. A strengthening keeps an illegal history illegal.
 
+use prerequisites::history_seeds;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{Budget, Reason, Verdict, decide_compact, verify_recorded};
@@ -10,7 +11,6 @@ use testimony_history::{
 
 use crate::relaxed;
 use crate::relaxed::{Op, Relaxation};
-use crate::seeds;
 use crate::simulated::{Fault, Schedule, simulate};
 
 fn schedule(model: Model, rng: &mut impl Rng) -> Schedule {
@@ -109,7 +109,7 @@ fn compare(
 
 fn relaxes(model: Model) {
     let mut tally = Tally::default();
-    for seed in seeds::seeds(12, 10_000) {
+    for seed in history_seeds(12, 10_000) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let (history, faulty) = simulate(&schedule(model, &mut rng), &mut rng);
         for (name, relax) in relaxed::ALL {
@@ -130,7 +130,7 @@ fn relaxes(model: Model) {
 
 fn strengthens(model: Model) {
     let mut tally = Tally::default();
-    for seed in seeds::seeds(12, 10_000) {
+    for seed in history_seeds(12, 10_000) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let (history, _) = simulate(&schedule(model, &mut rng), &mut rng);
         for strengthen in [narrowed, with_a_read_more, with_unknown_outcomes_learnt] {

@@ -3,12 +3,12 @@
 
 use std::time::Duration;
 
+use prerequisites::history_seeds;
 use testimony_checker::promises::one_pass::{Circumstances, judge};
 use testimony_checker::{Reason, Verdict};
 use testimony_history::{CompactHistory, Function as F, Kind, Model, Promise, Value};
 
 use crate::scripted::{Step, oracles, recorded, steps};
-use crate::seeds::seeds;
 
 const AT_ONCE: Option<Duration> = Some(Duration::ZERO);
 
@@ -19,7 +19,7 @@ fn agrees(
     is_exact: fn(&[Step]) -> bool,
 ) {
     let mut counts = [0, 0];
-    for seed in seeds(400, 8) {
+    for seed in history_seeds(200, 8) {
         let mut steps = steps(model, seed);
         steps.retain(|it| promise != Promise::SetFull || it.f != F::Remove);
         let history = CompactHistory::of(model, &recorded(model, &steps));

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use prerequisites::history_seeds;
 use testimony_checker::examination::examine;
 use testimony_checker::promises::Inquiry;
 use testimony_checker::{Budget, Reason, Standing, Verdict};
@@ -10,7 +11,6 @@ use testimony_history::{Model, Promise, RecordedHistory, Value};
 
 use crate::promised::definitions::keeps;
 use crate::promised::{clock_error, history, replicated, rounds};
-use crate::seeds::seeds;
 
 fn agrees_with_the_definitions(model: Model) {
     let mut promises = match model {
@@ -21,7 +21,7 @@ fn agrees_with_the_definitions(model: Model) {
     promises.retain(|it| !testimony_checker::promises::one_pass::covers(*it));
     // For each promise: histories that keep it without being linearizable, and that break it.
     let mut counts = vec![[0, 0]; promises.len()];
-    for seed in seeds(200, promises.len() as u64) {
+    for seed in history_seeds(60, promises.len() as u64) {
         let (initial, history) = history(model, seed);
         let (budget, error) = (Budget::for_tests(), clock_error(seed));
         let inquiry = Inquiry::with_clock_error(model, Some(&initial), &history, &budget, error);
@@ -149,7 +149,7 @@ fn both(model: Model, initial: &Value, history: &RecordedHistory) -> Vec<(Promis
 fn the_examination_and_the_promises_agree_on_one_key() {
     let mut seen = BTreeSet::new();
     for model in [Model::Register, Model::Counter, Model::Set, Model::Log] {
-        for seed in seeds(60, 4) {
+        for seed in history_seeds(60, 4) {
             let (initial, history) = rounds(model, seed);
             for (promise, [quick, decided]) in both(model, &initial, &history) {
                 assert_eq!(
@@ -178,7 +178,7 @@ fn both_decide_sequential_consistency_alike_on_any_history_of_one_key() {
         Model::Set,
         Model::Log,
     ] {
-        for seed in seeds(60, 5) {
+        for seed in history_seeds(60, 5) {
             let (initial, history) = history(model, seed);
             let all = history.operations();
             if all.iter().any(|it| it.input.key != all[0].input.key) {

@@ -49,15 +49,6 @@ fn unknown_adds_that_only_lead_away_are_left_out_of_a_stale_read_of_a_counter() 
 }
 
 #[test]
-fn a_counter_is_confirmed_without_prunings_however_many_adds_are_unknown() {
-    for fault in [Fault::Stale, Fault::Lost, Fault::Twice] {
-        for found in counterexamples(Model::Counter, fault) {
-            assert_ne!(found.confirmed_by, ConfirmedBy::PrunedSearch, "{found:#?}");
-        }
-    }
-}
-
-#[test]
 fn offsets_that_contradict_each_other_need_no_more_than_ten_operations() {
     for fault in [Fault::Stale, Fault::Lost] {
         let found = counterexamples(Model::Log, fault);
@@ -65,5 +56,19 @@ fn offsets_that_contradict_each_other_need_no_more_than_ten_operations() {
         assert!(all >= 8 && few == all, "{fault:?}: {few} of {all}");
         let oracle = |it: &Counterexample<_, _>| it.confirmed_by == ConfirmedBy::Oracle;
         assert!(found.iter().all(oracle), "{fault:?}");
+    }
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_counter_is_confirmed_without_prunings_however_many_adds_are_unknown() {
+        for fault in [Fault::Stale, Fault::Lost, Fault::Twice] {
+            for found in counterexamples(Model::Counter, fault) {
+                assert_ne!(found.confirmed_by, ConfirmedBy::PrunedSearch, "{found:#?}");
+            }
+        }
     }
 }

@@ -4,23 +4,22 @@
 use std::collections::HashMap;
 use std::ops::Range;
 
+use prerequisites::history_seeds;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::{
-    Budget, Stream, StreamLimits, StreamSize, StreamVerdict, Ticket, Verdict, check_recorded,
-    oracle,
+    Budget, Stream, StreamLimits, StreamVerdict, Ticket, Verdict, check_recorded, oracle,
 };
 use testimony_history::{
     Answer, Call, Function, History, Model, Operation, Origin, Outcome, Position, RecordedHistory,
     Value,
 };
 
-use crate::seeds;
 use crate::simulated::{Fault, Schedule, simulate};
 
 /// Random histories of each model; one for each seed.
 fn all() -> Range<u64> {
-    seeds::seeds(2_500, 16)
+    history_seeds(250, 16)
 }
 
 /// One in so many of them.
@@ -276,43 +275,8 @@ cross_checks! {
 #[test]
 fn what_cannot_be_followed_is_judged_from_its_beginning() {
     for model in Model::ALL {
-        agrees_with_brute_force(model, REMEMBERING, part(4));
-        agrees_with_brute_force(model, HASTY, part(4));
-    }
-}
-
-/// Eight clients append at once, again and again, and are told no offset. Until every offset was
-/// read, there are too many orders to follow.
-#[test]
-fn a_log_that_tells_no_offsets_is_judged_while_it_is_written() {
-    for (limits, wrong) in [(LIMITS, false), (LIMITS, true), (FOLLOWING, false)] {
-        let mut stream = Stream::new(Model::Log, None, limits).expect("it starts empty");
-        for round in 0..100 {
-            let appends: Vec<Call> = (0..8)
-                .map(|client| call(Function::Append, Some(8 * round + client)))
-                .collect();
-            let open: Vec<Ticket> = (0..)
-                .zip(&appends)
-                .map(|(p, a)| stream.call(p, a, &[]))
-                .collect();
-            for (ticket, append) in open.into_iter().zip(&appends) {
-                stream.end(ticket, append, &done(), line(1));
-            }
-        }
-        let read = call(Function::Read, Some(400));
-        let ticket = stream.call(9, &read, &[]);
-        let shown = Answer {
-            result: Some(Value::Int(if wrong { 408 } else { 407 })),
-            ..Answer::default()
-        };
-        stream.end(ticket, &read, &Outcome::Completed(shown), line(2));
-        stream.catch_up();
-        assert_eq!(
-            stream.violation().map(|found| found.event.line),
-            wrong.then_some(2)
-        );
-        let is_undecided = matches!(stream.finish(), StreamVerdict::Undecided(_));
-        assert_eq!(is_undecided, limits == FOLLOWING, "nobody can follow it");
+        agrees_with_brute_force(model, REMEMBERING, part(2));
+        agrees_with_brute_force(model, HASTY, part(2));
     }
 }
 
@@ -510,62 +474,104 @@ fn what_outgrows_its_limits_is_given_up_never_green() {
     assert!(matches!(stream.finish(), StreamVerdict::Undecided(_)));
 }
 
-/// The most that a stream holds while it is told of ever more operations.
-fn most_held(model: Model, operations: usize, keys: u64, hanging: bool) -> StreamSize {
-    let mut rng = ChaCha8Rng::seed_from_u64(1);
-    let schedule = Schedule {
-        processes: 6,
-        keys,
-        values: if model == Model::Kv { 0 } else { 3 },
-        unknown: 0.0,
-        failed: 0.0,
-        tie: 0.0,
-        fault: None,
-        haste: 0.5,
-        operations,
-        ..small(model, &mut rng)
-    };
-    let (history, _) = simulate(&schedule, &mut rng);
-    let mut telling = Telling::new(&schedule, &history, FOLLOWING, false);
-    if hanging {
-        // A client that died in the middle of it: open across the whole history.
-        let write = Call {
-            f: Function::Write,
-            key: Some(Value::from("k0")),
-            value: Some(Value::Int(-1)),
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use testimony_checker::StreamSize;
+
+    use super::*;
+
+    /// The most that a stream holds while it is told of ever more operations.
+    fn most_held(model: Model, operations: usize, keys: u64, hanging: bool) -> StreamSize {
+        let mut rng = ChaCha8Rng::seed_from_u64(1);
+        let schedule = Schedule {
+            processes: 6,
+            keys,
+            values: if model == Model::Kv { 0 } else { 3 },
+            unknown: 0.0,
+            failed: 0.0,
+            tie: 0.0,
+            fault: None,
+            haste: 0.5,
+            operations,
+            ..small(model, &mut rng)
         };
-        telling.stream.call(1_000_000, &write, &[]);
+        let (history, _) = simulate(&schedule, &mut rng);
+        let mut telling = Telling::new(&schedule, &history, FOLLOWING, false);
+        if hanging {
+            // A client that died in the middle of it: open across the whole history.
+            let write = Call {
+                f: Function::Write,
+                key: Some(Value::from("k0")),
+                value: Some(Value::Int(-1)),
+            };
+            telling.stream.call(1_000_000, &write, &[]);
+        }
+        let mut most = StreamSize::default();
+        for (number, event) in told(&history).into_iter().enumerate() {
+            telling.tell(event);
+            if number % 64 == 0 {
+                let size = telling.stream.size();
+                most.events = most.events.max(size.events);
+                most.configurations = most.configurations.max(size.configurations);
+                most.bytes = most.bytes.max(size.bytes);
+            }
+        }
+        assert_eq!(telling.stream.finish(), StreamVerdict::Linearizable);
+        most
     }
-    let mut most = StreamSize::default();
-    for (number, event) in told(&history).into_iter().enumerate() {
-        telling.tell(event);
-        if number % 64 == 0 {
-            let size = telling.stream.size();
-            most.events = most.events.max(size.events);
-            most.configurations = most.configurations.max(size.configurations);
-            most.bytes = most.bytes.max(size.bytes);
+
+    #[test]
+    fn memory_does_not_grow_with_the_history() {
+        for (model, keys) in [(Model::Kv, 5), (Model::CasRegister, 1), (Model::Mutex, 1)] {
+            let most = most_held(model, 100_000, keys, false);
+            assert!(most.events < 3_000, "{model}: {most:?}");
+            assert!(most.configurations < 2_000, "{model}: {most:?}");
+            assert!(most.bytes < 16 << 20, "{model}: {most:?}");
         }
     }
-    assert_eq!(telling.stream.finish(), StreamVerdict::Linearizable);
-    most
-}
 
-#[test]
-fn memory_does_not_grow_with_the_history() {
-    for (model, keys) in [(Model::Kv, 5), (Model::CasRegister, 1), (Model::Mutex, 1)] {
-        let most = most_held(model, 100_000, keys, false);
-        assert!(most.events < 3_000, "{model}: {most:?}");
-        assert!(most.configurations < 2_000, "{model}: {most:?}");
-        assert!(most.bytes < 16 << 20, "{model}: {most:?}");
+    #[test]
+    fn a_client_that_died_does_not_make_memory_grow() {
+        let most = most_held(Model::Kv, 200_000, 1, true);
+        assert!(
+            most.events <= StreamLimits::default().window + 2,
+            "{most:?}"
+        );
+        assert!(most.bytes < 64 << 20, "{most:?}");
     }
-}
 
-#[test]
-fn a_client_that_died_does_not_make_memory_grow() {
-    let most = most_held(Model::Kv, 200_000, 1, true);
-    assert!(
-        most.events <= StreamLimits::default().window + 2,
-        "{most:?}"
-    );
-    assert!(most.bytes < 64 << 20, "{most:?}");
+    /// Eight clients append at once, again and again, and are told no offset. Until every offset
+    /// was read, there are too many orders to follow.
+    #[test]
+    fn a_log_that_tells_no_offsets_is_judged_while_it_is_written() {
+        for (limits, wrong) in [(LIMITS, false), (LIMITS, true), (FOLLOWING, false)] {
+            let mut stream = Stream::new(Model::Log, None, limits).expect("it starts empty");
+            for round in 0..100 {
+                let appends: Vec<Call> = (0..8)
+                    .map(|client| call(Function::Append, Some(8 * round + client)))
+                    .collect();
+                let open: Vec<Ticket> = (0..)
+                    .zip(&appends)
+                    .map(|(p, a)| stream.call(p, a, &[]))
+                    .collect();
+                for (ticket, append) in open.into_iter().zip(&appends) {
+                    stream.end(ticket, append, &done(), line(1));
+                }
+            }
+            let read = call(Function::Read, Some(400));
+            let ticket = stream.call(9, &read, &[]);
+            let shown = Answer {
+                result: Some(Value::Int(if wrong { 408 } else { 407 })),
+                ..Answer::default()
+            };
+            stream.end(ticket, &read, &Outcome::Completed(shown), line(2));
+            stream.catch_up();
+            assert_eq!(
+                stream.violation().map(|found| found.event.line),
+                wrong.then_some(2)
+            );
+            let is_undecided = matches!(stream.finish(), StreamVerdict::Undecided(_));
+            assert_eq!(is_undecided, limits == FOLLOWING, "nobody can follow it");
+        }
+    }
 }

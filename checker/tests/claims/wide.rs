@@ -2,34 +2,12 @@
 //! oracle cannot judge them: they are linearizable by construction, or else every verdict has to
 //! agree with every other.
 
-use std::thread;
-
-use rand::SeedableRng;
-use rand_chacha::ChaCha8Rng;
 use testimony_checker::{
     Budget, Judgement, Reason, Verdict, check_recorded, decide_compact, verify_recorded,
 };
 use testimony_history::{CompactHistory, Model, RecordedHistory};
 
 use crate::load::{Load, Object};
-use crate::seeds;
-use crate::simulated::{Fault, Schedule, simulate};
-
-fn wide(model: Model, processes: u64, values: i64, fault: Option<Fault>) -> Schedule {
-    Schedule {
-        processes,
-        operations: 220,
-        keys: u64::from(model == Model::Kv),
-        values,
-        unknown: 0.01,
-        failed: 0.02,
-        tie: 0.05,
-        fault: fault.map(|fault| (fault, 0.05)),
-        haste: 0.1,
-        actual: true,
-        ..Schedule::of(model)
-    }
-}
 
 /// The most operations open at once, of those that return.
 fn width(history: &RecordedHistory) -> i64 {
@@ -82,48 +60,6 @@ fn known(model: Model, history: &RecordedHistory, judgement: &Judgement) -> Opti
     }
 }
 
-/// Returns how many of the histories were decided.
-fn judge_all(model: Model, fault: Option<Fault>) -> usize {
-    let mut decided = 0;
-    for seed in seeds::seeds(1, 500_000) {
-        for (processes, values) in [(70, 0), (140, 0), (140, 4)] {
-            let schedule = wide(model, processes, values, fault);
-            let (history, faulty) = simulate(&schedule, &mut ChaCha8Rng::seed_from_u64(seed));
-            let open = width(&history);
-            assert!(
-                open > if processes == 70 { 64 } else { 128 },
-                "only {open} open at once"
-            );
-            let verdict = known(model, &history, &judge(model, &history, 1));
-            let name = format!("{model}, {fault:?}, seed {seed}, {processes} processes");
-            assert!(
-                faulty || verdict != Some(false),
-                "{name}: nothing was wrong"
-            );
-            decided += usize::from(verdict.is_some());
-        }
-    }
-    decided
-}
-
-#[test]
-fn wide_histories_are_never_called_illegal_without_a_fault() {
-    let faults = [
-        None,
-        Some(Fault::Stale),
-        Some(Fault::Lost),
-        Some(Fault::Twice),
-    ];
-    let judge = |model| faults.map(|fault| judge_all(model, fault));
-    // Side by side, for a queue or a set that is so wide takes seconds.
-    let decided = thread::scope(|scope| {
-        let models = Model::ALL.map(|model| scope.spawn(move || judge(model)));
-        let decided = models.map(|model| model.join().expect("a verdict is right"));
-        decided.as_flattened().iter().sum::<usize>()
-    });
-    assert!(decided >= 10, "{decided} were decided");
-}
-
 /// These are illegal for certain.
 #[test]
 fn one_stale_read_is_never_explained_where_it_is_wide() {
@@ -146,4 +82,73 @@ fn one_stale_read_is_never_explained_where_it_is_wide() {
         }
     }
     assert!(illegal >= 2, "{illegal} were illegal");
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use std::thread;
+
+    use rand::SeedableRng;
+    use rand_chacha::ChaCha8Rng;
+
+    use super::*;
+    use crate::simulated::{Fault, Schedule, simulate};
+
+    fn wide(model: Model, processes: u64, values: i64, fault: Option<Fault>) -> Schedule {
+        Schedule {
+            processes,
+            operations: 220,
+            keys: u64::from(model == Model::Kv),
+            values,
+            unknown: 0.01,
+            failed: 0.02,
+            tie: 0.05,
+            fault: fault.map(|fault| (fault, 0.05)),
+            haste: 0.1,
+            actual: true,
+            ..Schedule::of(model)
+        }
+    }
+
+    /// Returns how many of the histories were decided.
+    fn judge_all(model: Model, fault: Option<Fault>) -> usize {
+        let mut decided = 0;
+        for seed in prerequisites::history_seeds(1, 500_000) {
+            for (processes, values) in [(70, 0), (140, 0), (140, 4)] {
+                let schedule = wide(model, processes, values, fault);
+                let (history, faulty) = simulate(&schedule, &mut ChaCha8Rng::seed_from_u64(seed));
+                let open = width(&history);
+                assert!(
+                    open > if processes == 70 { 64 } else { 128 },
+                    "only {open} open at once"
+                );
+                let verdict = known(model, &history, &judge(model, &history, 1));
+                let name = format!("{model}, {fault:?}, seed {seed}, {processes} processes");
+                assert!(
+                    faulty || verdict != Some(false),
+                    "{name}: nothing was wrong"
+                );
+                decided += usize::from(verdict.is_some());
+            }
+        }
+        decided
+    }
+
+    #[test]
+    fn wide_histories_are_never_called_illegal_without_a_fault() {
+        let faults = [
+            None,
+            Some(Fault::Stale),
+            Some(Fault::Lost),
+            Some(Fault::Twice),
+        ];
+        let judge = |model| faults.map(|fault| judge_all(model, fault));
+        // Side by side, for a queue or a set that is so wide takes seconds.
+        let decided = thread::scope(|scope| {
+            let models = Model::ALL.map(|model| scope.spawn(move || judge(model)));
+            let decided = models.map(|model| model.join().expect("a verdict is right"));
+            decided.as_flattened().iter().sum::<usize>()
+        });
+        assert!(decided >= 10, "{decided} were decided");
+    }
 }

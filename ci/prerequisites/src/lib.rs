@@ -1,11 +1,15 @@
-//! What tests need besides Rust, and whether they may do without it.
+//! What tests need besides Rust, whether they may do without it, and how many cases they draw.
 //!
 //! A test that lacks something is skipped and says so. In CI a skip could hide that nothing was
 //! tested, so two variables turn skips into failures. Each holds names, separated by commas:
 //! `TESTIMONY_MAY_SKIP` lists all that may be missing, and `TESTIMONY_MUST_HAVE` what may not.
 
+mod draws;
+
 use std::io::Write;
 use std::path::{Path, PathBuf};
+
+pub use draws::{cases, cluster_seeds, histories, history_seeds, seeds};
 
 const MAY_SKIP: &str = "TESTIMONY_MAY_SKIP";
 const MUST_HAVE: &str = "TESTIMONY_MUST_HAVE";

@@ -18,6 +18,7 @@ mod rules;
 mod soak;
 mod systems;
 mod toolbox;
+mod verify;
 
 #[derive(Parser)]
 #[command(name = "xtask", about = "Chores of the repository")]
@@ -28,7 +29,8 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Chore {
-    /// Everything that a change must pass: format, lints, layers, tidiness, tests. Writes nothing.
+    /// Everything that a change must pass: format, lints, layers, tidiness, and all tests, also the
+    /// slow ones. Writes nothing.
     Verify,
     /// Format, and apply clippy's fixes.
     Fix,
@@ -47,6 +49,9 @@ enum Chore {
         /// Seeds of the randomly scheduled Raft cluster.
         #[arg(long, default_value_t = 20_000)]
         seeds: u64,
+        /// How many times its default number of cases every other random test draws.
+        #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
+        times: u32,
     },
     /// Simulate every protocol and mode, and put what was found into the documentation.
     Campaigns {
@@ -77,7 +82,9 @@ enum Chore {
     },
     /// Regenerate the README's example of a violation, and its picture.
     Readme,
-    /// Compare the CPU time of a first release build with that of an earlier commit.
+    /// Compare the processor time of the README's two commands with that of an earlier commit.
+    ///
+    /// Each starts from an empty target folder. Run nothing else meanwhile.
     BuildCost {
         /// The commit to compare with.
         #[arg(long, default_value = build_cost::BASELINE, value_name = "COMMIT")]
@@ -111,7 +118,7 @@ fn main() -> ExitCode {
 
 fn run(chore: &Chore) -> Result<ExitCode> {
     let done = match chore {
-        Chore::Verify => verify(),
+        Chore::Verify => verify::run(),
         Chore::Fix => fix(),
         Chore::Layers => layers::check(),
         Chore::Tidy => tidy::check(),
@@ -119,10 +126,12 @@ fn run(chore: &Chore) -> Result<ExitCode> {
             histories,
             from,
             seeds,
+            times,
         } => soak::Soak {
             histories: *histories,
             from: *from,
             clusters: *seeds,
+            times: *times,
         }
         .run(),
         Chore::Campaigns { seeds, time } => campaigns::Campaigns {
@@ -159,51 +168,6 @@ fn exit_code(holds: Result<bool>) -> ExitCode {
         }
     }
 }
-
-fn verify() -> Result<()> {
-    toolbox::cargo(&["fmt", "--all", "--check"], &[])?;
-    layers::check()?;
-    tidy::check()?;
-    let clippy = [
-        "clippy",
-        "--workspace",
-        "--all-targets",
-        "--locked",
-        "--",
-        "-D",
-        "warnings",
-    ];
-    toolbox::cargo(&clippy, &[])?;
-    toolbox::cargo(&[&clippy[..1], FEATURED, &clippy[2..]].concat(), &[])?;
-    toolbox::cargo(&["test", "--workspace", "--locked"], &[])?;
-    toolbox::cargo(
-        &[&["test", "--locked", "--lib"], FEATURED, &["tikv"]].concat(),
-        &[],
-    )?;
-    bytes_of_a_release()
-}
-
-/// A simulated plan gives the same bytes everywhere: the test that compares them with a snapshot
-/// is one of all, and passes again with everything that simulates compiled without checks. All
-/// packages are named, so that those that others share are not built again with fewer features.
-fn bytes_of_a_release() -> Result<()> {
-    let mut arguments: Vec<String> = ["test", "--workspace", "--locked", "--test=lab", "bytes::"]
-        .map(str::to_owned)
-        .into();
-    for name in ["consensus", "engine", "lab"] {
-        for setting in ["overflow-checks", "debug-assertions"] {
-            arguments.push(format!(
-                "--config=profile.dev.package.testimony-{name}.{setting}=false"
-            ));
-        }
-    }
-    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    toolbox::cargo(&arguments, &[])
-}
-
-/// The protocol that others wrote is behind a feature of this package, the rest of which is linted
-/// and tested without it.
-const FEATURED: &[&str] = &["--all-features", "--package=testimony-consensus"];
 
 fn fix() -> Result<()> {
     toolbox::cargo(

@@ -4,6 +4,8 @@ use anyhow::{Context, Result};
 
 use crate::toolbox::{cargo, say};
 
+/// Optimised, and with the checks for overflows.
+const PROFILE: &str = "--profile=soak";
 /// How many histories are judged between two lines of progress.
 const BATCH: u64 = 500_000;
 /// Histories that the cross-check makes of one seed; see `checker/tests/claims/cross_check.rs`.
@@ -14,15 +16,22 @@ pub(crate) struct Soak {
     pub(crate) histories: u64,
     pub(crate) from: u64,
     pub(crate) clusters: u64,
+    pub(crate) times: u32,
 }
 
 impl Soak {
-    /// Compare the checker with the oracle on random histories and their relaxations, batch by
-    /// batch, then run randomly scheduled Raft clusters.
+    /// Run every test of the libraries with more random cases. Then compare the checker with the
+    /// oracle on random histories and their relaxations, batch by batch, and run randomly
+    /// scheduled Raft clusters.
     pub(crate) fn run(&self) -> Result<()> {
+        // A run that resumes has passed this part.
+        if self.from == 0 {
+            let times = [("TESTIMONY_TIMES", self.times.to_string())];
+            test(&["--tests"], &times)?;
+        }
         self.checker()?;
         let seeds = [("TESTIMONY_SEEDS", self.clusters.to_string())];
-        cargo(&["test", "--release", "-p", "testimony-consensus"], &seeds)
+        cargo(&["test", PROFILE, "-p", "testimony-consensus"], &seeds)
     }
 
     fn checker(&self) -> Result<()> {
@@ -44,23 +53,27 @@ impl Soak {
 }
 
 /// The random tests of the checker, on so many histories from one seed on. They say what they
-/// judged. They run as `cargo test` builds them: the checker is optimised there as well, overflows
-/// are noticed, and no second build delays the first history by minutes.
+/// judged.
 fn judge(histories: u64, seed: u64) -> Result<()> {
     let variables = [
         ("TESTIMONY_CROSS_CHECK", histories.to_string()),
         ("TESTIMONY_FIRST_SEED", seed.to_string()),
     ];
     let tests = ["cross_check::", "metamorphic::", "wide::", "streaming::"];
-    let binary = [
+    let binary = ["--test=claims", "--", "--nocapture"];
+    test(&[&binary[..], &tests].concat(), &variables)
+}
+
+/// Runs tests of the libraries. The packages are always the same, so that cargo builds each once.
+fn test(selection: &[&str], variables: &[(&str, String)]) -> Result<()> {
+    let libraries = [
         "test",
         "--quiet",
-        "-p",
-        "testimony-checker",
-        "--test=claims",
-        "--",
-        "--nocapture",
+        PROFILE,
+        "--workspace",
+        "--exclude=testimony",
+        "--exclude=xtask",
+        "--features=slow-tests",
     ];
-    let arguments = [&binary[..], &tests].concat();
-    cargo(&arguments, &variables)
+    cargo(&[&libraries, selection].concat(), variables)
 }

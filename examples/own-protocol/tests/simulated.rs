@@ -15,7 +15,7 @@ use testimony_history::{Model, ReadOptions, read};
 use testimony_lab::sim::{SimError, SimOptions, Simulated, simulate_replica};
 
 /// How many seeds a plain run of the tests tries.
-const SEEDS: u64 = 10;
+const SEEDS: u64 = 3;
 /// How long each run is under faults, in virtual time.
 const TIME: Duration = Duration::from_secs(10);
 
@@ -104,7 +104,7 @@ fn the_chain_is_linearizable_under_all_faults_that_it_claims_to_stand() {
 /// only clients can tell.
 #[test]
 fn a_head_that_answers_before_the_tail_has_it_is_found() {
-    for seed in 0..SEEDS {
+    for seed in 0..seeds() {
         let plan = plan("chain:hasty", seed, no_faults);
         let run = run(&plan);
         assert_eq!(run.breach, None, "seed {seed}");

@@ -393,7 +393,7 @@ fn answer(model: Model, f: &str, number: i64, told: &str) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(256))]
+    #![proptest_config(ProptestConfig::with_cases(prerequisites::cases(26)))]
 
     #[test]
     fn any_recording(recording in generate::recording(Order::Time)) {

@@ -4,90 +4,9 @@ use proptest::prelude::*;
 use testimony_history::account::Concern;
 use testimony_history::intake::Intake;
 use testimony_history::{
-    CompactError, CompactOptions, Conventions, Model, ReadOptions, ReadProblem, Transactions, read,
-    read_compact, read_compact_by,
+    CompactError, CompactOptions, Conventions, ReadOptions, ReadProblem, Transactions, read,
+    read_compact_by,
 };
-
-/// Some 7 MB: several windows, which end in the middle of records and of characters.
-const OPERATIONS: u64 = 10_000;
-
-fn file(head: &str, tail: &str, record: impl Fn(u64, &str, &str) -> String) -> String {
-    let mut text = head.to_owned();
-    for number in 0..OPERATIONS {
-        let f = ["write", "read"][usize::from(number % 3 > 0)];
-        let value = "é€".repeat(130 + usize::from(number % 7 == 0)) + &number.to_string();
-        text += &record(number, f, &value);
-    }
-    text + tail
-}
-
-fn table() -> String {
-    file("client,op,key,value,start_ms,end_ms,ok\n", "", |n, f, v| {
-        format!("{},{f},k{},\"{v}\",{n},{},true\r\n", n % 5, n % 11, n + 3)
-    })
-}
-
-fn files() -> [String; 3] {
-    let object = |n: u64, f: &str, v: &str| {
-        let (comma, client, end) = (if n == 0 { "" } else { "," }, n % 5, n + 3);
-        format!(
-            r#"{comma}{{"client":{client},"op":"{f}","value":"{v}","start":{n},"end":{end},"ok":1}}"#
-        )
-    };
-    let maps = |n: u64, f: &str, v: &str| {
-        let asked = if f == "read" { "nil" } else { "1" };
-        let map =
-            |kind, value| format!("{{:process 0 :type :{kind} :f :{f} :value [{n} {value}]}}");
-        let answer = if f == "read" {
-            format!("\"{v}\"")
-        } else {
-            "1".to_owned()
-        };
-        format!(
-            "{} ; {v}\n{}\n",
-            map("invoke", asked.to_owned()),
-            map("ok", answer)
-        )
-    };
-    [
-        table(),
-        file("{\"ops\":[", "],\"seed\":1}", object),
-        file("[", "]", maps),
-    ]
-}
-
-#[test]
-fn each_is_the_history_that_it_is_as_a_whole_and_is_opened_once() {
-    for text in files() {
-        assert!(text.len() > 6 << 20);
-        let whole = read(text.as_bytes(), &ReadOptions::default()).unwrap();
-        let mut opened = 0;
-        let open = || {
-            opened += 1;
-            Ok(text.as_bytes())
-        };
-        let parts = read_compact(open, &CompactOptions::default()).unwrap();
-        assert!(parts.history.expand() == whole.history(Model::Register).unwrap().0);
-        assert_eq!((parts.completed, opened), (OPERATIONS, 1));
-    }
-}
-
-#[test]
-fn an_error_or_a_code_page_near_the_end_is_found_as_in_the_whole() {
-    for tail in [
-        &b"0,read,k,1,soon,9,true\n"[..],
-        b"0,read,\xe9,1,19000,19001,true\n",
-        b"0,re\0\0",
-    ] {
-        let bytes = [table().as_bytes(), tail].concat();
-        let whole = read(&bytes, &ReadOptions::default());
-        let parts = read_compact(|| Ok(&bytes[..]), &CompactOptions::default());
-        assert_eq!(
-            parts.map(|it| it.warnings).map_err(|it| it.to_string()),
-            whole.map(|it| it.warnings).map_err(|it| it.to_string())
-        );
-    }
-}
 
 #[test]
 fn reading_gives_up_at_its_memory_limit() {
@@ -198,7 +117,7 @@ fn outcome(text: &str, threads: usize, block: usize) -> String {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 36,
+        cases: prerequisites::cases(4),
         rng_seed: proptest::test_runner::RngSeed::Fixed(1),
         ..ProptestConfig::default()
     })]
@@ -275,7 +194,7 @@ fn varied(format: u8, lacks: &[usize], dice: &[usize]) -> String {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 12,
+        cases: prerequisites::cases(2),
         max_shrink_iters: 0,
         rng_seed: proptest::test_runner::RngSeed::Fixed(2),
         ..ProptestConfig::default()
@@ -365,4 +284,92 @@ fn scanned_transactions_doubt_the_least_disagreement_of_times_and_lines() {
         doubts(&early),
         [(Concern::Violation, 200_004), (Concern::Pass, 200_004)]
     );
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use testimony_history::{Model, read_compact};
+
+    use super::*;
+
+    /// Some 7 MB: several windows, which end in the middle of records and of characters.
+    const OPERATIONS: u64 = 10_000;
+
+    fn file(head: &str, tail: &str, record: impl Fn(u64, &str, &str) -> String) -> String {
+        let mut text = head.to_owned();
+        for number in 0..OPERATIONS {
+            let f = ["write", "read"][usize::from(number % 3 > 0)];
+            let value = "é€".repeat(130 + usize::from(number % 7 == 0)) + &number.to_string();
+            text += &record(number, f, &value);
+        }
+        text + tail
+    }
+
+    fn table() -> String {
+        file("client,op,key,value,start_ms,end_ms,ok\n", "", |n, f, v| {
+            format!("{},{f},k{},\"{v}\",{n},{},true\r\n", n % 5, n % 11, n + 3)
+        })
+    }
+
+    fn files() -> [String; 3] {
+        let object = |n: u64, f: &str, v: &str| {
+            let (comma, client, end) = (if n == 0 { "" } else { "," }, n % 5, n + 3);
+            format!(
+                r#"{comma}{{"client":{client},"op":"{f}","value":"{v}","start":{n},"end":{end},"ok":1}}"#
+            )
+        };
+        let maps = |n: u64, f: &str, v: &str| {
+            let asked = if f == "read" { "nil" } else { "1" };
+            let map =
+                |kind, value| format!("{{:process 0 :type :{kind} :f :{f} :value [{n} {value}]}}");
+            let answer = if f == "read" {
+                format!("\"{v}\"")
+            } else {
+                "1".to_owned()
+            };
+            format!(
+                "{} ; {v}\n{}\n",
+                map("invoke", asked.to_owned()),
+                map("ok", answer)
+            )
+        };
+        [
+            table(),
+            file("{\"ops\":[", "],\"seed\":1}", object),
+            file("[", "]", maps),
+        ]
+    }
+
+    #[test]
+    fn each_is_the_history_that_it_is_as_a_whole_and_is_opened_once() {
+        for text in files() {
+            assert!(text.len() > 6 << 20);
+            let whole = read(text.as_bytes(), &ReadOptions::default()).unwrap();
+            let mut opened = 0;
+            let open = || {
+                opened += 1;
+                Ok(text.as_bytes())
+            };
+            let parts = read_compact(open, &CompactOptions::default()).unwrap();
+            assert!(parts.history.expand() == whole.history(Model::Register).unwrap().0);
+            assert_eq!((parts.completed, opened), (OPERATIONS, 1));
+        }
+    }
+
+    #[test]
+    fn an_error_or_a_code_page_near_the_end_is_found_as_in_the_whole() {
+        for tail in [
+            &b"0,read,k,1,soon,9,true\n"[..],
+            b"0,read,\xe9,1,19000,19001,true\n",
+            b"0,re\0\0",
+        ] {
+            let bytes = [table().as_bytes(), tail].concat();
+            let whole = read(&bytes, &ReadOptions::default());
+            let parts = read_compact(|| Ok(&bytes[..]), &CompactOptions::default());
+            assert_eq!(
+                parts.map(|it| it.warnings).map_err(|it| it.to_string()),
+                whole.map(|it| it.warnings).map_err(|it| it.to_string())
+            );
+        }
+    }
 }

@@ -146,6 +146,8 @@ fn pairs_alike(recording: &Recording, model: Model) {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(prerequisites::cases(26)))]
+
     #[test]
     fn pieces_of_any_length_are_read_as_the_whole(
         recording in generate::recording(Order::Time),

@@ -35,6 +35,8 @@ fn precedes<I, O>(
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(prerequisites::cases(26)))]
+
     #[test]
     fn json_lines_survive(recording in generate::recording(Order::Time)) {
         let text = written(&recording, Format::JsonLines);

@@ -3,7 +3,6 @@
 mod led;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::time::Duration;
 
 use rand::{RngExt, SeedableRng};
@@ -20,12 +19,6 @@ pub(crate) use led::{Stirred, add};
 
 /// A protocol that causes so many deliveries without a tick will never come to rest.
 const DELIVERIES_MAX: usize = 100_000;
-
-/// The seeds of a random test; `TESTIMONY_SEEDS` sets how many.
-pub(crate) fn seeds(usual: u64) -> Range<u64> {
-    let set = std::env::var("TESTIMONY_SEEDS").ok();
-    0..set.and_then(|text| text.parse().ok()).unwrap_or(usual)
-}
 
 /// A whole system in one thread.
 pub(crate) struct Net<R: Replica> {

@@ -8,7 +8,7 @@ use super::*;
 use crate::check::oracle::judge_recorded;
 use crate::objects::tests::arbitrary::{KINDS, history};
 
-const SEEDS: u64 = 3_000;
+const SEEDS: u32 = 300;
 
 /// What objects of a kind may start as, as far as these histories can tell it apart. What grows may
 /// have begun with what was put there once more, and is not tried from there.
@@ -33,7 +33,7 @@ fn beginnings(kind: Kind) -> Vec<Value> {
 fn a_history_is_judged_from_every_beginning() {
     for kind in KINDS {
         let (mut explained, mut illegal, mut undecided) = (0, 0, 0);
-        for seed in 0..SEEDS {
+        for seed in prerequisites::seeds(SEEDS) {
             let history = history(kind, &mut ChaCha8Rng::seed_from_u64(seed));
             let explains =
                 |value: &Value| judge_recorded(kind, Some(value), &history) == Ok(Some(true));
@@ -58,11 +58,11 @@ fn a_history_is_judged_from_every_beginning() {
         // A register, a map's key and a counter always get an answer.
         assert!(!matches!(kind, Kind::Kv | Kind::Counter) || undecided == 0);
         assert!(
-            illegal > 100,
+            illegal > 10,
             "{kind:?}: {illegal} illegal, {undecided} undecided"
         );
         assert!(
-            explained > 100 || kind == Kind::Mutex,
+            explained > 10 || kind == Kind::Mutex,
             "{kind:?}: {explained}"
         );
     }

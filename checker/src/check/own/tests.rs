@@ -1,5 +1,6 @@
 //! Random models with several outcomes for a call, against brute force.
 
+use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustc_hash::FxHashSet;
@@ -8,7 +9,6 @@ use testimony_history::{Answer, Call, History, Operation, Origin, Outcome, Value
 use super::late_start::late_starts;
 use super::states::OwnStates;
 use super::*;
-use crate::seeds::seeds;
 use crate::spec::operations::{Recorded, answer, ranked};
 use crate::spec::oracle::is_linearizable;
 
@@ -112,7 +112,7 @@ fn has_order(seed: u64, state: &Value, left: &[&Recorded]) -> bool {
 #[test]
 fn verdicts_are_those_of_brute_force_and_each_transition_is_asked_once() {
     let (mut legal, mut illegal) = (0, 0);
-    for seed in seeds(1_000, 40) {
+    for seed in history_seeds(100, 40) {
         let history = history(seed, 12, 0.3);
         let expected = has_order(
             seed,
@@ -138,7 +138,7 @@ fn verdicts_are_those_of_brute_force_and_each_transition_is_asked_once() {
 #[test]
 fn every_late_start_of_a_legal_history_is_legal() {
     let mut tried = 0;
-    for seed in seeds(1_000, 40) {
+    for seed in history_seeds(100, 40) {
         let model = model(seed);
         let states = OwnStates::of(&model, false);
         for (_, ending) in late_starts(

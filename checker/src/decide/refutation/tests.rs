@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use prerequisites::history_seeds;
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
@@ -14,7 +15,6 @@ use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::objects::register::model::Cell;
 use crate::search::{SearchAnswer, search};
-use crate::seeds::seeds;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::spec::budget::Budget;
 use crate::spec::decode::decode_by_key;
@@ -111,33 +111,33 @@ fn never_refutes_what_has_an_order(kinds: &[Kind], seeds: Range<u64>) {
         all_refuted += refuted;
         legal += u64::from(has_order);
     }
-    assert!(all_refuted > 50, "{all_refuted} windows were refuted");
+    assert!(all_refuted > 10, "{all_refuted} windows were refuted");
     assert!(legal > histories / 8, "{legal} histories had an order");
 }
 
 #[test]
 fn a_cell_that_has_an_order_is_never_refuted() {
-    never_refutes_what_has_an_order(&CELLS, seeds(1500, 13));
+    never_refutes_what_has_an_order(&CELLS, history_seeds(150, 13));
 }
 
 #[test]
 fn a_counter_that_has_an_order_is_never_refuted() {
-    never_refutes_what_has_an_order(&[Kind::Counter], seeds(600, 33));
+    never_refutes_what_has_an_order(&[Kind::Counter], history_seeds(60, 33));
 }
 
 #[test]
 fn a_set_that_has_an_order_is_never_refuted() {
-    never_refutes_what_has_an_order(&[Kind::Set], seeds(600, 33));
+    never_refutes_what_has_an_order(&[Kind::Set], history_seeds(60, 33));
 }
 
 #[test]
 fn a_mutex_that_has_an_order_is_never_refuted() {
-    never_refutes_what_has_an_order(&[Kind::Mutex], seeds(600, 33));
+    never_refutes_what_has_an_order(&[Kind::Mutex], history_seeds(60, 33));
 }
 
 #[test]
 fn a_log_that_has_an_order_is_never_refuted() {
-    never_refutes_what_has_an_order(&[Kind::Log], seeds(200, 100));
+    never_refutes_what_has_an_order(&[Kind::Log], history_seeds(20, 100));
 }
 
 type CounterHistory = History<CounterInput, CounterOutput>;

@@ -54,7 +54,7 @@ impl Watched for Queues {
         let ticket = self.proper.call(process, call, after);
         if let Some(loose) = &mut self.loose {
             let same = loose.call(process, call, after);
-            debug_assert_eq!(ticket, same, "an operation has one number");
+            assert_eq!(ticket, same, "an operation has one number");
         }
         ticket
     }

@@ -9,8 +9,6 @@ mod mutex;
 mod searches;
 mod simplified;
 
-use std::env;
-
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{Function, Model as Kind, RecordedHistory, Value};
@@ -34,10 +32,7 @@ use drawn::{draw, large, mixed, mutate, small};
 
 /// How many histories of each kind are judged.
 fn count() -> u64 {
-    let histories = env::var("TESTIMONY_CROSS_CHECK").ok();
-    histories.map_or(20_000, |count| {
-        count.parse().expect("TESTIMONY_CROSS_CHECK is a number")
-    })
+    prerequisites::histories(4_000)
 }
 
 /// The operations of a history of one object.

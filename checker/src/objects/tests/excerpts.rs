@@ -31,6 +31,6 @@ impl ExcerptTally {
     }
 
     pub(crate) fn is_enough(&self) -> bool {
-        self.explained > 1_000 && self.clashes > 50
+        self.explained > 100 && self.clashes > 5
     }
 }

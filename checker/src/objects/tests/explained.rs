@@ -12,7 +12,7 @@ use crate::explain::words::Words;
 fn what_is_explained_is_illegal() {
     for kind in KINDS {
         let (mut explained, mut illegal) = (0, 0);
-        for seed in 0..20_000 {
+        for seed in prerequisites::seeds(2_000) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let history = history(kind, &mut rng);
             let words = Words::new(wording(kind), &history);

@@ -92,11 +92,11 @@ fn compare(model: Kind, seed: u64) -> Option<(bool, usize)> {
 
 fn folds(model: Kind) {
     let (mut illegal, mut gone) = (0, 0);
-    for (still, fewer) in (0..20_000).filter_map(|seed| compare(model, seed)) {
+    for (still, fewer) in prerequisites::seeds(2_000).filter_map(|seed| compare(model, seed)) {
         illegal += u32::from(still);
         gone += fewer;
     }
-    assert!(illegal > 100 && gone > 10_000, "{model}: {illegal}, {gone}");
+    assert!(illegal > 10 && gone > 1_000, "{model}: {illegal}, {gone}");
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! The counts of examples, and of random histories against the checker.
 
+use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{CompactHistory, Model, ReadOptions, RecordedHistory, read};
 
 use super::{Losses, Setting, losses};
-use crate::seeds::seeds;
 use crate::{Budget, Verdict, check_recorded};
 
 /// A history from lines such as `0 add 1`, `1 read -> [1]` and `2 remove 1 ?`. Each operation ends
@@ -162,7 +162,7 @@ fn a_loss_is_a_violation_and_an_excuse_needs_its_unknown_outcomes() {
         Model::Kv,
     ] {
         let (mut lost, mut excused) = (0, 0);
-        for seed in seeds(400, 5) {
+        for seed in history_seeds(40, 5) {
             let script = drawn(model, &mut ChaCha8Rng::seed_from_u64(seed));
             let it = counted(model, &script);
             if it.lost + it.surplus > 0 {

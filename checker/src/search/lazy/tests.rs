@@ -5,6 +5,7 @@ mod formulas;
 use std::ops::Range;
 use std::sync::Arc;
 
+use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Operation, Origin, Outcome};
@@ -13,7 +14,6 @@ use super::*;
 use crate::check::typed::TypedJudge;
 use crate::search::automaton::Problem;
 use crate::search::limits::Prunings;
-use crate::seeds::seeds;
 use crate::spec::budget::Budget;
 use crate::spec::model::{Breach, Model, breach};
 use crate::spec::oracle::is_linearizable;
@@ -119,12 +119,12 @@ fn lazily(
 
 /// Orders are replayed, and `is_legal` judges the rest. Without patience, windows refute many.
 fn agrees(
-    usual: u64,
+    usual: u32,
     sizes: Range<u32>,
     is_legal: impl Fn(&StepTable, &History<usize, ()>) -> bool,
 ) {
     let (mut legal, mut illegal, mut undecided) = (0, 0, 0);
-    for seed in seeds(usual, 40_000 / usual) {
+    for seed in history_seeds(usual, 4_000 / u64::from(usual)) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let model = table(rng);
         let history = history(&model, rng.random_range(sizes.clone()), rng);
@@ -159,14 +159,14 @@ fn agrees(
 
 #[test]
 fn small_histories_are_judged_as_by_brute_force() {
-    agrees(40_000, 2..13, |model, history| {
+    agrees(4_000, 2..13, |model, history| {
         is_linearizable(model, history).unwrap()
     });
 }
 
 #[test]
 fn longer_histories_are_judged_as_by_the_general_search() {
-    agrees(10_000, 13..50, |model, history| {
+    agrees(1_000, 13..50, |model, history| {
         let budget = &Budget::for_tests();
         let limits = Limits {
             steps: u64::MAX,

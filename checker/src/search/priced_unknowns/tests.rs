@@ -1,5 +1,6 @@
 //! Against brute force, and where more is wrong than unknown operations can explain.
 
+use prerequisites::history_seeds;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
@@ -11,7 +12,6 @@ use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::search::tests::small;
-use crate::seeds::seeds;
 use crate::simulated::{Schedule, simulate};
 use crate::spec::budget::Budget;
 use crate::spec::decode::decode_by_key;
@@ -49,7 +49,7 @@ fn is_refuted<B: Object>(history: &RecordedHistory) -> bool {
 fn what_brute_force_explains_is_never_refuted_and_most_others_are() {
     let (mut refuted, mut illegal) = (0, 0);
     for kind in [Kind::Register, Kind::CasRegister, Kind::Set, Kind::Mutex] {
-        for seed in seeds(500, 4) {
+        for seed in history_seeds(500, 4) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let schedule = Schedule {
                 unknown: 0.3,

@@ -13,7 +13,7 @@ use crate::objects::object::Object;
 use crate::objects::tests::arbitrary::{KINDS, history, initial};
 use crate::spec::operations::Recorded;
 
-const SEEDS: u64 = 20_000;
+const SEEDS: u32 = 4_000;
 
 /// What some steps make of operations that have an order.
 type Weakened = fn(&Shrinker<'_, Call, Answer>) -> Vec<Vec<Recorded>>;
@@ -21,7 +21,7 @@ type Weakened = fn(&Shrinker<'_, Call, Answer>) -> Vec<Vec<Recorded>>;
 /// Takes steps from each history that has an order; how many they were.
 fn still_explained<B: Object>(kind: Kind, steps: Weakened) -> usize {
     let mut taken = 0;
-    for seed in 0..SEEDS {
+    for seed in prerequisites::seeds(SEEDS) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let history = history(kind, &mut rng);
         let initial = initial(kind, &mut rng);
@@ -58,7 +58,7 @@ fn what_has_an_order_has_one_from_every_anchor() {
             });
             anchored.collect()
         }));
-        assert!(taken > 200, "{kind:?}: {taken}");
+        assert!(taken > 40, "{kind:?}: {taken}");
     }
 }
 
@@ -70,7 +70,7 @@ fn what_has_an_order_has_one_without_what_was_read_long_before() {
             let folded = (1..=all.len()).filter_map(|last| shrinker.folded_before_last(all, last));
             folded.map(|folded| folded.operations).collect()
         }));
-        assert!(taken > 200, "{kind:?}: {taken}");
+        assert!(taken > 40, "{kind:?}: {taken}");
     }
 }
 
@@ -85,7 +85,7 @@ fn what_has_an_order_has_one_without_some_elements() {
             });
             without.collect()
         }));
-        assert!(taken > 200, "{kind:?}: {taken}");
+        assert!(taken > 40, "{kind:?}: {taken}");
     }
 }
 
@@ -96,5 +96,5 @@ fn what_has_an_order_has_one_from_every_moment() {
         let moments = all.iter().map(|op| op.called);
         moments.filter_map(|moment| shrinker.reductions.since(all, moment)).collect()
     }));
-    assert!(taken > 200, "{taken}");
+    assert!(taken > 40, "{taken}");
 }

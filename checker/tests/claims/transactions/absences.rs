@@ -2,6 +2,7 @@
 
 use std::collections::HashSet;
 
+use prerequisites::history_seeds;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -15,7 +16,6 @@ use testimony_history::{
 use super::database::Workload;
 use super::reading::followed;
 use super::{asking, plain, survey, text, tiny};
-use crate::seeds::seeds;
 
 /// The key of the only list.
 const LIST: i64 = 9;
@@ -114,7 +114,7 @@ fn execute(all: &mut [Vec<Micro>], kinds: &[Kind], first: &FirstValues, rng: &mu
 #[test]
 fn every_level_agrees_with_brute_force_on_absent_keys() {
     let (mut open, mut names) = (0, HashSet::new());
-    for seed in seeds(120, Level::all().len() as u64) {
+    for seed in history_seeds(120, Level::all().len() as u64) {
         let recording = recording(seed);
         let shown = || format!("seed {seed}\n{}", text(&recording, Format::JsonLines));
         let first = recording.header.first_values().unwrap();
@@ -186,7 +186,7 @@ fn a_delete_of_nothing_need_not_conflict_under_snapshot_isolation() {
 #[test]
 fn an_excerpt_keeps_every_level_of_its_history() {
     let (mut completed, mut broken) = (0, 0);
-    for seed in seeds(120, 4) {
+    for seed in history_seeds(120, 4) {
         let whole =
             [recording, tiny::recording][usize::from(seed % 4 < 2)](seed / 4 * 3 + seed % 2);
         let strongest = survey(&Transactions::of_recording(&whole).unwrap()).strongest;
@@ -222,7 +222,7 @@ fn an_excerpt_keeps_every_level_of_its_history() {
 
 #[test]
 fn a_follower_blames_no_read_whose_cause_has_left_its_window() {
-    for seed in seeds(100, 1).map(|it| 3 * it) {
+    for seed in history_seeds(10, 1).map(|it| 3 * it) {
         let recording = recording(seed);
         let text = text(&recording, Format::JsonLines);
         let level = Level::StrictSerializable;

@@ -8,6 +8,7 @@ mod tiny;
 
 use std::collections::HashSet;
 
+use prerequisites::history_seeds;
 use testimony_checker::transactions::{
     Assessment, Follower, Question, Standing, Survey, check, oracle,
 };
@@ -18,7 +19,6 @@ use testimony_history::{
     Transactions, read, write,
 };
 
-use crate::seeds::seeds;
 use database::Workload;
 use reading::{followed, scanned};
 
@@ -58,7 +58,7 @@ fn survey(history: &Transactions) -> Assessment {
 #[test]
 fn every_level_agrees_with_brute_force() {
     let (mut edges, mut names) = (HashSet::new(), HashSet::new());
-    for seed in seeds(3_000, Level::all().len() as u64) {
+    for seed in history_seeds(200, Level::all().len() as u64) {
         let recording = tiny::recording(seed);
         let shown = || format!("seed {seed}\n{}", text(&recording, Format::JsonLines));
         let transactions = plain(&recording.history(Model::Txn).unwrap().0);
@@ -135,7 +135,7 @@ fn the_scanner_reads_what_the_general_readers_do() {
 
 #[test]
 fn a_follower_never_contradicts_the_full_check() {
-    let (mut decided, seeds) = (0, seeds(3_000, 4));
+    let (mut decided, seeds) = (0, history_seeds(200, 4));
     for seed in seeds.clone() {
         let recording = tiny::recording(seed);
         let text = text(&recording, Format::JsonLines);
@@ -159,32 +159,6 @@ fn a_follower_never_contradicts_the_full_check() {
         }
     }
     assert!(decided > 2 * seeds.count(), "{decided}");
-}
-
-#[test]
-fn a_follower_keeps_a_window_and_finds_a_late_violation() {
-    for workload in [Workload::lists(12_000), Workload::registers(12_000, 0.0)] {
-        let follow = |it: Workload, level| followed(it.history(2), Follower::new(level));
-        let (verdict, window) = follow(
-            Workload {
-                unknown: 0.01,
-                ..workload
-            },
-            Level::StrictSerializable,
-        );
-        assert_eq!(verdict, StreamVerdict::Linearizable);
-        assert!(window < 5_000, "{window}");
-        let skewed = Workload {
-            skews_from: 9_000,
-            ..workload
-        };
-        let StreamVerdict::Illegal(found) = follow(skewed, Level::Serializable).0 else {
-            panic!("write skew is not serializable");
-        };
-        assert!((17_900..20_000).contains(&found.event.index), "{found:?}");
-        let (verdict, window) = follow(skewed, Level::StrongSnapshotIsolation);
-        assert!(matches!(verdict, StreamVerdict::Undecided(_)) && window < 5_000);
-    }
 }
 
 #[test]
@@ -270,5 +244,36 @@ fn the_entry_point_for_objects_judges_strict_serializability() {
         let holds = oracle::holds(&plain(&history), Level::StrictSerializable).unwrap();
         assert_eq!(matches!(verdict, Verdict::Linearizable(_)), holds);
         assert_eq!(matches!(verdict, Verdict::Illegal(_)), !holds);
+    }
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_follower_keeps_a_window_and_finds_a_late_violation() {
+        for workload in [Workload::lists(12_000), Workload::registers(12_000, 0.0)] {
+            let follow = |it: Workload, level| followed(it.history(2), Follower::new(level));
+            let (verdict, window) = follow(
+                Workload {
+                    unknown: 0.01,
+                    ..workload
+                },
+                Level::StrictSerializable,
+            );
+            assert_eq!(verdict, StreamVerdict::Linearizable);
+            assert!(window < 5_000, "{window}");
+            let skewed = Workload {
+                skews_from: 9_000,
+                ..workload
+            };
+            let StreamVerdict::Illegal(found) = follow(skewed, Level::Serializable).0 else {
+                panic!("write skew is not serializable");
+            };
+            assert!((17_900..20_000).contains(&found.event.index), "{found:?}");
+            let (verdict, window) = follow(skewed, Level::StrongSnapshotIsolation);
+            assert!(matches!(verdict, StreamVerdict::Undecided(_)) && window < 5_000);
+        }
     }
 }

@@ -1,12 +1,11 @@
 //! Blind writes whose order nothing forces, so that the search has to guess and to backtrack.
 
+use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::transactions::check_recording;
 use testimony_checker::{Budget, Verdict};
 use testimony_history::{Level, ReadOptions, read};
-
-use crate::seeds::seeds;
 
 /// Key `k` has the versions `2k` and `2k + 1`, each with a writer and a reader of its own.
 const KEYS: usize = 6;
@@ -30,7 +29,7 @@ fn is_solvable(links: &[(usize, usize)]) -> bool {
 #[test]
 fn the_search_agrees_with_trying_every_order_of_writes() {
     let mut outcomes = [0, 0];
-    for seed in seeds(24, 1_000) {
+    for seed in history_seeds(3, 1_000) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let pairs = (0..2 * KEYS).flat_map(|a| (0..2 * KEYS).map(move |b| (a, b)));
         let links: Vec<_> = pairs

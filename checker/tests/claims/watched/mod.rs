@@ -2,6 +2,7 @@
 
 mod oracle;
 
+use prerequisites::history_seeds;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::promises::one_pass::{Circumstances, judge};
@@ -10,8 +11,6 @@ use testimony_history::{
     Call, CompactHistory, Event, Function as F, Header, Kind, Model, Outcome, Process, Promise,
     RecordedHistory, Recording, Value,
 };
-
-use crate::seeds::seeds;
 
 const KEYS: [&str; 3] = ["a1", "a2", "b"];
 
@@ -167,7 +166,7 @@ fn verdict(history: &RecordedHistory) -> Verdict {
 #[test]
 fn watches_are_judged_as_defined() {
     let mut counts = [0, 0];
-    for seed in seeds(600, 1) {
+    for seed in history_seeds(600, 1) {
         let history = history(seed);
         let (all, verdict) = (history.operations(), verdict(&history));
         let mut open = all.iter().filter(|op| op.outcome == Outcome::Unknown);

@@ -36,7 +36,13 @@ const SHOWN: [&str; 15] = [
 
 /// Runs the benchmark, and replaces the file of all rows and the manual's excerpt.
 pub(crate) fn write(full: bool) -> Result<()> {
-    let mut arguments = vec!["bench", "-p", "testimony-checker", "--bench", "portfolio"];
+    let mut arguments = vec![
+        "bench",
+        "-p",
+        "testimony-checker",
+        "--bench=portfolio",
+        "--features=porcupine",
+    ];
     arguments.extend(["--", "--markdown"]);
     arguments.extend(full.then_some("--full"));
     toolbox::say(&format!("cargo {}", arguments.join(" ")));

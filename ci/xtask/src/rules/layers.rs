@@ -133,11 +133,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_house_keeps_its_layers() {
-        check().unwrap();
-    }
-
-    #[test]
     fn the_engine_never_knows_the_checker() {
         assert!(!allowed(
             "testimony-engine",

@@ -207,11 +207,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_house_is_tidy() {
-        check().unwrap();
-    }
-
-    #[test]
     fn a_long_line_a_long_function_and_a_missing_header_are_found() {
         let long = format!(
             "fn f() {{\n{}}}\n// {}\n",

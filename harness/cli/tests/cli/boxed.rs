@@ -9,34 +9,15 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{fs, io};
 
-use prerequisites::skip_without;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::example::change;
+use crate::example::{PYTHON, change, workplace};
 use crate::harness::Harness;
-use crate::program::{Answer, command, file, testimony, text_of, typed, wait_for};
-
-/// The interpreter itself: a version manager's script in front of it would take seconds.
-pub(crate) const PYTHON: &str = "/usr/bin/python3";
+use crate::program::{Answer, file, text_of, typed, wait_for};
 
 /// One fault of each kind that the box has a part in.
 const FAULTS: &str = include_str!("boxed/faults.toml");
-
-/// An empty folder; `None`, said aloud, where the box or Python is missing.
-pub(crate) fn workplace() -> Option<TempDir> {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let said = testimony(folder.path(), &["doctor"]).stdout;
-    if !said.contains("The virtual lab works here.") {
-        skip_without("namespaces", &said);
-        return None;
-    }
-    if !Path::new(PYTHON).exists() {
-        skip_without("python3", "the programs for the box are in Python");
-        return None;
-    }
-    Some(folder)
-}
 
 /// A folder with a server that loses an update when two of its threads overlap.
 fn racy_project() -> Option<TempDir> {
@@ -48,12 +29,6 @@ fn racy_project() -> Option<TempDir> {
         include_str!("boxed/scenario.toml"),
     );
     Some(folder)
-}
-
-fn search_for_the_race(project: &Path) -> Answer {
-    let mut search = command(project);
-    search.args(["run", "--seed", "1", "--interleavings", "0..50"]);
-    Answer::of(search.env("MISTAKE", "1").output().expect("it starts"))
 }
 
 /// Every file of a run by its name.
@@ -165,81 +140,6 @@ fn a_run_under_faults_gives_the_same_bytes_for_another_user_in_other_surrounding
 }
 
 #[test]
-fn a_power_loss_takes_unsynced_writes_only_and_does_so_again_in_a_second_run() {
-    let Some(folder) = workplace() else { return };
-    let run = "run --lab virtual --nodes 3 --rate 20 --time 5s --seed 1 --nemesis power-loss-all";
-    typed(folder.path(), run).exits_with(0);
-    let lost = typed(folder.path(), &format!("{run} --bug write-without-sync"));
-    lost.exits_with(1)
-        .says(&["repeatable: two runs gave the same bytes"]);
-}
-
-#[test]
-fn disks_are_slow_fail_fill_up_and_are_locked() {
-    let Some(folder) = workplace() else { return };
-    file(
-        folder.path(),
-        "scenario.toml",
-        include_str!("boxed/disks.toml"),
-    );
-    let passed = typed(folder.path(), "run").exits_with(0);
-    passed.says(&["4 planned, 4 verified, 4 healed"]);
-}
-
-#[test]
-fn stale_reads_of_etcd_replay_byte_for_byte_from_their_pack_for_another_user() {
-    let Some(folder) = workplace() else { return };
-    let here = folder.path();
-    let run = "run --target etcd:serializable --lab virtual --nemesis isolate-leader --time 6s \
-               --rate 50 --seed 1";
-    let found = typed(here, run);
-    if found.stderr.contains("is not installed") {
-        return skip_without("etcd", found.stderr.trim());
-    }
-    found.exits_with(1);
-    fs::create_dir(here.join("packs")).unwrap();
-    typed(here, "pack runs/latest --output packs/red.tar.gz").exits_with(0);
-    let (there, answer) = replay_elsewhere(&here.join("packs"), "/red.tar.gz").unwrap();
-    answer.exits_with(1).complains(&["byte for byte\n"]);
-    let history = |place: &Path| text_of(place, "runs/latest/history.jsonl");
-    assert_eq!(history(here), history(there.path()));
-}
-
-#[test]
-fn a_race_is_found_among_interleavings_and_its_packed_folder_is_red_elsewhere() {
-    let Some(folder) = racy_project() else { return };
-    let (here, run) = (folder.path(), folder.path().join("runs/latest"));
-    let found = search_for_the_race(here);
-    found
-        .exits_with(1)
-        .says(&["repeatable: two runs gave the same bytes"]);
-    assert_eq!(verdict(here)["virtual"]["repeatable"], true);
-    let page = text_of(&run, "report.html");
-    assert!(page.contains("What happened") && page.contains("Space and time"));
-
-    let (there, answer) = replay_elsewhere(&run, "").unwrap();
-    answer
-        .exits_with(1)
-        .complains(&["uses packed/project", "byte for byte\n"]);
-    assert_same_bytes(&run, &there.path().join("runs/latest"));
-
-    let red = fs::canonicalize(&run).unwrap().display().to_string();
-    let shrunk = testimony(here, &["shrink", &red, "--tries", "12"]).exits_with(1);
-    shrunk.says(&["12 tries", "calls add"]);
-    let late = testimony(here, &["shrink", &red, "--within", "1ms"]).exits_with(1);
-    late.says(&["0 tries"]).complains(&["going on from"]);
-    assert!(text_of(&run, "plan.toml").contains("repeated = true"));
-
-    change(here, "server.py", "nullcontext()", "threading.Lock()");
-    let mended = testimony(here, &["replay", &red]).exits_with(0);
-    mended.complains(&[
-        "not the recorded run",
-        "changed: /box/work/server.py",
-        "--interleavings",
-    ]);
-}
-
-#[test]
 fn workers_that_share_a_port_but_no_data_are_found_and_a_difference_from_linux_is_named() {
     let Some(folder) = racy_project() else { return };
     let here = folder.path();
@@ -269,46 +169,6 @@ fn interleavings_keep_the_plan_and_change_the_run() {
     assert!(runs.iter().all(|run| run["seed"] == 1));
     let refused = typed(folder.path(), "run --lab sim --interleavings 2").exits_with(2);
     refused.complains(&["only the virtual lab"]);
-}
-
-#[test]
-fn a_violation_in_another_lab_names_the_command_that_finds_it_here() {
-    let Some(folder) = workplace() else { return };
-    let line = "run --target broadcast --nemesis none --nodes 3 --time 1s --seed 1";
-    let said = typed(folder.path(), line).exits_with(1).stdout;
-    let (_, search) = said.split_once("pin down   testimony ").expect(&said);
-    typed(folder.path(), search.lines().next().unwrap())
-        .exits_with(1)
-        .says(&["interleaving", "repeatable: two runs"]);
-}
-
-#[test]
-fn a_finding_whose_second_run_differs_is_not_called_repeatable() {
-    let Some(folder) = racy_project() else { return };
-    // One of the few things that tell two boxes apart: a second run's folder has no mark.
-    let leak = "import os\nprint(os.path.exists('/box/run/.removable'), flush=True)\n";
-    change(folder.path(), "server.py", "import os\n", leak);
-    let found = search_for_the_race(folder.path());
-    found
-        .exits_with(1)
-        .says(&["not repeatable: a second run", "--interleavings 0..200"]);
-    assert_eq!(verdict(folder.path())["virtual"]["repeatable"], false);
-    assert!(
-        folder
-            .path()
-            .join("runs/latest/second/history.jsonl")
-            .exists()
-    );
-}
-
-#[test]
-fn shrinking_says_when_a_finding_is_too_rare_among_interleavings() {
-    let Some(folder) = racy_project() else { return };
-    let rare = "int(amount or 0) + ('interleaving = 0' in Path('/box/run/plan.toml').read_text())";
-    change(folder.path(), "server.py", "int(amount or 0)", rare);
-    typed(folder.path(), "run --lab virtual --seed 1 --time 100ms").exits_with(1);
-    let shrunk = typed(folder.path(), "shrink runs/latest").exits_with(1);
-    shrunk.says(&["0 of 20 other interleavings showed it: that rate is too low to go on"]);
 }
 
 #[test]
@@ -356,4 +216,135 @@ fn the_doctor_says_in_one_line_why_a_machine_cannot() {
         "virtual lab does not work",
     ]);
     answer.complains(&["no user namespaces"]);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use prerequisites::skip_without;
+
+    use super::*;
+    use crate::program::{command, testimony};
+
+    #[test]
+    fn a_power_loss_takes_unsynced_writes_only_and_does_so_again_in_a_second_run() {
+        let Some(folder) = workplace() else { return };
+        let run =
+            "run --lab virtual --nodes 3 --rate 20 --time 5s --seed 1 --nemesis power-loss-all";
+        typed(folder.path(), run).exits_with(0);
+        let lost = typed(folder.path(), &format!("{run} --bug write-without-sync"));
+        lost.exits_with(1)
+            .says(&["repeatable: two runs gave the same bytes"]);
+    }
+
+    #[test]
+    fn stale_reads_of_etcd_replay_byte_for_byte_from_their_pack_for_another_user() {
+        let Some(folder) = workplace() else { return };
+        let here = folder.path();
+        let run = "run --target etcd:serializable --lab virtual --nemesis isolate-leader --time 6s \
+                   --rate 50 --seed 1";
+        let found = typed(here, run);
+        if found.stderr.contains("is not installed") {
+            return skip_without("etcd", found.stderr.trim());
+        }
+        found.exits_with(1);
+        fs::create_dir(here.join("packs")).unwrap();
+        typed(here, "pack runs/latest --output packs/red.tar.gz").exits_with(0);
+        let (there, answer) = replay_elsewhere(&here.join("packs"), "/red.tar.gz").unwrap();
+        answer.exits_with(1).complains(&["byte for byte\n"]);
+        let history = |place: &Path| text_of(place, "runs/latest/history.jsonl");
+        assert_eq!(history(here), history(there.path()));
+    }
+
+    #[test]
+    fn a_race_is_found_among_interleavings_and_its_packed_folder_is_red_elsewhere() {
+        let Some(folder) = racy_project() else { return };
+        let (here, run) = (folder.path(), folder.path().join("runs/latest"));
+        let found = search_for_the_race(here);
+        found
+            .exits_with(1)
+            .says(&["repeatable: two runs gave the same bytes"]);
+        assert_eq!(verdict(here)["virtual"]["repeatable"], true);
+        let page = text_of(&run, "report.html");
+        assert!(page.contains("What happened") && page.contains("Space and time"));
+
+        let (there, answer) = replay_elsewhere(&run, "").unwrap();
+        answer
+            .exits_with(1)
+            .complains(&["uses packed/project", "byte for byte\n"]);
+        assert_same_bytes(&run, &there.path().join("runs/latest"));
+
+        let red = fs::canonicalize(&run).unwrap().display().to_string();
+        let shrunk = testimony(here, &["shrink", &red, "--tries", "12"]).exits_with(1);
+        shrunk.says(&["12 tries", "calls add"]);
+        let late = testimony(here, &["shrink", &red, "--within", "1ms"]).exits_with(1);
+        late.says(&["0 tries"]).complains(&["going on from"]);
+        assert!(text_of(&run, "plan.toml").contains("repeated = true"));
+
+        change(here, "server.py", "nullcontext()", "threading.Lock()");
+        let mended = testimony(here, &["replay", &red]).exits_with(0);
+        mended.complains(&[
+            "not the recorded run",
+            "changed: /box/work/server.py",
+            "--interleavings",
+        ]);
+    }
+
+    #[test]
+    fn shrinking_says_when_a_finding_is_too_rare_among_interleavings() {
+        let Some(folder) = racy_project() else { return };
+        let rare =
+            "int(amount or 0) + ('interleaving = 0' in Path('/box/run/plan.toml').read_text())";
+        change(folder.path(), "server.py", "int(amount or 0)", rare);
+        typed(folder.path(), "run --lab virtual --seed 1 --time 100ms").exits_with(1);
+        let shrunk = typed(folder.path(), "shrink runs/latest").exits_with(1);
+        shrunk.says(&["0 of 20 other interleavings showed it: that rate is too low to go on"]);
+    }
+
+    fn search_for_the_race(project: &Path) -> Answer {
+        let mut search = command(project);
+        search.args(["run", "--seed", "1", "--interleavings", "0..50"]);
+        Answer::of(search.env("MISTAKE", "1").output().expect("it starts"))
+    }
+
+    #[test]
+    fn disks_are_slow_fail_fill_up_and_are_locked() {
+        let Some(folder) = workplace() else { return };
+        file(
+            folder.path(),
+            "scenario.toml",
+            include_str!("boxed/disks.toml"),
+        );
+        let passed = typed(folder.path(), "run").exits_with(0);
+        passed.says(&["4 planned, 4 verified, 4 healed"]);
+    }
+
+    #[test]
+    fn a_violation_in_another_lab_names_the_command_that_finds_it_here() {
+        let Some(folder) = workplace() else { return };
+        let line = "run --target broadcast --nemesis none --nodes 3 --time 1s --seed 1";
+        let said = typed(folder.path(), line).exits_with(1).stdout;
+        let (_, search) = said.split_once("pin down   testimony ").expect(&said);
+        typed(folder.path(), search.lines().next().unwrap())
+            .exits_with(1)
+            .says(&["interleaving", "repeatable: two runs"]);
+    }
+
+    #[test]
+    fn a_finding_whose_second_run_differs_is_not_called_repeatable() {
+        let Some(folder) = racy_project() else { return };
+        // One of the few things that tell two boxes apart: a second run's folder has no mark.
+        let leak = "import os\nprint(os.path.exists('/box/run/.removable'), flush=True)\n";
+        change(folder.path(), "server.py", "import os\n", leak);
+        let found = search_for_the_race(folder.path());
+        found
+            .exits_with(1)
+            .says(&["not repeatable: a second run", "--interleavings 0..200"]);
+        assert_eq!(verdict(folder.path())["virtual"]["repeatable"], false);
+        assert!(
+            folder
+                .path()
+                .join("runs/latest/second/history.jsonl")
+                .exists()
+        );
+    }
 }

@@ -10,8 +10,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::harness::{Harness, processes_in};
-use crate::namespaces::is_allowed;
-use crate::program::{Answer, command, file, text_of, typed, wait_for};
+use crate::program::{Answer, command, file, has_lab, text_of, typed, wait_for};
 
 /// Short simulated runs, of which every one shows the bug.
 const RED: &str = "--lab sim --bug torn-cas --nodes 3 --time 1s";
@@ -122,7 +121,7 @@ fn an_interrupted_simulated_hunt_says_what_it_has_covered() {
 fn jobs_run_side_by_side_in_namespaces_of_their_own_and_all_hear_an_interrupt() {
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path();
-    let lab = if is_allowed(here) { "netns" } else { "process" };
+    let lab = if has_lab("netns") { "netns" } else { "process" };
     let words = format!("--lab {lab} --nodes 3 --rate 20 --nemesis none --seeds 5 --jobs 2 --json");
     let harness = Harness::start(here, &Vec::from_iter(words.split(' ')));
     wait_for("two runs at once", || recordings(here) == 2);

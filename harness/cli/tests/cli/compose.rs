@@ -8,20 +8,9 @@ use std::process::Output;
 use prerequisites::skip_without;
 use tempfile::TempDir;
 
-use crate::harness::Harness;
-use crate::program::{Answer, command, file, testimony, text_of, typed, wait_for};
+use crate::program::{Answer, command, file, testimony, text_of, typed};
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples");
-
-/// Two images of the store with a shell, of which the second logs a line when it starts.
-const IMAGES: &str = r#"
-for file in /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*'); do install -D "$file" "root$file"; done
-cp node root/
-printf '#!/bin/sh\necho the next version\nexec /node "$@"\n' >root/next
-chmod +x root/next
-tar -C root -c . | docker import -c 'VOLUME /data' -c 'ENTRYPOINT ["/node"]' - "$1:old"
-tar -C root -c . | docker import -c 'VOLUME /data' -c 'ENTRYPOINT ["/next"]' - "$1:new"
-"#;
 
 #[expect(
     clippy::disallowed_methods,
@@ -60,102 +49,6 @@ pub(crate) fn lay_recipe(folder: &Path) -> Option<()> {
 fn recipe() -> Option<TempDir> {
     let folder = tempfile::tempdir().expect("a temporary folder");
     lay_recipe(folder.path()).map(|()| folder)
-}
-
-/// The name of the latest run's project, once its clients have begun.
-fn project(folder: &Path) -> String {
-    let history = folder.join("runs/latest/history.jsonl");
-    wait_for_long("a completed call", || {
-        fs::read_to_string(&history).is_ok_and(|it| it.contains("\"ok\""))
-    });
-    let log = text_of(folder, "runs/latest/compose.log");
-    let (_, rest) = log.split_once("--project-name ").expect("Compose ran");
-    rest.split(' ').next().unwrap_or_default().to_owned()
-}
-
-/// A busy engine can take more than one minute to build and start a project.
-fn wait_for_long(what: &str, mut is_so: impl FnMut() -> bool) {
-    for _ in 0..2_400 {
-        if is_so() {
-            return;
-        }
-        std::thread::park_timeout(std::time::Duration::from_millis(100));
-    }
-    wait_for(what, is_so);
-}
-
-/// What the engine still has of a project. It looks for the name, in case a label is missing.
-fn remains(folder: &Path, project: &str) -> String {
-    let script = "{ docker ps --all; docker network ls; docker volume ls; docker images; } | \
-                  grep -F -- \"$1\" || true";
-    shell(folder, script, project)
-}
-
-/// Removes the images of a test.
-struct Images<'a>(&'a Path, String);
-
-impl Drop for Images<'_> {
-    fn drop(&mut self) {
-        try_shell(self.0, "docker rmi \"$1:old\" \"$1:new\"", &self.1);
-    }
-}
-
-#[test]
-fn a_correct_store_passes_every_kind_of_fault_and_nothing_is_left() {
-    let Some(folder) = recipe() else { return };
-    let folder = folder.path();
-    let images = Images(folder, format!("testimony-test-{}", std::process::id()));
-    shell(folder, IMAGES, &images.1);
-    shell(folder, "mkdir shared; echo seeded >shared/seed", "");
-    let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/compose");
-    shell(folder, "cp \"$1\"/faults.* .", files);
-    let run = format!(
-        "run faults.toml --set OLD={0}:old --set NEW={0}:new",
-        images.1
-    );
-    let answer = typed(folder, &run).exits_with(0).says(&["PASS"]);
-    answer.complains(&["services: red (n1), green (n2), blue (n3), job"]);
-    let injections = text_of(folder, "runs/latest/injections.jsonl");
-    // The last is the strike at the line of the new image.
-    assert_eq!(injections.lines().count(), 12, "{injections}");
-    assert!(!injections.contains("failed"), "{injections}");
-    for node in ["n1", "n2", "n3"] {
-        let output = text_of(folder, &format!("runs/latest/nodes/{node}/stdout"));
-        assert_eq!(output, "the next version\n");
-    }
-    let job = text_of(folder, "runs/latest/services/job/stdout");
-    assert_eq!(job, "seeded, ${TOKEN}\n");
-    assert!(!folder.join("shared/job").exists());
-    assert_eq!(remains(folder, &project(folder)), "");
-}
-
-#[test]
-fn a_crash_is_a_finding_despite_the_restart_policy_and_ctrl_c_leaves_nothing() {
-    let Some(folder) = recipe() else { return };
-    let folder = folder.path();
-    let harness = Harness::start(folder, &["--nemesis", "none", "--rate", "20"]);
-    let project = project(folder);
-    shell(folder, "docker kill --signal ABRT \"$1-green-1\"", &project);
-    wait_for("the finding", || {
-        folder.join("runs/latest/findings.jsonl").exists()
-    });
-    let answer = harness.interrupt().exits_with(1);
-    answer.says(&["n2 ended by itself", "exit code 2"]);
-    assert_eq!(remains(folder, &project), "");
-}
-
-#[test]
-fn a_run_that_is_killed_leaves_nothing() {
-    let Some(folder) = recipe() else { return };
-    let folder = folder.path();
-    let mut harness = Harness::start(folder, &["--nemesis", "pause-one", "--rate", "20"]);
-    let project = project(folder);
-    assert_ne!(remains(folder, &project), "");
-    harness.kill();
-    wait_for_long("the clean-up", || {
-        std::thread::park_timeout(std::time::Duration::from_secs(1));
-        remains(folder, &project).is_empty()
-    });
 }
 
 #[test]
@@ -218,4 +111,117 @@ fn a_machine_without_an_engine_a_permission_or_a_new_compose_is_told_so() {
         "docker build -t testimony .",
         "The compose lab does not work here",
     ]);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+    use crate::harness::Harness;
+    use crate::program::wait_for;
+
+    /// Two images of the store with a shell, of which the second logs a line when it starts.
+    const IMAGES: &str = r#"
+    for file in /bin/sh $(ldd /bin/sh | grep -o '/[^ ]*'); do install -D "$file" "root$file"; done
+    cp node root/
+    printf '#!/bin/sh\necho the next version\nexec /node "$@"\n' >root/next
+    chmod +x root/next
+    tar -C root -c . | docker import -c 'VOLUME /data' -c 'ENTRYPOINT ["/node"]' - "$1:old"
+    tar -C root -c . | docker import -c 'VOLUME /data' -c 'ENTRYPOINT ["/next"]' - "$1:new"
+    "#;
+
+    /// The name of the latest run's project, once its clients have begun.
+    fn project(folder: &Path) -> String {
+        let history = folder.join("runs/latest/history.jsonl");
+        wait_for_long("a completed call", || {
+            fs::read_to_string(&history).is_ok_and(|it| it.contains("\"ok\""))
+        });
+        let log = text_of(folder, "runs/latest/compose.log");
+        let (_, rest) = log.split_once("--project-name ").expect("Compose ran");
+        rest.split(' ').next().unwrap_or_default().to_owned()
+    }
+
+    /// A busy engine can take more than one minute to build and start a project.
+    fn wait_for_long(what: &str, mut is_so: impl FnMut() -> bool) {
+        for _ in 0..2_400 {
+            if is_so() {
+                return;
+            }
+            std::thread::park_timeout(std::time::Duration::from_millis(100));
+        }
+        wait_for(what, is_so);
+    }
+
+    /// What the engine still has of a project. It looks for the name, in case a label is missing.
+    fn remains(folder: &Path, project: &str) -> String {
+        let script = "{ docker ps --all; docker network ls; docker volume ls; docker images; } | \
+                      grep -F -- \"$1\" || true";
+        shell(folder, script, project)
+    }
+
+    /// Removes the images of a test.
+    struct Images<'a>(&'a Path, String);
+
+    impl Drop for Images<'_> {
+        fn drop(&mut self) {
+            try_shell(self.0, "docker rmi \"$1:old\" \"$1:new\"", &self.1);
+        }
+    }
+
+    #[test]
+    fn a_correct_store_passes_every_kind_of_fault_and_nothing_is_left() {
+        let Some(folder) = recipe() else { return };
+        let folder = folder.path();
+        let images = Images(folder, format!("testimony-test-{}", std::process::id()));
+        shell(folder, IMAGES, &images.1);
+        shell(folder, "mkdir shared; echo seeded >shared/seed", "");
+        let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/compose");
+        shell(folder, "cp \"$1\"/faults.* .", files);
+        let run = format!(
+            "run faults.toml --set OLD={0}:old --set NEW={0}:new",
+            images.1
+        );
+        let answer = typed(folder, &run).exits_with(0).says(&["PASS"]);
+        answer.complains(&["services: red (n1), green (n2), blue (n3), job"]);
+        let injections = text_of(folder, "runs/latest/injections.jsonl");
+        // The last is the strike at the line of the new image.
+        assert_eq!(injections.lines().count(), 12, "{injections}");
+        assert!(!injections.contains("failed"), "{injections}");
+        for node in ["n1", "n2", "n3"] {
+            let output = text_of(folder, &format!("runs/latest/nodes/{node}/stdout"));
+            assert_eq!(output, "the next version\n");
+        }
+        let job = text_of(folder, "runs/latest/services/job/stdout");
+        assert_eq!(job, "seeded, ${TOKEN}\n");
+        assert!(!folder.join("shared/job").exists());
+        assert_eq!(remains(folder, &project(folder)), "");
+    }
+
+    #[test]
+    fn a_crash_is_a_finding_despite_the_restart_policy_and_ctrl_c_leaves_nothing() {
+        let Some(folder) = recipe() else { return };
+        let folder = folder.path();
+        let harness = Harness::start(folder, &["--nemesis", "none", "--rate", "20"]);
+        let project = project(folder);
+        shell(folder, "docker kill --signal ABRT \"$1-green-1\"", &project);
+        wait_for("the finding", || {
+            folder.join("runs/latest/findings.jsonl").exists()
+        });
+        let answer = harness.interrupt().exits_with(1);
+        answer.says(&["n2 ended by itself", "exit code 2"]);
+        assert_eq!(remains(folder, &project), "");
+    }
+
+    #[test]
+    fn a_run_that_is_killed_leaves_nothing() {
+        let Some(folder) = recipe() else { return };
+        let folder = folder.path();
+        let mut harness = Harness::start(folder, &["--nemesis", "pause-one", "--rate", "20"]);
+        let project = project(folder);
+        assert_ne!(remains(folder, &project), "");
+        harness.kill();
+        wait_for_long("the clean-up", || {
+            std::thread::park_timeout(std::time::Duration::from_secs(1));
+            remains(folder, &project).is_empty()
+        });
+    }
 }

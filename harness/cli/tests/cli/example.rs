@@ -6,7 +6,10 @@ use std::process::{Command, Stdio};
 
 use prerequisites::skip_without;
 
-use crate::program::{Answer, testimony};
+use crate::program::has_lab;
+
+/// The interpreter itself: a version manager's script in front of it would take seconds.
+pub(crate) const PYTHON: &str = "/usr/bin/python3";
 
 /// A folder with a copy of `examples/NAME`; `None`, said aloud, where there is no `python3`.
 pub(crate) fn example(name: &str) -> Option<tempfile::TempDir> {
@@ -26,11 +29,16 @@ pub(crate) fn example(name: &str) -> Option<tempfile::TempDir> {
     Some(folder)
 }
 
-/// Makes the last run of the folder again from its plan alone, for a short time and without faults.
-pub(crate) fn again_from_its_plan(folder: &Path) -> Answer {
-    let plan = "runs/latest/plan.toml";
-    let words = ["run", plan, "--time", "3s", "--nemesis", "none"];
-    testimony(folder, &words)
+/// An empty folder for the virtual lab; `None`, said aloud, where the box or Python is missing.
+pub(crate) fn workplace() -> Option<tempfile::TempDir> {
+    if !has_lab("virtual") {
+        return None;
+    }
+    if !Path::new(PYTHON).exists() {
+        skip_without("python3", "the programs for the box are in Python");
+        return None;
+    }
+    Some(tempfile::tempdir().expect("a temporary folder"))
 }
 
 /// Changes one thing in a file of the copy.

@@ -79,38 +79,6 @@ fn runs(folder: &Path, node: &str) -> bool {
     status.contains("State:\tS") || status.contains("State:\tR")
 }
 
-#[test]
-fn a_cluster_that_runs_is_broken_by_its_users_commands_and_goes_on_afterwards() {
-    let Some(folder) = example("your-system") else {
-        return;
-    };
-    let folder = folder.path();
-    let _cluster = Cluster::start(folder, &[]);
-    let words = ["run", SCENARIO, "--time", "8s", "--seed", "5"];
-    let answer = testimony(folder, &words).exits_with(0);
-    assert!(answer.stdout.contains("PASS"), "{}", answer.stdout);
-    let doubt = "no verdict is promised";
-    assert!(!answer.stdout.contains(doubt), "{}", answer.stdout);
-    let injections = fs::read_to_string(folder.join("runs/latest/injections.jsonl")).unwrap();
-    assert!(injections.contains("\"verified\":true"), "{injections}");
-    assert!(injections.contains("\"name\":\"pause\""), "{injections}");
-    // What an earlier run has left is not taken for an answer of this one.
-    let words = [
-        "run",
-        SCENARIO,
-        "--time",
-        "3s",
-        "--seed",
-        "5",
-        "--nemesis",
-        "none",
-    ];
-    testimony(folder, &words).exits_with(0);
-    for node in ["n1", "n2", "n3"] {
-        wait_for("the server", || runs(folder, node));
-    }
-}
-
 /// As `timeout` does it, or a job that is cancelled.
 #[test]
 fn who_is_asked_to_end_mends_the_users_cluster_first() {
@@ -144,25 +112,6 @@ fn a_cluster_without_faults_is_found_as_well_and_the_report_says_so() {
 }
 
 #[test]
-fn a_fault_whose_command_fails_did_not_take_effect() {
-    let Some(folder) = example("your-system") else {
-        return;
-    };
-    let folder = folder.path();
-    let _cluster = Cluster::start(folder, &[]);
-    change(folder, SCENARIO, "kill -STOP", "echo no such switch; false");
-    let words = ["run", SCENARIO, "--time", "5s", "--seed", "5"];
-    let answer = testimony(folder, &words).exits_with(4);
-    assert!(
-        answer.stdout.contains("injections.jsonl"),
-        "{}",
-        answer.stdout
-    );
-    let injections = fs::read_to_string(folder.join("runs/latest/injections.jsonl")).unwrap();
-    assert!(injections.contains("no such switch"), "{injections}");
-}
-
-#[test]
 fn a_cluster_that_is_not_there_is_waited_for_and_told() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     testimony(folder.path(), &["init", "--target", "external"]).exits_with(0);
@@ -171,4 +120,60 @@ fn a_cluster_that_is_not_there_is_waited_for_and_told() {
     testimony(folder.path(), &words)
         .exits_with(2)
         .complains(&["[system.start]"]);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_cluster_that_runs_is_broken_by_its_users_commands_and_goes_on_afterwards() {
+        let Some(folder) = example("your-system") else {
+            return;
+        };
+        let folder = folder.path();
+        let _cluster = Cluster::start(folder, &[]);
+        let words = ["run", SCENARIO, "--time", "8s", "--seed", "5"];
+        let answer = testimony(folder, &words).exits_with(0);
+        assert!(answer.stdout.contains("PASS"), "{}", answer.stdout);
+        let doubt = "no verdict is promised";
+        assert!(!answer.stdout.contains(doubt), "{}", answer.stdout);
+        let injections = fs::read_to_string(folder.join("runs/latest/injections.jsonl")).unwrap();
+        assert!(injections.contains("\"verified\":true"), "{injections}");
+        assert!(injections.contains("\"name\":\"pause\""), "{injections}");
+        // What an earlier run has left is not taken for an answer of this one.
+        let words = [
+            "run",
+            SCENARIO,
+            "--time",
+            "3s",
+            "--seed",
+            "5",
+            "--nemesis",
+            "none",
+        ];
+        testimony(folder, &words).exits_with(0);
+        for node in ["n1", "n2", "n3"] {
+            wait_for("the server", || runs(folder, node));
+        }
+    }
+
+    #[test]
+    fn a_fault_whose_command_fails_did_not_take_effect() {
+        let Some(folder) = example("your-system") else {
+            return;
+        };
+        let folder = folder.path();
+        let _cluster = Cluster::start(folder, &[]);
+        change(folder, SCENARIO, "kill -STOP", "echo no such switch; false");
+        let words = ["run", SCENARIO, "--time", "5s", "--seed", "5"];
+        let answer = testimony(folder, &words).exits_with(4);
+        assert!(
+            answer.stdout.contains("injections.jsonl"),
+            "{}",
+            answer.stdout
+        );
+        let injections = fs::read_to_string(folder.join("runs/latest/injections.jsonl")).unwrap();
+        assert!(injections.contains("no such switch"), "{injections}");
+    }
 }

@@ -1,12 +1,7 @@
 //! From a red run to a proven fix, with the commands of that page of the manual.
 
 use std::fs;
-use std::path::Path;
-use std::process::Command;
 
-use prerequisites::skip_without;
-
-use crate::boxed::workplace;
 use crate::example::example;
 use crate::program::{file, testimony, text_of, typed};
 
@@ -89,62 +84,73 @@ fn the_plan_of_a_run_in_real_time_is_shrunk_only_on_request() {
     plan.says(&["linearizability: from", "next: testimony confirm"]);
 }
 
-/// Commits all files of the folder, after the server got this text.
-#[expect(clippy::disallowed_methods, reason = "the test has a repository")]
-fn commit(at: &Path, subject: &str, server: &str) -> Option<()> {
-    file(at, "source.py", format!("{server}# {subject}\n"));
-    let script = "git init -q && git add source.py scenario.toml && git -c user.name=test \
-                  -c user.email=test@example.org -c commit.gpgsign=false commit -qm \"$0\"";
-    let status = Command::new("sh")
-        .args(["-c", script, subject])
-        .current_dir(at)
-        .status();
-    status.ok()?.success().then_some(())
-}
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use std::path::Path;
+    use std::process::Command;
 
-#[test]
-fn a_bug_is_traced_to_its_commit_past_one_that_does_not_build_and_then_fixed() {
-    let Some(folder) = workplace() else { return };
-    let (at, right) = (folder.path(), include_str!("boxed/server.py"));
-    let wrong = right.replace("fresh.replace(file)", "pass");
-    let scenario = include_str!("boxed/scenario.toml").replace("\"1s\"", "\"200ms\"");
-    file(at, "scenario.toml", scenario);
-    let commits = [
-        ("start", right),
-        ("unbuildable", right),
-        ("innocent", right),
-        ("culprit", &wrong),
-        ("later", &wrong),
-    ];
-    if commits.iter().any(|it| commit(at, it.0, it.1).is_none()) {
-        return skip_without("git", "it cannot commit");
+    use prerequisites::skip_without;
+
+    use super::*;
+    use crate::example::workplace;
+
+    /// Commits all files of the folder, after the server got this text.
+    #[expect(clippy::disallowed_methods, reason = "the test has a repository")]
+    fn commit(at: &Path, subject: &str, server: &str) -> Option<()> {
+        file(at, "source.py", format!("{server}# {subject}\n"));
+        let script = "git init -q && git add source.py scenario.toml && git -c user.name=test \
+                      -c user.email=test@example.org -c commit.gpgsign=false commit -qm \"$0\"";
+        let status = Command::new("sh")
+            .args(["-c", script, subject])
+            .current_dir(at)
+            .status();
+        status.ok()?.success().then_some(())
     }
-    file(at, "server.py", &wrong);
-    typed(at, "run --lab virtual --seed 1").exits_with(1);
-    file(
-        at,
-        "runs/latest/rate.json",
-        r#"{"hits":40,"runs":40,"made":40}"#,
-    );
-    let build = "! grep -q unbuildable source.py && cp source.py server.py";
-    let bisect = |range| testimony(at, &["bisect", "runs/latest", range, "--build", build]);
-    let found = bisect("HEAD~4..HEAD").exits_with(0);
-    found.says(&["FOUND", "culprit next: testimony keep"]);
-    bisect("HEAD~4..HEAD~3")
-        .exits_with(2)
-        .complains(&["does not build"]);
-    assert!(!at.join(".git/worktrees").exists());
-    file(
-        at,
-        "server.py",
-        right.replace(
-            "with lock:",
-            "with lock:\n            amount and os._exit(3)",
-        ),
-    );
-    let crashing = typed(at, "confirm runs/latest --fixed").exits_with(1);
-    crashing.says(&["ANOTHER FINDING"]);
-    file(at, "server.py", right);
-    let fixed = typed(at, "confirm runs/latest --fixed").exits_with(0);
-    fixed.says(&["FIXED was 40 in 40; 0 in 2 now"]);
+
+    #[test]
+    fn a_bug_is_traced_to_its_commit_past_one_that_does_not_build_and_then_fixed() {
+        let Some(folder) = workplace() else { return };
+        let (at, right) = (folder.path(), include_str!("boxed/server.py"));
+        let wrong = right.replace("fresh.replace(file)", "pass");
+        let scenario = include_str!("boxed/scenario.toml").replace("\"1s\"", "\"200ms\"");
+        file(at, "scenario.toml", scenario);
+        let commits = [
+            ("start", right),
+            ("unbuildable", right),
+            ("innocent", right),
+            ("culprit", &wrong),
+            ("later", &wrong),
+        ];
+        if commits.iter().any(|it| commit(at, it.0, it.1).is_none()) {
+            return skip_without("git", "it cannot commit");
+        }
+        file(at, "server.py", &wrong);
+        typed(at, "run --lab virtual --seed 1").exits_with(1);
+        file(
+            at,
+            "runs/latest/rate.json",
+            r#"{"hits":40,"runs":40,"made":40}"#,
+        );
+        let build = "! grep -q unbuildable source.py && cp source.py server.py";
+        let bisect = |range| testimony(at, &["bisect", "runs/latest", range, "--build", build]);
+        let found = bisect("HEAD~4..HEAD").exits_with(0);
+        found.says(&["FOUND", "culprit next: testimony keep"]);
+        bisect("HEAD~4..HEAD~3")
+            .exits_with(2)
+            .complains(&["does not build"]);
+        assert!(!at.join(".git/worktrees").exists());
+        file(
+            at,
+            "server.py",
+            right.replace(
+                "with lock:",
+                "with lock:\n            amount and os._exit(3)",
+            ),
+        );
+        let crashing = typed(at, "confirm runs/latest --fixed").exits_with(1);
+        crashing.says(&["ANOTHER FINDING"]);
+        file(at, "server.py", right);
+        let fixed = typed(at, "confirm runs/latest --fixed").exits_with(0);
+        fixed.says(&["FIXED was 40 in 40; 0 in 2 now"]);
+    }
 }

@@ -1,59 +1,14 @@
 //! `testimony hunt`, and the triggers of a scenario.
 
-use std::path::Path;
-
-use prerequisites::skip_without;
 use serde_json::Value;
 
-use crate::program::{file, text_of, typed};
+use crate::program::{file, typed};
 
 /// Short runs under a light load.
 const BRIEF: &str = "target = 'raft'\ntime = '4s'\nrate = 20\n";
 
 fn json(text: &str) -> Value {
     serde_json::from_str(text).expect("it is JSON")
-}
-
-fn injections(folder: &Path) -> Vec<Value> {
-    let lines = text_of(folder, "runs/latest/injections.jsonl");
-    lines.lines().map(json).collect()
-}
-
-fn has_virtual_lab(folder: &Path) -> bool {
-    let said = typed(folder, "doctor").stdout;
-    let works = said.contains("The virtual lab works here.");
-    if !works {
-        skip_without("namespaces", &said);
-    }
-    works
-}
-
-#[test]
-fn a_hunt_finds_a_planted_bug_and_leaves_a_run_that_replays_and_a_small_one() {
-    let folder = tempfile::tempdir().unwrap();
-    let here = folder.path();
-    // With the failover given, the first run is one of strikes alone.
-    file(here, "s.toml", format!("{BRIEF}hunt.failover = '250ms'"));
-    let line = "hunt s.toml --bug paxos-own-value --target multi-paxos --no-audit --seed 0 \
-                --runs 40 --jobs 1 --json";
-    let hunt = json(&typed(here, line).exits_with(1).stdout);
-    assert_eq!(
-        (&hunt["lab"], &hunt["violations"]),
-        (&"sim".into(), &1.into())
-    );
-    let path = |name: &str| hunt["findings"][0][name].as_str().unwrap().to_owned();
-    let (found, shrunk) = (path("folder"), path("shrunk"));
-    let plan = |run: &str| text_of(here, &format!("{run}/plan.toml"));
-    assert!(plan(&found).contains("[[triggers]]") && plan(&found).contains("audit = false"));
-    assert!(!plan(&shrunk).contains("[[triggers]]"));
-    assert!(
-        plan(&shrunk).matches("[[injections]]").count() <= 6,
-        "{}",
-        plan(&shrunk)
-    );
-    typed(here, &format!("replay {found}")).exits_with(1);
-    let history = |run: &str| text_of(here, &format!("{run}/history.jsonl"));
-    assert!(history("runs/latest") == history(&found));
 }
 
 #[test]
@@ -118,32 +73,73 @@ fn a_trigger_that_cannot_work_is_refused_with_the_reason() {
     }
 }
 
-#[test]
-fn real_servers_are_struck_at_a_log_line_a_send_and_an_election() {
-    let folder = tempfile::tempdir().unwrap();
-    let here = folder.path();
-    if !has_virtual_lab(here) {
-        return;
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use std::path::Path;
+
+    use super::*;
+    use crate::program::{has_lab, text_of};
+
+    fn injections(folder: &Path) -> Vec<Value> {
+        let lines = text_of(folder, "runs/latest/injections.jsonl");
+        lines.lines().map(json).collect()
     }
-    let scenario = "target = 'raft'\nlab = 'virtual'\nseed = 1\nnodes = 3\nclients = 3\nrate = 10\n\
-                    warm_up = '500ms'\ntime = '4s'\nnemesis = 'kill-voter'\n\
-                    virtual.environment.RUST_LOG = 'testimony_node=info'\n\
-                    [[triggers]]\non = { log = 'leads term' }\nstrike = 'pause'\n\
-                    after = '150ms'\nduration = '20ms'\ntimes = 1\n\
-                    [[triggers]]\non = 'send'\nstrike = 'mute'\nduration = '20ms'\ntimes = 1\n\
-                    resets = 100";
-    file(here, "scenario.toml", scenario);
-    typed(here, "run").exits_with(0);
-    let records = injections(here);
-    let count = |kind: &str| {
-        let took_effect = |it: &&Value| it["kind"] == kind && it["verified"] == true;
-        records.iter().filter(took_effect).count()
-    };
-    assert_eq!(
-        ["pause-one", "one-way", "drop-connections"].map(count),
-        [1, 1, 1],
-        "{records:?}"
-    );
-    // One kill provokes the election, and the next hits its voter.
-    assert!(count("kill-voter") >= 2, "{records:?}");
+
+    #[test]
+    fn a_hunt_finds_a_planted_bug_and_leaves_a_run_that_replays_and_a_small_one() {
+        let folder = tempfile::tempdir().unwrap();
+        let here = folder.path();
+        // With the failover given, the first run is one of strikes alone.
+        file(here, "s.toml", format!("{BRIEF}hunt.failover = '250ms'"));
+        let line = "hunt s.toml --bug paxos-own-value --target multi-paxos --no-audit --seed 0 \
+                    --runs 40 --jobs 1 --json";
+        let hunt = json(&typed(here, line).exits_with(1).stdout);
+        assert_eq!(
+            (&hunt["lab"], &hunt["violations"]),
+            (&"sim".into(), &1.into())
+        );
+        let path = |name: &str| hunt["findings"][0][name].as_str().unwrap().to_owned();
+        let (found, shrunk) = (path("folder"), path("shrunk"));
+        let plan = |run: &str| text_of(here, &format!("{run}/plan.toml"));
+        assert!(plan(&found).contains("[[triggers]]") && plan(&found).contains("audit = false"));
+        assert!(!plan(&shrunk).contains("[[triggers]]"));
+        assert!(
+            plan(&shrunk).matches("[[injections]]").count() <= 6,
+            "{}",
+            plan(&shrunk)
+        );
+        typed(here, &format!("replay {found}")).exits_with(1);
+        let history = |run: &str| text_of(here, &format!("{run}/history.jsonl"));
+        assert!(history("runs/latest") == history(&found));
+    }
+
+    #[test]
+    fn real_servers_are_struck_at_a_log_line_a_send_and_an_election() {
+        let folder = tempfile::tempdir().unwrap();
+        let here = folder.path();
+        if !has_lab("virtual") {
+            return;
+        }
+        let scenario = "target = 'raft'\nlab = 'virtual'\nseed = 1\nnodes = 3\nclients = 3\nrate = 10\n\
+                        warm_up = '500ms'\ntime = '4s'\nnemesis = 'kill-voter'\n\
+                        virtual.environment.RUST_LOG = 'testimony_node=info'\n\
+                        [[triggers]]\non = { log = 'leads term' }\nstrike = 'pause'\n\
+                        after = '150ms'\nduration = '20ms'\ntimes = 1\n\
+                        [[triggers]]\non = 'send'\nstrike = 'mute'\nduration = '20ms'\ntimes = 1\n\
+                        resets = 100";
+        file(here, "scenario.toml", scenario);
+        typed(here, "run").exits_with(0);
+        let records = injections(here);
+        let count = |kind: &str| {
+            let took_effect = |it: &&Value| it["kind"] == kind && it["verified"] == true;
+            records.iter().filter(took_effect).count()
+        };
+        assert_eq!(
+            ["pause-one", "one-way", "drop-connections"].map(count),
+            [1, 1, 1],
+            "{records:?}"
+        );
+        // One kill provokes the election, and the next hits its voter.
+        assert!(count("kill-voter") >= 2, "{records:?}");
+    }
 }

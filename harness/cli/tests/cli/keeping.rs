@@ -45,7 +45,7 @@ fn a_pass_keeps_the_data_only_on_demand() {
     for (option, is_kept) in [("", false), ("--keep-data", true)] {
         typed(
             folder.path(),
-            &format!("run --target raft --nodes 1 --time 1s --nemesis none {option}"),
+            &format!("run --target raft --nodes 1 --time 1s --rate 30 --nemesis none {option}"),
         )
         .exits_with(0);
         assert_eq!(

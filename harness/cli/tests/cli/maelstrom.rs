@@ -3,51 +3,13 @@
 use std::fs;
 use std::path::Path;
 
-use crate::example::{again_from_its_plan, example};
+use crate::example::example;
 use crate::program::{Answer, testimony};
 
 fn run(folder: &Path, options: &[&str], program: &[&str]) -> Answer {
     let words = ["run", "--lab", "maelstrom", "--seed", "5", "--time", "8s"];
     let all = [&words, options, &["--"], program].concat();
     testimony(folder, &all)
-}
-
-#[test]
-fn a_right_node_passes_under_every_fault_of_the_network() {
-    let Some(folder) = example("maelstrom") else {
-        return;
-    };
-    let nemesis = "halves,one-way,bridge,lossy-links,slow-links,drop-connections,pause-one";
-    let options = ["--nemesis", nemesis];
-    let answer = run(folder.path(), &options, &["./forward.py"]).exits_with(0);
-    assert!(answer.stdout.contains("PASS"), "{}", answer.stdout);
-    let stderr = fs::read_to_string(folder.path().join("runs/latest/nodes/n1/stderr")).unwrap();
-    assert_eq!(stderr, "I am n1\n");
-    // The plan names the program: the run can be made again from it alone.
-    again_from_its_plan(folder.path()).exits_with(0);
-}
-
-/// As Maelstrom's own Raft in Python does. What comes twice they carry out twice, and Maelstrom
-/// never doubles a message: so links that lose some do not double any, either.
-#[test]
-fn nodes_that_hand_requests_on_in_the_clients_name_pass() {
-    let Some(folder) = example("maelstrom") else {
-        return;
-    };
-    let options = "run --lab maelstrom --seed 11 --time 8s -- ./relay.py";
-    let words: Vec<&str> = options.split(' ').collect();
-    testimony(folder.path(), &words).exits_with(0);
-    let plan = fs::read_to_string(folder.path().join("runs/latest/plan.toml")).unwrap();
-    assert!(plan.contains("lost = 25\ndoubled = 0"), "{plan}");
-}
-
-#[test]
-fn a_node_that_keeps_all_in_a_linearizable_service_passes_while_nodes_are_killed() {
-    let Some(folder) = example("maelstrom") else {
-        return;
-    };
-    let options = ["--nemesis", "kill-one,rolling-restart,halves"];
-    run(folder.path(), &options, &["./proxy.py"]).exits_with(0);
 }
 
 #[test]
@@ -222,4 +184,52 @@ fn the_folder_and_the_faults_have_the_names_that_the_programs_have() {
     }
     let history = read("history.jsonl");
     assert!(!history.contains("],[\"r\"") && !history.contains("],[\"append\""));
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+    use crate::program::typed;
+
+    #[test]
+    fn a_right_node_passes_under_every_fault_of_the_network() {
+        let Some(folder) = example("maelstrom") else {
+            return;
+        };
+        let nemesis = "halves,one-way,bridge,lossy-links,slow-links,drop-connections,pause-one";
+        let options = ["--nemesis", nemesis];
+        let answer = run(folder.path(), &options, &["./forward.py"]).exits_with(0);
+        assert!(answer.stdout.contains("PASS"), "{}", answer.stdout);
+        let stderr = fs::read_to_string(folder.path().join("runs/latest/nodes/n1/stderr")).unwrap();
+        assert_eq!(stderr, "I am n1\n");
+        // The plan names the program: the run can be made again from it alone.
+        typed(
+            folder.path(),
+            "run runs/latest/plan.toml --time 3s --nemesis none",
+        )
+        .exits_with(0);
+    }
+
+    /// As Maelstrom's own Raft in Python does. What comes twice they carry out twice, and Maelstrom
+    /// never doubles a message: so links that lose some do not double any, either.
+    #[test]
+    fn nodes_that_hand_requests_on_in_the_clients_name_pass() {
+        let Some(folder) = example("maelstrom") else {
+            return;
+        };
+        let options = "run --lab maelstrom --seed 11 --time 8s -- ./relay.py";
+        let words: Vec<&str> = options.split(' ').collect();
+        testimony(folder.path(), &words).exits_with(0);
+        let plan = fs::read_to_string(folder.path().join("runs/latest/plan.toml")).unwrap();
+        assert!(plan.contains("lost = 25\ndoubled = 0"), "{plan}");
+    }
+
+    #[test]
+    fn a_node_that_keeps_all_in_a_linearizable_service_passes_while_nodes_are_killed() {
+        let Some(folder) = example("maelstrom") else {
+            return;
+        };
+        let options = ["--nemesis", "kill-one,rolling-restart,halves"];
+        run(folder.path(), &options, &["./proxy.py"]).exits_with(0);
+    }
 }

@@ -34,6 +34,7 @@ mod scenarios;
 mod shapes;
 mod shrinking;
 mod simulating;
+#[cfg(feature = "slow-tests")]
 mod systems;
 mod telling;
 mod tutorial;

@@ -37,22 +37,6 @@ fn a_scenario_is_run_with_seeds_that_no_other_build_has() {
 }
 
 #[test]
-fn the_action_finds_the_mistake_of_a_compose_scenario() {
-    let mut github = Github::new();
-    if crate::compose::lay_recipe(&github.place.path("repository")).is_none() {
-        return;
-    }
-    let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
-    let script = format!("#!/bin/sh\nexec {real} \"$@\"\n");
-    github.place.write("programs/testimony", &script);
-    // The run ends at its first violation.
-    let arguments = "--set MISTAKE=1 --nemesis halves --time 2m";
-    let ended = github.job(0, 0).uses(["scenario.toml", arguments, "1"]);
-    assert_eq!(ended.code, 1, "{}", ended.said);
-    assert!(ended.said.contains("VIOLATION"), "{}", ended.said);
-}
-
-#[test]
 fn every_leg_runs_its_shard_and_uploads_it_for_the_job_that_merges() {
     let mut github = Github::new();
     github.more = vec![("inputs.shards", "3"), ("strategy.job-total", "2")];
@@ -287,5 +271,26 @@ impl Ended {
             "{part:?} is not in {:?}",
             self.said
         );
+    }
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn the_action_finds_the_mistake_of_a_compose_scenario() {
+        let mut github = Github::new();
+        if crate::compose::lay_recipe(&github.place.path("repository")).is_none() {
+            return;
+        }
+        let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
+        let script = format!("#!/bin/sh\nexec {real} \"$@\"\n");
+        github.place.write("programs/testimony", &script);
+        // The run ends at its first violation.
+        let arguments = "--set MISTAKE=1 --nemesis halves --time 2m";
+        let ended = github.job(0, 0).uses(["scenario.toml", arguments, "1"]);
+        assert_eq!(ended.code, 1, "{}", ended.said);
+        assert!(ended.said.contains("VIOLATION"), "{}", ended.said);
     }
 }

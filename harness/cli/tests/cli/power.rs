@@ -7,8 +7,7 @@ use testimony_engine::{Draft, Plan};
 use testimony_systems::{scenario, targets};
 
 use crate::example::{change, example};
-use crate::namespaces::is_allowed;
-use crate::program::{Answer, file, text_of, typed};
+use crate::program::{Answer, file, has_lab, typed};
 
 /// One loss in a short run, with deadlines for a busy machine.
 const BRIEF: &str = "nodes = 1\nseed = 1\nwarm_up = '1s'\ntime = '2s'\nverify_timeout = '30s'\n\
@@ -16,7 +15,7 @@ const BRIEF: &str = "nodes = 1\nseed = 1\nwarm_up = '1s'\ntime = '2s'\nverify_ti
 
 /// The example's server with one more statement after each write to its log.
 fn server(after_write: &str, settings: &str) -> Option<tempfile::TempDir> {
-    let folder = example("your-system").filter(|folder| is_allowed(folder.path()))?;
+    let folder = example("your-system").filter(|_| has_lab("netns"))?;
     let write = r#".encode() + b"\n")"#;
     change(
         folder.path(),
@@ -40,7 +39,7 @@ fn run(folder: &Path) -> Answer {
 #[test]
 fn the_planted_bug_loses_a_named_write() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    if is_allowed(folder.path()) {
+    if has_lab("netns") {
         file(
             folder.path(),
             "scenario.toml",
@@ -63,29 +62,6 @@ fn a_server_that_syncs_passes() {
     }
 }
 
-#[test]
-fn a_server_that_starts_only_with_its_unsynced_data_is_unavailable() {
-    let mark = "os.fsync(os.open(self.file.name + '.used', os.O_CREAT))";
-    let Some(folder) = server(mark, "recovery = '1s'\nfinal_reads = '100ms'") else {
-        return;
-    };
-    let (folder, read) = (folder.path(), "whole = file.read()");
-    let check = format!("{read}; assert whole or not os.path.exists(path + '.used'), 'no log'");
-    change(folder, "server.py", read, &check);
-    run(folder).exits_with(1).says(&[
-        "n1 does not start from what it had synced",
-        "AssertionError: no log",
-    ]);
-    assert!(text_of(folder, "runs/latest/verdict.json").contains(r#""finding":"unavailable""#));
-    let log = |when| {
-        text_of(
-            folder,
-            &format!("runs/latest/nodes/n1/{when}-power-loss/log"),
-        )
-    };
-    assert!(log("after").is_empty() && !log("before").is_empty());
-}
-
 /// Commit 722ff9e wrote the plan from the scenario.
 #[test]
 fn a_scenario_and_a_plan_of_the_first_release_keep_their_faults() {
@@ -102,4 +78,33 @@ fn a_scenario_and_a_plan_of_the_first_release_keep_their_faults() {
     }
     let mut usual = targets().into_iter().flat_map(|target| target.faults);
     assert!(!usual.any(|kind| kind.is_of_power()));
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+    use crate::program::text_of;
+
+    #[test]
+    fn a_server_that_starts_only_with_its_unsynced_data_is_unavailable() {
+        let mark = "os.fsync(os.open(self.file.name + '.used', os.O_CREAT))";
+        let Some(folder) = server(mark, "recovery = '1s'\nfinal_reads = '100ms'") else {
+            return;
+        };
+        let (folder, read) = (folder.path(), "whole = file.read()");
+        let check = format!("{read}; assert whole or not os.path.exists(path + '.used'), 'no log'");
+        change(folder, "server.py", read, &check);
+        run(folder).exits_with(1).says(&[
+            "n1 does not start from what it had synced",
+            "AssertionError: no log",
+        ]);
+        assert!(text_of(folder, "runs/latest/verdict.json").contains(r#""finding":"unavailable""#));
+        let log = |when| {
+            text_of(
+                folder,
+                &format!("runs/latest/nodes/n1/{when}-power-loss/log"),
+            )
+        };
+        assert!(log("after").is_empty() && !log("before").is_empty());
+    }
 }

@@ -2,7 +2,10 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::sync::LazyLock;
 use std::time::Duration;
+
+use prerequisites::skip_without;
 
 /// What the program answered.
 pub(crate) struct Answer {
@@ -23,6 +26,20 @@ pub(crate) fn testimony(folder: &Path, words: &[&str]) -> Answer {
 /// The same with a line of words, none of which has a space.
 pub(crate) fn typed(folder: &Path, line: &str) -> Answer {
     testimony(folder, &Vec::from_iter(line.split_whitespace()))
+}
+
+/// Whether the lab `netns` or `virtual` works on this machine. If not, the test is said to skip.
+pub(crate) fn has_lab(lab: &str) -> bool {
+    // The doctor starts several other programs, which takes longer than most tests do.
+    static DOCTOR: LazyLock<String> = LazyLock::new(|| {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        typed(folder.path(), "doctor").stdout
+    });
+    let works = DOCTOR.contains(&format!("The {lab} lab works here."));
+    if !works {
+        skip_without("namespaces", &DOCTOR);
+    }
+    works
 }
 
 /// The text of a file.

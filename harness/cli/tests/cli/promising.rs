@@ -108,7 +108,7 @@ fn a_scenario_keeps_its_promise_through_every_command() {
     file(
         at,
         "s.toml",
-        "promise = 'stale 60s'\nbug = 'local-reads'\ntime = '5s'\n",
+        "promise = 'stale 60s'\nbug = 'local-reads'\ntime = '2s'\n",
     );
     for line in [
         "run s.toml --lab sim --seed 0",

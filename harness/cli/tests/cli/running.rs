@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use crate::harness::{Harness, processes_in};
-use crate::program::{testimony, wait_for};
+use crate::program::{testimony, typed, wait_for};
 use serde_json::Value;
 
 fn folder() -> tempfile::TempDir {
@@ -19,8 +19,8 @@ fn verdict(folder: &Path) -> Value {
 #[test]
 fn the_correct_cluster_passes_under_faults_and_leaves_everything_behind() {
     let folder = folder();
-    let words = ["run", "--time", "6s", "--seed", "7", "--junit", "junit.xml"];
-    let answer = testimony(folder.path(), &words).exits_with(0);
+    let words = "run --nodes 3 --time 6s --rate 50 --seed 7 --junit junit.xml";
+    let answer = typed(folder.path(), words).exits_with(0);
     assert!(
         answer.stderr.contains("seed 7"),
         "the seed is printed first: {}",
@@ -89,9 +89,8 @@ fn a_planted_bug_is_found_and_its_counterexample_is_illegal() {
 #[test]
 fn a_run_that_is_to_go_on_goes_on_after_a_violation() {
     let folder = folder();
-    let words = ["run", "--bug", "local-reads", "--time", "8s", "--seed", "1"];
-    let words = [&words[..], &["--to-the-end"]].concat();
-    testimony(folder.path(), &words).exits_with(1);
+    let words = "run --target broadcast --nodes 3 --nemesis none --time 2s --seed 1 --to-the-end";
+    typed(folder.path(), words).exits_with(1);
     let verdict = verdict(folder.path());
     assert_eq!(verdict["outcome"], "violation");
     assert_eq!(verdict["stopped_early"], Value::Null);
@@ -102,8 +101,8 @@ fn a_run_that_is_to_go_on_goes_on_after_a_violation() {
 #[test]
 fn a_run_stopped_by_a_violation_that_is_none_is_undecided_never_green() {
     let folder = folder();
-    let words = ["run", "--time", "2s", "--seed", "3", "--nemesis", "none"];
-    testimony(folder.path(), &words).exits_with(0);
+    let words = "run --lab sim --time 2s --rate 50 --seed 3 --nemesis none";
+    typed(folder.path(), words).exits_with(0);
     let path = folder.path().join("runs/latest/summary.json");
     let mut closing: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
     closing["stopped_early"] =
@@ -116,44 +115,10 @@ fn a_run_stopped_by_a_violation_that_is_none_is_undecided_never_green() {
 #[test]
 fn without_faults_a_run_is_not_broken() {
     let folder = folder();
-    let words = [
-        "run",
-        "--time",
-        "2s",
-        "--seed",
-        "3",
-        "--nemesis",
-        "none",
-        "--nodes",
-        "3",
-        "--json",
-    ];
-    let answer = testimony(folder.path(), &words).exits_with(0);
+    let words = "run --lab sim --time 2s --rate 50 --seed 3 --nemesis none --nodes 3 --json";
+    let answer = typed(folder.path(), words).exits_with(0);
     let verdict: Value = serde_json::from_str(&answer.stdout).expect("one JSON object");
     assert_eq!(verdict["verdict"], "linearizable");
-}
-
-#[test]
-fn a_plan_is_run_again_as_it_was() {
-    let folder = folder();
-    let words = [
-        "run",
-        "--time",
-        "2s",
-        "--seed",
-        "5",
-        "--nemesis",
-        "kill-leader",
-        "--nodes",
-        "3",
-    ];
-    testimony(folder.path(), &words).exits_with(0);
-    let plan = fs::read_to_string(folder.path().join("runs/latest/plan.toml")).unwrap();
-    testimony(folder.path(), &["replay", "runs/latest"]).exits_with(0);
-    assert_eq!(
-        fs::read_to_string(folder.path().join("runs/latest/plan.toml")).unwrap(),
-        plan
-    );
 }
 
 #[test]
@@ -186,7 +151,7 @@ fn a_harness_that_is_killed_leaves_no_process_and_a_readable_recording() {
 #[test]
 fn an_interrupted_run_heals_judges_what_it_has_and_is_no_pass() {
     let folder = folder();
-    let words = ["--seeds", "11..13", "--junit", "junit.xml"];
+    let words = ["--seeds", "11..13", "--rate", "50", "--junit", "junit.xml"];
     let harness = Harness::start(folder.path(), &words);
     wait_for("an injection", || {
         let injections = folder.path().join("runs/latest/injections.jsonl");
@@ -206,4 +171,22 @@ fn an_interrupted_run_heals_judges_what_it_has_and_is_no_pass() {
     assert_eq!(verdict(folder.path())["verdict"], "linearizable");
     let junit = fs::read_to_string(folder.path().join("junit.xml")).expect("it was left");
     assert!(junit.contains("1 seed left out"), "{junit}");
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_plan_is_run_again_as_it_was() {
+        let folder = folder();
+        let words = "run --time 2s --rate 30 --seed 5 --nemesis kill-leader --nodes 3";
+        typed(folder.path(), words).exits_with(0);
+        let plan = fs::read_to_string(folder.path().join("runs/latest/plan.toml")).unwrap();
+        testimony(folder.path(), &["replay", "runs/latest"]).exits_with(0);
+        assert_eq!(
+            fs::read_to_string(folder.path().join("runs/latest/plan.toml")).unwrap(),
+            plan
+        );
+    }
 }

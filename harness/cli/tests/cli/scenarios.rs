@@ -7,7 +7,17 @@ use crate::program::{Answer, command, file, testimony};
 
 const BUNDLED: &str = "the Raft that comes with Testimony";
 /// A run that is over at once.
-const BRIEF: [&str; 7] = ["run", "--seed", "1", "--time", "2s", "--nemesis", "none"];
+const BRIEF: [&str; 9] = [
+    "run",
+    "--seed",
+    "1",
+    "--time",
+    "2s",
+    "--rate",
+    "30",
+    "--nemesis",
+    "none",
+];
 
 fn folder() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary folder")

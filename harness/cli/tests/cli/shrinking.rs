@@ -8,7 +8,7 @@ use crate::program::testimony;
 fn a_simulated_run_shrinks_to_a_few_operations_and_is_told() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let at = folder.path();
-    let words = "run --lab sim --bug local-reads --seed 0 --time 5s";
+    let words = "run --lab sim --bug local-reads --seed 0 --time 2s";
     let words: Vec<&str> = words.split(' ').collect();
     testimony(at, &words).exits_with(1);
     let shrunk = testimony(at, &["shrink", "runs/latest", "--out", "small"]);

@@ -28,7 +28,9 @@ fn files(root: &Path) -> BTreeMap<String, Vec<u8>> {
 #[test]
 fn the_same_seed_leaves_the_same_bytes_in_another_process() {
     let (one, other) = (folder(), folder());
-    let words = ["run", "--lab", "sim", "--time", "5s", "--seed", "7"];
+    let words = [
+        "run", "--lab", "sim", "--time", "5s", "--rate", "30", "--seed", "7",
+    ];
     for folder in [&one, &other] {
         testimony(folder.path(), &words).exits_with(0);
     }
@@ -91,7 +93,7 @@ fn a_campaign_finds_a_planted_bug_and_says_how_to_find_it_again() {
         "--seeds",
         "0..8",
         "--time",
-        "10s",
+        "2s",
         "--json",
     ];
     let answer = testimony(folder.path(), &words).exits_with(1);
@@ -119,6 +121,8 @@ fn the_number_of_jobs_and_of_parts_changes_nothing() {
             "3..9",
             "--time",
             "4s",
+            "--rate",
+            "20",
             "--json",
             "--keep-going",
         ];
@@ -163,7 +167,7 @@ fn a_cluster_that_was_not_tested_is_broken_and_an_unknown_target_is_refused() {
 fn a_raft_node_alone_breaks_no_property_when_it_crashes() {
     let folder = folder();
     let seeds = ["simulate", "--nodes", "1", "--seeds", "0..20"];
-    let rest = ["--time", "10s", "--nemesis", "kill-all"];
+    let rest = ["--time", "10s", "--rate", "30", "--nemesis", "kill-all"];
     testimony(folder.path(), &[&seeds[..], &rest].concat()).exits_with(0);
 }
 

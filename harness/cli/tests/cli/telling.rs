@@ -128,8 +128,8 @@ fn people_see_times_from_the_first_event_and_evidence_keeps_those_of_the_file() 
 fn progress_faults_and_colour_are_shown_as_asked_for() {
     let folder = tempfile::tempdir().unwrap();
     let run = |options: &str| {
-        let line =
-            format!("run --lab sim --target raft --time 4s --nemesis halves --seed 1 {options}");
+        let line = "run --lab sim --target raft --time 4s --rate 20 --nemesis halves";
+        let line = format!("{line} --seed 1 {options}");
         typed(folder.path(), &line).exits_with(0)
     };
     assert!(

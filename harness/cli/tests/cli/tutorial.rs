@@ -1,11 +1,7 @@
 //! Follows the tutorial as a newcomer does, and checks the README's example of a violation.
 
-use prerequisites::skip_without;
+use crate::program::{Answer, typed};
 
-use crate::example::has_python;
-use crate::program::{Answer, file, typed};
-
-const TUTORIAL: &str = include_str!("../../../../docs/start/tutorial.md");
 const README: &str = include_str!("../../../../README.md");
 
 /// The language and the text of each block of code.
@@ -22,39 +18,6 @@ fn shows(answer: Answer, excerpt: &str) {
     }
 }
 
-#[test]
-fn every_command_of_the_tutorial_does_what_the_page_says() {
-    if !has_python() {
-        return skip_without("python3", "the tutorial's server is in Python");
-    }
-    let folder = tempfile::tempdir().unwrap();
-    let (mut last, mut excerpts) = (None::<Answer>, 0);
-    for (language, text) in blocks(TUTORIAL) {
-        match language {
-            // A file's first line is a comment with its name.
-            "python" | "toml" => {
-                let name = text.lines().next().unwrap().strip_prefix("# ").unwrap();
-                file(folder.path(), name, text);
-            }
-            "sh" => {
-                for line in text.lines() {
-                    // A command whose output the page does not show must succeed.
-                    last.take().map(|answer| answer.exits_with(0));
-                    let words = line.strip_prefix("testimony ").unwrap();
-                    last = Some(typed(folder.path(), words));
-                }
-            }
-            "text" => {
-                shows(last.take().unwrap(), text);
-                excerpts += 1;
-            }
-            _ => {}
-        }
-    }
-    assert!(last.is_none() && excerpts >= 6);
-    assert!(folder.path().join("junit.xml").is_file());
-}
-
 /// If this fails after a change to the report, run `cargo xtask readme`.
 #[test]
 fn the_violation_in_the_readme_is_real() {
@@ -62,4 +25,48 @@ fn the_violation_in_the_readme_is_real() {
     let (words, excerpt) = example.unwrap().split_once('\n').unwrap();
     let folder = tempfile::tempdir().unwrap();
     shows(typed(folder.path(), words), excerpt);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use prerequisites::skip_without;
+
+    use super::*;
+    use crate::example::has_python;
+    use crate::program::file;
+
+    const TUTORIAL: &str = include_str!("../../../../docs/start/tutorial.md");
+
+    #[test]
+    fn every_command_of_the_tutorial_does_what_the_page_says() {
+        if !has_python() {
+            return skip_without("python3", "the tutorial's server is in Python");
+        }
+        let folder = tempfile::tempdir().unwrap();
+        let (mut last, mut excerpts) = (None::<Answer>, 0);
+        for (language, text) in blocks(TUTORIAL) {
+            match language {
+                // A file's first line is a comment with its name.
+                "python" | "toml" => {
+                    let name = text.lines().next().unwrap().strip_prefix("# ").unwrap();
+                    file(folder.path(), name, text);
+                }
+                "sh" => {
+                    for line in text.lines() {
+                        // A command whose output the page does not show must succeed.
+                        last.take().map(|answer| answer.exits_with(0));
+                        let words = line.strip_prefix("testimony ").unwrap();
+                        last = Some(typed(folder.path(), words));
+                    }
+                }
+                "text" => {
+                    shows(last.take().unwrap(), text);
+                    excerpts += 1;
+                }
+                _ => {}
+            }
+        }
+        assert!(last.is_none() && excerpts >= 6);
+        assert!(folder.path().join("junit.xml").is_file());
+    }
 }

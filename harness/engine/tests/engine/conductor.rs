@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use prerequisites::seeds;
 use testimony_engine::{
     Command, Draft, FaultKind, Nanos, NemesisDraft, Plan, Recovery, Shortcoming, Trouble,
-    WorkloadDraft, WorkloadKind,
 };
 use testimony_history::{Ending, Function};
 
@@ -58,7 +58,7 @@ fn assert_counts_agree(plan: &Plan, outcome: &Outcome) {
 
 #[test]
 fn a_run_of_a_perfect_store_comes_to_its_end_with_nothing_missing() {
-    for seed in 0..20 {
+    for seed in seeds(4) {
         let plan = plan(seed);
         let outcome = lab::run(&plan, &lab::options(seed));
         assert_whole(&plan, &outcome);
@@ -66,33 +66,8 @@ fn a_run_of_a_perfect_store_comes_to_its_end_with_nothing_missing() {
 }
 
 #[test]
-fn every_workload_and_cluster_size_comes_to_its_end() {
-    for (seed, name) in (0..).zip(WorkloadKind::ALL) {
-        for nodes in 1..=7 {
-            let workload = WorkloadDraft {
-                name: Some(name),
-                ..WorkloadDraft::default()
-            };
-            let plan = resolve(Draft {
-                nodes: Some(nodes),
-                workload: Some(workload),
-                time: Some(Duration::from_secs(10)),
-                ..draft(seed)
-            });
-            let outcome = lab::run(&plan, &lab::options(seed));
-            assert!(outcome.summary.finished, "{name} on {nodes} nodes");
-            assert_eq!(
-                outcome.summary.shortcomings(),
-                [],
-                "{name} on {nodes} nodes"
-            );
-        }
-    }
-}
-
-#[test]
 fn the_same_seed_gives_the_same_commands_to_the_byte() {
-    for seed in 0..5 {
+    for seed in seeds(1) {
         let options = Options {
             trouble: 20,
             ..lab::options(seed)
@@ -115,7 +90,7 @@ fn another_seed_gives_other_commands() {
 #[test]
 fn a_lab_in_which_much_goes_wrong_does_not_stop_a_run_and_the_summary_says_so() {
     let mut unhealed = 0;
-    for seed in 0..20 {
+    for seed in seeds(4) {
         let plan = plan(seed);
         let options = Options {
             trouble: 40,
@@ -502,4 +477,36 @@ fn signals_that_answer_nothing_change_nothing() {
     }
     assert_eq!(conductor.summary(), before);
     assert_eq!(conductor.phase(), Phase::WarmUp);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use testimony_engine::{WorkloadDraft, WorkloadKind};
+
+    use super::*;
+
+    #[test]
+    fn every_workload_and_cluster_size_comes_to_its_end() {
+        for (seed, name) in (0..).zip(WorkloadKind::ALL) {
+            for nodes in 1..=7 {
+                let workload = WorkloadDraft {
+                    name: Some(name),
+                    ..WorkloadDraft::default()
+                };
+                let plan = resolve(Draft {
+                    nodes: Some(nodes),
+                    workload: Some(workload),
+                    time: Some(Duration::from_secs(10)),
+                    ..draft(seed)
+                });
+                let outcome = lab::run(&plan, &lab::options(seed));
+                assert!(outcome.summary.finished, "{name} on {nodes} nodes");
+                assert_eq!(
+                    outcome.summary.shortcomings(),
+                    [],
+                    "{name} on {nodes} nodes"
+                );
+            }
+        }
+    }
 }

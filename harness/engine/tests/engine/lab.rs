@@ -17,6 +17,10 @@ use testimony_history::{Answer, Call, Ending, Function, Model, Value};
 pub(crate) enum Flaw {
     None,
     /// Every so many-th update is acknowledged and not made.
+    #[cfg_attr(
+        not(feature = "slow-tests"),
+        expect(dead_code, reason = "only slow tests plant it")
+    )]
     LosesEvery(u64),
     /// A killed leader takes its last updates with it.
     LosesOnKill,

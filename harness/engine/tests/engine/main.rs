@@ -24,7 +24,7 @@ mod script;
 mod stretch;
 #[cfg(test)]
 mod summary;
-#[cfg(test)]
+#[cfg(all(test, feature = "slow-tests"))]
 mod teeth;
 #[cfg(test)]
 mod tempo;

@@ -37,7 +37,7 @@ fn written(call: &Call) -> Option<Value> {
 
 #[test]
 fn no_value_is_written_twice() {
-    for seed in 0..5 {
+    for seed in prerequisites::seeds(1) {
         for kind in WorkloadKind::ALL {
             let values: Vec<Value> = calls_of(seed, kind).iter().filter_map(written).collect();
             let distinct: BTreeSet<&Value> = values.iter().collect();

@@ -103,6 +103,3 @@ fn perform(plan: &Plan, cores: &dyn Cores, options: SimOptions) -> Result<SimRun
 fn bug(name: &str) -> Result<Bug, SimError> {
     Bug::from_name(name).ok_or_else(|| SimError::UnknownBug(name.to_owned()))
 }
-
-#[cfg(test)]
-mod tests;

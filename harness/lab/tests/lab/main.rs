@@ -15,3 +15,4 @@ mod namespace;
 mod packets;
 #[cfg(target_os = "linux")]
 mod power;
+mod simulated;

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use prerequisites::cluster_seeds;
+
 use super::*;
 use crate::machine::counter::{Counter, CounterQuery};
 use crate::replica::{Replica, Request};
-use crate::testing::{Net, Stirred, add, seeds};
+use crate::testing::{Net, Stirred, add};
 
 type Logs = Net<TikvRaft<Counter>>;
 
@@ -128,7 +130,7 @@ fn leadership_is_handed_over_on_request() {
 
 #[test]
 fn logs_agree_whatever_is_lost_whoever_crashes_and_whoever_is_a_member() {
-    for seed in seeds(100) {
+    for seed in cluster_seeds(25) {
         Stirred::<TikvRaft<Counter>>::new(seed, None, seed % 4 < 2).settle(100);
     }
 }

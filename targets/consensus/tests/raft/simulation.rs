@@ -4,11 +4,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::nemesis::{Profile, Run};
 
-/// How many seeds a plain run of the tests tries.
-const SEEDS: u64 = 150;
-
 fn seeds() -> u64 {
-    std::env::var("TESTIMONY_SEEDS").map_or(SEEDS, |seeds| seeds.parse().expect("a number"))
+    prerequisites::cluster_seeds(15).end
 }
 
 /// What a run is good for: how many reads and writes were answered.

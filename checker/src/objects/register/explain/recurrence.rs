@@ -148,13 +148,13 @@ fn says_gone(operation: &Operation<Call, Answer>, value: &Value) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use prerequisites::history_seeds;
     use rand::{RngExt, SeedableRng};
     use rand_chacha::ChaCha8Rng;
     use testimony_history::Model;
 
     use super::*;
     use crate::objects::tests::lines::{history, wording};
-    use crate::seeds::seeds;
     use crate::simulated::{Fault, Schedule, simulate};
 
     fn explained(lines: &str) -> Option<Explanation> {
@@ -202,7 +202,7 @@ mod tests {
     #[test]
     fn nothing_is_said_of_a_history_that_has_an_order() {
         let mut told = 0;
-        for seed in seeds(1000, 20) {
+        for seed in history_seeds(500, 20) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let schedule = Schedule {
                 processes: rng.random_range(1..=5),

@@ -260,8 +260,7 @@ fn judged(rows: &ZoneRows, seed: u64) -> bool {
 }
 
 fn count() -> u64 {
-    let histories = std::env::var("TESTIMONY_CROSS_CHECK").ok();
-    histories.map_or(20_000, |count| count.parse().expect("a number"))
+    prerequisites::histories(2_000)
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn acquisitions_that_nobody_notices_can_be_left_out() {
         matches!(found.answer, SearchAnswer::Order(_))
     };
     let mut left_out = [0, 0];
-    for _ in 0..20_000 {
+    for _ in prerequisites::seeds(2_000) {
         let ops = any_ops(&mut rng);
         let fewer = MutexHints.simplify(&Mutex, &ops, &budget).ops;
         let legal = has_order(&ops);
@@ -83,7 +83,7 @@ fn acquisitions_that_nobody_notices_can_be_left_out() {
         left_out[usize::from(legal)] += usize::from(fewer.len() < ops.len());
     }
     assert!(
-        left_out.iter().all(|&histories| histories > 500),
+        left_out.iter().all(|&histories| histories > 50),
         "{left_out:?}"
     );
 }

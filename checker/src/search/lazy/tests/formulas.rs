@@ -1,5 +1,6 @@
 //! The formulas and the verifiers of bundled objects against their models.
 
+use prerequisites::history_seeds;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -16,7 +17,6 @@ use crate::objects::register::model::Cell;
 use crate::search::lazy::arithmetic::States;
 use crate::search::lazy::{HOPELESS, with_patience};
 use crate::search::{Limits, Prunings, SearchAnswer, search};
-use crate::seeds::seeds;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode_key, decode_one, verify_recorded_witness};
 use crate::spec::verdict::{PartitionWitness, Witness};
@@ -87,7 +87,7 @@ fn agrees<B: Object>(kind: Kind, object: &B, draw: Draw) {
         budget,
     };
     let (mut legal, mut illegal) = (0, 0);
-    for seed in seeds(8_000, 4) {
+    for seed in history_seeds(800, 4) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let recorded = history(object, draw, rng);
         let columns = CompactHistory::of(kind, &recorded);

@@ -152,7 +152,7 @@ def signal_descriptors_and_posix_timers():
 
 
 def children():
-    child = subprocess.Popen(["sh", "-c", "sleep 0.1; echo woke; sleep 100"], stdout=-1)
+    child = subprocess.Popen(["sh", "-c", "sleep 0.1; echo woke; exec sleep 100"], stdout=-1)
     child.send_signal(signal.SIGSTOP)
     assert select.select([child.stdout], [], [], 0.3)[0] == []
     child.send_signal(signal.SIGCONT)

@@ -91,71 +91,76 @@ fn the_check_names_each_usual_lie_and_passes_an_honest_program() {
     });
 }
 
-/// The requests that `objects.py` answers.
-fn requests(workload: &str) -> String {
-    let (key, both) = ("[{key}]", "[{key}, {value}]");
-    let of_watches = [
-        ("write", both, "value = '/revision'"),
-        ("remove", key, "value = '/revision'\nabsent = 409"),
-        ("batch", "[{value}]", "value = '/revision'"),
-        ("watch", both, "value = 'body'"),
-    ];
-    let of_others = [
-        ("read", key, "value = 'body'"),
-        ("dequeue", key, "value = 'body'"),
-        ("read_at", both, "value = 'body'"),
-        ("append", both, "value = '/offset'"),
-        ("contains", both, "absent = 409"),
-        ("remove", both, "absent = 409"),
-        ("acquire", both, "no_match = 409"),
-        ("release", both, ""),
-        ("add", both, ""),
-        ("enqueue", both, ""),
-        ("txn", "[{value}]", "value = 'body'"),
-    ];
-    let requests: &[_] = if workload == "watch" {
-        &of_watches
-    } else {
-        &of_others
-    };
-    let tables = requests.iter().map(|(f, body, more)| {
-        format!(
-            "[system.http.{f}]\nmethod = 'POST'\npath = '/{f}'\nbody = '{body}'\nok = 200\n{more}\n"
-        )
-    });
-    format!(
-        "connection.headers.workload = '{workload}'\n{}",
-        String::from_iter(tables)
-    )
-}
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
 
-#[test]
-fn every_kind_of_object_is_called_by_a_program_and_over_http() {
-    let workloads = ["counter", "set", "queue", "log", "lock", "txn", "watch"];
-    // Two nodes share no objects, which only HTTP calls can show.
-    let ways = ["program", "http", "split"];
-    let cases = workloads.map(|workload| ways.map(|way| (workload, way)));
-    each(cases.as_flattened(), |folder, workload, way| {
-        let calls = match way {
-            "program" => "client.command = 'python3 objects.py'".to_owned(),
-            _ => requests(workload),
-        };
-        let start = "start.command = ['python3', 'objects.py', '{port}']";
-        let times = "warm_up = '1s'\ntime = '2s'\nrate = 50\ncall_timeout = '5s'";
-        file(
-            folder,
-            SCENARIO,
-            format!("{times}\n[system]\n{start}\n{calls}"),
-        );
-        let code = i32::from(way == "split");
-        let run = format!(
-            "run --nemesis none --seed 1 --workload {workload} --nodes {}",
-            code + 1
-        );
-        typed(folder, &run).exits_with(code).says(&[if code == 0 {
-            "errors none"
+    /// The requests that `objects.py` answers.
+    fn requests(workload: &str) -> String {
+        let (key, both) = ("[{key}]", "[{key}, {value}]");
+        let of_watches = [
+            ("write", both, "value = '/revision'"),
+            ("remove", key, "value = '/revision'\nabsent = 409"),
+            ("batch", "[{value}]", "value = '/revision'"),
+            ("watch", both, "value = 'body'"),
+        ];
+        let of_others = [
+            ("read", key, "value = 'body'"),
+            ("dequeue", key, "value = 'body'"),
+            ("read_at", both, "value = 'body'"),
+            ("append", both, "value = '/offset'"),
+            ("contains", both, "absent = 409"),
+            ("remove", both, "absent = 409"),
+            ("acquire", both, "no_match = 409"),
+            ("release", both, ""),
+            ("add", both, ""),
+            ("enqueue", both, ""),
+            ("txn", "[{value}]", "value = 'body'"),
+        ];
+        let requests: &[_] = if workload == "watch" {
+            &of_watches
         } else {
-            "VIOLATION"
-        }]);
-    });
+            &of_others
+        };
+        let tables = requests.iter().map(|(f, body, more)| {
+            format!(
+                "[system.http.{f}]\nmethod = 'POST'\npath = '/{f}'\nbody = '{body}'\nok = 200\n{more}\n"
+            )
+        });
+        format!(
+            "connection.headers.workload = '{workload}'\n{}",
+            String::from_iter(tables)
+        )
+    }
+
+    #[test]
+    fn every_kind_of_object_is_called_by_a_program_and_over_http() {
+        let workloads = ["counter", "set", "queue", "log", "lock", "txn", "watch"];
+        // Two nodes share no objects, which only HTTP calls can show.
+        let ways = ["program", "http", "split"];
+        let cases = workloads.map(|workload| ways.map(|way| (workload, way)));
+        each(cases.as_flattened(), |folder, workload, way| {
+            let calls = match way {
+                "program" => "client.command = 'python3 objects.py'".to_owned(),
+                _ => requests(workload),
+            };
+            let start = "start.command = ['python3', 'objects.py', '{port}']";
+            let times = "warm_up = '1s'\ntime = '2s'\nrate = 50\ncall_timeout = '5s'";
+            file(
+                folder,
+                SCENARIO,
+                format!("{times}\n[system]\n{start}\n{calls}"),
+            );
+            let code = i32::from(way == "split");
+            let run = format!(
+                "run --nemesis none --seed 1 --workload {workload} --nodes {}",
+                code + 1
+            );
+            typed(folder, &run).exits_with(code).says(&[if code == 0 {
+                "errors none"
+            } else {
+                "VIOLATION"
+            }]);
+        });
+    }
 }

@@ -110,24 +110,29 @@ fn a_dead_node_is_shown_before_the_contradiction() {
     );
 }
 
-#[test]
-fn an_upgrade_reaches_every_node_and_a_faulty_version_is_found() {
-    each(
-        &[("NEW", "PASS"), ("MISTAKE", "VIOLATION")],
-        |folder, variable, verdict| {
-            let nemesis = "[nemesis]\nkinds = ['rolling-upgrade']\nduration = '500ms..600ms'";
-            add(
-                folder,
-                &format!("[system.upgrade]\nenv.{variable} = '1'\n{nemesis}"),
-            );
-            change(folder, SCENARIO, "nodes = 3", "nodes = 2");
-            typed(folder, "run --time 5s --seed 1 --to-the-end")
-                .says(&[verdict, "2 planned, 2 verified"]);
-            for node in ["n1", "n2"] {
-                let commands = text_of(folder, &format!("runs/latest/nodes/{node}/commands"));
-                let is_new = commands.lines().map(|line| line.starts_with(variable));
-                assert_eq!(Vec::from_iter(is_new), [false, true]);
-            }
-        },
-    );
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn an_upgrade_reaches_every_node_and_a_faulty_version_is_found() {
+        each(
+            &[("NEW", "PASS"), ("MISTAKE", "VIOLATION")],
+            |folder, variable, verdict| {
+                let nemesis = "[nemesis]\nkinds = ['rolling-upgrade']\nduration = '500ms..600ms'";
+                add(
+                    folder,
+                    &format!("[system.upgrade]\nenv.{variable} = '1'\n{nemesis}"),
+                );
+                change(folder, SCENARIO, "nodes = 3", "nodes = 2");
+                typed(folder, "run --time 5s --seed 1 --to-the-end")
+                    .says(&[verdict, "2 planned, 2 verified"]);
+                for node in ["n1", "n2"] {
+                    let commands = text_of(folder, &format!("runs/latest/nodes/{node}/commands"));
+                    let is_new = commands.lines().map(|line| line.starts_with(variable));
+                    assert_eq!(Vec::from_iter(is_new), [false, true]);
+                }
+            },
+        );
+    }
 }

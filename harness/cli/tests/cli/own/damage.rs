@@ -33,19 +33,6 @@ fn project(mode: &str, survives: &str, kinds: &str) -> Option<TempDir> {
 }
 
 #[test]
-fn a_node_that_refuses_a_damaged_file_is_repaired_and_passes() {
-    let Some(folder) = project("careful", "", "'flip-bit', 'truncate-file'") else {
-        return;
-    };
-    let answer = typed(folder.path(), "run").exits_with(0);
-    answer.says(&["PASS", "no verdict is promised"]);
-    let injections = text_of(folder.path(), "runs/latest/injections.jsonl");
-    let is_repaired = |line: &str| line.contains(" of own; ") && line.contains("it was repaired");
-    assert!(injections.lines().count() > 1, "{injections}");
-    assert!(injections.lines().all(is_repaired), "{injections}");
-}
-
-#[test]
 fn a_node_that_refuses_an_empty_folder_stays_down_and_passes() {
     let Some(folder) = project("careful", "", "'delete-data'") else {
         return;
@@ -77,4 +64,23 @@ fn claimed_damage_joins_the_default_faults() {
         said.contains("truncate-file") && !said.contains("flip-bit"),
         "{said}"
     );
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_node_that_refuses_a_damaged_file_is_repaired_and_passes() {
+        let Some(folder) = project("careful", "", "'flip-bit', 'truncate-file'") else {
+            return;
+        };
+        let answer = typed(folder.path(), "run").exits_with(0);
+        answer.says(&["PASS", "no verdict is promised"]);
+        let injections = text_of(folder.path(), "runs/latest/injections.jsonl");
+        let is_repaired =
+            |line: &str| line.contains(" of own; ") && line.contains("it was repaired");
+        assert!(injections.lines().count() > 1, "{injections}");
+        assert!(injections.lines().all(is_repaired), "{injections}");
+    }
 }

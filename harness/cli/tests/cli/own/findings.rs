@@ -5,11 +5,8 @@ use std::path::Path;
 use serde_json::Value as Json;
 
 use super::SCENARIO;
-use crate::boxed::{PYTHON, workplace};
-use crate::example::{change, example};
+use crate::example::{PYTHON, change, example, workplace};
 use crate::program::{file, text_of, typed};
-
-const RUN: &str = "run --time 2s --seed 1 --nemesis none";
 
 /// The example in which node n2 runs this line of Python before each request of a client, with more
 /// `keys` in its scenario.
@@ -43,150 +40,6 @@ fn verdict(folder: &Path) -> Json {
 }
 
 #[test]
-fn a_server_that_aborts_is_red_in_every_command_and_format() {
-    let abort = "if self.calls == 5: os.write(2, b'lost <my> log'); os.abort()";
-    let Some(folder) = server(abort, "") else {
-        return;
-    };
-    let (folder, said) = (
-        folder.path(),
-        "n2 ended by itself: lost <my> log (signal 6)",
-    );
-    let run = "run --time 4s --seed 1 --nemesis slow-links --junit junit.xml";
-    typed(folder, run).exits_with(1).says(&["crashed", said]);
-    let verdict = verdict(folder);
-    assert_eq!(verdict["finding"], "crash");
-    assert_eq!(verdict["findings"][0]["lines"][0], "lost <my> log");
-    for name in ["junit.xml", "runs/latest/report.html"] {
-        assert!(text_of(folder, name).contains("lost &lt;my&gt; log"));
-    }
-    for command in ["check", "report", "replay"] {
-        typed(folder, &format!("{command} runs/latest")).exits_with(1);
-    }
-    typed(folder, "shrink runs/latest")
-        .exits_with(1)
-        .says(&["to 0 injections", said]);
-}
-
-#[test]
-fn a_kill_from_outside_and_a_crash_that_is_switched_off_only_break_the_run() {
-    for (end, keys, why) in [
-        ("os.kill(os.getpid(), 9)", "", "comes from outside"),
-        ("os.abort()", "findings.crash = false", "does not count"),
-    ] {
-        let keys = format!("recovery = '1s'\n{keys}");
-        let Some(folder) = server(&format!("if self.calls == 5: {end}"), &keys) else {
-            return;
-        };
-        typed(folder.path(), RUN).exits_with(4).says(&[why]);
-    }
-}
-
-#[test]
-fn an_expected_exit_and_a_survived_panic_are_warnings() {
-    let line = "if self.calls == 5 and not os.path.exists('gone'): open('gone', 'w'); os._exit(3)\n\
-                \x20           if self.calls == 5: os.write(2, b'AssertionError: odd\\n')";
-    let Some(folder) = server(line, "findings.expected_exits = [{ code = 3 }]") else {
-        return;
-    };
-    let folder = folder.path();
-    let answer = typed(folder, "run --time 6s --seed 1 --nemesis none").exits_with(0);
-    answer.says(&["the scenario expects this exit", "logged a panic"]);
-}
-
-#[test]
-fn a_server_that_never_answers_again_has_stalled() {
-    let hang = "if self.calls > 20: threading.Event().wait()";
-    let keys = "recovery = '1s'\nfindings.patience = '1s'\nlab = 'virtual'";
-    let Some(folder) = server(hang, keys).and_then(for_the_box) else {
-        return;
-    };
-    let folder = folder.path();
-    typed(folder, RUN)
-        .exits_with(1)
-        .says(&["n2 did not serve within", "ended with: timeout"]);
-    assert_eq!(verdict(folder)["findings"][0]["kind"], "stall");
-    typed(folder, "replay runs/latest").exits_with(1);
-    typed(folder, "shrink runs/latest --tries 2")
-        .exits_with(1)
-        .says(&["stall: no recovery: from"]);
-}
-
-#[test]
-fn two_leaders_in_one_term_are_found_unless_the_scenario_allows_them() {
-    for (keys, code) in [("", 1), ("findings.two_leaders = false", 0)] {
-        let Some(folder) = server("self.claim = 'leader'", keys) else {
-            return;
-        };
-        let folder = folder.path();
-        let status = r#"{"role": getattr(node, "claim", node.role), "term": 7}"#;
-        change(folder, "server.py", r#"{"role": node.role}"#, status);
-        let leads = "leads = \"leader\"";
-        change(folder, SCENARIO, leads, &format!("{leads}\nterm = '/term'"));
-        let answer = typed(folder, RUN).exits_with(code);
-        assert_eq!(answer.stdout.contains("both led in term 7"), code == 1);
-    }
-}
-
-/// The example with replicas that `lookup` reads.
-fn replicated(lookup: &str) -> Option<tempfile::TempDir> {
-    let folder = server("pass", "variables.WRONG = 0\nfindings.patience = '1s'")?;
-    let path = folder.path();
-    file(path, "replicated.py", include_str!("replicated.py"));
-    change(path, SCENARIO, "\"server.py\"", "\"replicated.py\"");
-    let scenario = text_of(path, SCENARIO);
-    file(
-        path,
-        SCENARIO,
-        format!("{scenario}[system.replica]\n{lookup}"),
-    );
-    Some(folder)
-}
-
-#[test]
-fn a_replica_whose_digest_differs_is_red_and_equal_ones_pass() {
-    let lookup = "digest = { path = '/digest/', value = '/keys', applied = '/applied' }";
-    let Some(folder) = replicated(lookup) else {
-        return;
-    };
-    let folder = folder.path();
-    typed(folder, RUN)
-        .exits_with(0)
-        .says(&["the replicas were equal"]);
-    typed(folder, &format!("{RUN} --set WRONG=1"))
-        .exits_with(1)
-        .says(&["let its replicas diverge", "n2 differed from"]);
-    assert_eq!(verdict(folder)["finding"], "divergence");
-    typed(folder, "replay runs/latest").exits_with(1);
-    typed(folder, "shrink runs/latest --tries 1")
-        .exits_with(1)
-        .says(&["divergence: at equal positions: from"]);
-}
-
-#[test]
-fn local_reads_name_the_key_that_differs() {
-    let lookup = "read = { path = '/local/{key}', value = 'body', ok = 200 }";
-    let Some(folder) = replicated(lookup).and_then(for_the_box) else {
-        return;
-    };
-    let (folder, run) = (folder.path(), format!("{RUN} --lab virtual"));
-    typed(folder, &run).exits_with(0);
-    typed(folder, &format!("{run} --set WRONG=1"))
-        .exits_with(1)
-        .says(&["n2 differed from n1 and n3", " = -1"]);
-}
-
-#[test]
-fn a_replica_that_cannot_be_read_is_no_pass() {
-    let Some(folder) = replicated("digest = { path = '/digest/', value = '/misspelt' }") else {
-        return;
-    };
-    typed(folder.path(), RUN)
-        .exits_with(4)
-        .says(&["could not be read"]);
-}
-
-#[test]
 fn a_correct_server_that_takes_a_minute_to_start_passes() {
     let Some(folder) = server("pass", "").and_then(for_the_box) else {
         return;
@@ -200,23 +53,6 @@ fn a_correct_server_that_takes_a_minute_to_start_passes() {
     );
     let run = "run --lab virtual --nodes 1 --time 2s --rate 20 --seed 1 --nemesis none";
     typed(folder, run).exits_with(0);
-}
-
-#[test]
-fn a_correct_server_that_takes_a_minute_only_to_restart_passes() {
-    let Some(folder) = server("pass", "").and_then(for_the_box) else {
-        return;
-    };
-    let folder = folder.path();
-    let slow = "if os.path.exists('started'): time.sleep(60)\nopen('started', 'w')\ndef main():";
-    change(folder, "server.py", "def main():", slow);
-    let kill = "\n[[injections]]\nat = '1s'\nduration = '500ms'\nkind = 'kill-one'\n\
-                fault = { do = 'kill', nodes = ['n1'] }\n";
-    file(folder, SCENARIO, text_of(folder, SCENARIO) + kill);
-    let run = "run --lab virtual --nodes 1 --clients 1 --time 2s --rate 20 --seed 1";
-    typed(folder, run)
-        .exits_with(0)
-        .says(&["1 planned, 1 verified, 1 healed"]);
 }
 
 #[test]
@@ -269,4 +105,173 @@ fn the_simulator_sees_two_leaders_without_its_audit() {
     typed(folder.path(), seed)
         .exits_with(1)
         .says(&["two-leaders: n1 and n3 both led in term"]);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    const RUN: &str = "run --time 2s --seed 1 --nemesis none";
+
+    #[test]
+    fn a_server_that_aborts_is_red_in_every_command_and_format() {
+        let abort = "if self.calls == 5: os.write(2, b'lost <my> log'); os.abort()";
+        let Some(folder) = server(abort, "") else {
+            return;
+        };
+        let (folder, said) = (
+            folder.path(),
+            "n2 ended by itself: lost <my> log (signal 6)",
+        );
+        let run = "run --time 4s --seed 1 --nemesis slow-links --junit junit.xml";
+        typed(folder, run).exits_with(1).says(&["crashed", said]);
+        let verdict = verdict(folder);
+        assert_eq!(verdict["finding"], "crash");
+        assert_eq!(verdict["findings"][0]["lines"][0], "lost <my> log");
+        for name in ["junit.xml", "runs/latest/report.html"] {
+            assert!(text_of(folder, name).contains("lost &lt;my&gt; log"));
+        }
+        for command in ["check", "report", "replay"] {
+            typed(folder, &format!("{command} runs/latest")).exits_with(1);
+        }
+        typed(folder, "shrink runs/latest")
+            .exits_with(1)
+            .says(&["to 0 injections", said]);
+    }
+
+    #[test]
+    fn a_kill_from_outside_and_a_crash_that_is_switched_off_only_break_the_run() {
+        for (end, keys, why) in [
+            ("os.kill(os.getpid(), 9)", "", "comes from outside"),
+            ("os.abort()", "findings.crash = false", "does not count"),
+        ] {
+            let keys = format!("recovery = '1s'\n{keys}");
+            let Some(folder) = server(&format!("if self.calls == 5: {end}"), &keys) else {
+                return;
+            };
+            typed(folder.path(), RUN).exits_with(4).says(&[why]);
+        }
+    }
+
+    #[test]
+    fn an_expected_exit_and_a_survived_panic_are_warnings() {
+        let line = "if self.calls == 5 and not os.path.exists('gone'): open('gone', 'w'); os._exit(3)\n\
+                    \x20           if self.calls == 5: os.write(2, b'AssertionError: odd\\n')";
+        let Some(folder) = server(line, "findings.expected_exits = [{ code = 3 }]") else {
+            return;
+        };
+        let folder = folder.path();
+        let answer = typed(folder, "run --time 6s --seed 1 --nemesis none").exits_with(0);
+        answer.says(&["the scenario expects this exit", "logged a panic"]);
+    }
+
+    #[test]
+    fn a_server_that_never_answers_again_has_stalled() {
+        let hang = "if self.calls > 20: threading.Event().wait()";
+        let keys = "recovery = '1s'\nfindings.patience = '1s'\nlab = 'virtual'";
+        let Some(folder) = server(hang, keys).and_then(for_the_box) else {
+            return;
+        };
+        let folder = folder.path();
+        typed(folder, RUN)
+            .exits_with(1)
+            .says(&["n2 did not serve within", "ended with: timeout"]);
+        assert_eq!(verdict(folder)["findings"][0]["kind"], "stall");
+        typed(folder, "replay runs/latest").exits_with(1);
+        typed(folder, "shrink runs/latest --tries 2")
+            .exits_with(1)
+            .says(&["stall: no recovery: from"]);
+    }
+
+    #[test]
+    fn two_leaders_in_one_term_are_found_unless_the_scenario_allows_them() {
+        for (keys, code) in [("", 1), ("findings.two_leaders = false", 0)] {
+            let Some(folder) = server("self.claim = 'leader'", keys) else {
+                return;
+            };
+            let folder = folder.path();
+            let status = r#"{"role": getattr(node, "claim", node.role), "term": 7}"#;
+            change(folder, "server.py", r#"{"role": node.role}"#, status);
+            let leads = "leads = \"leader\"";
+            change(folder, SCENARIO, leads, &format!("{leads}\nterm = '/term'"));
+            let answer = typed(folder, RUN).exits_with(code);
+            assert_eq!(answer.stdout.contains("both led in term 7"), code == 1);
+        }
+    }
+
+    /// The example with replicas that `lookup` reads.
+    fn replicated(lookup: &str) -> Option<tempfile::TempDir> {
+        let folder = server("pass", "variables.WRONG = 0\nfindings.patience = '1s'")?;
+        let path = folder.path();
+        file(path, "replicated.py", include_str!("replicated.py"));
+        change(path, SCENARIO, "\"server.py\"", "\"replicated.py\"");
+        let scenario = text_of(path, SCENARIO);
+        file(
+            path,
+            SCENARIO,
+            format!("{scenario}[system.replica]\n{lookup}"),
+        );
+        Some(folder)
+    }
+
+    #[test]
+    fn a_replica_whose_digest_differs_is_red_and_equal_ones_pass() {
+        let lookup = "digest = { path = '/digest/', value = '/keys', applied = '/applied' }";
+        let Some(folder) = replicated(lookup) else {
+            return;
+        };
+        let folder = folder.path();
+        typed(folder, RUN)
+            .exits_with(0)
+            .says(&["the replicas were equal"]);
+        typed(folder, &format!("{RUN} --set WRONG=1"))
+            .exits_with(1)
+            .says(&["let its replicas diverge", "n2 differed from"]);
+        assert_eq!(verdict(folder)["finding"], "divergence");
+        typed(folder, "replay runs/latest").exits_with(1);
+        typed(folder, "shrink runs/latest --tries 1")
+            .exits_with(1)
+            .says(&["divergence: at equal positions: from"]);
+    }
+
+    #[test]
+    fn local_reads_name_the_key_that_differs() {
+        let lookup = "read = { path = '/local/{key}', value = 'body', ok = 200 }";
+        let Some(folder) = replicated(lookup).and_then(for_the_box) else {
+            return;
+        };
+        let (folder, run) = (folder.path(), format!("{RUN} --lab virtual"));
+        typed(folder, &run).exits_with(0);
+        typed(folder, &format!("{run} --set WRONG=1"))
+            .exits_with(1)
+            .says(&["n2 differed from n1 and n3", " = -1"]);
+    }
+
+    #[test]
+    fn a_replica_that_cannot_be_read_is_no_pass() {
+        let Some(folder) = replicated("digest = { path = '/digest/', value = '/misspelt' }") else {
+            return;
+        };
+        typed(folder.path(), RUN)
+            .exits_with(4)
+            .says(&["could not be read"]);
+    }
+
+    #[test]
+    fn a_correct_server_that_takes_a_minute_only_to_restart_passes() {
+        let Some(folder) = server("pass", "").and_then(for_the_box) else {
+            return;
+        };
+        let folder = folder.path();
+        let slow =
+            "if os.path.exists('started'): time.sleep(60)\nopen('started', 'w')\ndef main():";
+        change(folder, "server.py", "def main():", slow);
+        let kill = "\n[[injections]]\nat = '1s'\nduration = '500ms'\nkind = 'kill-one'\n\
+                    fault = { do = 'kill', nodes = ['n1'] }\n";
+        file(folder, SCENARIO, text_of(folder, SCENARIO) + kill);
+        let run = "run --lab virtual --nodes 1 --clients 1 --time 2s --rate 20 --seed 1";
+        typed(folder, run)
+            .exits_with(0)
+            .says(&["1 planned, 1 verified, 1 healed"]);
+    }
 }

@@ -24,41 +24,6 @@ fn wrap(folder: &Path, line: &str, keys: &str, kills: &[&str]) {
 }
 
 #[test]
-fn restarts_that_outlast_the_plan_and_its_limits_cost_no_fault() {
-    let Some(folder) = example("your-system") else {
-        return;
-    };
-    let folder = folder.path();
-    let keys = "verify_timeout = '500ms'\nstart_wait = '1ms'";
-    wrap(folder, "sleep 2", keys, &["0s", "500ms"]);
-    typed(folder, "run --time 1s --seed 1")
-        .exits_with(0)
-        .says(&["2 planned, 2 verified, 2 healed"]);
-    let stretch = text_of(folder, "runs/latest/stretch.json");
-    let stretch: testimony_engine::Stretch = serde_json::from_str(&stretch).unwrap();
-    assert!(stretch.stretched_by.as_secs() >= 4, "{stretch:?}");
-}
-
-#[test]
-fn a_node_that_never_comes_back_is_named_although_its_clients_fail_over() {
-    let Some(folder) = example("your-system") else {
-        return;
-    };
-    let folder = folder.path();
-    let hangs = "test -e started-$node && exec tail -f /dev/null";
-    wrap(
-        folder,
-        hangs,
-        "verify_timeout = '1s'\nrecovery = '3s'",
-        &["0s"],
-    );
-    let answer = typed(folder, "run --time 1s --seed 1 --require-recovery 3s")
-        .exits_with(1)
-        .says(&["n2 did not serve within 3s", "`verify_timeout`"]);
-    assert!(!answer.stdout.contains("every node served"));
-}
-
-#[test]
 fn a_cluster_that_never_serves_is_told_of_its_limit_and_of_udp() {
     let Some(folder) = example("your-system") else {
         return;
@@ -83,4 +48,44 @@ fn a_node_that_dies_at_its_start_shows_neither_escapes_nor_a_log_line() {
     let answer = typed(folder, "run -q --seed 1").exits_with(4);
     let said = answer.complains(&["exit code 7", "no licence"]).stderr;
     assert!(!said.contains('\u{1b}') && !said.contains("WARN"), "{said}");
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn restarts_that_outlast_the_plan_and_its_limits_cost_no_fault() {
+        let Some(folder) = example("your-system") else {
+            return;
+        };
+        let folder = folder.path();
+        let keys = "verify_timeout = '500ms'\nstart_wait = '1ms'";
+        wrap(folder, "sleep 2", keys, &["0s", "500ms"]);
+        typed(folder, "run --time 1s --seed 1")
+            .exits_with(0)
+            .says(&["2 planned, 2 verified, 2 healed"]);
+        let stretch = text_of(folder, "runs/latest/stretch.json");
+        let stretch: testimony_engine::Stretch = serde_json::from_str(&stretch).unwrap();
+        assert!(stretch.stretched_by.as_secs() >= 4, "{stretch:?}");
+    }
+
+    #[test]
+    fn a_node_that_never_comes_back_is_named_although_its_clients_fail_over() {
+        let Some(folder) = example("your-system") else {
+            return;
+        };
+        let folder = folder.path();
+        let hangs = "test -e started-$node && exec tail -f /dev/null";
+        wrap(
+            folder,
+            hangs,
+            "verify_timeout = '1s'\nrecovery = '3s'",
+            &["0s"],
+        );
+        let answer = typed(folder, "run --time 1s --seed 1 --require-recovery 3s")
+            .exits_with(1)
+            .says(&["n2 did not serve within 3s", "`verify_timeout`"]);
+        assert!(!answer.stdout.contains("every node served"));
+    }
 }

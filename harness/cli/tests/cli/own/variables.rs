@@ -6,8 +6,7 @@ use std::path::Path;
 use prerequisites::skip_without;
 use tempfile::TempDir;
 
-use crate::namespaces::is_allowed;
-use crate::program::{Answer, command, file, testimony, text_of, typed};
+use crate::program::{Answer, command, file, has_lab, testimony, text_of, typed};
 
 const TOKEN: &str = "zq7\"Kx/91&zq7 'end";
 const PASSPHRASE: &str = "zq7-open-sesame";
@@ -102,9 +101,8 @@ fn variables_are_recorded_and_replayed_and_secrets_are_asked_for_again() {
 fn the_virtual_lab_keeps_secrets_out_of_its_stamp_and_the_files_that_it_carries() {
     let Some(folder) = project() else { return };
     let folder = folder.path();
-    let said = typed(folder, "doctor").stdout;
-    if !said.contains("The virtual lab works here.") {
-        return skip_without("namespaces", &said);
+    if !has_lab("virtual") {
+        return;
     }
     let words = [
         "run",
@@ -125,7 +123,7 @@ fn the_virtual_lab_keeps_secrets_out_of_its_stamp_and_the_files_that_it_carries(
 
 #[test]
 fn the_netns_lab_writes_no_secret() {
-    let Some(folder) = project().filter(|it| is_allowed(it.path())) else {
+    let Some(folder) = project().filter(|_| has_lab("netns")) else {
         return;
     };
     let words = [

@@ -142,7 +142,7 @@ impl Model {
 
 #[test]
 fn every_block_keeps_its_synced_value_or_a_later_one_and_the_rest_is_counted() {
-    let seeds = std::env::var("TESTIMONY_SEEDS").map_or(40, |seeds| seeds.parse().unwrap());
+    let seeds = prerequisites::cluster_seeds(10).end;
     let mut harmful = 0;
     for (seed, disk) in (0..seeds).zip(["ext4", "ext4", "posix"].into_iter().cycle()) {
         let (mut bench, mut model) = (Bench::on(disk, ""), Model::default());

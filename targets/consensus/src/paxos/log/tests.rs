@@ -1,11 +1,12 @@
 //! Nodes of the log, stepped by hand.
 
+use prerequisites::cluster_seeds;
 use rand::RngExt;
 
 use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::replica::{Request, Setup};
-use crate::testing::{Net, seeds};
+use crate::testing::Net;
 
 type Logs = Net<Paxos<Counter>>;
 
@@ -181,7 +182,7 @@ fn a_minority_may_fail_and_a_majority_may_not() {
 
 #[test]
 fn logs_agree_whatever_is_lost_and_whoever_crashes() {
-    for seed in seeds(100) {
+    for seed in cluster_seeds(25) {
         let nodes = if seed % 2 == 0 { 3 } else { 5 };
         let mut net = Logs::new(nodes, None, None, seed);
         let session = open(&mut net, 1);

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use prerequisites::cluster_seeds;
+
 use super::*;
 use crate::machine::counter::{Counter, CounterCommand, CounterQuery};
 use crate::paxos::Paxos;
 use crate::replica::{Input, Replica, Request, Setup};
-use crate::testing::{Net, Stirred, add, seeds};
+use crate::testing::{Net, Stirred, add};
 
 type Logs = Net<MultiPaxos<Counter>>;
 
@@ -299,7 +301,7 @@ fn leadership_is_handed_over_on_request() {
 
 #[test]
 fn logs_agree_whatever_is_lost_whoever_crashes_and_whoever_is_a_member() {
-    for seed in seeds(100) {
+    for seed in cluster_seeds(25) {
         let stirred = Stirred::<MultiPaxos<Counter>>::new(seed, None, seed % 4 < 2);
         let net = stirred.settle(50);
         assert!(net.audit.agreement.len() > 3, "seed {seed}");

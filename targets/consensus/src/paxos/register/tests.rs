@@ -1,11 +1,12 @@
 //! Single keys, stepped by hand.
 
+use prerequisites::cluster_seeds;
 use rand::RngExt;
 use serde_json::json;
 
 use super::*;
 use crate::replica::Replica;
-use crate::testing::{Net, seeds};
+use crate::testing::Net;
 
 type Registers = Net<PaxosRegister>;
 
@@ -104,7 +105,7 @@ fn duelling_proposers_live_on_without_a_pause_and_end_with_one() {
 
 #[test]
 fn one_value_is_chosen_whatever_is_lost_and_whoever_crashes() {
-    for seed in seeds(200) {
+    for seed in cluster_seeds(50) {
         let mut net = Registers::new(if seed % 2 == 0 { 3 } else { 5 }, None, None, seed);
         let mut value = 0;
         for _ in 0..400 {

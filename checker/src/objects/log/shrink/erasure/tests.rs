@@ -76,7 +76,7 @@ fn is_explained(operations: Vec<Operation<Call, Answer>>) -> bool {
 #[test]
 fn a_log_without_some_elements_is_explained_as_well() {
     let mut shorter = 0;
-    for seed in 0..4_000 {
+    for seed in prerequisites::seeds(400) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let operations = explained(rng);
         assert!(is_explained(operations.clone()), "seed {seed}");
@@ -95,5 +95,5 @@ fn a_log_without_some_elements_is_explained_as_well() {
             "seed {seed}: {operations:#?} {left:#?}"
         );
     }
-    assert!(shorter > 500, "offsets were kept in {shorter} only");
+    assert!(shorter > 50, "offsets were kept in {shorter} only");
 }

@@ -25,7 +25,7 @@ fn partly_told(history: &RecordedHistory, rng: &mut impl Rng) -> Vec<Recorded> {
 #[test]
 fn whatever_explains_a_log_explains_its_excerpts() {
     let mut tally = ExcerptTally::default();
-    for seed in 0..6_000 {
+    for seed in prerequisites::seeds(600) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (initial, history) = drawn(Kind::Log, rng);
         let operations = partly_told(&history, rng);
@@ -45,7 +45,7 @@ fn whatever_explains_a_log_explains_its_excerpts() {
 #[test]
 fn a_clash_is_found_at_a_look() {
     let (mut illegal, mut found) = (0, 0);
-    for seed in 0..6_000 {
+    for seed in prerequisites::seeds(600) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (initial, history) = drawn(Kind::Log, rng);
         // Appends are told their offsets, and reads ask for one.

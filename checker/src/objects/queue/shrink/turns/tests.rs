@@ -11,7 +11,7 @@ use crate::objects::tests::folded::drawn;
 #[test]
 fn whatever_explains_a_queue_explains_some_of_its_turns() {
     let mut tally = ExcerptTally::default();
-    for seed in 0..20_000 {
+    for seed in prerequisites::seeds(2_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let (initial, history) = drawn(Kind::Queue, rng);
         let possible: Vec<bool> = history

@@ -52,7 +52,7 @@ fn history(rng: &mut ChaCha8Rng) -> RecordedHistory {
 #[test]
 fn an_order_is_right_in_pieces_if_it_is_right_as_a_whole() {
     let (mut right, mut wrong) = (0, 0);
-    for seed in 0..20_000 {
+    for seed in prerequisites::seeds(2_000) {
         let rng = &mut ChaCha8Rng::seed_from_u64(seed);
         let recorded = history(rng);
         let columns = CompactHistory::of(Model::Register, &recorded);
@@ -91,5 +91,5 @@ fn an_order_is_right_in_pieces_if_it_is_right_as_a_whole() {
             &mut wrong
         }) += 1;
     }
-    assert!(right > 2_000 && wrong > 2_000, "{right} {wrong}");
+    assert!(right > 200 && wrong > 200, "{right} {wrong}");
 }

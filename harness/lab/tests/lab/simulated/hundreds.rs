@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use super::protocols::{plan_for, seeds};
+use super::protocols::plan_for;
 use super::*;
 
-/// How many seeds a plain run of the tests tries of each.
-const SEEDS: u64 = 200;
+/// The seeds of each protocol in a plain `cargo test`; `cargo xtask verify` tries 200.
+const SEEDS: u32 = 20;
 /// How long each run is under faults, in virtual time.
 const TIME: Duration = Duration::from_secs(3);
 /// Operations a second.
@@ -15,7 +15,7 @@ const RATE: u32 = 50;
 
 /// Nothing is found, and each run tested something.
 fn stands_its_faults(target: &str) {
-    for seed in 0..seeds(SEEDS) {
+    for seed in cluster_seeds(SEEDS) {
         let plan = plan_for(target, seed, |draft| {
             (draft.time, draft.rate) = (Some(TIME), Some(RATE));
         });

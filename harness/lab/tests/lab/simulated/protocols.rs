@@ -6,15 +6,8 @@ use testimony_engine::{Fault, FaultKind, NemesisDraft, PlannedInjection, Selecto
 
 use super::*;
 
-/// How many seeds a plain run of the tests tries.
-const SEEDS: u64 = 4;
 /// How long each run is under faults, in virtual time.
 const TIME: Duration = Duration::from_secs(8);
-
-/// So many as usual, or as were asked for.
-pub(super) fn seeds(usual: u64) -> u64 {
-    std::env::var("TESTIMONY_SEEDS").map_or(usual, |seeds| seeds.parse().expect("a number"))
-}
 
 /// The plan for a protocol, `name` or `name:mode`.
 pub(super) fn plan_for(target: &str, seed: u64, change: impl Fn(&mut Draft)) -> Plan {
@@ -33,7 +26,7 @@ pub(super) fn plan_for(target: &str, seed: u64, change: impl Fn(&mut Draft)) -> 
 }
 
 /// What each seed came to: of runs that tested something, and ended with nodes that serve.
-fn violated(target: &str, change: impl Fn(&mut Draft)) -> Vec<bool> {
+fn violated(target: &str, seeds: u32, change: impl Fn(&mut Draft)) -> Vec<bool> {
     let violated = |seed| {
         let plan = plan_for(target, seed, &change);
         let run = run(&plan);
@@ -46,22 +39,22 @@ fn violated(target: &str, change: impl Fn(&mut Draft)) -> Vec<bool> {
             Verdict::Undecided(why) => panic!("{target} {seed}: {why:?}"),
         }
     };
-    (0..seeds(SEEDS)).map(violated).collect()
+    cluster_seeds(seeds).map(violated).collect()
 }
 
 fn never(target: &str, change: impl Fn(&mut Draft)) {
-    let found = violated(target, change);
+    let found = violated(target, 1, change);
     assert!(!found.contains(&true), "{target}: {found:?}");
 }
 
 fn always(target: &str, change: impl Fn(&mut Draft)) {
-    let found = violated(target, change);
+    let found = violated(target, 1, change);
     assert!(!found.contains(&false), "{target}: {found:?}");
 }
 
 /// By at least a quarter of the seeds.
 fn often(target: &str, change: impl Fn(&mut Draft)) {
-    let found = violated(target, change);
+    let found = violated(target, 4, change);
     let count = found.iter().filter(|violated| **violated).count();
     assert!(count * 4 >= found.len(), "{target}: {found:?}");
 }
@@ -123,18 +116,6 @@ fn primary_and_backups_are_linearizable_until_something_fails() {
 }
 
 #[test]
-fn registers_on_majorities_need_their_readers_to_write_back() {
-    never("quorum", usual);
-    let contended = |draft: &mut Draft| {
-        only(&[FaultKind::SlowLinks, FaultKind::KillAll])(draft);
-        (draft.rate, draft.clients) = (Some(500), Some(20));
-        draft.time = Some(Duration::from_secs(15));
-    };
-    never("quorum", contended);
-    often("quorum:no-write-back", contended);
-}
-
-#[test]
 fn a_tag_that_is_not_saved_is_missed() {
     often("quorum", bug("tag-not-persisted"));
 }
@@ -176,8 +157,7 @@ fn a_decision_that_is_not_logged_is_missed() {
         let run = run(&plan);
         run.breach.is_some() || matches!(judge(&plan, &run), Verdict::Illegal(_))
     };
-    let found = (0..seeds(SEEDS)).filter(|seed| seen(*seed)).count() as u64;
-    assert_eq!(found, seeds(SEEDS));
+    assert!(cluster_seeds(1).all(seen));
 }
 
 #[test]
@@ -187,7 +167,24 @@ fn paxos_is_linearizable_for_keys_for_a_log_and_with_a_leader() {
     }
 }
 
-#[test]
-fn the_naive_majority_read_of_a_log_is_violated() {
-    often("paxos:quorum-read", usual);
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn registers_on_majorities_need_their_readers_to_write_back() {
+        never("quorum", usual);
+        let contended = |draft: &mut Draft| {
+            only(&[FaultKind::SlowLinks, FaultKind::KillAll])(draft);
+            (draft.rate, draft.clients) = (Some(500), Some(20));
+            draft.time = Some(Duration::from_secs(15));
+        };
+        never("quorum", contended);
+        often("quorum:no-write-back", contended);
+    }
+
+    #[test]
+    fn the_naive_majority_read_of_a_log_is_violated() {
+        often("paxos:quorum-read", usual);
+    }
 }

@@ -3,9 +3,9 @@
 use testimony_engine::hunt::{Hunt, Style, failover_in};
 use testimony_engine::plan::Choices;
 use testimony_engine::{InjectionRecord, RunSpec, Shortcoming};
+use testimony_lab::sim;
 
 use super::*;
-use crate::labs::sim;
 
 fn scenario(text: &str) -> Plan {
     let head = "lab = 'sim'\nnodes = 3\nrate = 30\ntime = '4s'\nseed = 1\n";

@@ -33,21 +33,6 @@ fn is_linearizable(target: &str, change: impl Fn(&mut Draft)) -> Simulated {
     run
 }
 
-#[test]
-fn counters_and_registers_are_linearizable_under_every_replicated_protocol() {
-    for target in REPLICATED {
-        for kind in [
-            WorkloadKind::Counter,
-            WorkloadKind::Register,
-            WorkloadKind::CasRegister,
-        ] {
-            is_linearizable(target, with(kind));
-        }
-    }
-    is_linearizable("two-phase-commit", with(WorkloadKind::Counter));
-    is_linearizable("quorum", with(WorkloadKind::Register));
-}
-
 /// Judged as a mutex: no process acquires a lock that another has not released.
 #[test]
 fn locks_on_a_replicated_map_are_held_by_one_process_at_a_time() {
@@ -175,7 +160,7 @@ fn random_schedules_replace_nodes_by_new_ones() {
     ];
     for target in ["raft", "multi-paxos"] {
         let mut replaced = 0;
-        for seed in 0..10 {
+        for seed in seeds(2) {
             let plan = plan_for(target, seed, |draft| {
                 draft.nemesis = Some(NemesisDraft::only(kinds));
             });
@@ -188,20 +173,7 @@ fn random_schedules_replace_nodes_by_new_ones() {
             let counts = run.summary.injections.get(&FaultKind::ReplaceNode);
             replaced += counts.map_or(0, |counts| counts.verified);
         }
-        assert!(replaced >= 5, "{target}: {replaced}");
-    }
-}
-
-/// Ten times as many commands as the longest log has entries.
-#[test]
-fn however_long_a_run_is_logs_stay_short() {
-    for target in REPLICATED {
-        let run = is_linearizable(target, |draft| {
-            draft.time = Some(Duration::from_secs(60));
-            draft.settings = [("snapshot-every".to_owned(), "100".to_owned())].into();
-        });
-        let (longest, commands) = (run.costs.log_max, run.summary.completed());
-        assert!(longest * 10 < commands, "{target}: {longest}, {commands}");
+        assert!(replaced >= seeds(2).end / 2, "{target}: {replaced}");
     }
 }
 
@@ -245,4 +217,37 @@ fn a_leader_that_prepares_once_halves_the_messages() {
     };
     let (each, once) = (messages("paxos"), messages("multi-paxos"));
     assert!(once * 2 <= each, "{once} and {each}");
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn counters_and_registers_are_linearizable_under_every_replicated_protocol() {
+        for target in REPLICATED {
+            for kind in [
+                WorkloadKind::Counter,
+                WorkloadKind::Register,
+                WorkloadKind::CasRegister,
+            ] {
+                is_linearizable(target, with(kind));
+            }
+        }
+        is_linearizable("two-phase-commit", with(WorkloadKind::Counter));
+        is_linearizable("quorum", with(WorkloadKind::Register));
+    }
+
+    /// Ten times as many commands as the longest log has entries.
+    #[test]
+    fn however_long_a_run_is_logs_stay_short() {
+        for target in REPLICATED {
+            let run = is_linearizable(target, |draft| {
+                draft.time = Some(Duration::from_secs(60));
+                draft.settings = [("snapshot-every".to_owned(), "100".to_owned())].into();
+            });
+            let (longest, commands) = (run.costs.log_max, run.summary.completed());
+            assert!(longest * 10 < commands, "{target}: {longest}, {commands}");
+        }
+    }
 }
