@@ -12,6 +12,12 @@ pub(crate) fn root() -> PathBuf {
     here.ancestors().nth(2).unwrap_or(here).to_path_buf()
 }
 
+/// The folder that cargo builds in.
+pub(crate) fn target_folder() -> PathBuf {
+    let named = std::env::var_os("CARGO_TARGET_DIR");
+    root().join(named.unwrap_or_else(|| "target".into()))
+}
+
 #[expect(clippy::disallowed_methods, reason = "chores run other programs")]
 pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     Command::new(program)
@@ -46,9 +52,7 @@ pub(crate) fn program_with(arguments: &[&str]) -> Result<PathBuf> {
     }
     let build = ["build", "--release", "--package", "testimony"];
     cargo(&[&build, arguments].concat(), &[])?;
-    let target = std::env::var_os("CARGO_TARGET_DIR");
-    let target = target.map_or_else(|| root().join("target"), PathBuf::from);
-    Ok(target.join("release").join("testimony"))
+    Ok(target_folder().join("release").join("testimony"))
 }
 
 /// What a program answered.
