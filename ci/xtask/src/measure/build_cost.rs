@@ -159,6 +159,7 @@ fn cost_of(sources: &Path, arguments: &str) -> Result<Cost> {
     shell
         .env_remove("CARGO_TARGET_DIR")
         .stderr(Stdio::inherit());
+    #[expect(clippy::disallowed_methods, reason = "the time is the result")]
     let begun = Instant::now();
     let output = shell.output().context("sh could not be started")?;
     Ok(Cost {

@@ -24,7 +24,8 @@ mod script;
 mod stretch;
 #[cfg(test)]
 mod summary;
-#[cfg(all(test, feature = "slow-tests"))]
+#[cfg(test)]
+#[cfg(feature = "slow-tests")]
 mod teeth;
 #[cfg(test)]
 mod tempo;
