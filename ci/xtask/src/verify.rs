@@ -38,6 +38,7 @@ fn optimised_tests() -> Result<()> {
         "--release",
         "--workspace",
         "--locked",
+        "--no-fail-fast",
         "--features=slow-tests",
         "--test=claims",
         "--test=engine",

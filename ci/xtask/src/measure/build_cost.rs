@@ -3,35 +3,24 @@
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
-use std::{fmt, fs};
+use std::{fmt, fs, thread};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
 use serde::{Deserialize, Serialize};
+use tempfile::TempDir;
 
 use crate::toolbox::{self, print, say};
 
 /// Release 0.1.2.
 pub(crate) const BASELINE: &str = "44cabffc";
 
-/// A command of the README, and what it may cost.
-struct Allowance {
-    /// The arguments of cargo.
-    arguments: &'static str,
-    /// The most that it may take, as a share of the processor time at [`BASELINE`].
-    ratio_max: f64,
-}
-
-/// The goals are 0.8 and 0.4, and all later changes together may add a tenth to them.
-const COMMANDS: [Allowance; 2] = [
-    Allowance {
-        arguments: "build --release",
-        ratio_max: 0.88,
-    },
-    Allowance {
-        arguments: "test --workspace --no-fail-fast",
-        ratio_max: 0.44,
-    },
-];
+/// The arguments of cargo in the README's two commands.
+const BUILD: &str = "build --release";
+const TEST: &str = "test --workspace --no-fail-fast";
+/// The most that each may take, as a share of its processor time at [`BASELINE`]: a tenth more than
+/// the goal, for all later changes together.
+const BUILD_RATIO_MAX: f64 = 0.88;
+const TEST_RATIO_MAX: f64 = 0.44;
 
 /// What a command took, in seconds.
 #[derive(Serialize, Deserialize)]
@@ -56,27 +45,42 @@ impl fmt::Display for Cost {
 /// It fails if one of them fails in the working tree, or costs too much beside the baseline.
 pub(crate) fn compare(commit: &str) -> Result<()> {
     let hash = hash_of(commit)?;
-    let then = costs_of_commit(&hash)?;
-    let now = costs_of_working_tree()?;
-    let limited = hash.starts_with(BASELINE);
+    let (old, new) = (clone_of(&hash)?, copy_of_working_tree()?);
+    let (old, new) = (old.path(), new.path());
+    for sources in [old, new] {
+        ensure!(!cost_of(sources, "fetch")?.failed, "`cargo fetch` failed");
+    }
+    let is_limited = hash.starts_with(BASELINE);
     let mut problems = Vec::new();
-    for ((command, then), now) in COMMANDS.iter().zip(then).zip(now) {
+    let mut judge = |arguments: &str, [then, now]: [Cost; 2], ratio_max: f64| {
         let ratio = now.processor / then.processor;
-        print(&format!("cargo {}: {ratio:.2} times", command.arguments));
+        print(&format!("cargo {arguments}: {ratio:.2} times"));
         print(&format!("  {commit}: {then}\n  this tree: {now}"));
         if now.failed {
-            problems.push(format!("`cargo {}` failed", command.arguments));
-        }
-        if limited && ratio > command.ratio_max {
+            problems.push(format!("`cargo {arguments}` failed"));
+        } else if is_limited && ratio > ratio_max {
             problems.push(format!(
-                "`cargo {}` may take {} times the processor time of {commit} \
-                 (docs/internals/building.md)",
-                command.arguments, command.ratio_max
+                "`cargo {arguments}` may take {ratio_max} times the processor time of {commit} \
+                 (docs/internals/building.md)"
             ));
         }
-    }
+    };
+    judge(BUILD, builds(old, new)?, BUILD_RATIO_MAX);
+    // Tests that start clusters would disturb each other, so these run one after the other.
+    let tests = [tests_of_commit(old, &hash)?, cost_of(new, TEST)?];
+    judge(TEST, tests, TEST_RATIO_MAX);
     ensure!(problems.is_empty(), "{}", problems.join("; "));
     Ok(())
+}
+
+/// Builds both at the same time, so that whatever else the machine does slows both alike.
+fn builds(old: &Path, new: &Path) -> Result<[Cost; 2]> {
+    let (then, now) = thread::scope(|scope| {
+        let then = scope.spawn(|| cost_of(old, BUILD));
+        let now = cost_of(new, BUILD);
+        (then.join(), now)
+    });
+    Ok([then.map_err(|_| anyhow!("the build panicked"))??, now?])
 }
 
 fn hash_of(commit: &str) -> Result<String> {
@@ -86,40 +90,45 @@ fn hash_of(commit: &str) -> Result<String> {
     Ok(hash.trim().to_owned())
 }
 
-/// A commit never changes, so it is measured once on each machine and with each compiler.
-fn costs_of_commit(hash: &str) -> Result<Vec<Cost>> {
+/// The tests of the baseline take longest, so a commit's are measured once with each compiler.
+fn tests_of_commit(sources: &Path, hash: &str) -> Result<Cost> {
     let compiler = toolbox::stdout_of("rustc", &["--version"])?;
     let version = compiler.split(' ').nth(1).unwrap_or_default();
     let folder = toolbox::target_folder().join("build-cost");
     let kept = folder.join(format!("{}-rust-{version}.json", &hash[..8]));
-    let text = fs::read_to_string(&kept).unwrap_or_default();
-    if let Ok(costs) = serde_json::from_str::<[Cost; COMMANDS.len()]>(&text) {
+    if let Ok(cost) = serde_json::from_slice(&fs::read(&kept).unwrap_or_default()) {
         say(&format!(
-            "the earlier commit's times come from {}; delete it to measure them again",
+            "the time of the earlier commit's tests comes from {}; delete it to measure again",
             kept.display()
         ));
-        return Ok(costs.into());
+        return Ok(cost);
     }
+    let cost = cost_of(sources, TEST)?;
+    if !cost.failed {
+        fs::create_dir_all(&folder)?;
+        fs::write(&kept, serde_json::to_string(&cost)?)?;
+    }
+    Ok(cost)
+}
+
+fn clone_of(hash: &str) -> Result<TempDir> {
     let clone = empty_clone()?;
     git_in(clone.path(), &["checkout", "--quiet", "--detach", hash])?;
-    let costs = costs_in(clone.path(), &hash[..8])?;
-    fs::create_dir_all(&folder)?;
-    fs::write(&kept, serde_json::to_string(&costs)?)?;
-    Ok(costs)
+    Ok(clone)
 }
 
 /// The working tree is copied, so that its tests find no more around them than the other's do.
-fn costs_of_working_tree() -> Result<Vec<Cost>> {
+fn copy_of_working_tree() -> Result<TempDir> {
     let clone = empty_clone()?;
     let tree = format!("--work-tree={}", toolbox::root().display());
     git_in(clone.path(), &["read-tree", "HEAD"])?;
     git_in(clone.path(), &[&tree, "add", "--all"])?;
     git_in(clone.path(), &["checkout-index", "--all"])?;
-    costs_in(clone.path(), "this tree")
+    Ok(clone)
 }
 
 /// A clone of the repository in a temporary folder, with no file checked out.
-fn empty_clone() -> Result<tempfile::TempDir> {
+fn empty_clone() -> Result<TempDir> {
     let folder = tempfile::tempdir()?;
     let to = folder.path().display().to_string();
     let clone = ["clone", "--quiet", "--shared", "--no-checkout", ".", &to];
@@ -132,23 +141,14 @@ fn git_in(folder: &Path, arguments: &[&str]) -> Result<String> {
     toolbox::stdout_of("git", &[&["-C", &folder], arguments].concat())
 }
 
-/// The commands run one after the other, because tests that start clusters disturb each other.
-fn costs_in(sources: &Path, name: &str) -> Result<Vec<Cost>> {
-    let fetched = cost_of(sources, "fetch")?;
-    ensure!(!fetched.failed, "cannot fetch the dependencies of {name}");
-    let measure = |command: &Allowance| {
-        say(&format!("{name}: cargo {}", command.arguments));
-        cost_of(sources, command.arguments)
-    };
-    COMMANDS.iter().map(measure).collect()
-}
-
-/// A shell knows the processor time of its children on every system.
+/// Runs cargo from an empty target folder. A shell knows the processor time of its children
+/// on every system.
 fn cost_of(sources: &Path, arguments: &str) -> Result<Cost> {
     let target = sources.join("target");
     if target.exists() {
         fs::remove_dir_all(&target)?;
     }
+    say(&format!("cargo {arguments}, in {}", sources.display()));
     let script = format!("cargo {arguments} --locked >&2; code=$?; times; exit $code");
     let mut shell = toolbox::command("sh");
     shell.current_dir(sources).args(["-c", &script]);
