@@ -180,6 +180,12 @@ fn a_file_that_was_cut_or_replaced_is_refused() {
         let descriptors = format!("/proc/{pid}/fdinfo");
         let length = history(3, false).len();
         wait_for("the file to be read", || has_read(&descriptors, length));
+        // That may have been the look at whether it is a pack. Only the follower reads on.
+        let longer = history(4, false);
+        grow(&path, &longer[length..]);
+        wait_for("the rest to be read", || {
+            has_read(&descriptors, longer.len())
+        });
         spoil(&path);
         answer_of(child).exits_with(2).complains(&["h.jsonl", what]);
     }
