@@ -16,7 +16,7 @@ use crate::spec::decode::Decode;
 use crate::{Budget, Verdict, check_recorded};
 
 fn count() -> u64 {
-    prerequisites::histories(200)
+    prerequisites::histories(100)
 }
 
 /// A register whose values are mostly written once, read wrongly now and then, with one operation

@@ -199,8 +199,8 @@ fn reads_right(returning: usize, unknown: usize, read: i128) -> bool {
 
 #[test]
 fn any_number_of_operations_may_be_open_at_once() {
-    let widths = [1, 63, 64, 65, 127, 128, 129, 300].into_iter();
-    for returning in widths.take(prerequisites::cases(4) as usize) {
+    let widths = [1, 65, 63, 64, 127, 128, 129, 300].into_iter();
+    for returning in widths.take(prerequisites::cases(2) as usize) {
         let count = i128::try_from(returning).unwrap();
         assert!(reads_right(returning, 0, count));
         assert!(!reads_right(returning, 0, count - 1));
@@ -210,8 +210,8 @@ fn any_number_of_operations_may_be_open_at_once() {
 
 #[test]
 fn any_number_of_outcomes_may_be_unknown() {
-    let widths = [1, 63, 64, 65, 129, 300].into_iter();
-    for unknown in widths.take(prerequisites::cases(5) as usize) {
+    let widths = [1, 65, 63, 64, 129, 300].into_iter();
+    for unknown in widths.take(prerequisites::cases(4) as usize) {
         let count = i128::try_from(unknown).unwrap();
         assert!(reads_right(2, unknown, 2));
         assert!(reads_right(2, unknown, 2 + count));

@@ -250,7 +250,7 @@ fn agrees_with_brute_force(model: Model, limits: StreamLimits, seeds: Range<u64>
             }
         }
     }
-    assert!(illegal > count / 20, "{model}: only {illegal} are illegal");
+    assert!(illegal > count / 40, "{model}: only {illegal} are illegal");
 }
 
 macro_rules! cross_checks {

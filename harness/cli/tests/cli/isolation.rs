@@ -32,21 +32,6 @@ fn a_mix_with_deletes_passes_a_correct_raft_and_finds_a_bug() {
 }
 
 #[test]
-fn each_planted_bug_breaks_strict_serializability_and_keeps_a_weaker_level() {
-    for (bug, anomaly, kept) in [
-        ("txn-read-outside-snapshot", "g-single", "read-committed"),
-        ("txn-lost-update", "lost update", "read-committed"),
-        ("txn-write-skew", "write skew", "snapshot-isolation"),
-        ("txn-stale-read", "g-single-", "serializable"),
-    ] {
-        let options = format!("--time 5s --bug {bug}");
-        let said = simulated(&options).exits_with(1).stdout;
-        assert!(said.to_lowercase().contains(anomaly), "{said}");
-        simulated(&format!("{options} --level {kept}")).exits_with(0);
-    }
-}
-
-#[test]
 fn each_special_workload_finds_its_bug_without_faults() {
     for (workload, bug) in [
         ("bank", "txn-lost-update"),
@@ -83,4 +68,24 @@ fn real_servers_commit_transactions_and_show_a_planted_bug() {
     // A single node holds no elections, however busy the machine is.
     run("--nodes 1 --time 1s --workload txn").exits_with(0);
     run("--nodes 3 --bug txn-lost-update").exits_with(1);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn each_planted_bug_breaks_strict_serializability_and_keeps_a_weaker_level() {
+        for (bug, anomaly, kept) in [
+            ("txn-read-outside-snapshot", "g-single", "read-committed"),
+            ("txn-lost-update", "lost update", "read-committed"),
+            ("txn-write-skew", "write skew", "snapshot-isolation"),
+            ("txn-stale-read", "g-single-", "serializable"),
+        ] {
+            let options = format!("--time 5s --bug {bug}");
+            let said = simulated(&options).exits_with(1).stdout;
+            assert!(said.to_lowercase().contains(anomaly), "{said}");
+            simulated(&format!("{options} --level {kept}")).exits_with(0);
+        }
+    }
 }

@@ -10,36 +10,6 @@ const SHORT: &str = "run --lab sim --target raft --time 1s --rate 30 --nemesis n
 const VIOLATION: &str = "run --lab sim --bug local-reads --time 2s --seed 1";
 
 #[test]
-fn a_violation_keeps_the_data_and_names_the_report_and_a_command_that_shows_it_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
-    let answer = typed(
-        folder,
-        "run --bug local-reads --nodes 3 --time 15s --seed 1",
-    )
-    .exits_with(1);
-    assert!(
-        fs::read_dir(folder.join("runs/latest/nodes/n1/data"))
-            .unwrap()
-            .count()
-            > 0
-    );
-    let mut last = answer.stdout.lines().rev();
-    let again = last
-        .next()
-        .unwrap()
-        .strip_prefix("  again      testimony ")
-        .unwrap();
-    let report = last.next().unwrap().strip_prefix("  report     ").unwrap();
-    assert!(
-        again.starts_with("replay runs/2") && again.ends_with("--until-violation 5"),
-        "{again}"
-    );
-    typed(folder, &format!("{again} --out-limit 1B")).exits_with(1);
-    assert!(folder.join(report).is_file(), "what is replayed stays");
-}
-
-#[test]
 fn a_pass_keeps_the_data_only_on_demand() {
     let folder = tempfile::tempdir().unwrap();
     for (option, is_kept) in [("", false), ("--keep-data", true)] {
@@ -153,4 +123,39 @@ fn the_report_is_opened_on_demand_and_a_missing_browser_costs_nothing() {
     open(VIOLATION, "./browser");
     wait_for("the browser", || folder.join("opened.html").exists());
     open("report runs/latest", "./none").complains(&["./none did not open", "report.html"]);
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_violation_keeps_the_data_and_names_the_report_and_a_command_that_shows_it_again() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path();
+        let answer = typed(
+            folder,
+            "run --bug local-reads --nodes 3 --time 15s --seed 1",
+        )
+        .exits_with(1);
+        assert!(
+            fs::read_dir(folder.join("runs/latest/nodes/n1/data"))
+                .unwrap()
+                .count()
+                > 0
+        );
+        let mut last = answer.stdout.lines().rev();
+        let again = last
+            .next()
+            .unwrap()
+            .strip_prefix("  again      testimony ")
+            .unwrap();
+        let report = last.next().unwrap().strip_prefix("  report     ").unwrap();
+        assert!(
+            again.starts_with("replay runs/2") && again.ends_with("--until-violation 5"),
+            "{again}"
+        );
+        typed(folder, &format!("{again} --out-limit 1B")).exits_with(1);
+        assert!(folder.join(report).is_file(), "what is replayed stays");
+    }
 }

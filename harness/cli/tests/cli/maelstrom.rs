@@ -31,15 +31,6 @@ fn a_service_that_is_only_sequentially_consistent_is_found() {
     run(folder.path(), &[], &["./proxy.py", "seq-kv"]).exits_with(1);
 }
 
-#[test]
-fn a_node_that_forgets_what_it_answered_is_found_when_it_is_killed() {
-    let Some(folder) = example("maelstrom") else {
-        return;
-    };
-    let options = ["--nemesis", "kill-all"];
-    run(folder.path(), &options, &["./forward.py"]).exits_with(1);
-}
-
 /// Two nodes log every request, and stumble over the twentieth.
 const STUMBLING: &str = r#"#!/usr/bin/env python3
 import sys
@@ -231,5 +222,14 @@ mod slow {
         };
         let options = ["--nemesis", "kill-one,rolling-restart,halves"];
         run(folder.path(), &options, &["./proxy.py"]).exits_with(0);
+    }
+
+    #[test]
+    fn a_node_that_forgets_what_it_answered_is_found_when_it_is_killed() {
+        let Some(folder) = example("maelstrom") else {
+            return;
+        };
+        let options = ["--nemesis", "kill-all"];
+        run(folder.path(), &options, &["./forward.py"]).exits_with(1);
     }
 }

@@ -44,36 +44,6 @@ fn the_tcp_recipe_passes_and_its_mistake_is_found_again_from_its_plan() {
 }
 
 #[test]
-fn a_program_that_dies_hangs_or_breaks_the_protocol_gets_no_verdict() {
-    let cases = [
-        ("die", "exit code 1; the end of its stderr: out of luck"),
-        ("chatter", "broke the protocol in line 13 of"),
-        ("twice", "id 1 already has an answer"),
-        ("hang", "the client program hangs"),
-    ];
-    each(&cases, |folder, flaw, words| {
-        change(
-            folder,
-            SCENARIO,
-            "client.py\"\nleader = true",
-            &format!("liar.py {flaw}\""),
-        );
-        change(
-            folder,
-            SCENARIO,
-            "nodes = 3",
-            "nodes = 1\nrecovery = '1s'\nfinal_reads = '1s'",
-        );
-        let run = "run --time 3s --nemesis none --seed 1 --to-the-end --require-recovery 1s";
-        for line in [run, "check runs/latest", "report runs/latest"] {
-            typed(folder, line)
-                .exits_with(4)
-                .complains(&[words, "no verdict"]);
-        }
-    });
-}
-
-#[test]
 fn the_check_names_each_usual_lie_and_passes_an_honest_program() {
     let cases = [
         ("none", "PASS"),
@@ -161,6 +131,36 @@ mod slow {
             } else {
                 "VIOLATION"
             }]);
+        });
+    }
+
+    #[test]
+    fn a_program_that_dies_hangs_or_breaks_the_protocol_gets_no_verdict() {
+        let cases = [
+            ("die", "exit code 1; the end of its stderr: out of luck"),
+            ("chatter", "broke the protocol in line 13 of"),
+            ("twice", "id 1 already has an answer"),
+            ("hang", "the client program hangs"),
+        ];
+        each(&cases, |folder, flaw, words| {
+            change(
+                folder,
+                SCENARIO,
+                "client.py\"\nleader = true",
+                &format!("liar.py {flaw}\""),
+            );
+            change(
+                folder,
+                SCENARIO,
+                "nodes = 3",
+                "nodes = 1\nrecovery = '1s'\nfinal_reads = '1s'",
+            );
+            let run = "run --time 3s --nemesis none --seed 1 --to-the-end --require-recovery 1s";
+            for line in [run, "check runs/latest", "report runs/latest"] {
+                typed(folder, line)
+                    .exits_with(4)
+                    .complains(&[words, "no verdict"]);
+            }
         });
     }
 }
