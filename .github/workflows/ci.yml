@@ -26,6 +26,14 @@ jobs:
           tool: cargo-semver-checks@0.51.0
       - run: .ci/run
       - run: ci/release/try git
+  # The build of a release takes a quarter of an hour, for which .ci/run has no room.
+  archive-and-wheel:
+    runs-on: ubuntu-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - run: ci/release/build x86_64-unknown-linux-gnu
+      - run: ci/release/try archive wheel
   container:
     strategy:
       matrix:
