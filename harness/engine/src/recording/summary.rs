@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use testimony_history::{Function, Value};
 
 use crate::fault::FaultKind;
+use crate::plan::Plan;
 use crate::units::span;
 
 mod commits;
@@ -233,6 +234,12 @@ impl RunSummary {
     /// Why the run tested too little to mean anything; empty if it tested enough. A run with a
     /// shortcoming is broken unless something worse was found.
     pub fn shortcomings(&self) -> Vec<Shortcoming> {
-        shortcoming::of(self)
+        shortcoming::of(self, None)
+    }
+
+    /// The same for a run of `plan`. If the plan lists its calls, the run is judged by those calls,
+    /// however few they are.
+    pub fn shortcomings_of(&self, plan: &Plan) -> Vec<Shortcoming> {
+        shortcoming::of(self, Some(plan))
     }
 }

@@ -164,7 +164,7 @@ impl<'a> Report<'a> {
         let Some(run) = &self.run else {
             return self.untested_file();
         };
-        let shortcoming = || Some(run.summary.shortcomings().first()?.to_string());
+        let shortcoming = || Some(run.shortcomings().first()?.to_string());
         run.spoilers().next().or_else(shortcoming)
     }
 

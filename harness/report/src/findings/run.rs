@@ -100,7 +100,7 @@ impl Report<'_> {
         }
         // A run that its first violation ended early does not have to be complete.
         if run.stopped_early.is_none() && !is_explained {
-            said.extend(run.summary.shortcomings().iter().map(|it| format!("{it}.")));
+            said.extend(run.shortcomings().iter().map(|it| format!("{it}.")));
         }
         Vec::from_iter(
             said.iter()
@@ -257,9 +257,14 @@ impl<'a> RunFacts<'a> {
         self.deaths.iter().chain(doubts).cloned()
     }
 
+    /// Why its summary says that it tested too little.
+    pub(crate) fn shortcomings(&self) -> Vec<Shortcoming> {
+        self.summary.shortcomings_of(self.plan)
+    }
+
     /// Whether a person ended it early, and nothing else is wrong with it.
     fn lacks_its_end_only(&self) -> bool {
-        let shortcomings = self.summary.shortcomings();
+        let shortcomings = self.shortcomings();
         self.spoilers().next().is_none()
             && matches!(shortcomings[..], [Shortcoming::Interrupted { .. }])
     }

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::{Recovery, RunSummary, Trouble, commits};
+use crate::plan::{Plan, Script};
 use crate::units::number::counted;
 use crate::units::span;
 
@@ -11,6 +12,8 @@ use crate::units::span;
 const ENOUGH_PER_SECOND: u64 = 10;
 /// Operations that even the shortest run must complete.
 const COMPLETED_MIN: u64 = 10;
+/// One in so many of the calls that a plan lists or allows for must complete.
+const COMPLETED_ONE_IN: u64 = 10;
 /// A function that should have come so often has to have been completed.
 const EXPECTED_MIN: u64 = 20;
 
@@ -109,9 +112,19 @@ pub enum Shortcoming {
         /// Why the first of them did not.
         reason: String,
     },
+    /// Hardly any of the calls that the plan lists was answered.
+    FewListedCompleted {
+        /// How many calls it lists.
+        listed: u64,
+        /// How many were answered.
+        completed: u64,
+        /// How many should have been, at least.
+        needed: u64,
+    },
 }
 
-pub(super) fn of(summary: &RunSummary) -> Vec<Shortcoming> {
+/// `plan` matters only if it lists its calls.
+pub(super) fn of(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming> {
     let gave_up = summary.finished && !summary.interrupted && !summary.reached_faults;
     if gave_up && summary.completed() == 0 {
         // All else that is missing follows from this, and advice about it would lead astray.
@@ -131,7 +144,10 @@ pub(super) fn of(summary: &RunSummary) -> Vec<Shortcoming> {
         });
     }
     found.extend(misread(summary));
-    found.extend(operations(summary));
+    found.extend(match plan.and_then(|it| Some((it, it.script.as_ref()?))) {
+        Some((plan, script)) => listed_operations(summary, plan, script),
+        None => operations(summary),
+    });
     found.extend(faults(summary));
     found.extend(end(summary));
     found
@@ -182,13 +198,41 @@ fn operations(summary: &RunSummary) -> Vec<Shortcoming> {
     if cas >= EXPECTED_MIN && summary.cas_swapped == 0 {
         found.push(Shortcoming::NoCasSwapped { completed: cas });
     }
+    if summary.reached_faults && summary.completed_during_faults == 0 {
+        found.push(Shortcoming::NothingDuringFaults);
+    }
     found
+}
+
+/// A plan that lists its calls is judged by those calls. A shrunk plan has two or three, and a
+/// correct system may well refuse the one that showed the bug, such as a read from a cut-off node.
+fn listed_operations(summary: &RunSummary, plan: &Plan, script: &Script) -> Vec<Shortcoming> {
+    let listed = script.calls.len() as u64;
+    // A crash may need faults alone. A plan with neither calls nor faults tests nothing.
+    let least = u64::from(plan.injections.is_empty());
+    let share = listed.div_ceil(COMPLETED_ONE_IN).max(least);
+    let (completed, needed) = (summary.completed(), share.min(completed_needed(summary)));
+    if completed < needed {
+        return vec![Shortcoming::FewListedCompleted {
+            listed,
+            completed,
+            needed,
+        }];
+    }
+    let rows = summary.operations.iter();
+    rows.filter(|(_, counts)| counts.invoked >= EXPECTED_MIN && counts.completed == 0)
+        .filter(|(function, _)| !is_misread(summary, function))
+        .map(|(function, counts)| Shortcoming::FunctionMissing {
+            function: function.clone(),
+            expected: counts.invoked,
+        })
+        .collect()
 }
 
 fn completed_needed(summary: &RunSummary) -> u64 {
     let enough = summary.worked.as_secs().saturating_mul(ENOUGH_PER_SECOND);
     enough
-        .min(summary.operations_planned / 10)
+        .min(summary.operations_planned / COMPLETED_ONE_IN)
         .max(COMPLETED_MIN)
 }
 
@@ -217,9 +261,6 @@ fn missing_functions(summary: &RunSummary, completed: u64) -> Vec<Shortcoming> {
 fn faults(summary: &RunSummary) -> Vec<Shortcoming> {
     let all = summary.all_injections();
     let mut found = Vec::new();
-    if summary.reached_faults && summary.completed_during_faults == 0 {
-        found.push(Shortcoming::NothingDuringFaults);
-    }
     let troubles = summary.troubles.iter();
     let late = Vec::from_iter(troubles.filter(|it| it.trouble == Trouble::OutOfTime));
     let count = late.len() as u64;
@@ -296,6 +337,11 @@ impl fmt::Display for Shortcoming {
                  run more --time or --clients, or check the nodes' output for errors",
                 were(*completed, "operation")
             ),
+            Shortcoming::FewListedCompleted {
+                listed,
+                completed,
+                needed,
+            } => f.write_str(&few_listed(*listed, *completed, *needed)),
             Shortcoming::FunctionMissing { function, expected } => write!(
                 f,
                 "no `{function}` completed, about {expected} were expected: check the errors in \
@@ -331,8 +377,8 @@ impl fmt::Display for Shortcoming {
     }
 }
 
-const UNFINISHED: &str = "the run did not finish, so its final reads are missing: run it again without interrupting it \
-     twice, or check the nodes' output for errors";
+const UNFINISHED: &str = "the run did not finish, so its final reads are missing: run it again without \
+     interrupting it, or check the nodes' output for errors";
 
 const NOTHING_DURING_FAULTS: &str = "no operation completed while faults were active: use milder \
      faults (--nemesis), longer gaps between them, or a longer --time";
@@ -375,6 +421,18 @@ fn unread(keys: u64, missing: &[String]) -> String {
         missing.len(),
         counted(keys, "key"),
         some(missing)
+    )
+}
+
+fn few_listed(listed: u64, completed: u64, needed: u64) -> String {
+    if listed == 0 {
+        return "the plan lists neither a call nor a fault: add some, or remove [script]"
+            .to_owned();
+    }
+    format!(
+        "{completed} of the {} that the plan lists completed, and at least {needed} must: check \
+         their errors in history.jsonl, and the nodes' output",
+        counted(listed, "call")
     )
 }
 
