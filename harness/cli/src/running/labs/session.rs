@@ -8,17 +8,21 @@ use testimony_engine::scenario::Setup;
 use testimony_engine::{Plan, RunSpec, RunSummary};
 use testimony_lab::{Ended, LabError, LabOptions, Launcher};
 use tokio::runtime::{Builder, Runtime};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc::unbounded_channel;
 
 use crate::files::run_folder::{self, RunEnd};
 use crate::running::progress::Display;
 use crate::running::stop_on_violation::{Interrupter, StopOnViolation};
 use crate::shell::failure::Failure;
+use crate::shell::interrupts::Signals;
 use crate::shell::terminal;
 
 /// How long a cluster that already runs may take to answer.
 const EXTERNAL_DEADLINE: Duration = Duration::from_secs(30);
+
+/// What a single run says of an interrupt.
+pub(crate) const HEALING: &str =
+    "interrupted: healing and reading every key; press Ctrl-C again to stop at once";
 
 /// How many threads a lab's runtime has.
 #[derive(Clone, Copy)]
@@ -116,28 +120,15 @@ pub(crate) fn run(
     })
 }
 
-/// The first Ctrl-C ends the run early, with heal and final reads; the second at once. So do the
-/// signals of `timeout`, of a job that is cancelled and of a terminal that is closed: a cluster of
-/// the user's own would stay broken else.
-pub(crate) async fn forward_interrupts(interrupter: Interrupter) {
-    let signals = [
-        SignalKind::interrupt(),
-        SignalKind::terminate(),
-        SignalKind::hangup(),
-    ];
-    let [Ok(mut interrupts), Ok(mut ends), Ok(mut hangups)] = signals.map(signal) else {
+/// The first interrupt ends the run early, with heal and final reads; the second at once. The run's
+/// own runtime listens, because a further thread would change the runs of the virtual lab.
+async fn forward_interrupts(interrupter: Interrupter) {
+    let Ok(mut signals) = Signals::new(true) else {
         return;
     };
     loop {
-        tokio::select! {
-            _ = interrupts.recv() => {}
-            _ = ends.recv() => {}
-            _ = hangups.recv() => {}
-        }
-        terminal::tell(
-            "interrupted: healing and reading every key; press Ctrl-C again to stop at \
-            once",
-        );
+        signals.next().await;
+        terminal::tell(HEALING);
         if !interrupter.interrupt() {
             return;
         }
