@@ -26,6 +26,7 @@ use crate::judge::rate::Rate;
 use crate::running::runner::Runner;
 use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
+use crate::shell::interrupts::{self, Second};
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::terminal;
 
@@ -56,8 +57,10 @@ pub(crate) enum Goal {
     Rate(Rate),
     /// So many runs have passed, or one is red.
     Passes(u64),
-    /// So many runs have passed, or one shows the finding. Other findings test nothing.
-    Absence(u64),
+    /// The passes show that this rate has fallen, or a run is red.
+    Fix(Rate),
+    /// The same, but a run with another finding tests nothing.
+    Absence(Rate),
 }
 
 /// What the runs came to.
@@ -79,6 +82,8 @@ impl Repetition<'_> {
     /// # Errors
     /// If too many runs test nothing, or the user has to change something.
     pub(crate) fn until(&self, goal: Goal) -> Result<Repeated, Failure> {
+        // Even a single run has a process of its own, which this one has to outlive.
+        interrupts::listen(Second::IsCounted);
         fs::create_dir_all(self.out)?;
         let scratch = tempfile::tempdir_in(self.out)?;
         let spec = RunSpec::try_from(self.plan).map_err(Failure::usage)?;
@@ -99,7 +104,9 @@ impl Repetition<'_> {
             let sweep = Sweep {
                 seeds: Seeds {
                     first: self.first + repeated.made,
-                    count: goal.passes().map(|it| it - repeated.rate.runs),
+                    count: repeated
+                        .passes_wanted(goal)
+                        .map(|it| it - repeated.rate.runs),
                     interleavings: None,
                     shard: None,
                 },
@@ -152,7 +159,7 @@ impl Repetition<'_> {
         let Some(folder) = run.folder().map(Path::new) else {
             return Ok(());
         };
-        if !is_red || is_hidden || goal.passes().is_none() || repeated.red.is_some() {
+        if !is_red || is_hidden || matches!(goal, Goal::Rate(_)) || repeated.red.is_some() {
             return disk::remove(folder);
         }
         let kept = RunFolder::open(folder)?.move_into(self.out)?;
@@ -163,19 +170,27 @@ impl Repetition<'_> {
     }
 }
 
-impl Goal {
-    fn passes(self) -> Option<u64> {
-        match self {
-            Goal::Rate(_) => None,
-            Goal::Passes(passes) | Goal::Absence(passes) => Some(passes),
-        }
-    }
-}
-
 impl Repeated {
-    /// Whether so many runs have passed, and none was red.
-    pub(crate) fn has_passed(&self, passes: u64) -> bool {
-        self.red.is_none() && self.rate.runs >= passes
+    /// How many passes show that the rate `was` has fallen. `None` if the runs that tested nothing
+    /// could hide it.
+    pub(crate) fn passes_needed(&self, was: Rate) -> Option<u64> {
+        was.passes_needed_beside(self.untested.0)
+    }
+
+    /// Whether the runs show that the rate `was` has fallen.
+    pub(crate) fn has_fallen_from(&self, was: Rate) -> bool {
+        let needed = self.passes_needed(was);
+        self.red.is_none() && needed.is_some_and(|it| self.rate.runs >= it)
+    }
+
+    /// After how many passes the goal is reached. If no number of them is a proof, the usual ones
+    /// are still made, since one of those runs may be red.
+    fn passes_wanted(&self, goal: Goal) -> Option<u64> {
+        match goal {
+            Goal::Rate(_) => None,
+            Goal::Passes(passes) => Some(passes),
+            Goal::Fix(was) | Goal::Absence(was) => self.passes_needed(was).or(was.passes_needed()),
+        }
     }
 
     /// A line about the runs that did not count, if there were any.
@@ -183,14 +198,14 @@ impl Repeated {
         match &self.untested {
             (0, _) => String::new(),
             (count, why) => format!(
-                "  {count} of {} could not show the finding, and did not count: {why}\n",
+                "  {count} of {} tested nothing, and may have hidden the finding: {why}\n",
                 counted(self.made, "run")
             ),
         }
     }
 
     fn is_over(&self, goal: Goal) -> bool {
-        let is_reached = match goal.passes() {
+        let is_reached = match self.passes_wanted(goal) {
             Some(passes) => self.rate.runs >= passes || self.red.is_some(),
             None => self.rate.is_known(),
         };

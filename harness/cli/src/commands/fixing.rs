@@ -4,4 +4,5 @@ pub(crate) mod bisect;
 pub(crate) mod confirm;
 pub(crate) mod keep;
 pub(crate) mod pack;
+mod rates;
 mod red_run;

@@ -10,6 +10,10 @@ const HITS_ENOUGH: u64 = 10;
 const TAIL: f64 = 0.025;
 /// The chance that a finding which is still there is called fixed.
 const DOUBT: f64 = 0.01;
+/// Runs that test nothing can raise the passes that a fix needs to this many times as many...
+const STRETCH_MAX: u64 = 5;
+/// ...or to this number, if that is more.
+const STRETCHED_PASSES: u64 = 50;
 
 /// So many runs of a plan were judged, and so many of them showed the finding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -37,6 +41,27 @@ impl Rate {
     /// interval. `None` if the finding never showed.
     pub(crate) fn passes_needed(self) -> Option<u64> {
         (self.hits > 0).then(|| runs_to_see(self.interval()[0], DOUBT))
+    }
+
+    /// The passes that are needed beside so many runs that tested nothing. Each of those may have
+    /// hidden the finding, so all of them count as hits. `None` if they alone could hold the rate.
+    pub(crate) fn passes_needed_beside(self, dropped: u64) -> Option<u64> {
+        let (least, rate) = (self.passes_needed()?, self.interval()[0]);
+        if dropped == 0 {
+            return Some(least);
+        }
+        // Every further dropped run brings a further chance to be lucky, so each gets less doubt.
+        let doubt = DOUBT / (10 * dropped * dropped) as f64;
+        let is_enough = |passes| chance_of_fewer(dropped + 1, passes + dropped, rate) <= doubt;
+        let most = least.saturating_mul(STRETCH_MAX).max(STRETCHED_PASSES);
+        let (mut few, mut enough) = (least, most);
+        while few + 1 < enough {
+            match few.midpoint(enough) {
+                passes if is_enough(passes) => enough = passes,
+                passes => few = passes,
+            }
+        }
+        is_enough(enough).then_some(enough)
     }
 
     /// How many runs show the finding in 19 of 20 cases, if its rate is as measured.
@@ -132,6 +157,37 @@ mod tests {
             assert!(luck(passes) <= DOUBT && luck(passes - 1.0) > DOUBT);
         }
         assert_eq!(Rate { hits: 0, runs: 9 }.passes_needed(), None);
+    }
+
+    /// The chance of `FIXED` if the rate is at its lower end, and every hit breaks its run.
+    fn chance_of_a_false_fix(was: Rate) -> f64 {
+        let (rate, mut fixed) = (was.interval()[0], 0.0);
+        // The chances of reaching each number of passes with so many dropped runs.
+        let mut reached = vec![1.0];
+        for needed in (0..).map_while(|dropped| was.passes_needed_beside(dropped)) {
+            reached.resize(usize::try_from(needed).unwrap(), 0.0);
+            let mut passed = 0.0;
+            for chance in &mut reached {
+                (*chance, passed) = ((*chance + passed) * rate, (*chance + passed) * (1.0 - rate));
+            }
+            fixed += passed;
+        }
+        fixed
+    }
+
+    #[test]
+    fn a_finding_that_now_breaks_its_runs_is_hardly_ever_called_fixed() {
+        for (hits, runs) in [(10, 10), (40, 40), (10, 20), (10, 60), (10, 500)] {
+            let chance = chance_of_a_false_fix(Rate { hits, runs });
+            assert!(0.0 < chance && chance < 1.1 * DOUBT, "{runs}: {chance}");
+        }
+    }
+
+    #[test]
+    fn a_dropped_run_costs_further_passes_and_many_allow_no_proof() {
+        let was = Rate { hits: 10, runs: 60 };
+        let needed = [0, 1, 7].map(|dropped| was.passes_needed_beside(dropped));
+        assert_eq!(needed, [Some(54), Some(107), None]);
     }
 
     #[test]

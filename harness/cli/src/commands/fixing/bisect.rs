@@ -11,6 +11,7 @@ use testimony_report::RunOutcome;
 
 use super::red_run::RedRun;
 use crate::campaign::repetition::{Goal, Repetition};
+use crate::judge::rate::Rate;
 use crate::running::planning;
 use crate::shell::args::BisectArguments;
 use crate::shell::failure::Failure;
@@ -31,7 +32,7 @@ struct Bisection<'a> {
     arguments: &'a BisectArguments,
     red: &'a RedRun,
     plan: Plan,
-    passes: u64,
+    rate: Rate,
     tree: WorkTree,
 }
 
@@ -39,14 +40,16 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
     let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
     // The work tree has to be removed after a Ctrl-C, too.
     interrupts::listen(Second::IsCounted);
+    let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
+    let rate = red.rate_to_beat(&plan)?;
     let bisection = Bisection {
-        plan: planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?,
-        passes: red.passes_needed()?,
+        plan,
+        rate,
         tree: WorkTree::new(&arguments.range).map_err(Failure::usage)?,
         red: &red,
         arguments,
     };
-    let (rate, passes) = (red.measured.rate, bisection.passes);
+    let passes = rate.passes_needed().unwrap_or_default();
     terminal::progress(&format!(
         "the rate is {rate}, so a good commit needs {passes} passes"
     ));
@@ -75,7 +78,6 @@ impl Bisection<'_> {
             (&self.tree.good, CommitVerdict::Good),
         ];
         for (commit, expected) in ends {
-            self.tree.check_out(commit).map_err(Failure::Broken)?;
             let (why, hint) = match self.judge(commit)? {
                 verdict if verdict == expected => continue,
                 CommitVerdict::Good => (
@@ -106,7 +108,7 @@ impl Bisection<'_> {
             if suspects.iter().all(|it| judged.contains(it)) {
                 return Ok(suspects);
             }
-            let commit = self.tree.head().map_err(Failure::Broken)?;
+            let commit = self.tree.candidate().map_err(Failure::Broken)?;
             if !judged.insert(commit.clone()) {
                 let commit = self.tree.describe(&commit);
                 return Err(Failure::Broken(anyhow!(
@@ -118,12 +120,13 @@ impl Bisection<'_> {
                 CommitVerdict::Bad => "bad",
                 CommitVerdict::Skipped(_) => "skip",
             };
-            self.tree.mark(word).map_err(Failure::Broken)?;
+            self.tree.mark(&commit, word);
         }
     }
 
-    /// Builds and tests the commit that is checked out.
+    /// Checks a commit out, builds it and tests it.
     fn judge(&self, commit: &str) -> Result<CommitVerdict, Failure> {
+        self.tree.check_out(commit).map_err(Failure::Broken)?;
         let commit = self.tree.describe(commit);
         terminal::progress(&format!("testing {commit}"));
         let (verdict, counts) = match self.tree.build(&self.arguments.build) {
@@ -150,13 +153,16 @@ impl Bisection<'_> {
             out: scratch.path(),
             ..self.red.repetition(&self.plan, &self.arguments.repeating)
         };
-        Ok(match repetition.until(Goal::Absence(self.passes)) {
+        Ok(match repetition.until(Goal::Absence(self.rate)) {
             Ok(repeated) => {
                 let counts = format!("{} in {}", repeated.rate.hits, repeated.rate.runs);
                 match repeated.red {
                     Some(_) => (CommitVerdict::Bad, counts),
-                    None if repeated.has_passed(self.passes) => (CommitVerdict::Good, counts),
-                    None => (CommitVerdict::Skipped("interrupted".to_owned()), counts),
+                    None if repeated.has_fallen_from(self.rate) => (CommitVerdict::Good, counts),
+                    None => (
+                        CommitVerdict::Skipped(repeated.remarks().trim().to_owned()),
+                        counts,
+                    ),
                 }
             }
             Err(Failure::Broken(error) | Failure::Usage { error, .. }) => {

@@ -31,9 +31,10 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
         ..red.repetition(&plan, &arguments.repeating)
     };
     terminal::progress(&format!("measuring the rate of: {}", red.what));
-    let repeated = repetition.until(Goal::Rate(red.measured.rate))?;
-    red.store(repeated.rate, repeated.made)?;
-    let (rate, run, mut remarks) = (repeated.rate, red.word(), repeated.remarks());
+    let repeated = repetition.until(Goal::Rate(red.measured(&plan).rate))?;
+    red.store(&plan, repeated.rate, repeated.made)?;
+    let (rate, mut remarks) = (repeated.rate, repeated.remarks());
+    let (run, as_measured) = (red.word(), red.words_for(&plan));
     if let (count, Some(first)) = &repeated.others {
         let runs = counted(*count, "run");
         remarks += &format!("  {runs} had another finding, such as {first}\n");
@@ -42,23 +43,29 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     let Some(passes) = rate.passes_needed() else {
         terminal::verdict(&format!(
             "UNDECIDED  the finding did not come back: {signature}\n  {in_full}\n{remarks}\
-             next: testimony confirm {run} --for 1h\n"
+             next: testimony confirm {as_measured} --for 1h\n"
         ));
         return Ok(RunOutcome::Undecided);
     };
     if !rate.is_known() {
         remarks += "  the same command measures further, and then fewer passes are needed\n";
     }
+    if as_measured != run {
+        remarks +=
+            "  this rate holds only with these options; `keep` writes the plan without them\n";
+    }
     terminal::verdict(&format!(
         "CONFIRMED  {rate}: {signature}\n  {in_full}\n  a fix needs {passes} passes in a \
-         row\n{remarks}next: testimony bisect {run} GOOD..BAD --build CMD, or testimony keep {run}\n"
+         row\n{remarks}next: testimony bisect {as_measured} GOOD..BAD --build CMD, or testimony \
+         keep {run}\n"
     ));
     Ok(RunOutcome::Violation)
 }
 
 fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
-    let (passes, was, run) = (red.passes_needed()?, red.measured.rate, red.word());
+    let (was, run) = (red.rate_to_beat(&plan)?, red.word());
+    let passes = was.passes_needed().unwrap_or_default();
     terminal::progress(&format!(
         "was {was}, so a fix needs {passes} passes in a row"
     ));
@@ -66,10 +73,10 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
         duration: arguments.duration,
         ..red.repetition(&plan, &arguments.repeating)
     };
-    let repeated = repetition.until(Goal::Passes(passes))?;
+    let repeated = repetition.until(Goal::Fix(was))?;
     let (now, remarks) = (repeated.rate, repeated.remarks());
     let counts = format!("was {was}; {} in {} now", now.hits, now.runs);
-    let again = format!("testimony confirm {run} --fixed");
+    let again = format!("testimony confirm {} --fixed", red.words_for(&plan));
     let (outcome, text) = match &repeated.red {
         Some(found) if found.report().signature().as_ref() == Some(&red.signature) => (
             RunOutcome::Violation,
@@ -88,7 +95,7 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
                 testimony_lab::quoted(&other.folder().display().to_string())
             ),
         ),
-        None if repeated.has_passed(passes) => (
+        None if repeated.has_fallen_from(was) => (
             RunOutcome::Pass,
             format!(
                 "FIXED  {counts}\n  with 99 % confidence the rate has fallen below {:.2} %, the \
@@ -96,10 +103,17 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
                 100.0 * was.interval()[0]
             ),
         ),
-        None => (
-            RunOutcome::Undecided,
-            format!("UNDECIDED  {counts}, but a fix needs {passes} passes\n{remarks}next: {again}"),
-        ),
+        None => {
+            let (why, next) = match repeated.passes_needed(was) {
+                Some(passes) => (format!("a fix needs {passes} passes"), again),
+                None => (
+                    "the runs that tested nothing could hold the old rate".to_owned(),
+                    format!("remove what broke those runs, and then {again}"),
+                ),
+            };
+            let text = format!("UNDECIDED  {counts}, but {why}\n{remarks}next: {next}");
+            (RunOutcome::Undecided, text)
+        }
     };
     terminal::verdict(&(text + "\n"));
     Ok(outcome)

@@ -26,7 +26,7 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
         true => RUNS_MAX,
         false => FEW_RUNS,
     };
-    let rate = red.measured.rate;
+    let rate = red.measured(&red.plan).rate;
     let runs = rate.runs_to_see_it().map_or(FEW_RUNS, |it| it.min(most));
     let (path, text) = regressions::file_of(&plan, &red.what, runs);
     fs::create_dir_all(regressions::FOLDER)?;
@@ -49,7 +49,7 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
 /// The run with the smallest plan of this finding. A plan with a measured rate stays as it is,
 /// because the rate would not hold for another.
 fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
-    if red.measured.rate.hits > 0 {
+    if red.measured(&red.plan).rate.hits > 0 {
         return Ok(red);
     }
     let shrink = || {

@@ -1,21 +1,18 @@
 //! A run with a finding, and the rate that its folder keeps.
 
-use std::fs;
 use std::path::Path;
 
-use anyhow::{Context, anyhow, ensure};
-use serde::{Deserialize, Serialize};
+use anyhow::anyhow;
 use testimony_engine::Plan;
 use testimony_report::RunOutcome;
 
+use super::rates::{Measured, Rates, Settings};
 use crate::campaign::repetition::Repetition;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::judge::rate::Rate;
 use crate::shell::args::{Limits, Repeating};
 use crate::shell::failure::Failure;
-
-const FILE: &str = "rate.json";
 
 /// A run with a finding.
 pub(super) struct RedRun {
@@ -25,19 +22,7 @@ pub(super) struct RedRun {
     pub(super) signature: String,
     /// The finding as this run had it.
     pub(super) what: String,
-    pub(super) measured: Measured,
-}
-
-/// The contents of `rate.json`.
-#[derive(Default, Serialize, Deserialize)]
-pub(super) struct Measured {
-    #[serde(flatten)]
-    pub(super) rate: Rate,
-    /// How many runs were made, so that a later measurement makes other ones.
-    pub(super) made: u64,
-    /// Only for other readers of the file.
-    #[serde(skip_deserializing)]
-    interval: [f64; 2],
+    rates: Rates,
 }
 
 impl RedRun {
@@ -55,7 +40,7 @@ impl RedRun {
         };
         Ok(RedRun {
             plan: judged.plan().clone(),
-            measured: read(&folder.file(FILE)).map_err(Failure::usage)?,
+            rates: Rates::of(&folder).map_err(Failure::usage)?,
             signature,
             what,
             folder,
@@ -67,17 +52,35 @@ impl RedRun {
         testimony_lab::quoted(&self.folder.path().display().to_string())
     }
 
-    /// How many passes show that the finding is gone.
-    pub(super) fn passes_needed(&self) -> Result<u64, Failure> {
-        self.measured.rate.passes_needed().ok_or_else(|| {
-            let why =
-                anyhow!("the finding's rate is unknown, so no number of passes says anything");
-            let hint = format!(
-                "run `testimony confirm {}` on code that has the bug",
-                self.word()
-            );
-            Failure::usage_with_hint(why, Some(&hint))
+    /// What has been measured of this run's plan, with the variables and the program of `plan`.
+    pub(super) fn measured(&self, plan: &Plan) -> Measured {
+        self.rates.with(&self.settings(plan))
+    }
+
+    /// The rate that runs of `plan` have to fall below: its own, or else that of the run as it was.
+    /// A rate under any third settings says nothing about either.
+    pub(super) fn rate_to_beat(&self, plan: &Plan) -> Result<Rate, Failure> {
+        let rates = [plan, &self.plan].map(|plan| self.measured(plan).rate);
+        rates.into_iter().find(|it| it.hits > 0).ok_or_else(|| {
+            let mut why =
+                "the finding's rate is unknown, so no number of passes says anything".to_owned();
+            let run = self.word();
+            let mut hint = format!("run `testimony confirm {run}` on code that has the bug");
+            if let Some(other) = self.rates.other_settings_with_hits() {
+                why += &format!("; it was measured only with{}", other.options());
+                hint += ", or give those options here too";
+            }
+            Failure::usage_with_hint(anyhow!(why), Some(&hint))
         })
+    }
+
+    /// The run's folder and the options that make `plan` of its plan, as words of a command.
+    pub(super) fn words_for(&self, plan: &Plan) -> String {
+        self.word() + &self.settings(plan).options()
+    }
+
+    fn settings(&self, plan: &Plan) -> Settings {
+        Settings::changed(&self.plan, plan)
     }
 
     /// Repeats `plan` on the present code, from the first run on that this folder has not counted.
@@ -87,7 +90,7 @@ impl RedRun {
             finding: Some(&self.signature),
             earlier: None,
             // The recorded run was chosen for being red, so it says nothing about the rate.
-            first: 1 + self.measured.made,
+            first: 1 + self.measured(plan).made,
             jobs: how.jobs,
             duration: None,
             limits: &how.limits,
@@ -95,35 +98,10 @@ impl RedRun {
         }
     }
 
-    /// Stores the rate after so many further runs.
-    pub(super) fn store(&mut self, rate: Rate, made: u64) -> Result<(), Failure> {
-        self.measured = Measured {
-            rate,
-            made: self.measured.made + made,
-            interval: rate.interval(),
-        };
-        let json = serde_json::to_vec_pretty(&self.measured).map_err(std::io::Error::from)?;
-        self.folder.replace(FILE, &json)
+    /// Stores the rate of `plan` after so many further runs.
+    pub(super) fn store(&mut self, plan: &Plan, rate: Rate, made: u64) -> Result<(), Failure> {
+        let measured = Measured::new(rate, self.measured(plan).made + made);
+        self.rates.set(self.settings(plan), measured);
+        self.rates.write(&self.folder)
     }
-}
-
-fn read(file: &Path) -> anyhow::Result<Measured> {
-    /// No machine makes more runs, and the interval of a larger count would take long.
-    const RUNS_MAX: u64 = 100_000_000;
-    let Ok(bytes) = fs::read(file) else {
-        return Ok(Measured::default());
-    };
-    let damaged = || {
-        format!(
-            "{} is damaged; delete it, and confirm again",
-            file.display()
-        )
-    };
-    let measured: Measured = serde_json::from_slice(&bytes).with_context(damaged)?;
-    let Rate { hits, runs } = measured.rate;
-    ensure!(
-        hits <= runs && runs.max(measured.made) <= RUNS_MAX,
-        damaged()
-    );
-    Ok(measured)
 }

@@ -71,24 +71,23 @@ impl WorkTree {
         run("sh", &folder, &["-c", &script]).map(drop)
     }
 
-    /// Begins to bisect, and checks out the first commit to test.
+    /// Begins to bisect. Git only names the commits: its own checkout would refuse to overwrite a
+    /// file that a build has made, such as a lock file that a later commit tracks.
     pub(super) fn start(&self) -> Result<()> {
-        self.git(&["reset", "--hard"])?;
-        self.git(&["bisect", "start", &self.bad, &self.good, "--"])
+        let start = ["bisect", "start", "--no-checkout"];
+        self.git(&[&start[..], &[&self.bad, &self.good, "--"]].concat())
             .map(drop)
     }
 
-    /// Tells git that the present commit is `good`, `bad` or one to `skip`.
-    pub(super) fn mark(&self, word: &str) -> Result<()> {
-        // A build may have changed a tracked file, such as a lock file.
-        self.git(&["reset", "--hard"])?;
+    /// Tells git that a commit is `good`, `bad` or one to `skip`.
+    pub(super) fn mark(&self, commit: &str, word: &str) {
         // Git also fails once only skipped commits are left, which `suspects` shows.
-        let _ = self.git(&["bisect", word]);
-        Ok(())
+        let _ = self.git(&["bisect", word, commit]);
     }
 
-    pub(super) fn head(&self) -> Result<String> {
-        self.git(&["rev-parse", "HEAD"])
+    /// The commit that git wants tested next.
+    pub(super) fn candidate(&self) -> Result<String> {
+        self.git(&["rev-parse", "BISECT_HEAD"])
     }
 
     /// The commits that may be the first bad one. The first of them is known to be bad.

@@ -1,0 +1,141 @@
+//! The file `rate.json`: how often a run's plan has shown its finding, and under which settings.
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use anyhow::{Context, ensure};
+use serde::{Deserialize, Serialize};
+use testimony_engine::{Plan, RunSpec};
+use testimony_lab::quoted;
+
+use crate::files::run_folder::RunFolder;
+use crate::judge::rate::Rate;
+use crate::shell::failure::Failure;
+
+const FILE: &str = "rate.json";
+/// No machine makes more runs, and the interval of a larger count would take long.
+const RUNS_MAX: u64 = 100_000_000;
+
+/// The contents of the file. Runs under different settings are never added up.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Rates {
+    /// Of the plan as the run had it.
+    #[serde(flatten)]
+    own: Measured,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    others: Vec<OtherRate>,
+}
+
+#[derive(Serialize, Deserialize)]
+struct OtherRate {
+    settings: Settings,
+    #[serde(flatten)]
+    measured: Measured,
+}
+
+/// What the runs under one choice of settings came to.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(super) struct Measured {
+    #[serde(flatten)]
+    pub(super) rate: Rate,
+    /// How many runs were made, so that a later measurement makes other ones.
+    pub(super) made: u64,
+    /// Only for other readers of the file.
+    #[serde(default)]
+    interval: [f64; 2],
+}
+
+/// What `--set` and `--program` have changed of a run's plan. Secrets are left out.
+#[derive(Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Settings {
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    variables: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    program: Option<String>,
+}
+
+impl Rates {
+    /// Nothing has been measured if the folder has no such file.
+    pub(super) fn of(folder: &RunFolder) -> anyhow::Result<Self> {
+        let file = folder.file(FILE);
+        let Ok(bytes) = fs::read(&file) else {
+            return Ok(Rates::default());
+        };
+        let damaged = || {
+            let file = file.display();
+            format!("{file} is damaged; delete it, and confirm again")
+        };
+        let rates: Rates = serde_json::from_slice(&bytes).with_context(damaged)?;
+        let others = rates.others.iter().map(|it| it.measured);
+        for Measured { rate, made, .. } in others.chain([rates.own]) {
+            let is_possible = rate.hits <= rate.runs && rate.runs.max(made) <= RUNS_MAX;
+            ensure!(is_possible, damaged());
+        }
+        Ok(rates)
+    }
+
+    pub(super) fn write(&self, folder: &RunFolder) -> Result<(), Failure> {
+        let json = serde_json::to_vec_pretty(self).map_err(std::io::Error::from)?;
+        folder.replace(FILE, &json)
+    }
+
+    pub(super) fn with(&self, settings: &Settings) -> Measured {
+        if *settings == Settings::default() {
+            return self.own;
+        }
+        let other = self.others.iter().find(|it| it.settings == *settings);
+        other.map(|it| it.measured).unwrap_or_default()
+    }
+
+    pub(super) fn set(&mut self, settings: Settings, measured: Measured) {
+        if settings == Settings::default() {
+            self.own = measured;
+        } else {
+            self.others.retain(|it| it.settings != settings);
+            self.others.push(OtherRate { settings, measured });
+        }
+    }
+
+    /// The latest settings, other than the run's own, under which the finding has shown.
+    pub(super) fn other_settings_with_hits(&self) -> Option<&Settings> {
+        let other = self.others.iter().rfind(|it| it.measured.rate.hits > 0)?;
+        Some(&other.settings)
+    }
+}
+
+impl Measured {
+    pub(super) fn new(rate: Rate, made: u64) -> Self {
+        Measured {
+            rate,
+            made,
+            interval: rate.interval(),
+        }
+    }
+}
+
+impl Settings {
+    /// Those in which `changed` differs from `own`.
+    pub(super) fn changed(own: &Plan, changed: &Plan) -> Self {
+        let [own, changed] = [own, changed].map(RunSpec::of);
+        let program = |plan: &RunSpec| {
+            let server = &plan.keys().server;
+            let ran = server.ran.as_ref().map(|it| it.path.clone());
+            server.program.clone().or(ran)
+        };
+        let (before, mut variables) = (own.variables(), changed.variables());
+        variables.retain(|name, value| before.get(name) != Some(value));
+        Settings {
+            variables,
+            program: program(&changed).filter(|it| program(&own).as_ref() != Some(it)),
+        }
+    }
+
+    /// The options that make these settings, each after a space.
+    pub(super) fn options(&self) -> String {
+        let pairs = self.variables.iter();
+        let set =
+            pairs.map(|(name, value)| format!(" --set {}", quoted(&format!("{name}={value}"))));
+        let program = self.program.iter();
+        String::from_iter(set.chain(program.map(|it| format!(" --program {}", quoted(it)))))
+    }
+}
