@@ -402,6 +402,9 @@ pub(crate) struct ShrinkArguments {
     /// For a plan: stop after this time. [default: 10m; sim lab: 2m]
     #[arg(long, value_parser = humantime::parse_duration)]
     pub(crate) within: Option<Duration>,
+    /// What is left of the time of a command that shrinks as its last step.
+    #[arg(skip)]
+    pub(crate) time_left: Option<Duration>,
     /// For a plan on real programs: how many tries at a time. [default: one per core in the virtual
     /// lab, or else a core for each node]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
@@ -425,6 +428,7 @@ impl ShrinkArguments {
             plan: true,
             tries: SHRINK_TRIES,
             within: None,
+            time_left: None,
             jobs: None,
             out: out.to_owned(),
             reading: Reading::default(),

@@ -10,14 +10,17 @@ mod tally;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use anyhow::Context;
 use testimony_engine::Plan;
-use testimony_engine::labs::LabKind;
+use testimony_engine::labs::{LabKind, NodeSource};
+use testimony_lab::quoted;
 use testimony_report::RunOutcome;
 
 use crate::campaign::results::Results;
-use crate::commands::clusters::shrink_run;
+use crate::campaign::sweep::Sweep;
+use crate::commands::clusters::shrink_run::{self, Shrunk};
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
@@ -58,14 +61,37 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
         return start_again_in(lab);
     }
     let seconds = results.seconds;
-    let story = keep_findings(&ground, &mut results, &mut tally);
+    let first = keep_findings(&ground, &mut results, &mut tally);
+    // The finding is in a shard's file also if the shard is killed while it shrinks.
     sweep.save(&mut results);
+    let mut next = String::new();
+    if let Some(first) = first {
+        // Shrinking may take minutes, so the finding is told before it.
+        match arguments.json {
+            true => terminal::tell(&format!("the finding is recorded in {}", first.folder)),
+            false => terminal::verdict(&format!("{}\n", first.report)),
+        }
+        let may_shrink = !arguments.no_shrink && !tally.is_interrupted;
+        let shrunk = may_shrink.then(|| shrink(&ground, &sweep, &first.folder));
+        next = match shrunk.flatten() {
+            Some(Shrunk { folder, text }) => {
+                let folder = folder.display().to_string();
+                results.change_run(first.seed, &|found| found.shrunk = Some(folder.clone()));
+                sweep.save(&mut results);
+                if !arguments.json {
+                    terminal::verdict(&format!("{text}\n"));
+                }
+                format!("next: testimony confirm {}\n", quoted(&folder))
+            }
+            None => next_without_shrinking(ground.lab, &first.folder),
+        };
+    }
     // How soon a hunt finds a bug does not include the shrinking.
     results.seconds = seconds;
     terminal::verdict(&match (arguments.json, arguments.shard) {
         (true, Some(_)) => results.to_json(),
         (true, None) => tally.to_json(&results),
-        (false, _) => story + &tally.to_text(&results),
+        (false, _) => tally.to_text(&results) + &next,
     });
     if !ground.names_a_system() {
         terminal::tell(scenario_file::BUNDLED);
@@ -100,9 +126,19 @@ fn start_again_in(lab: LabKind) -> Result<u8, Failure> {
         .map_err(Failure::Broken)
 }
 
-/// Records the smallest run of each cause, and shrinks that of the first. Returns what is to be
-/// shown of that finding.
-fn keep_findings(ground: &Ground<'_>, results: &mut Results, tally: &mut Tally) -> String {
+/// The smallest run of a cause.
+struct KeptFinding {
+    seed: u64,
+    folder: String,
+    report: String,
+}
+
+/// Records the smallest run of each cause, and returns that of the first.
+fn keep_findings(
+    ground: &Ground<'_>,
+    results: &mut Results,
+    tally: &mut Tally,
+) -> Option<KeptFinding> {
     let arguments = ground.arguments;
     let mut runner = Runner {
         announces: false,
@@ -128,25 +164,48 @@ fn keep_findings(ground: &Ground<'_>, results: &mut Results, tally: &mut Tally) 
             results.change_run(seed, &|found| found.folder.clone_from(folder));
         }
     }
-    let Some((seed, folder, report)) = first else {
-        return String::new();
-    };
+    let (seed, folder, report) = first?;
     if let Ok(recorded) = RunFolder::open(folder.as_ref()) {
         recorded.point_latest_here(&arguments.output_args.out);
     }
-    let is_interrupted = tally.is_interrupted || interrupts::count() > 0;
-    if ground.lab.row().repeatable && !arguments.no_shrink && !is_interrupted {
-        terminal::progress(&format!("shrinking {folder}; --no-shrink leaves that out"));
-        let out = &arguments.output_args.out;
-        let shrinking = ShrinkArguments::of(folder.as_ref(), out, &arguments.limits);
-        match shrink_run::shrink(&shrinking) {
-            Ok(shrunk) => {
-                let folder = shrunk.folder.display().to_string();
-                results.change_run(seed, &|found| found.shrunk = Some(folder.clone()));
-                return format!("{report}\n{}\n", shrunk.text);
-            }
-            Err(failure) => terminal::tell(&failure.to_string()),
-        }
+    Some(KeptFinding {
+        seed,
+        folder,
+        report,
+    })
+}
+
+/// Shrinks a run of a repeatable lab, with the hunt's jobs and in what is left of its time.
+fn shrink(ground: &Ground<'_>, sweep: &Sweep<'_>, folder: &str) -> Option<Shrunk> {
+    if !ground.lab.row().repeatable || interrupts::count() > 0 {
+        return None;
     }
-    format!("{report}\n")
+    let spent = Duration::from_secs_f64(sweep.watch.seconds());
+    let time_left = sweep.duration.map(|it| it.saturating_sub(spent));
+    if time_left.is_some_and(|it| it.is_zero()) {
+        terminal::progress("the time of --for is used up, so the finding is not shrunk");
+        return None;
+    }
+    terminal::progress(&format!("shrinking {folder}; --no-shrink leaves that out"));
+    let arguments = ground.arguments;
+    let shrinking = ShrinkArguments {
+        time_left,
+        jobs: arguments.jobs,
+        ..ShrinkArguments::of(folder.as_ref(), sweep.out, &arguments.limits)
+    };
+    let shrunk = shrink_run::shrink(&shrinking);
+    shrunk
+        .inspect_err(|it| terminal::tell(&it.to_string()))
+        .ok()
+}
+
+/// The line that names the next command for a run that was not shrunk.
+fn next_without_shrinking(lab: LabKind, folder: &str) -> String {
+    let command = match lab.row() {
+        // An external cluster keeps its state from one try to the next.
+        lab if lab.nodes == NodeSource::Running => "confirm",
+        lab if lab.repeatable => "shrink",
+        _ => "shrink --plan",
+    };
+    format!("next: testimony {command} {}\n", quoted(folder))
 }

@@ -23,7 +23,7 @@ use crate::running::runner::Runner;
 use crate::shell::args::ShrinkArguments;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::terminal;
+use crate::shell::{interrupts, terminal};
 
 /// Whether `shrink` has a plan to make smaller there: the folder of a run in virtual time, or of a
 /// run with a finding and no counterexample.
@@ -136,10 +136,12 @@ struct Allowance {
 
 impl Allowance {
     fn new(arguments: &ShrinkArguments, usual: Duration) -> Self {
+        let within = arguments.within.unwrap_or(usual);
+        let within = arguments.time_left.map_or(within, |left| left.min(within));
         Allowance {
             left: arguments.tries,
             made: 0,
-            seconds_max: arguments.within.unwrap_or(usual).as_secs_f64(),
+            seconds_max: within.as_secs_f64(),
             watch: Stopwatch::start(),
         }
     }
@@ -166,6 +168,7 @@ impl Allowance {
     fn summary(&self, finding: &str, before: &Size, after: &Size) -> String {
         let (made, seconds) = (self.made, self.watch.seconds());
         let bound = match self.is_spent() {
+            true if interrupts::count() > 0 => "; interrupted, so a smaller plan may exist",
             true => "; stopped at the limit, so a smaller plan may exist (--tries, --within)",
             false => "",
         };
