@@ -10,6 +10,7 @@ use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{
     LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, TargetInfo, story,
 };
+use testimony_history::{Event, Kind, Process};
 use testimony_lab::maelstrom::MessageCounts;
 use testimony_report::{LogFile, Report, RunOutcome, power, recap};
 
@@ -61,9 +62,15 @@ impl JudgedRun {
         let (Checked { file, judged, .. }, end) = (&mut checked, &mut artifacts.run_end);
         file.recall_all()?;
         let events = &file.recording.events;
-        // A harness that was killed wrote no summary.
-        if end.summary == RunSummary::default() {
+        // A harness that was killed wrote no summary. The box knows only whether a person did that.
+        let interrupted = end.summary.interrupted;
+        let unwritten = RunSummary {
+            interrupted,
+            ..RunSummary::default()
+        };
+        if end.summary == unwritten {
             end.summary = RunSummary::recounted(&artifacts.plan, events, &artifacts.injections);
+            end.summary.interrupted = interrupted;
         }
         run_facts::compare(end, file);
         if let Some(stopped) = end
@@ -76,7 +83,10 @@ impl JudgedRun {
         if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
             power::explain(found, &file.history, events, &artifacts.outages);
         }
-        checked.count_losses(end.summary.final_reads.completed > 0);
+        let has_final_reads = end.summary.final_reads.completed > 0;
+        if has_final_reads || calls_after_the_last_heal(events) {
+            checked.count_losses(has_final_reads);
+        }
         let stretch = fs::read(folder.file(Stretch::FILE)).ok();
         let traffic = fs::read(folder.file(MessageCounts::FILE)).ok();
         let mut run = JudgedRun {
@@ -241,6 +251,15 @@ pub(crate) fn as_recorded(plan: &Plan) -> Reading {
         promised: plan.promise(),
         ..Reading::default()
     }
+}
+
+/// Whether the run had faults, and its last call came after all of them. An old answer before that
+/// may be that of a cut-off node, and does not show that an update is lost.
+fn calls_after_the_last_heal(events: &[Event]) -> bool {
+    let is_client = |event: &Event| matches!(event.process, Process::Client(_));
+    let last_call = |it: &Event| is_client(it) && it.kind == Kind::Invoke;
+    let heal = events.iter().rposition(|it| !is_client(it));
+    heal.is_some() && events.iter().rposition(last_call) > heal
 }
 
 fn is_simulated(plan: &Plan) -> bool {

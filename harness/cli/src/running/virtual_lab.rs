@@ -33,8 +33,8 @@ const SECOND: &str = "second";
 /// If it is set, each run leaves a list of its calls.
 const TRACE: &str = "TESTIMONY_TRACE";
 /// The harness in the box had no time to write its summary.
-const CUT_OFF: &str = "the run was interrupted, and was ended before it had counted its operations \
-                       and faults; its history is judged as far as it goes";
+const CUT_OFF: &str = "the run was interrupted, and was ended before it had healed its faults; its \
+                       history is judged as far as it goes";
 
 /// A plan that is ready for the box.
 pub(crate) struct VirtualRun {

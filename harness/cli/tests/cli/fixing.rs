@@ -50,6 +50,60 @@ fn a_kept_plan_is_tried_first_for_its_own_system_only() {
 }
 
 #[test]
+fn a_shrunk_plan_passes_once_its_bug_is_gone_and_one_without_calls_does_not() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let at = folder.path();
+    typed(at, RED).exits_with(1);
+    typed(at, "shrink runs/latest").exits_with(1);
+    let fixed = text_of(at, "runs/latest/plan.toml").replace("bug = \"local-reads\"\n", "");
+    assert!(fixed.matches("[[script.calls]]").count() < 10, "{fixed}");
+    file(at, "fixed.toml", fixed);
+    typed(at, "run fixed.toml").exits_with(0);
+    file(
+        at,
+        "none.toml",
+        "lab = 'sim'\nnemesis = 'none'\nscript.calls = []",
+    );
+    let none = typed(at, "run none.toml --time 1s").exits_with(4);
+    none.says(&["neither a call nor a fault"]);
+}
+
+/// n3 is cut off, and answers a read without the write that n1 has just returned.
+const CUT_OFF: &str = r#"
+lab = "sim"
+bug = "local-reads"
+nodes = 3
+warm_up = "0s"
+time = "6s"
+injections = [
+    { id = 1, at = "2s", duration = "4s", kind = "halves", fault = { do = "partition", groups = [["n1", "n2"], ["n3"]] } },
+]
+script.calls = [
+    { at = "4s", client = 0, node = "n1", f = "write", key = "k1", value = "7" },
+    { at = "4500ms", client = 0, node = "n1", f = "read", key = "k1" },
+    { at = "5s", client = 0, node = "n3", f = "read", key = "k1" },
+]
+"#;
+
+#[test]
+fn a_write_that_only_a_cut_off_node_lacks_is_not_called_lost() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    file(folder.path(), "scenario.toml", CUT_OFF);
+    let red = typed(folder.path(), "run --seed 1").exits_with(1);
+    let red = red.says(&["1 of 2 reads was stale"]);
+    assert!(!red.stdout.contains("lost"), "{}", red.stdout);
+}
+
+#[test]
+fn a_hunt_tells_its_finding_and_shrinks_only_within_its_time() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let line = "hunt --lab sim --bug local-reads --seed 1 --time 1s --nodes 3 --for 1ms";
+    let late = typed(folder.path(), line).exits_with(1);
+    let late = late.says(&["VIOLATION", "next: testimony shrink runs/"]);
+    late.complains(&["the time of --for is used up"]);
+}
+
+#[test]
 fn a_pack_stands_for_its_run_in_another_folder() {
     let [there, here] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary folder"));
     typed(there.path(), RED).exits_with(1);
@@ -94,11 +148,56 @@ mod slow {
     use super::*;
     use crate::example::workplace;
 
+    /// Two additions and a read, on a server that forgets them if `FORGETS` is set.
+    const FORGETFUL: &str = r#"
+variables.FORGETS = "1"
+script.calls = [
+    { at = "10ms", client = 0, node = "n1", f = "add", key = "k", value = "1" },
+    { at = "20ms", client = 0, node = "n1", f = "add", key = "k", value = "2" },
+    { at = "30ms", client = 0, node = "n1", f = "read", key = "k" },
+]
+"#;
+
+    #[test]
+    fn three_calls_lead_to_a_proven_fix_and_a_rate_holds_only_for_its_own_settings() {
+        let Some(folder) = workplace() else { return };
+        let at = folder.path();
+        let forgets = "os.getenv('FORGETS') == '0' and fresh.replace(file)";
+        let server = include_str!("boxed/server.py").replace("fresh.replace(file)", forgets);
+        file(at, "server.py", server);
+        let scenario = format!("lab = 'virtual'\n{}", include_str!("boxed/scenario.toml"));
+        file(at, "scenario.toml", &scenario);
+        file(at, "listed.toml", FORGETFUL.to_owned() + &scenario);
+        typed(at, "run listed.toml --seed 1").exits_with(1);
+        let other = typed(at, "confirm runs/latest --set FORGETS=2").exits_with(1);
+        other.says(&["CONFIRMED", "holds only with these options"]);
+        let unknown = typed(at, "confirm runs/latest --fixed").exits_with(2);
+        unknown.complains(&["measured only with --set", "FORGETS=2"]);
+        let unchanged = typed(at, "confirm runs/latest --fixed --set FORGETS=2").exits_with(1);
+        unchanged.says(&["NOT FIXED"]);
+        typed(at, "confirm runs/latest --jobs 1")
+            .exits_with(1)
+            .says(&["CONFIRMED 10 in 10"]);
+        typed(at, "keep runs/latest").exits_with(0);
+        let fixed = typed(at, "confirm runs/latest --fixed --set FORGETS=0").exits_with(0);
+        fixed.says(&["FIXED was 10 in 10"]);
+        file(
+            at,
+            "scenario.toml",
+            format!("variables.FORGETS = '1'\n{scenario}"),
+        );
+        typed(at, "run").exits_with(1).complains(&["is red again"]);
+        typed(at, "run --set FORGETS=0").exits_with(0);
+    }
+
     /// Commits all files of the folder, after the server got this text.
     #[expect(clippy::disallowed_methods, reason = "the test has a repository")]
     fn commit(at: &Path, subject: &str, server: &str) -> Option<()> {
         file(at, "source.py", format!("{server}# {subject}\n"));
-        let script = "git init -q && git add source.py scenario.toml && git -c user.name=test \
+        // A later commit tracks the lock file, which the build of an earlier one makes.
+        let script = "git init -q && git add source.py scenario.toml && \
+                      { test $0 != innocent || { echo 1 >deps.lock && git add deps.lock; }; } \
+                      && git -c user.name=test \
                       -c user.email=test@example.org -c commit.gpgsign=false commit -qm \"$0\"";
         let status = Command::new("sh")
             .args(["-c", script, subject])
@@ -131,7 +230,7 @@ mod slow {
             "runs/latest/rate.json",
             r#"{"hits":40,"runs":40,"made":40}"#,
         );
-        let build = "! grep -q unbuildable source.py && cp source.py server.py";
+        let build = "touch deps.lock && ! grep -q unbuildable source.py && cp source.py server.py";
         let bisect = |range| testimony(at, &["bisect", "runs/latest", range, "--build", build]);
         let found = bisect("HEAD~4..HEAD").exits_with(0);
         found.says(&["FOUND", "culprit next: testimony keep"]);
