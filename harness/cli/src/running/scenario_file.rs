@@ -22,6 +22,9 @@ pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raf
     Testimony; `testimony init` writes a scenario \
                                   for yours";
 
+/// Said where the usual scenario is used although it was not typed.
+pub(crate) const USING_THE_USUAL: &str = "using scenario.toml, since no target or bug was given";
+
 /// The scenario of a run: the one that was typed, or the usual one if it is here and nothing typed
 /// names another system. A lab does not: the scenario runs there, or the run is refused.
 pub(crate) fn of(arguments: &RunArguments) -> Option<PathBuf> {
@@ -41,7 +44,7 @@ pub(crate) fn or_usual(typed: Option<&Path>) -> Option<PathBuf> {
 /// What to say of the usual scenario, if it is here and was not typed.
 pub(crate) fn remark(arguments: &RunArguments) -> Option<&'static str> {
     let is_usual = arguments.scenario.is_none() && of(arguments).is_some();
-    is_usual.then_some("using scenario.toml, since no target or bug was given")
+    is_usual.then_some(USING_THE_USUAL)
 }
 
 fn is_here() -> bool {

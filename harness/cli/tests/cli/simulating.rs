@@ -75,7 +75,7 @@ fn two_leaders_are_as_the_documentation_tells_it() {
     let folder = folder();
     let example = root.join("examples/two-leaders.toml");
     let words = ["run", &example.display().to_string()];
-    testimony(folder.path(), &words).exits_with(4);
+    testimony(folder.path(), &words).exits_with(0);
     let report = folder.path().join("runs/latest/report.html");
     let report = fs::read_to_string(report).expect("a report");
     for line in story {
@@ -184,4 +184,21 @@ fn a_history_that_passes_does_not_make_its_run_pass() {
     file(folder.path(), "nothing.jsonl", nothing);
     let both = ["check", "nothing.jsonl", "runs/latest"];
     testimony(folder.path(), &both).exits_with(1);
+}
+
+#[test]
+fn simulate_does_not_pass_over_the_scenario_of_its_folder() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    testimony(at, &["init", "--target", "own"]).exits_with(0);
+    let refused = testimony(at, &["simulate", "--seeds", "1"]).exits_with(2);
+    refused.complains(&["using scenario.toml", "cannot be simulated"]);
+    let other = [
+        "simulate",
+        "--target=single",
+        "--seeds=1",
+        "--time=2s",
+        "--nemesis=none",
+    ];
+    testimony(at, &other).exits_with(0);
 }

@@ -4,7 +4,7 @@
 //! comes to depends on nothing but the seed; so neither does what a campaign finds, however many
 //! threads it has.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::anyhow;
@@ -27,13 +27,17 @@ use crate::shell::{interrupts, limits, terminal};
 
 /// Runs the seeds.
 pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> {
+    if arguments.scenario.is_none() && scenario(arguments).is_some() {
+        terminal::tell(scenario_file::USING_THE_USUAL);
+    }
     let draft = draft(arguments)?;
     let is_named = scenario_file::names_a_system(&draft);
     if !is_named {
         terminal::tell(scenario_file::BUNDLED);
     }
     let info = simulated(&planning::target_name(&draft))?;
-    let plan = |seed| plan(&draft, &info, seed, arguments.scenario.as_deref());
+    let scenario = scenario(arguments);
+    let plan = |seed| plan(&draft, &info, seed, scenario.as_deref());
     // What is wrong with the plan is wrong with that of every seed: say it once, before the start.
     plan(arguments.seeds.start)?;
     let sweep = Sweep {
@@ -85,7 +89,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
 pub(crate) fn sample(arguments: &SimulateArguments) -> Result<Plan, Failure> {
     let draft = draft(arguments)?;
     let info = simulated(&planning::target_name(&draft))?;
-    plan(&draft, &info, 0, arguments.scenario.as_deref())
+    plan(&draft, &info, 0, scenario(arguments).as_deref())
 }
 
 /// The plan of one seed.
@@ -202,8 +206,16 @@ fn typed_words(arguments: &SimulateArguments) -> String {
 /// The usual time under faults.
 const TIME: Duration = Duration::from_secs(60);
 
+/// As in `run`: the one that was typed, or the usual one unless an option names another system.
+fn scenario(arguments: &SimulateArguments) -> Option<PathBuf> {
+    match arguments.target.is_some() || arguments.bug.is_some() {
+        true => arguments.scenario.clone(),
+        false => scenario_file::or_usual(arguments.scenario.as_deref()),
+    }
+}
+
 fn draft(arguments: &SimulateArguments) -> Result<Draft, Failure> {
-    let mut draft = scenario_file::over(arguments.scenario.as_deref(), typed(arguments)?)?;
+    let mut draft = scenario_file::over(scenario(arguments).as_deref(), typed(arguments)?)?;
     draft.time.get_or_insert(TIME);
     Ok(draft)
 }

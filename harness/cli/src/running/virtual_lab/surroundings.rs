@@ -112,17 +112,25 @@ impl Surroundings {
         ))
     }
 
-    /// A third party's server may need other programs, such as `java`, from the first run's `PATH`.
+    /// A target's nodes get the variables that the plan inherits. A third party's server may need
+    /// other programs, such as `java`, and so gets the first run's `PATH` too.
     fn of_a_target(plan: &RunSpec) -> (Self, RunSpec) {
-        let Some(server) = &plan.keys().server.ran else {
+        let server = plan.keys().server.ran.as_ref().map(|it| it.path.as_str());
+        let mut names = plan.virtual_lab().inherit.clone();
+        names.retain(|name| !plan.secret_names().contains(name));
+        names.extend(server.map(|_| "PATH".to_owned()));
+        if names.is_empty() {
             return (Surroundings::default(), plan.clone());
-        };
+        }
         let plan = plan.with_virtual_lab(|it| {
-            let path = it.environment.entry("PATH".to_owned());
-            path.or_insert_with(|| env::var("PATH").unwrap_or_default());
+            for name in names {
+                if let Ok(value) = env::var(&name) {
+                    it.environment.entry(name).or_insert(value);
+                }
+            }
         });
         let values = plan.virtual_lab().environment.values().map(String::as_str);
-        let shown = temporary(values.chain([server.path.as_str()]));
+        let shown = temporary(values.chain(server));
         let project = None;
         (Surroundings { project, shown }, plan)
     }
