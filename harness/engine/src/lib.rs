@@ -31,8 +31,8 @@ pub use fault::action;
 pub use plan::{draft, shrink};
 pub use recording::{power, record, story, summary};
 pub use scenario as own;
-pub use target::{json, map_lock};
-pub use units::{nanos, number, span};
+pub use target::map_lock;
+pub use units::{json, nanos, number, span};
 
 pub use chance::{Chance, Moments};
 pub use cluster::damage::Damage;

@@ -1,8 +1,9 @@
 //! What a run needs to know of the system under test: described as data, called through a client.
 
 pub mod host;
-pub mod json;
 pub mod map_lock;
+
+pub use crate::units::json;
 
 use std::collections::BTreeMap;
 use std::future::Future;

@@ -93,7 +93,7 @@ impl Heard {
 
     /// An answer.
     pub fn new(status: u16, body: String) -> Self {
-        let json = serde_json::from_str(&body).ok();
+        let json = crate::units::json::parse(&body).ok();
         Heard { status, body, json }
     }
 

@@ -1,5 +1,6 @@
-//! Points in time, spans and numbers, with their written forms.
+//! Points in time, spans, numbers and values, with their written forms.
 
+pub mod json;
 pub mod nanos;
 pub mod number;
 pub mod span;

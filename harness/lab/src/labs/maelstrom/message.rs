@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value as Json};
+use testimony_engine::json;
 
 /// What a node or a client says to another.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -19,14 +20,14 @@ impl MaelstromMessage {
     /// # Errors
     /// What is wrong with it.
     pub(crate) fn parse(line: &str) -> Result<Self, String> {
-        serde_json::from_str(line).map_err(|error| {
+        json::parse(line).map_err(|error| {
             format!("a message is JSON with `src`, `dest` and `body` on one line ({error})")
         })
     }
 
     /// As a line, without the end of the line.
     pub(crate) fn line(&self) -> String {
-        serde_json::to_string(self).expect("a message is words, numbers and maps of them")
+        json::text(self)
     }
 
     /// What it is.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use testimony_engine::NodeName;
-use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::pipe;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
@@ -23,6 +23,8 @@ use crate::lab::death::watch as watch_over;
 use crate::lab::error::LabError;
 use crate::os::process::{Child, Exit, Pipes, Spawner, Start};
 
+/// The longest line that a node may write, as for a client program.
+const LINE_MAX: u64 = 16 << 20;
 /// The sender of `init`, as in Maelstrom itself.
 const DIRECTOR: &str = "c0";
 /// The number of that message.
@@ -288,15 +290,20 @@ struct Reader {
 
 impl Reader {
     async fn read(self, stdout: pipe::Receiver) {
-        let mut lines = BufReader::new(stdout).split(b'\n');
-        let mut number: u64 = 0;
-        while let Ok(Some(line)) = lines.next_segment().await {
-            number += 1;
-            let line = String::from_utf8_lossy(&line);
-            if line.trim().is_empty() {
-                continue;
-            }
-            if let Err(problem) = self.hear(&line) {
+        let mut stdout = BufReader::new(stdout);
+        for number in 1_u64.. {
+            let (mut line, mut limited) = (Vec::new(), (&mut stdout).take(LINE_MAX));
+            let Ok(1..) = limited.read_until(b'\n', &mut line).await else {
+                return;
+            };
+            let is_endless = limited.limit() == 0 && !line.ends_with(b"\n");
+            let line = String::from_utf8_lossy(line.strip_suffix(b"\n").unwrap_or(&line));
+            let heard = match line.trim() {
+                _ if is_endless => Err(format!("a line has at most {} MiB", LINE_MAX >> 20)),
+                "" => Ok(()),
+                _ => self.hear(&line),
+            };
+            if let Err(problem) = heard {
                 let error = LabError::Protocol {
                     node: self.name.clone(),
                     place: format!(" (line {number} of its standard output)"),

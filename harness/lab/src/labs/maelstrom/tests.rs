@@ -212,6 +212,34 @@ async fn a_node_that_writes_no_message_is_named_with_its_line() {
     }
 }
 
+#[tokio::test]
+async fn a_line_without_an_end_breaks_the_run_before_it_fills_the_memory() {
+    let mut scene = scene("read line; exec cat /dev/zero").await;
+    let error = timeout(DEADLINE, scene.breaks.recv()).await.unwrap();
+    let told = error.unwrap().to_string();
+    assert!(told.contains("a line has at most 16 MiB"), "{told}");
+}
+
+#[test]
+fn a_number_reaches_another_node_with_all_its_digits() {
+    let line = r#"{"src":"n1","dest":"n2","body":{"id":1267650600228229401496703205377}}"#;
+    let sent = MaelstromMessage::parse(line).unwrap().line();
+    assert!(sent.contains(":1267650600228229401496703205377}"), "{sent}");
+}
+
+#[test]
+fn null_is_the_empty_list_of_a_read_and_a_missing_list_is_no_answer() {
+    use testimony_engine::WorkloadKind::{Broadcast, GSet};
+    let (f, key, value) = (testimony_history::Function::Read, None, None);
+    let call = testimony_history::Call { f, key, value };
+    for (workload, name) in [(Broadcast, "messages"), (GSet, "value")] {
+        let answer = |json| super::workloads::answer(workload, &call, &body(json));
+        assert!(answer(json!({ name: null })).is_some());
+        assert_eq!(answer(json!({ name: null })), answer(json!({ name: [] })));
+        assert_eq!(answer(json!({})), None);
+    }
+}
+
 fn message(src: &str, dest: &str, number: u64) -> MaelstromMessage {
     MaelstromMessage {
         src: src.to_owned(),

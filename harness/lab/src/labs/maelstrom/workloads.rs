@@ -89,14 +89,16 @@ pub(super) fn answer(
     body: &Map<String, Json>,
 ) -> Option<Answer> {
     let part = |name: &str, fits: fn(&Json) -> bool| body.get(name).filter(|it| fits(it));
+    // Go writes an empty slice as null, and Maelstrom's schemas take that for an empty sequence.
+    let empty = json!([]);
+    let list =
+        |name: &str| part(name, Json::is_array).or(part(name, Json::is_null).map(|_| &empty));
     let of_stream = |name: &str| Some(part(name, Json::is_object)?[stream(call)].clone());
     let (value, result) = match (&call.f, workload) {
         (_, WorkloadKind::Watch) => return watches::answer(call, body),
         (Function::Txn, _) => return transaction(call, body.get("txn")?.as_array()?),
-        (Function::Read, WorkloadKind::Broadcast) => {
-            (Some(part("messages", Json::is_array)?), None)
-        }
-        (Function::Read, WorkloadKind::GSet) => (Some(part("value", Json::is_array)?), None),
+        (Function::Read, WorkloadKind::Broadcast) => (Some(list("messages")?), None),
+        (Function::Read, WorkloadKind::GSet) => (Some(list("value")?), None),
         (Function::Read, _) => (Some(part("value", Json::is_i64)?), None),
         (Function::Generate, _) => (Some(body.get("id")?), None),
         (Function::Echo, _) => (None, Some(body.get("echo")?.clone())),

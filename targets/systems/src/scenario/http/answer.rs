@@ -2,6 +2,7 @@
 
 use serde_json::{Value as Json, json};
 use testimony_engine::WorkloadKind;
+use testimony_engine::json::parse;
 use testimony_engine::scenario::{Heard, Meaning, Operation, Place};
 use testimony_history::{Answer, Call, Function, Model, Value};
 
@@ -85,9 +86,7 @@ fn shaped(
         return question::answer(call, workload, &Json::Null).map_err(str::to_owned);
     };
     let found = place.of(heard).ok_or_else(|| place.missing_in(heard))?;
-    let parsed = found
-        .as_str()
-        .and_then(|text| serde_json::from_str(text).ok());
+    let parsed = found.as_str().and_then(|text| parse(text).ok());
     let told = match (&call.f, parsed.unwrap_or(found)) {
         (Function::Acquire | Function::Append | Function::Send, other) if !other.is_i64() => {
             return Err(place.unlike_in(heard, "a whole number"));

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value as Json, json};
-use testimony_engine::json::from_value;
+use testimony_engine::json::{from_value, parse};
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeStatus, Plan, ProcessId, Role, WorkloadKind};
 use testimony_history::{Answer, Call, Function};
@@ -87,7 +87,7 @@ impl Line {
         }
         let within =
             |error: serde_json::Error| error.to_string().replace("line 1 column", "column");
-        serde_json::from_str(text).map_err(within)
+        parse(text).map_err(within)
     }
 
     /// An error is shortened later, which could leave a part of a secret that is not recognised.
