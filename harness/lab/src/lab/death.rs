@@ -37,12 +37,21 @@ impl Death {
 
 /// The end of what a node wrote, in one line.
 pub(crate) fn last_words(stderr: &str) -> String {
-    let lines = stderr.lines().map(str::trim_end);
+    end_of("stderr", stderr).unwrap_or_else(|| "its stderr is empty".to_owned())
+}
+
+/// The same of the output in a folder. Servers such as Redis write their errors to stdout.
+pub(crate) fn last_words_in(folder: &Path) -> String {
+    let said = |stream| end_of(stream, &tail(&folder.join(stream)).ok()?);
+    let said = said("stderr").or_else(|| said("stdout"));
+    said.unwrap_or_else(|| last_words(""))
+}
+
+fn end_of(stream: &str, output: &str) -> Option<String> {
+    let lines = output.lines().map(str::trim_end);
     let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
-    match lines[..] {
-        [] => "its stderr is empty".to_owned(),
-        _ => format!("the end of its stderr: {}", printable(&lines.join(" / "))),
-    }
+    let said = printable(&lines.join(" / "));
+    (!lines.is_empty()).then(|| format!("the end of its {stream}: {said}"))
 }
 
 /// Reports the end of a process that the lab did not ask to end.

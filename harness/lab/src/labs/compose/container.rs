@@ -15,7 +15,7 @@ use super::engine::{Inspection, docker, inspect};
 use super::project::{Project, RestartPolicy, Service};
 use super::sidecars::Sidecars;
 use crate::lab::Notes;
-use crate::lab::death::{Death, last_words, tail};
+use crate::lab::death::{Death, last_words_in, tail};
 use crate::lab::error::LabError;
 use crate::lab::packet_faults::PacketLinks;
 use crate::lab::verification::text;
@@ -333,7 +333,7 @@ impl Container {
     }
 
     fn last_words(&self) -> String {
-        last_words(&tail(&self.folder.join("stderr")).unwrap_or_default())
+        last_words_in(&self.folder)
     }
 
     async fn copy_output(&self, command: &[&str]) -> Result<Arc<Child>, String> {

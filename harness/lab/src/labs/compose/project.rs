@@ -94,6 +94,8 @@ impl Project {
         if !problems.is_empty() {
             return Err(problems);
         }
+        project.note_privileges();
+        project.drop_absent_dependencies();
         project.keep_names();
         project.own_networks_and_volumes();
         project.share_builds();
@@ -119,6 +121,34 @@ impl Project {
     /// The image of a service, as the engine names it.
     pub(super) fn image(&self, service: &str) -> String {
         plain(&self.model["services"][service]["image"])
+    }
+
+    /// The lab cannot keep a container with these keys apart from the machine, and some servers
+    /// need them.
+    fn note_privileges(&mut self) {
+        for (name, service) in entries(&self.model["services"]) {
+            let keys = [
+                ("privileged", service["privileged"] == true),
+                ("pid: host", service["pid"] == "host"),
+                ("devices", items(&service["devices"]).next().is_some()),
+            ];
+            for (key, _) in keys.into_iter().filter(|(_, is_there)| *is_there) {
+                self.notes.push(format!(
+                    "service `{name}` has `{key}`, so it can change this machine"
+                ));
+            }
+        }
+    }
+
+    /// Compose leaves out the services of inactive profiles, but keeps optional dependencies on
+    /// them. It would refuse those when it reads the file again.
+    fn drop_absent_dependencies(&mut self) {
+        let present = Vec::from_iter(self.services.iter().map(|it| &it.name));
+        for (_, service) in entries_mut(&mut self.model["services"]) {
+            if let Some(Value::Object(awaited)) = service.get_mut("depends_on") {
+                awaited.retain(|name, how| present.contains(&name) || how["required"] != false);
+            }
+        }
     }
 
     /// Every name by which the file's containers could find each other becomes an alias.

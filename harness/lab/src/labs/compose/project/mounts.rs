@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -12,6 +13,7 @@ use super::{LABEL, Project};
 /// A folder is copied for every run, so a larger one is refused.
 const COPY_BYTES_MAX: u64 = 512 << 20;
 const COPY_FILES_MAX: u64 = 20_000;
+const SOCKET: &str = "a socket or a device through which it could change this machine";
 
 /// A folder of this machine whose content a volume gets before anything starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,6 +43,9 @@ impl Project {
                     // The engine would make it, as root.
                     let is_missing = source.try_exists().is_ok_and(|exists| !exists);
                     problems.extend(is_missing.then(|| refused("which does not exist")));
+                    // A read-only mount does not keep a container from connecting.
+                    let is_socket = source.metadata().is_ok_and(|it| it.file_type().is_socket());
+                    problems.extend(is_socket.then(|| refused(SOCKET)));
                 } else if source.is_file() {
                     mount["read_only"] = true.into();
                     self.notes.push(format!("{path} is mounted read-only"));
@@ -133,7 +138,7 @@ fn has_content(source: &Path) -> Result<bool, String> {
     }
     let unreadable = |error| format!("which is writable and cannot be copied ({error}): {ADVICE}");
     if !fs::metadata(source).map_err(unreadable)?.is_dir() {
-        return Err("a socket or a device through which it could change this machine".to_owned());
+        return Err(SOCKET.to_owned());
     }
     let (mut folders, mut files, mut bytes) = (vec![source.to_owned()], 0, 0);
     while let Some(folder) = folders.pop() {

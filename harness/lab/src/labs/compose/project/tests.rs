@@ -114,6 +114,28 @@ fn no_container_can_write_to_this_machine() {
 }
 
 #[test]
+fn a_socket_is_refused_also_if_it_is_read_only_and_privileges_are_noted() {
+    let folder = tempfile::tempdir().unwrap();
+    let socket = folder.path().join("socket");
+    std::os::unix::net::UnixListener::bind(&socket).unwrap();
+    for read_only in [false, true] {
+        let mounted = project(model(&json!({ "volumes": [bind(&socket, read_only)] })));
+        assert!(mounted.err().unwrap()[0].contains("a socket"));
+    }
+    let keys = json!({ "privileged": true, "pid": "host", "devices": ["/dev/fuse"] });
+    assert_eq!(project(model(&keys)).unwrap().notes.len(), 3);
+}
+
+#[test]
+fn an_optional_dependency_on_a_service_that_is_left_out_is_dropped() {
+    let optional = json!({ "condition": "service_started", "required": false });
+    let awaits = json!({ "depends_on": { "b": optional, "inactive": optional } });
+    let project = project(model(&awaits)).unwrap();
+    let awaited = &project.model["services"]["a"]["depends_on"];
+    assert!(awaited["b"] == optional && awaited["inactive"].is_null());
+}
+
+#[test]
 fn anonymous_volumes_get_names_so_that_an_upgrade_keeps_them() {
     let anonymous = json!([{ "type": "volume", "target": "/log" }]);
     let mut project = project(model(&json!({ "volumes": anonymous, "tmpfs": ["/tmp"] }))).unwrap();
