@@ -1,6 +1,7 @@
 //! A run's folder as one file, which every command takes in place of the folder. It is a tar
 //! archive in gzip, so that other tools open it too.
 
+use std::cell::Cell;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
@@ -12,6 +13,7 @@ use tar::{Archive, Builder, EntryType, Header};
 use xxhash_rust::xxh64::Xxh64;
 
 use crate::files::disk;
+use crate::files::run_folder::{RunEnd, SUMMARY};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -22,6 +24,8 @@ const BYTES_MAX: u64 = 4_000_000_000;
 const FILES_MAX: usize = 100_000;
 /// What the archive may take beside the contents of each file, such as its long name.
 const HEADER_BYTES: u64 = 8_192;
+/// What the headers of any one file may take. The crate `tar` reads a long name whole.
+const HEADER_BYTES_MAX: u64 = 65_536;
 /// The bits of a mode that travel; set-user-ID and its like do not.
 const MODE: u32 = 0o777;
 
@@ -65,12 +69,17 @@ pub(crate) fn archive(run: &Path, files: &[PathBuf], out: &mut dyn Write) -> io:
     for (count, path) in (1..).zip(files) {
         let file = File::open(run.join(path))?;
         let (about, mut header) = (file.metadata()?, Header::new_gnu());
-        bytes += about.len();
+        let summary = (path == Path::new(SUMMARY)).then(|| RunEnd::for_others(&run.join(path)));
+        let (size, content): (u64, Box<dyn Read>) = match summary.flatten() {
+            Some(summary) => (summary.len() as u64, Box::new(io::Cursor::new(summary))),
+            None => (about.len(), Box::new(file.take(about.len()))),
+        };
+        bytes += size;
         check_size(count, bytes).map_err(io::Error::other)?;
-        header.set_size(about.len());
+        header.set_size(size);
         header.set_mode(about.permissions().mode() & MODE);
         header.set_mtime(0);
-        archive.append_data(&mut header, name.join(path), file.take(about.len()))?;
+        archive.append_data(&mut header, name.join(path), content)?;
     }
     archive.finish()
 }
@@ -78,12 +87,15 @@ pub(crate) fn archive(run: &Path, files: &[PathBuf], out: &mut dyn Write) -> io:
 /// Makes the files of a tar archive in `out`. Whatever it says, nothing is written elsewhere: no
 /// path leads up, and no link is made.
 pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
-    let mut archive = Archive::new(source.take(BYTES_MAX + FILES_MAX as u64 * HEADER_BYTES));
+    let source = &mut source.take(BYTES_MAX + FILES_MAX as u64 * HEADER_BYTES);
+    let left = &Cell::new(HEADER_BYTES_MAX);
+    let mut archive = Archive::new(Rationed { source, left });
     let mut bytes = 0_u64;
     for (count, entry) in (1..).zip(archive.entries()?) {
         let mut entry = entry?;
         bytes = bytes.saturating_add(entry.size());
         check_size(count, bytes)?;
+        left.set(entry.size() + HEADER_BYTES_MAX);
         let name = entry.path()?.into_owned();
         let is_inside = |it| matches!(it, Component::Normal(_) | Component::CurDir);
         ensure!(
@@ -95,6 +107,14 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
             EntryType::Directory | EntryType::XGlobalHeader => continue,
             _ => bail!("{name:?} is no plain file"),
         }
+        // Hidden files at the top of a run are this program's own marks, and may name any folder.
+        let mut inside = name.iter().filter(|it| *it != ".").skip(1);
+        if inside
+            .next()
+            .is_some_and(|it| it.as_encoded_bytes()[0] == b'.')
+        {
+            continue;
+        }
         let path = out.join(&name);
         fs::create_dir_all(path.parent().unwrap_or(out))?;
         let mode = entry.header().mode()? & MODE | 0o600;
@@ -104,6 +124,25 @@ pub(crate) fn extract(source: &mut dyn Read, out: &Path) -> Result<()> {
         ensure!(copied == entry.size(), "it is cut short in {name:?}");
     }
     Ok(())
+}
+
+/// A reader that fails once it has given what is `left`.
+struct Rationed<'a> {
+    source: &'a mut dyn Read,
+    left: &'a Cell<u64>,
+}
+
+impl Read for Rationed<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.left.get() == 0 {
+            let kib = HEADER_BYTES_MAX >> 10;
+            let why = format!("the name and the headers of a file have at most {kib} KiB");
+            return Err(io::Error::other(why));
+        }
+        let length = self.source.take(self.left.get()).read(buffer)?;
+        self.left.set(self.left.get() - length as u64);
+        Ok(length)
+    }
 }
 
 fn check_size(files: usize, bytes: u64) -> Result<()> {
@@ -192,6 +231,41 @@ mod tests {
         assert_eq!(fs::read_to_string(run.join(sent[0])).unwrap(), sent[0]);
         let mode = run.join(sent[2]).metadata().unwrap().permissions().mode();
         assert_eq!(mode & 0o7777, 0o700);
+    }
+
+    #[test]
+    fn the_senders_folder_stays_behind() {
+        let (there, here) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let end = RunEnd {
+            called_in: Some("/home/sender".to_owned()),
+            ..RunEnd::default()
+        };
+        fs::write(
+            there.path().join(SUMMARY),
+            serde_json::to_vec(&end).unwrap(),
+        )
+        .unwrap();
+        let mut bytes = Vec::new();
+        archive(there.path(), &[SUMMARY.into()], &mut bytes).unwrap();
+        extract(&mut &bytes[..], here.path()).unwrap();
+        let run = here.path().join(there.path().file_name().unwrap());
+        let sent = fs::read_to_string(run.join(SUMMARY)).unwrap();
+        assert!(sent.contains("\"summary\"") && !sent.contains("sender"));
+    }
+
+    #[test]
+    fn a_mark_is_not_unpacked_and_an_endless_name_is_refused() {
+        let unpacked = |name: &str| {
+            let (folder, mut builder) = (tempfile::tempdir().unwrap(), Builder::new(Vec::new()));
+            let mut header = Header::new_gnu();
+            header.set_size(1);
+            builder.append_data(&mut header, name, &b"/"[..]).unwrap();
+            let result = extract(&mut &builder.into_inner().unwrap()[..], folder.path());
+            result.map(|()| disk::entries(folder.path()).count())
+        };
+        assert_eq!(unpacked("./run/.shrunk").unwrap(), 0);
+        let error = unpacked(&"long/".repeat(20_000)).unwrap_err();
+        assert!(error.to_string().contains("at most 64 KiB"), "{error}");
     }
 
     #[test]

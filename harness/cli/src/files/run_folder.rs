@@ -22,6 +22,9 @@ use crate::shell::terminal;
 /// The report in a run's folder.
 pub(crate) const PAGE: &str = "report.html";
 
+/// What the harness knew at the end of a run.
+pub(crate) const SUMMARY: &str = "summary.json";
+
 /// Says why the client program's answers cannot be trusted, if they cannot.
 pub(crate) const DISTRUST: &str = "client/distrust.txt";
 
@@ -60,6 +63,15 @@ pub(crate) struct RunEnd {
     /// The folder that relative commands of the plan were meant for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) called_in: Option<String>,
+}
+
+impl RunEnd {
+    /// The text of such a file without the folder of its user; `None` if it names none.
+    pub(crate) fn for_others(file: &Path) -> Option<Vec<u8>> {
+        let mut end: RunEnd = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
+        end.called_in.take()?;
+        serde_json::to_vec_pretty(&end).ok()
+    }
 }
 
 /// What a run left, but for its history.
@@ -187,7 +199,7 @@ impl RunFolder {
 
     /// Writes `summary.json`.
     pub(crate) fn close(&self, run_end: &RunEnd) -> Result<(), Failure> {
-        write_to(&self.file("summary.json"), |out| {
+        write_to(&self.file(SUMMARY), |out| {
             Ok(serde_json::to_writer_pretty(out, run_end)?)
         })
     }
@@ -249,10 +261,10 @@ impl RunFolder {
     }
 
     pub(crate) fn run_end(&self) -> anyhow::Result<RunEnd> {
-        match fs::read(self.file("summary.json")) {
-            Ok(bytes) => serde_json::from_slice(&bytes).context("summary.json"),
+        match fs::read(self.file(SUMMARY)) {
+            Ok(bytes) => serde_json::from_slice(&bytes).context(SUMMARY),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(RunEnd::default()),
-            Err(error) => Err(error).context("summary.json"),
+            Err(error) => Err(error).context(SUMMARY),
         }
     }
 
