@@ -4,6 +4,7 @@ mod request;
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_lab::quoted;
@@ -20,6 +21,10 @@ use crate::shell::args::{CampaignArguments, EngineKind};
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
 use crate::shell::terminal;
+
+/// How often `--cancel` looks again after a look has failed, and after how long.
+const LOOKS_REPEATED: u32 = 2;
+const LOOK_PAUSE: Duration = Duration::from_secs(1);
 
 pub(crate) fn run(arguments: &CampaignArguments) -> Result<RunOutcome, Failure> {
     if let Some(path) = &arguments.cancel {
@@ -98,8 +103,9 @@ fn cancel(path: &Path, json: bool) -> Result<RunOutcome, Failure> {
     folder.mark_cancelled()?;
     let lock = folder.lock();
     let (mut engine, mut watch) = (engine_of(&job), Watch::new(&job, &mut folder));
-    // The logs of pods that have ended go with the job.
-    while lock.is_ok() && watch.look(&mut *engine).is_ok() && engine.has_unread_logs() {}
+    if lock.is_ok() && engine.keeps_jobs() {
+        read_all_logs(&mut watch, &mut *engine)?;
+    }
     call(&engine.canceller(), "").map_err(Failure::Broken)?;
     terminal::progress(&format!("cancelled {}", job.name));
     if lock.is_err() {
@@ -109,6 +115,29 @@ fn cancel(path: &Path, json: bool) -> Result<RunOutcome, Failure> {
     interrupts::listen(Second::Exits);
     watch.follow(&mut *engine)?;
     conclude(&watch, path, json)
+}
+
+/// The logs of pods that have ended go with the job, and with them their findings.
+fn read_all_logs(watch: &mut Watch<'_>, engine: &mut dyn Engine) -> Result<(), Failure> {
+    let mut failures = 0;
+    loop {
+        match watch.look(engine) {
+            Ok(()) if engine.has_unread_logs() => {}
+            Ok(()) => return Ok(()),
+            Err(error) if failures < LOOKS_REPEATED => {
+                failures += 1;
+                terminal::tell(&format!("warning: {error:#}"));
+                std::thread::park_timeout(LOOK_PAUSE);
+            }
+            Err(error) => {
+                return Err(Failure::Broken(anyhow!(
+                    "{error:#}\nnothing was deleted, since unread logs may hold findings\nhint: \
+                     try again; this removes the job with its logs: {}",
+                    typed(&engine.canceller())
+                )));
+            }
+        }
+    }
 }
 
 fn conclude(watch: &Watch<'_>, path: &Path, json: bool) -> Result<RunOutcome, Failure> {

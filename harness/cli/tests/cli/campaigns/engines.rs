@@ -186,3 +186,26 @@ fn a_job_is_only_printed_if_that_is_asked_for_and_a_mistake_or_a_secret_is_refus
         .exits_with(2)
         .complains(&["not a campaign's folder"]);
 }
+
+#[test]
+fn a_campaign_is_not_deleted_while_its_logs_cannot_be_read() {
+    let folder = workplace(RED);
+    let here = folder.path();
+    // Without the file `items`, every look fails.
+    let first = answer(campaign(
+        here,
+        "--on kubernetes --shards 1 -- run SCENARIO --seeds 2",
+    ))
+    .exits_with(4);
+    let mut lines = first.stderr.lines();
+    let cancel = lines.find_map(|it| it.split_once("--cancel ")).unwrap().1;
+    let cancel = || answer(campaign(here, &format!("--cancel {cancel}")));
+    cancel().exits_with(4).complains(&["nothing was deleted"]);
+    assert!(!text_of(here, "calls").contains("delete"));
+    let job: Value = serde_json::from_str(&text_of(here, "job.json")).unwrap();
+    let failed = json!({ "kind": "Job", "status": { "failedIndexes": "0" } });
+    let items = json!({ "items": [failed, run_pod(here, &job, 0)] });
+    file(here, "items", items.to_string());
+    cancel().exits_with(1);
+    assert!(text_of(here, "calls").contains("delete"));
+}
