@@ -268,7 +268,6 @@ impl Robustness {
     /// A report does not say when a watch was opened, so it begins with its first response.
     fn watch(&mut self, record: GoJson<'_>) -> Result<(), String> {
         let (request, responses) = (record.at("Request"), record.at("Responses").items());
-        let from = Some(request.number("Revision")?).filter(|it| *it > 0);
         let (mut listed, mut times) = (Vec::new(), None::<[u64; 2]>);
         for response in responses.filter(|it| !it.at("Error").is_set()) {
             let time = response.number("Time")?;
@@ -296,6 +295,8 @@ impl Robustness {
             self.pass_over("watches that received nothing");
             return Ok(());
         };
+        // The tests also ask for revisions below 0. etcd cancels those watches at once.
+        let from = Some(request.number("Revision")?).filter(|it| *it > 0);
         let key = request.at("Key").text();
         let watch = self.begin(Function::Watch, times);
         watch.call.key = Some(match request.at("WithPrefix").is_set() {

@@ -81,11 +81,20 @@ fn report(request: (Json, Json), revisions: &[u8]) -> Answer {
         "Request": { "Key": "", "Revision": 2, "WithPrefix": true },
         "Responses": Json::from_iter(revisions.iter().map(response)),
     });
+    // etcd cancels a watch at a revision below 0, which its tests ask for early in a run.
+    let cancelled = json!({
+        "Request": { "Key": "k", "Revision": -37, "WithPrefix": true },
+        "Responses": [{ "Time": 50, "Error": "compacted" }],
+    });
     let folder = tempfile::tempdir().expect("a temporary folder");
     let operations: String = records.map(|it| format!("{it}\n")).collect();
     for (client, name, text) in [
         ("client-1", "operations.json", operations),
-        ("client-2", "watch.json", format!("{watch:#}")),
+        (
+            "client-2",
+            "watch.json",
+            format!("{watch:#}\n{cancelled:#}"),
+        ),
     ] {
         let client = folder.path().join(client);
         fs::create_dir(&client).expect("the folder is writable");
