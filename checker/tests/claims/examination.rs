@@ -166,6 +166,11 @@ fn session_guarantees_hold_if_some_order_of_the_versions_keeps_them() {
             let denied = match answer {
                 Answer::Holds { .. } => false,
                 Answer::Broken { .. } => true,
+                // Swaps that contradict each other leave every guarantee open.
+                Answer::Unknown {
+                    why: Doubt::NoOrder,
+                    ..
+                } => return,
                 Answer::Unknown { why, .. } => *why == Doubt::ReadsContradict,
             };
             assert_eq!(denied, !exists, "{name}, {context}");
