@@ -180,7 +180,7 @@ script.calls = [
             .says(&["CONFIRMED 10 in 10"]);
         typed(at, "keep runs/latest").exits_with(0);
         let fixed = typed(at, "confirm runs/latest --fixed --set FORGETS=0").exits_with(0);
-        fixed.says(&["FIXED was 10 in 10"]);
+        fixed.says(&["FIXED was 10 in 10", "next: testimony run"]);
         file(
             at,
             "scenario.toml",

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
+use crate::campaign::regressions;
 use crate::campaign::repetition::{Goal, Repetition};
 use crate::running::planning;
 use crate::shell::args::ConfirmArguments;
@@ -50,6 +52,9 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
     if !rate.is_known() {
         remarks += "  the same command measures further, and then fewer passes are needed\n";
     }
+    if repeated.made == 0 {
+        remarks += "  these are the stored counts, and no run was made; --fixed tests a change\n";
+    }
     if as_measured != run {
         remarks +=
             "  this rate holds only with these options; `keep` writes the plan without them\n";
@@ -64,7 +69,7 @@ fn measure(mut red: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, 
 
 fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     let plan = planning::overridden(red.plan.clone(), &arguments.repeating.overrides)?;
-    let (was, run) = (red.rate_to_beat(&plan)?, red.word());
+    let was = red.rate_to_beat(&plan)?;
     let passes = was.passes_needed().unwrap_or_default();
     terminal::progress(&format!(
         "was {was}, so a fix needs {passes} passes in a row"
@@ -99,8 +104,9 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
             RunOutcome::Pass,
             format!(
                 "FIXED  {counts}\n  with 99 % confidence the rate has fallen below {:.2} %, the \
-                 lower end of its interval\n{remarks}next: testimony keep {run}",
-                100.0 * was.interval()[0]
+                 lower end of its interval\n{remarks}next: testimony {}",
+                100.0 * was.interval()[0],
+                after_the_fix(red)
             ),
         ),
         None => {
@@ -117,4 +123,13 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
     };
     terminal::verdict(&(text + "\n"));
     Ok(outcome)
+}
+
+/// The command that follows a proven fix. `keep` would write a kept plan's file anew.
+fn after_the_fix(red: &RedRun) -> String {
+    let (regression, _) = regressions::file_of(&RunSpec::of(&red.plan), &red.what, 1);
+    match regression.exists() {
+        true => "run".to_owned(),
+        false => format!("keep {}", red.word()),
+    }
 }

@@ -36,7 +36,7 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
         0 => ("unknown".to_owned(), format!("testimony confirm {run}")),
         _ => (
             rate.to_string(),
-            format!("mend the bug, and then testimony confirm {run} --fixed"),
+            format!("fix the bug, and then testimony confirm {run} --fixed"),
         ),
     };
     terminal::verdict(&format!(

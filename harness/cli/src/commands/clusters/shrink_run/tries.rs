@@ -174,7 +174,7 @@ impl<'a> Tries<'a> {
             let (place, plan) = plans.next().filter(|_| hits.len() < enough)?;
             if silence.seconds() > SILENCE {
                 let (made, size) = (allowance.made, Size::of(&plan));
-                terminal::progress(&format!("{made} tries; now {size}"));
+                terminal::progress(&format!("{made} tries; trying {size}"));
                 **silence = Stopwatch::start();
             }
             (!is_late() && allowance.take()).then_some((place, plan))
