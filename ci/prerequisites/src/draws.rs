@@ -44,5 +44,5 @@ pub fn histories(usual: u32) -> u64 {
 fn number(variable: &str) -> Option<u64> {
     let text = env::var(variable).ok()?;
     let number = text.parse();
-    Some(number.unwrap_or_else(|error| panic!("{variable} is {text:?}: {error}")))
+    Some(number.unwrap_or_else(|_| panic!("{variable} is {text:?}; give a whole number")))
 }

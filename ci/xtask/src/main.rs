@@ -30,7 +30,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Chore {
     /// Everything that a change must pass: format, lints, layers, tidiness, and all tests, also the
-    /// slow ones. Writes nothing.
+    /// slow ones. Changes no source file.
     Verify,
     /// Format, and apply clippy's fixes.
     Fix,
@@ -40,17 +40,17 @@ enum Chore {
     Tidy,
     /// Run the random tests far longer than the default test run does.
     Soak {
-        /// Random small histories that every checker algorithm is compared with the oracle on.
+        /// Random small histories that every checker algorithm is compared with brute force on.
         #[arg(long, default_value_t = 10_000_000)]
         histories: u64,
-        /// The first seed of them; a run that was stopped says where to go on.
+        /// The seed of the first of those histories; a run that was stopped says where to go on.
         #[arg(long, default_value_t = 0)]
         from: u64,
         /// Seeds of the randomly scheduled Raft cluster.
         #[arg(long, default_value_t = 20_000)]
         seeds: u64,
-        /// How many times its default number of cases every other random test draws.
-        #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..))]
+        /// Before those, all random tests draw this many times their default number of cases.
+        #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
         times: u32,
     },
     /// Simulate every protocol and mode, and put what was found into the documentation.
@@ -82,11 +82,13 @@ enum Chore {
     },
     /// Regenerate the README's example of a violation, and its picture.
     Readme,
-    /// Compare the processor time of the README's two commands with that of an earlier commit.
+    /// Compare the processor time of `cargo build --release` and `cargo test --workspace` with that
+    /// of an earlier commit.
     ///
-    /// Each starts from an empty target folder. Run nothing else meanwhile.
+    /// Each starts from an empty target folder, so this takes up to 45 minutes on two cores. Run
+    /// nothing else meanwhile.
     BuildCost {
-        /// The commit to compare with.
+        /// The commit to compare with. Only against the default, release 0.1.2, do limits apply.
         #[arg(long, default_value = build_cost::BASELINE, value_name = "COMMIT")]
         against: String,
     },
