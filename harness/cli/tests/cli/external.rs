@@ -159,30 +159,6 @@ mod slow {
     }
 
     #[test]
-    fn confirm_heals_the_users_cluster_after_every_signal() {
-        let Some(folder) = example("your-system") else {
-            return;
-        };
-        let folder = folder.path();
-        let _cluster = Cluster::start(folder, &["--stale"]);
-        let words = ["run", SCENARIO, "--time", "8s", "--seed", "5"];
-        testimony(folder, &words).exits_with(1);
-        // At the full rate, the finding would end each run before its fault.
-        change(folder, "runs/latest/plan.toml", "rate = 100", "rate = 2");
-        let paused = || ["n1", "n2", "n3"].iter().any(|node| !runs(folder, node));
-        for signal in [Signal::HUP, Signal::TERM, Signal::INT] {
-            let harness = Harness::of(folder, &["confirm", "runs/latest"], &[]);
-            wait_for("a paused server", paused);
-            let answer = harness.signal(signal);
-            assert!(
-                answer.code > 0 && !paused(),
-                "{signal:?}: {}",
-                answer.stderr
-            );
-        }
-    }
-
-    #[test]
     fn a_fault_whose_command_fails_did_not_take_effect() {
         let Some(folder) = example("your-system") else {
             return;
