@@ -344,7 +344,7 @@ mod slow {
         let followed_to_the_end = followed(Model::Queue, &events, StreamLimits::DEFAULT);
         assert_eq!(followed_to_the_end, StreamVerdict::Linearizable);
 
-        let last = events.last_mut().expect("somebody drained");
+        let last = events.last_mut().expect("a drain");
         if let Some(Value::List(items)) = &last.value {
             let mut items = items.to_vec();
             let end = items.len() - 1;

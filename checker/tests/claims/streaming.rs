@@ -250,7 +250,7 @@ fn agrees_with_brute_force(model: Model, limits: StreamLimits, seeds: Range<u64>
             }
         }
     }
-    assert!(illegal > count / 40, "{model}: only {illegal} are illegal");
+    assert!(illegal > count / 20, "{model}: only {illegal} are illegal");
 }
 
 macro_rules! cross_checks {
@@ -275,8 +275,8 @@ cross_checks! {
 #[test]
 fn what_cannot_be_followed_is_judged_from_its_beginning() {
     for model in Model::ALL {
-        agrees_with_brute_force(model, REMEMBERING, part(2));
-        agrees_with_brute_force(model, HASTY, part(2));
+        agrees_with_brute_force(model, REMEMBERING, all());
+        agrees_with_brute_force(model, HASTY, all());
     }
 }
 
@@ -571,7 +571,7 @@ mod slow {
                 wrong.then_some(2)
             );
             let is_undecided = matches!(stream.finish(), StreamVerdict::Undecided(_));
-            assert_eq!(is_undecided, limits == FOLLOWING, "nobody can follow it");
+            assert_eq!(is_undecided, limits == FOLLOWING, "it cannot be followed");
         }
     }
 }

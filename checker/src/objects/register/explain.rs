@@ -437,8 +437,7 @@ mod tests {
         let told = told.unwrap();
         insta::assert_snapshot!(told.headline, @"p2 read 1 at 0.600 s, but p1 had already seen 2 (returned at 0.500 s)");
         let sentences = [
-            "p0 wrote 1 (returned at 0.200 s) before p0's write of 2 began at 0.300 s, so 1 came before 2.",
-            "p1 read 2 (returned at 0.500 s) before p2's read of 1 began at 0.600 s, so 2 came before 1.",
+            "p0 wrote 1 (returned at 0.200 s) before p0's write of 2 began at 0.300 s, so the value was 1 before it was 2.",
             "By then each of these values had appeared only once, so none can have come back.",
         ];
         assert_eq!(told.sentences, sentences);

@@ -12,6 +12,7 @@ mod elements;
 mod key;
 mod queues;
 mod registers;
+mod restart;
 #[cfg(test)]
 mod tests;
 
@@ -22,6 +23,7 @@ use testimony_history::{Answer, Call, CompactHistory, Contents, Operation, Promi
 use crate::spec::partition::narrow;
 pub use key::Setting;
 use key::{KeyOperations, LossTally};
+pub use restart::lost_in_restart;
 
 /// What [`Losses`] counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +68,6 @@ pub struct Losses {
 /// Counts the losses of a history; `None` if its model has no such count. O(n) in the number of
 /// operations and the length of the final reads.
 pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> {
-    let rows = history.rows();
     let model = history.model();
     let (updates, count): (_, fn(&KeyOperations<'_>) -> LossTally) = match model.contents() {
         _ if model.spans_keys() || model.needs_program() => return None,
@@ -80,6 +81,16 @@ pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> 
         },
         _ => return None,
     };
+    let keys = by_key(history, setting);
+    let sum = keys
+        .iter()
+        .map(count)
+        .fold(LossTally::default(), LossTally::and);
+    Some(Losses::of(history, updates, sum))
+}
+
+fn by_key<'a>(history: &'a CompactHistory, setting: Setting<'a>) -> Vec<KeyOperations<'a>> {
+    let rows = history.rows();
     let is_update = |row: &&Row| {
         !matches!(row.action, Action::Read | Action::Contains) && row.fate != Fate::Failed
     };
@@ -90,24 +101,27 @@ pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> 
             keys.entry(row.key).or_default().push(narrow(number));
         }
     }
-    let tallies = keys.into_values().map(|numbers| {
-        count(&KeyOperations {
-            history,
-            setting,
-            numbers,
-            quiet_from,
-        })
-    });
-    let sum = tallies.fold(LossTally::default(), LossTally::and);
-    let operation = |number: u32| history.operation(number as usize);
-    Some(Losses {
-        updates,
-        acknowledged: sum.acknowledged,
-        unchecked: sum.acknowledged.saturating_sub(sum.checked),
-        lost: sum.lost,
-        excused: sum.excused,
-        unknown: sum.unknown,
-        surplus: sum.surplus,
-        example: sum.example.map(|pair| pair.map(operation)),
-    })
+    let of_key = |numbers| KeyOperations {
+        history,
+        setting,
+        numbers,
+        quiet_from,
+    };
+    keys.into_values().map(of_key).collect()
+}
+
+impl Losses {
+    fn of(history: &CompactHistory, updates: Updates, sum: LossTally) -> Self {
+        let operation = |number: u32| history.operation(number as usize);
+        Losses {
+            updates,
+            acknowledged: sum.acknowledged,
+            unchecked: sum.acknowledged.saturating_sub(sum.checked),
+            lost: sum.lost,
+            excused: sum.excused,
+            unknown: sum.unknown,
+            surplus: sum.surplus,
+            example: sum.example.map(|pair| pair.map(operation)),
+        }
+    }
 }

@@ -1,5 +1,5 @@
 //! The lost writes of registers and maps. A write that is lost and then overwritten leaves no trace
-//! in the final reads; it shows as stale reads, if at all.
+//! in the final reads; it shows as stale reads, or as [lost in a restart](super::restart).
 
 use rustc_hash::FxHashSet;
 use testimony_history::Value;
@@ -94,7 +94,7 @@ fn count_writes(key: &KeyOperations<'_>) -> LossTally {
 }
 
 /// The value that an operation leaves, if it changes any.
-fn written(key: &KeyOperations<'_>, row: &Row) -> Option<ValueId> {
+pub(super) fn written(key: &KeyOperations<'_>, row: &Row) -> Option<ValueId> {
     match row.action {
         Action::Write if row.argument == ValueId::ABSENT => Some(ValueId::NULL),
         Action::Write => Some(row.argument),

@@ -5,7 +5,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{CompactHistory, Model, ReadOptions, RecordedHistory, read};
 
-use super::{Losses, Setting, losses};
+use super::{Losses, Setting, losses, lost_in_restart};
 use crate::{Budget, Verdict, check_recorded};
 
 /// A history from lines such as `0 add 1`, `1 read -> [1]` and `2 remove 1 ?`. Each operation ends
@@ -31,7 +31,12 @@ fn history(model: Model, script: &str) -> RecordedHistory {
             _ => format!("{{\"type\":\"ok\",{call},\"{field}\":{answer}}}\n"),
         };
     }
-    let recording = read((file + &ends).as_bytes(), &ReadOptions::default()).unwrap();
+    let timed = |(time, line): (usize, &str)| match time {
+        0 => format!("{line}\n"),
+        _ => format!("{{\"time\":{time},{}\n", &line[1..]),
+    };
+    let file: String = (file + &ends).lines().enumerate().map(timed).collect();
+    let recording = read(file.as_bytes(), &ReadOptions::default()).unwrap();
     recording.history(model).unwrap().0
 }
 
@@ -176,4 +181,23 @@ fn a_loss_is_a_violation_and_an_excuse_needs_its_unknown_outcomes() {
         }
         assert!(lost > 0 && (excused > 0 || model == Model::Log), "{model}");
     }
+}
+
+/// How many writes a restart has lost that comes after the operations `before` it.
+fn lost_by_restart(before: &str, after: &str) -> u64 {
+    let history = history(Model::Register, &format!("{before}; {after}"));
+    let history = CompactHistory::of(Model::Register, &history);
+    let restart = history.times(before.split(';').count()).0.unwrap();
+    let losses = lost_in_restart(&history, Setting::default(), &(restart..u64::MAX));
+    losses.map_or(0, |it| it.lost)
+}
+
+#[test]
+fn a_restart_has_lost_the_writes_that_two_clients_miss_and_that_never_come_back() {
+    let lost = |after| lost_by_restart("0 write 1; 0 write 2; 0 write 3", after);
+    assert_eq!(lost("1 read -> 1; 2 read -> 1; 0 write 4; 1 read -> 4"), 2);
+    assert_eq!(lost("1 read -> null; 2 read -> null"), 3);
+    assert_eq!(lost("1 read -> 1; 1 read -> 1"), 0);
+    assert_eq!(lost("1 read -> 1; 2 read -> 1; 1 read -> 3"), 0);
+    assert_eq!(lost("0 write 1; 1 read -> 1; 2 read -> 1"), 0);
 }

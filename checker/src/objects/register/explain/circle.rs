@@ -17,8 +17,11 @@ pub(super) fn tell(
     let accusing = accusation(cycle, operations);
     let mut sentences: Vec<String> = Vec::new();
     let mut marked = Vec::new();
-    for step in cycle {
-        sentences.push(told_step(step, groups, words));
+    for (place, step) in cycle.iter().enumerate() {
+        // Of two steps, the headline tells one.
+        if cycle.len() > 2 || place != accusing || step.why.before().is_none() {
+            sentences.push(told_step(step, groups, words));
+        }
         let makers = [groups[step.from].maker, groups[step.to].maker];
         let pair = step
             .why
@@ -100,9 +103,7 @@ fn told_step(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
             )
         }
         Precedence::Initial => {
-            format!(
-                "The initial value {first} came before {then}, and no operation had written it again."
-            )
+            format!("The value was {first} at the start, and no operation had written it again.")
         }
         Precedence::Swap(op) => {
             let like_it = match words.recorded(op).outcome {
@@ -110,10 +111,10 @@ fn told_step(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> String {
                 Outcome::Completed(_) | Outcome::Failed => "",
             };
             let swap = words.doing(op);
-            format!("{swap}{like_it} replaced {first} by {then}, so {first} came before {then}.")
+            format!("{swap}{like_it} replaced {first} by {then}.")
         }
         Precedence::Time(Before { ended, began }) => format!(
-            "{} (returned at {}) before {} began at {}, so {first} came before {then}.",
+            "{} (returned at {}) before {} began at {}, so the value was {first} before it was {then}.",
             words.deed(ended),
             words.ended(ended),
             words.doing(began),
