@@ -1,6 +1,7 @@
 //! The loop of the box: the thread that is due first takes a turn, until the command has ended.
 
 mod calls;
+mod lag;
 mod requests;
 mod spinning;
 mod turn;

@@ -54,7 +54,7 @@ pub struct Order {
     pub project: Option<Project>,
     /// What the box's own `/tmp` must not hide of the machine's.
     pub shown: Vec<PathBuf>,
-    /// How long virtual time may stand still.
+    /// How long virtual time may stand still, and how far a spinning thread may put it behind.
     pub patience: Duration,
     /// Whether to write [`paths::TRACE`].
     pub trace: bool,
@@ -125,6 +125,13 @@ pub enum Ending {
     Stalled(String),
     /// The caller interrupted the command, and it did not end within a second of real time.
     Interrupted,
+    /// A thread made calls without a pause, until the run was behind by more than its patience.
+    Overrun {
+        /// Where the thread ran.
+        host: requests::Host,
+        /// The thread, in words.
+        thread: String,
+    },
 }
 
 /// A line from the supervisor to its caller.

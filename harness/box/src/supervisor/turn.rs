@@ -56,6 +56,7 @@ impl Supervisor {
         let (process, spins, mut call) =
             (it.process, std::mem::take(&mut it.spins), it.call.take());
         it.wait = None;
+        self.watchdog.place(it.host);
         let (busy, of_process) = (it.busy, self.machine.process(process)?.busy);
         self.machine.clock.show_busy(of_process, busy);
         self.watchdog.watch(thread, spins);

@@ -1,16 +1,18 @@
 //! The only part of the box that knows real time: it watches the running thread, and the caller.
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU8, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
+use super::lag::Lag;
 use crate::clocks::MILLISECOND;
 use crate::kernel::names;
 use crate::kernel::tracee::Tracee;
 use crate::machine::thread::describe;
+use crate::terms::requests::Host;
 use crate::terms::{Ending, Note};
 
 /// The processor time after which a turn is interrupted. An interruption costs the run its
@@ -38,6 +40,7 @@ pub(super) struct Watchdog {
     /// Counts the stops of running threads. One turn may have many.
     stops: AtomicU64,
     thread: AtomicI32,
+    host: AtomicU8,
     /// Whether the running thread has used up the processor time of its turn.
     is_overdue: AtomicBool,
     spins: AtomicBool,
@@ -71,6 +74,11 @@ impl Watchdog {
         self.is_overdue.store(false, Relaxed);
         self.turn.fetch_add(1, Relaxed);
         self.count_stop();
+    }
+
+    /// The host of the thread whose turn it is.
+    pub(super) fn place(&self, host: Host) {
+        self.host.store(host.0, Relaxed);
     }
 
     pub(super) fn count_stop(&self) {
@@ -109,6 +117,7 @@ impl Watchdog {
         let (mut turn, mut spent_before) = (0, None);
         let (mut elapsed, mut advanced) = (0, Instant::now());
         let (mut interrupted, mut quiet) = (None, Quiet::default());
+        let (mut lag, began) = (Lag::default(), Instant::now());
         for round in 0_u64.. {
             if self.listen() {
                 interrupted.get_or_insert_with(Instant::now);
@@ -127,6 +136,19 @@ impl Watchdog {
                 (elapsed, advanced) = (now, Instant::now());
             } else if advanced.elapsed() >= patience {
                 self.end(thread, Ending::Stalled(stalled(thread, patience)));
+            }
+            let running = (thread, Host(self.host.load(Relaxed)));
+            let times = [began.elapsed(), Duration::from_nanos(now)];
+            if let Some((busy, host)) = lag.note(times, self.stops.load(Relaxed), running, patience)
+            {
+                let thread_in_words = describe(busy);
+                self.end(
+                    thread,
+                    Ending::Overrun {
+                        host,
+                        thread: thread_in_words,
+                    },
+                );
             }
             self.look_for_a_loop(thread, &mut quiet);
             let latest = self.turn.load(Relaxed);

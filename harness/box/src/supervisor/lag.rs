@@ -1,0 +1,82 @@
+//! The limit of a run in real time. A thread that makes calls without a pause lets virtual time
+//! advance, but so slowly that its run would take hours.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::kernel::tracee::Tracee;
+use crate::terms::requests::Host;
+
+/// Virtual time may be so many times slower than real time without falling behind.
+const SLOWDOWN: u32 = 3;
+/// A run that lags with fewer stops than this is slow because of the machine's load.
+const STOPS_MIN: u64 = 1_000_000;
+/// A run that lags without a thread that has one in so many turns is only large.
+const SHARE: u64 = 3;
+
+/// How far a run has fallen behind since it last kept up.
+#[derive(Default)]
+pub(super) struct Lag {
+    /// The real and the virtual time, and the number of stops, when it last kept up.
+    since: ([Duration; 2], u64),
+    /// How often each thread was seen to run since then.
+    samples: BTreeMap<(Tracee, Host), u64>,
+}
+
+impl Lag {
+    /// Notes the real and the virtual time, and the running thread. Returns the thread that has put
+    /// the run behind by more than the `patience`, if one has.
+    pub(super) fn note(
+        &mut self,
+        times: [Duration; 2],
+        stops: u64,
+        running: (Tracee, Host),
+        patience: Duration,
+    ) -> Option<(Tracee, Host)> {
+        let [real, simulated] = [0, 1].map(|it| times[it].saturating_sub(self.since.0[it]));
+        let behind = real.saturating_sub(simulated.saturating_mul(SLOWDOWN));
+        if behind.is_zero() {
+            self.since = (times, stops);
+            self.samples.clear();
+        }
+        *self.samples.entry(running).or_default() += 1;
+        if behind < patience || stops - self.since.1 < STOPS_MIN {
+            return None;
+        }
+        let all: u64 = self.samples.values().sum();
+        let of_nodes = self
+            .samples
+            .iter()
+            .filter(|((_, host), _)| *host != Host::FIRST);
+        let (busiest, count) = of_nodes.max_by_key(|(_, count)| **count)?;
+        (count * SHARE >= all).then_some(*busiest)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// After how many real seconds a run is ended, in which so many threads take turns.
+    fn ended_after(slowdown: u32, stops_a_second: u64, threads: i32) -> Option<u64> {
+        let mut lag = Lag::default();
+        let (second, _) = (1..1_000)
+            .zip((0..threads).cycle())
+            .find(|(second, thread)| {
+                let real = Duration::from_secs(*second);
+                let (times, running) = ([real, real / slowdown], (Tracee(*thread), Host(1)));
+                let patience = Duration::from_secs(60);
+                lag.note(times, second * stops_a_second, running, patience)
+                    .is_some()
+            })?;
+        Some(second)
+    }
+
+    #[test]
+    fn only_a_thread_that_spins_ends_a_slow_run() {
+        assert_eq!(ended_after(6, 30_000, 1), Some(120));
+        assert_eq!(ended_after(2, 30_000, 1), None);
+        assert_eq!(ended_after(6, 30_000, 10), None);
+        assert_eq!(ended_after(6, 500, 1), None);
+    }
+}
