@@ -23,6 +23,7 @@ use strikes::{Strikes, Struck};
 const TOO_LATE: &str = "the time of faults was over before it could begin";
 const CUT_OFF: &str = "the run was ended early";
 const NODE_DIED: &str = "a node ended by itself, and further faults would have hidden the cause";
+const FUTILE: &str = "the first fault of this kind was waited for in vain";
 /// How often the heal of an injection is asked for at most.
 const HEALS_MAX: u32 = 3;
 
@@ -90,6 +91,8 @@ pub(super) struct Injections {
     counts: BTreeMap<FaultKind, InjectionCounts>,
     troubles: Vec<InjectionTrouble>,
     cut_off: u64,
+    /// The kinds that cannot take effect, such as a slow disk under a server that never syncs.
+    futile: BTreeSet<FaultKind>,
     /// The nodes that stay down, because they refuse to run on damaged data.
     pub(super) refusing: BTreeSet<NodeName>,
     /// How long a restart may take before its attempts count as failed.
@@ -120,6 +123,7 @@ impl Injections {
             counts,
             troubles: Vec::new(),
             cut_off: 0,
+            futile: BTreeSet::new(),
             refusing: BTreeSet::new(),
             restart_patience: Duration::ZERO,
             closing: false,
@@ -334,6 +338,10 @@ impl Injections {
         now: Nanos,
         status: Option<&ClusterStatus>,
     ) -> Option<Command> {
+        if self.futile.contains(&self.list[index].planned.kind) {
+            self.give_up(index, Trouble::Skipped, FUTILE);
+            return None;
+        }
         match self.action(index, status) {
             Ok(action) => Some(self.ask(index, action, now)),
             Err(obstacle @ Obstacle::Refuses(_)) => {
@@ -437,6 +445,15 @@ impl Injections {
     }
 
     fn fail(&mut self, index: usize, reason: &str, now: Nanos) -> Vec<Command> {
+        // Under another fault, the node may only have had nothing to write.
+        let (kind, is_alone) = (self.list[index].planned.kind, self.in_effect().count() == 1);
+        if self.lag.is_some()
+            && is_alone
+            && kind.depends_on_the_server()
+            && self.count(index).verified == 0
+        {
+            self.futile.insert(kind);
+        }
         self.give_up(index, Trouble::Failed, reason);
         if self.list[index].planned.fault.is_instant() {
             return Vec::new();

@@ -76,7 +76,7 @@ impl Conductor {
         }
         self.injections.restart_patience = self.monitor.restart_patience();
         // A simulation goes on, since its bytes depend on its plan alone.
-        if self.real_time.is_some() && self.monitor.has_crash() {
+        if self.real_time.is_some() && self.monitor.has_seen_enough() {
             self.end_faults();
         }
     }

@@ -17,6 +17,12 @@ pub struct UnknownFaultKind {
 }
 
 impl FaultKind {
+    /// Whether it takes effect only if the server does something, such as a sync. The lab waits
+    /// long for that, and a server that has not done it once may never do it.
+    pub fn depends_on_the_server(self) -> bool {
+        self.needs() == crate::labs::Capability::Disks
+    }
+
     /// The kinds of the first release. Programs draw their faults from this list, so it never
     /// grows; [`known`](Self::known) does.
     pub const ALL: [FaultKind; 36] = {

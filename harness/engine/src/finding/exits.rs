@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::faults::{Faults, reaches, removes};
-use super::output::{is_panic, printable, reason, without_numbers};
+use super::output::{gist, is_panic, printable, reason, without_numbers};
 use super::record::{Finding, FindingKind, Severity, listed};
 use super::rules::{ExpectedExit, FindingRules};
 use crate::cluster::node::NodeName;
@@ -187,8 +187,7 @@ impl Ended {
     }
 
     fn cause(&self) -> String {
-        let reason = reason(&self.lines).map(|reason| without_numbers(&reason));
-        let parts = [self.exit.map(|exit| exit.to_string()), reason];
+        let parts = [self.exit.map(|exit| exit.to_string()), gist(&self.lines)];
         Vec::from_iter(parts.into_iter().flatten()).join(": ")
     }
 }

@@ -9,6 +9,7 @@ mod faults;
 mod leaders;
 mod monitor;
 mod output;
+mod panics;
 mod patience;
 mod record;
 mod replicas;
@@ -17,13 +18,10 @@ mod stalls;
 
 pub use exits::{Exit, in_sentences};
 pub use monitor::Monitor;
-pub use output::{Stream, printable};
+pub use output::{Stream, printable, without_numbers};
 pub use patience::Scheduling;
 pub use record::{Finding, FindingKind, Severity};
 pub use replicas::{Convergence, ReplicaState};
 pub(crate) use rules::Required;
 pub use rules::{ExpectedExit, FindingRules, PanicRule};
 pub(crate) use stalls::Silence;
-
-#[cfg(test)]
-mod tests;

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::exits::{self, Circumstances, Ended, Exit, lacks_resources};
+use super::exits::{self, Circumstances, Ended, Exit};
 use super::faults::{Faults, restarted};
 use super::leaders::Leaders;
-use super::output::{Stream, Tail, is_unfinished, reason, without_numbers};
+use super::output::{Stream, Tail, is_unfinished};
+use super::panics::Panics;
 use super::patience::{Patience, Scheduling, Wait};
 use super::record::{Finding, FindingKind, Severity, listed, rounded};
 use super::replicas::{Convergence, ReplicaState, Replicas, Settling};
@@ -22,8 +23,6 @@ use crate::units::span;
 const RESTART_DELAY: Duration = Duration::from_millis(200);
 /// The lab reports a wait for the replicas that takes longer.
 const NOTICE_AFTER: Duration = Duration::from_secs(5);
-/// How many different panics are kept.
-const PANICS_MAX: usize = 10;
 
 /// The findings of one run. The [`Conductor`](crate::Conductor) tells it of faults and calls, and
 /// the lab tells it of the nodes.
@@ -42,7 +41,7 @@ pub struct Monitor {
     /// The nodes to start again after an explained exit, and when.
     restarts: BTreeMap<NodeName, Nanos>,
     interrupted_at: Option<Nanos>,
-    panics: Vec<Finding>,
+    panics: Panics,
     patience: Patience,
     /// When a fault last began or ended, or an update last completed, in the time of faults.
     last_event: Option<Nanos>,
@@ -70,7 +69,9 @@ impl Monitor {
                 |it: &Ended| panic.nodes[0] == it.node && it.lines.contains(&panic.lines[0]);
             self.ended.iter().any(is_of)
         };
-        all.extend(self.panics.iter().filter(|it| !has_ended(it)).cloned());
+        let is_crash = |panic: &Finding| self.found.iter().any(|it| it.lines == panic.lines);
+        let panics = self.panics.all().iter();
+        all.extend(panics.filter(|it| !has_ended(it) && !is_crash(it)).cloned());
         all.sort_by_key(|finding| (finding.severity, finding.time));
         all
     }
@@ -99,17 +100,7 @@ impl Monitor {
         if is_explained || self.rules.panic == PanicRule::Ignore {
             return;
         }
-        let reason = reason(lines).unwrap_or_default();
-        let text = format!("{node} logged a panic and kept running: {reason}.");
-        let mut panic = Finding::new(FindingKind::Panic, now, vec![node.clone()], text)
-            .because(&without_numbers(&reason));
-        panic.lines = lines.to_vec();
-        if self.rules.panic == PanicRule::Warning || lacks_resources(lines).is_some() {
-            panic.severity = Severity::Warning;
-        }
-        if self.panics.len() < PANICS_MAX && self.panics.iter().all(|it| it.cause != panic.cause) {
-            self.panics.push(panic);
-        }
+        self.panics.logged(now, node, lines, self.rules.panic);
     }
 
     /// A node has ended by itself after its last [`logged`](Self::logged) line. A simulated node
@@ -141,6 +132,7 @@ impl Monitor {
             self.restarts.insert(node.clone(), now + delay);
         }
         self.ended.push(ended);
+        self.panics.restarted(node);
         self.leaders.end_claim(node);
         self.progress = None;
         is_explained
@@ -259,6 +251,7 @@ impl Monitor {
     }
 
     pub(crate) fn status(&mut self, now: Nanos, status: &ClusterStatus) {
+        self.panics.status(status);
         let leader = status.leader();
         if leader.is_some() && leader != self.leader.as_ref() {
             self.leader = leader.cloned();
@@ -285,6 +278,7 @@ impl Monitor {
         let action = self.faults.healing(now, injection);
         for node in action.map(restarted).unwrap_or_default() {
             self.tails.remove(node);
+            self.panics.restarted(node);
             self.leaders.end_claim(node);
         }
         self.disturb(now);
@@ -306,6 +300,7 @@ impl Monitor {
     /// An update through this node has completed.
     pub(crate) fn served(&mut self, now: Nanos, node: &NodeName) {
         self.service.served(node, self.nodes.len());
+        self.panics.served(node);
         if let Some(last) = self.last_event.take() {
             self.patience.measure(now.since(last));
         }
@@ -382,6 +377,11 @@ impl Monitor {
         self.ended.iter().any(|it| it.excuse.is_none())
     }
 
+    /// Whether further faults would only hide the cause of a violation.
+    pub(crate) fn has_seen_enough(&self) -> bool {
+        self.has_crash() || self.panics.all().iter().any(Finding::is_violation)
+    }
+
     /// The last heal is over, or was given up.
     pub(crate) fn await_recovery(&mut self, now: Nanos) {
         self.recovery = Some(self.patience.begin(now));
@@ -427,7 +427,12 @@ impl Monitor {
             ),
         };
         let wait = self.recovery.unwrap_or_default();
-        let left = limit.saturating_sub(self.patience.waited(wait, now));
+        // A node with a dead thread often spins, and so makes the load that would excuse it.
+        let crash = self.panics.crash_among(&nodes).filter(|_| self.rules.crash);
+        let left = limit.saturating_sub(match crash {
+            Some(_) => now.since(wait.since),
+            None => self.patience.waited(wait, now),
+        });
         if nodes.is_empty() || (silence.is_interrupted && !left.is_zero()) {
             return None;
         }
@@ -437,6 +442,10 @@ impl Monitor {
             self.notice.get_or_insert((notice, false));
             // The lab's next report may show that a node is gone, or the user may interrupt.
             return Some(left.min(Duration::from_secs(1)));
+        }
+        if let Some(crash) = crash {
+            self.report(crash);
+            return None;
         }
         let mut finding = Finding::of_silence(now, nodes, limit);
         let symptoms = finding.nodes.iter();
@@ -472,3 +481,6 @@ impl Monitor {
 fn is_explained(ended: &Ended) -> bool {
     matches!(ended.excuse, Some((Severity::Warning, _)))
 }
+
+#[cfg(test)]
+mod tests;

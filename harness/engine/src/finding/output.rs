@@ -6,9 +6,11 @@ use crate::units::nanos::Nanos;
 
 /// How many lines of each stream are kept.
 const LINES_MAX: usize = 8;
-/// How many letters of a line are kept, and of a reason. The node's folder has all of them.
+/// How many letters of a line are kept, and of a cause. The node's folder has all of them.
 const LINE_MAX: usize = 500;
-const REASON_MAX: usize = 120;
+const CAUSE_MAX: usize = 120;
+/// A reason has room for a long path and the message after it.
+const REASON_MAX: usize = 320;
 
 /// What runtimes and sanitizers write when a program has found a bug in itself. Python's
 /// `Traceback` is absent, because servers print one for every client that hangs up.
@@ -116,8 +118,13 @@ pub(super) fn reason(lines: &[String]) -> Option<String> {
     Some(shortened(&said, REASON_MAX))
 }
 
+/// What that reason has in common with the same one in other runs. Stored runs have its length.
+pub(super) fn gist(lines: &[String]) -> Option<String> {
+    Some(without_numbers(&shortened(&reason(lines)?, CAUSE_MAX)))
+}
+
 /// The text with `...` in place of each word that has a digit: a count, an address or a node.
-pub(super) fn without_numbers(text: &str) -> String {
+pub fn without_numbers(text: &str) -> String {
     let mut without = String::new();
     for part in text.split_inclusive(|letter: char| !letter.is_ascii_alphanumeric()) {
         let word = part.trim_end_matches(|letter: char| !letter.is_ascii_alphanumeric());

@@ -20,7 +20,7 @@ pub(super) struct Load {
     has_fixed_keys: bool,
     /// The other workloads that the target takes, unless one was chosen for it.
     others: Vec<WorkloadKind>,
-    /// Whether the target has watches, and no workload was chosen for it.
+    /// Whether the target has watches, and no other workload was chosen for it.
     may_watch: bool,
 }
 
@@ -48,7 +48,7 @@ impl Load {
             has_fixed_keys: named.keys.or(profile.workload.keys).is_some(),
             others: others.filter(is_taken).collect(),
             // Unlike the other promises, that of watches has no variants for a scenario to name.
-            may_watch: is_taken(&WorkloadKind::Watch),
+            may_watch: usual.workload.name == WorkloadKind::Watch || is_taken(&WorkloadKind::Watch),
         }
     }
 

@@ -33,6 +33,7 @@ const FAILOVERS_IN_A_RUN: u32 = 100;
 const FAILOVERS_IN_STAGES: u32 = 50;
 const TIME_MIN: Duration = Duration::from_secs(30);
 const TIME_MAX: Duration = Duration::from_secs(180);
+const CALM_TIME: Duration = Duration::from_secs(3);
 /// How many of a hundred seeds draw a setting that has declared choices.
 const SETTING_DRAWN: u32 = 67;
 /// How many of a hundred staged runs end without updates.
@@ -191,6 +192,23 @@ impl Hunt {
             true => self.deposing_runs(seed),
             false => Vec::new(),
         }
+    }
+
+    /// A brief run of real servers at the full rate and without faults, which some bugs need none
+    /// of. A simulation makes so many runs that their warm-ups do the same.
+    pub fn first_run_without_faults(&self, seed: u64) -> Option<Draft> {
+        let is_open = self.scenario.injections.is_none() && self.scenario.script.is_none();
+        let mut draft = Draft {
+            seed: Some(seed),
+            nodes: Some(self.few_nodes),
+            time: Some(self.usual.time.min(CALM_TIME)),
+            nemesis: Some(NemesisDraft::only([])),
+            ..self.scenario.clone()
+        };
+        let changed =
+            draft.change_keys(|keys| (keys.triggers, keys.updates_until) = (vec![], None));
+        let is_due = is_open && changed.is_ok() && !self.usual.lab_kind().is_simulated();
+        is_due.then_some(draft)
     }
 
     /// A brief run of transactions, if real servers get them only from some seeds. They run through

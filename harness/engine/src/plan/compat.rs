@@ -131,6 +131,11 @@ impl RunSpec {
 }
 
 impl Draft {
+    /// The table `[virtual]` as it was written.
+    pub(super) fn virtual_lab(&self) -> Virtual {
+        table(&self.settings, VIRTUAL).unwrap_or_default()
+    }
+
     /// Changes the draft's [`ScenarioKeys`].
     ///
     /// # Errors

@@ -1,12 +1,13 @@
 //! From a plan that shows something to a small one that shows it too.
 //!
 //! The caller runs each plan and says whether it shows the finding; this module does not know what
-//! the finding is. Operations and injections are left out by delta debugging; then nodes, clients
-//! and keys; when nothing more can go, times are made shorter and rounder. Each makes room for the
-//! others, so all are tried again until nothing changes.
+//! the finding is. Injections, and then operations, are left out by delta debugging; then nodes,
+//! clients and keys; when nothing more can go, times are made shorter and rounder. Each makes room
+//! for the others, so all are tried again until nothing changes.
 
 mod cuts;
 mod ddmin;
+mod excerpt;
 mod fewer;
 mod timeline;
 
@@ -18,6 +19,7 @@ use crate::plan::{Plan, PlannedCall, RunSpec, Script};
 
 pub use cuts::likely_cuts;
 pub use ddmin::ddmin;
+pub use excerpt::excerpt;
 
 /// Rounds at most; nothing has taken more than four so far.
 const ROUNDS_MAX: u32 = 8;
@@ -31,7 +33,7 @@ const THINNINGS: [usize; 6] = [64, 32, 16, 8, 4, 2];
 /// Few operations.
 const FEW: usize = 16;
 /// So many injections a person can follow.
-const FOLLOWED: usize = 6;
+pub const FOLLOWED: usize = 6;
 /// So often in a row a choice of injections may show nothing.
 const MISSES_MAX: u32 = 2_000;
 /// The setting that is lowered.
@@ -48,18 +50,25 @@ pub type Judge<'a> = dyn FnMut(&Plan, &'static str) -> Option<Plan> + 'a;
 /// Makes a plan smaller while it shows what was found.
 pub struct Shrinker<'a> {
     best: Plan,
+    /// The small plans that have shown nothing since `best` was found. Many steps make the same.
+    refused: Vec<Plan>,
     judge: &'a mut Judge<'a>,
 }
 
 impl<'a> Shrinker<'a> {
     /// For a plan that shows it, as the judge says.
     pub fn new(plan: Plan, judge: &'a mut Judge<'a>) -> Self {
-        Shrinker { best: plan, judge }
+        Shrinker {
+            best: plan,
+            refused: Vec::new(),
+            judge,
+        }
     }
 
     /// The smallest plan that was found. `guesses` are lists of operations, by their places in the
     /// script, that may be all that matters; the first that does is taken.
     pub fn shrink(mut self, guesses: &[Vec<usize>]) -> Plan {
+        self.injections();
         self.guess(guesses);
         self.until_nothing_changes(|shrinker| {
             shrinker.until_nothing_changes(Self::fewer);
@@ -84,6 +93,7 @@ impl<'a> Shrinker<'a> {
     /// Fewer of everything that can be counted.
     fn fewer(&mut self) {
         self.period();
+        self.injections();
         self.thinner();
         self.groups_of_operations();
         self.injections();
@@ -102,11 +112,16 @@ impl<'a> Shrinker<'a> {
     }
 
     fn attempt(&mut self, what: &'static str, plan: &Plan) -> bool {
-        if *plan == self.best || !is_valid(plan) {
+        if *plan == self.best || self.refused.contains(plan) || !is_valid(plan) {
             return false;
         }
-        let found = (self.judge)(plan, what);
-        found.map(|plan| self.best = plan).is_some()
+        let Some(found) = (self.judge)(plan, what) else {
+            self.refused
+                .extend(has_few_calls(plan).then(|| plan.clone()));
+            return false;
+        };
+        (self.best, self.refused) = (found, Vec::new());
+        true
     }
 
     fn guess(&mut self, guesses: &[Vec<usize>]) {
@@ -197,8 +212,7 @@ impl<'a> Shrinker<'a> {
     /// nodes lead at other times. Where few operations are left, so that a try costs little, some
     /// of the injections are tried with other seeds, until a person can follow what is needed.
     fn injections_by_chance(&mut self) {
-        let calls = self.best.script.as_ref().map(|script| script.calls.len());
-        if calls.is_none_or(|calls| calls > FEW) {
+        if !has_few_calls(&self.best) {
             return;
         }
         let mut chance = Chance::new(self.best.seed, "shrink");
@@ -314,6 +328,10 @@ impl<'a> Shrinker<'a> {
         halve(&mut plan);
         self.attempt(what, &plan)
     }
+}
+
+fn has_few_calls(plan: &Plan) -> bool {
+    plan.script.as_ref().is_some_and(|it| it.calls.len() <= FEW)
 }
 
 fn is_valid(plan: &Plan) -> bool {

@@ -5,6 +5,7 @@ pub(super) mod hunt_keys;
 pub(super) mod keys;
 pub(super) mod tempo;
 mod triggers;
+mod unused;
 mod variables;
 
 use std::ops::Deref;

@@ -37,6 +37,9 @@ pub struct Connection {
     pub identity: Option<PathBuf>,
     /// Whether any server certificate is accepted.
     pub insecure: bool,
+    /// Whether keys and values are in base64, in requests and in answers.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub base64: bool,
 }
 
 impl ClientProgram {

@@ -177,3 +177,22 @@ fn likely_cuts_reach_any_two_faults_and_then_end() {
         assert_eq!((plan.injections.len(), plan.workload.keys), (2, 1));
     }
 }
+
+#[test]
+fn an_excerpt_is_brief_and_has_the_injections_of_one_stretch() {
+    let whole = Plan {
+        script: None,
+        ..plan()
+    };
+    let (mut chance, length) = (Chance::new(1, "test"), Duration::from_secs(3));
+    let parts = Vec::from_iter((0..200).filter_map(|_| excerpt(&whole, length, &mut chance)));
+    assert!(parts.len() == 200 && parts.iter().any(|it| it.injections.len() > 1));
+    for part in parts {
+        assert!(part.time <= length && part.seed != whole.seed);
+        for pair in part.injections.windows(2) {
+            let step = (pair[1].id - pair[0].id, pair[1].at - pair[0].at);
+            assert_eq!(step, (1, Duration::from_secs(1)));
+        }
+    }
+    assert_eq!(excerpt(&plan(), length, &mut chance), None);
+}

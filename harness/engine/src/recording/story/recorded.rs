@@ -35,15 +35,20 @@ fn calls(events: &[Event]) -> Vec<Moment> {
         };
         let process = ProcessId(*number).to_string();
         let what = match ending(event) {
-            Some(ending) => Happening::Ended {
-                process,
-                call: open.remove(number)?,
-                ending: ending_in_words(&ending),
-            },
+            Some(ending) => {
+                let (call, asked): (String, _) = open.remove(number)?;
+                let other = event.node.as_ref().filter(|_| event.node != asked);
+                let other = other.map(|node| format!(", from {node}"));
+                Happening::Ended {
+                    process,
+                    call,
+                    ending: ending_in_words(&ending) + &other.unwrap_or_default(),
+                }
+            }
             None => {
                 let (f, key, value) = (event.f.clone(), event.key.clone(), event.value.clone());
                 let call = call_in_words(&Call { f, key, value });
-                open.insert(*number, call.clone());
+                open.insert(*number, (call.clone(), event.node.clone()));
                 let node = event.node.as_deref().unwrap_or_default().to_owned();
                 Happening::Called {
                     process,

@@ -23,6 +23,8 @@ impl RunSummary {
         }
         for record in injections {
             let counts = summary.injections.entry(record.kind).or_default();
+            // A strike counts as planned once its trigger has fired.
+            counts.planned += u64::from(plan.injections.iter().all(|it| it.id != record.injection));
             counts.verified += u64::from(record.verified);
             counts.healed += u64::from(record.healed);
         }

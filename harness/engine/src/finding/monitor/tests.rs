@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::Severity::{Broken, Violation, Warning};
-use super::*;
 use crate::chance::Chance;
 use crate::cluster::node::{Link, NodeName};
 use crate::cluster::status::{NodeStatus, Role};
 use crate::fault::action::Action;
+use crate::finding::Severity::{Broken, Violation, Warning};
+use crate::finding::*;
 use crate::units::nanos::Nanos;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -386,5 +386,39 @@ fn replicas_that_lag_or_tear_single_answers_never_diverge() {
             monitor.compare(at(second), states(told));
         }
         assert_eq!(severities(&monitor), [], "seed {seed}");
+    }
+}
+
+#[test]
+fn a_panic_after_which_a_node_never_serves_is_a_crash_however_busy_the_machine_is() {
+    let place = format!(
+        "thread 'raft' panicked at /{}/index.rs:1:1:",
+        "library".repeat(20)
+    );
+    for (serves_again, kind) in [(false, FindingKind::Crash), (true, FindingKind::Stall)] {
+        let mut monitor = usual();
+        for line in [&place, "range end out of bounds"] {
+            monitor.logged(at(2), &n(2), Stream::Stderr, line);
+        }
+        if serves_again {
+            monitor.served(at(3), &n(2));
+        }
+        monitor.await_recovery(at(10));
+        let starved = BTreeMap::from([(n(2), Scheduling::Starved)]);
+        monitor.scheduled(200 * SECOND, &starved);
+        let silence = Silence {
+            nodes: vec![n(2)],
+            unanswering: Vec::new(),
+            recovery: 15 * SECOND,
+            is_interrupted: false,
+        };
+        assert!(monitor.not_recovered(at(30), &silence).is_some());
+        assert_eq!(monitor.not_recovered(at(210), &silence), None);
+        let found = monitor.findings();
+        assert_eq!(
+            (found[0].kind, found[0].is_violation()),
+            (kind, !serves_again)
+        );
+        assert!(found.last().unwrap().text.contains("out of bounds"));
     }
 }

@@ -1,0 +1,93 @@
+//! The panics that nodes have logged without ending, and whether those nodes have served since.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::exits::lacks_resources;
+use super::output::{gist, reason};
+use super::record::{Finding, FindingKind, Severity};
+use super::rules::PanicRule;
+use crate::cluster::node::NodeName;
+use crate::cluster::status::ClusterStatus;
+use crate::units::nanos::Nanos;
+
+/// How many different panics are kept.
+const PANICS_MAX: usize = 10;
+const KEPT_RUNNING: &str = "logged a panic and kept running";
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Panics {
+    all: Vec<Finding>,
+    /// The first panic of each node since it last served or started.
+    unserved: BTreeMap<NodeName, Finding>,
+    /// The nodes that answer no status request. Their clients go on to other nodes.
+    mute: BTreeSet<NodeName>,
+}
+
+impl Panics {
+    pub(super) fn all(&self) -> &[Finding] {
+        &self.all
+    }
+
+    pub(super) fn logged(
+        &mut self,
+        now: Nanos,
+        node: &NodeName,
+        lines: &[String],
+        rule: PanicRule,
+    ) {
+        let text = format!(
+            "{node} {KEPT_RUNNING}: {}.",
+            reason(lines).unwrap_or_default()
+        );
+        let mut panic = Finding::new(FindingKind::Panic, now, vec![node.clone()], text)
+            .because(&gist(lines).unwrap_or_default());
+        panic.lines = lines.to_vec();
+        let blames_the_machine = lacks_resources(lines).is_some();
+        if rule == PanicRule::Warning || blames_the_machine {
+            panic.severity = Severity::Warning;
+        }
+        if !blames_the_machine {
+            self.unserved.entry(node.clone()).or_insert(panic.clone());
+        }
+        if self.all.len() < PANICS_MAX && self.all.iter().all(|it| it.cause != panic.cause) {
+            self.all.push(panic);
+        }
+    }
+
+    pub(super) fn status(&mut self, status: &ClusterStatus) {
+        if !self.unserved.is_empty() {
+            let mute = status.nodes.iter().filter(|(_, it)| !it.alive);
+            self.mute = mute.map(|(node, _)| node.clone()).collect();
+        }
+    }
+
+    pub(super) fn served(&mut self, node: &NodeName) {
+        if !self.mute.contains(node) {
+            self.unserved.remove(node);
+        }
+    }
+
+    pub(super) fn restarted(&mut self, node: &NodeName) {
+        self.unserved.remove(node);
+    }
+
+    /// The crash of the first of these silent nodes that has not served since a panic.
+    pub(super) fn crash_among(&self, silent: &[NodeName]) -> Option<Finding> {
+        let panics = silent.iter().filter_map(|node| self.unserved.get(node));
+        panics.min_by_key(|it| it.time)?.as_crash()
+    }
+}
+
+impl Finding {
+    /// The crash that this panic is if its node never serves again. `None` for any other finding,
+    /// and for a panic that the machine has caused.
+    pub fn as_crash(&self) -> Option<Finding> {
+        let is_own = self.kind == FindingKind::Panic && lacks_resources(&self.lines).is_none();
+        let text = self
+            .text
+            .replacen(KEPT_RUNNING, "logged a panic and never served again", 1);
+        let mut crash = Finding::new(FindingKind::Crash, self.time, self.nodes.clone(), text);
+        crash.lines.clone_from(&self.lines);
+        is_own.then(|| crash.because(&self.cause))
+    }
+}

@@ -1,0 +1,58 @@
+//! The keys that a plan has and its run does not use.
+//!
+//! They are not refused, because one scenario may serve several labs and workloads.
+
+use super::RunSpec;
+use super::keys::ScenarioKeys;
+use crate::{Draft, NodeSource, WorkloadKind};
+
+impl RunSpec {
+    /// A sentence about each key of this plan's `draft` that has no effect in its lab.
+    pub fn keys_of_other_labs(&self, draft: &Draft) -> Vec<String> {
+        let (lab, keys, usual) = (self.lab_kind(), &self.keys, ScenarioKeys::default());
+        let has_programs = !lab.is_simulated() && lab.row().nodes != NodeSource::Running;
+        let (found, usual_found) = (&keys.findings, &usual.findings);
+        let is_virtual = lab.row().has_interleavings;
+        let is_unprivileged = self.description().is_some_and(|it| it.unprivileged);
+        let unused = [
+            ("system.unprivileged", !has_programs && is_unprivileged),
+            ("[sim]", !lab.is_simulated() && keys.sim != usual.sim),
+            (
+                "[virtual]",
+                !is_virtual && draft.virtual_lab() != self.virtual_lab,
+            ),
+            (
+                "findings.patience",
+                lab.is_simulated() && found.patience.is_some(),
+            ),
+            (
+                "findings.panic",
+                !has_programs && found.panic != usual_found.panic,
+            ),
+            (
+                "findings.expected_exits",
+                !has_programs && !found.expected_exits.is_empty(),
+            ),
+        ];
+        sentences(&unused, &format!("in the {lab} lab"))
+    }
+
+    /// A sentence about each key that has no effect with this plan's workload.
+    pub fn keys_of_other_workloads(&self) -> Vec<String> {
+        let (workload, name) = (&self.workload, self.workload.name);
+        let is_limited = self.keys.max_txn_length.is_some();
+        let unused = [
+            ("max_txn_length", is_limited && !name.is_transactional()),
+            (
+                "workload.offsets",
+                workload.offsets > 0 && name != WorkloadKind::Log,
+            ),
+        ];
+        sentences(&unused, &format!("with the workload {}", name.name()))
+    }
+}
+
+fn sentences(keys: &[(&str, bool)], place: &str) -> Vec<String> {
+    let unused = keys.iter().filter(|it| it.1);
+    Vec::from_iter(unused.map(|(key, _)| format!("{key} has no effect {place}")))
+}
