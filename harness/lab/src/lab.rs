@@ -23,6 +23,9 @@ use error::LabError;
 use events::EventSink;
 use injection::Prepared;
 
+/// Begins the trouble of a node that listens, but not where the scenario says.
+pub(crate) const WRONG_PORT: &str = "listens on port";
+
 /// The nodes, whatever they are, and what can be done to them.
 pub(crate) trait Lab: Send + Sync {
     /// Starts every node, where nodes are started.

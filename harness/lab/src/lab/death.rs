@@ -50,8 +50,14 @@ pub(crate) fn last_words_in(folder: &Path) -> String {
 fn end_of(stream: &str, output: &str) -> Option<String> {
     let lines = output.lines().map(str::trim_end);
     let lines: Vec<&str> = lines.filter(|line| !line.is_empty()).collect();
-    let said = printable(&lines.join(" / "));
-    (!lines.is_empty()).then(|| format!("the end of its {stream}: {said}"))
+    let lines = Vec::from_iter(lines.into_iter().map(printable));
+    let said = match lines.len() {
+        0 => return None,
+        1 | 2 => format!(" {}", lines.join(" / ")),
+        // A backtrace is unreadable in one line.
+        _ => lines.iter().map(|line| format!("\n    | {line}")).collect(),
+    };
+    Some(format!("the end of its {stream}:{said}"))
 }
 
 /// Reports the end of a process that the lab did not ask to end.

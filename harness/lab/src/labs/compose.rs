@@ -17,6 +17,7 @@ mod preflight;
 mod project;
 mod sidecars;
 
+use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -43,6 +44,8 @@ pub use preflight::{PreflightError, ResolvedFile, requirements, suggest};
 pub use project::SIDECAR_SUBCOMMAND;
 pub use project::suggestion::Suggestion;
 
+/// In the run's folder. It is hidden, so that no pack takes it if the run is killed.
+const FILE_COPIES: &str = ".mounts";
 /// How long the sidecars may take to count their packets at the end.
 const COUNT_PATIENCE: Duration = Duration::from_secs(2);
 
@@ -65,6 +68,9 @@ pub async fn run(
     let spawner = Spawner::for_plan(launcher, &RunSpec::of(plan)).map_err(LabError::Network)?;
     let commands = Commands::new(spawner, file.compose.clone(), &file.project.name, folder);
     let commands = Arc::new(commands.map_err(LabError::write(folder))?);
+    let copies = FileCopies(folder.join(FILE_COPIES));
+    let copied = file.project.copy_files(&copies.0);
+    copied.map_err(LabError::write(&copies.0))?;
     // The run's clock starts after this, since its limits follow the time of the first start.
     let provided = async {
         let (project, nodes) = (&mut file.project, &file.nodes);
@@ -101,6 +107,16 @@ pub async fn run(
         })
     });
     perform(plan, build, options).await
+}
+
+/// The folder of the copies of mounted files. They may hold secrets, so they go with the run.
+struct FileCopies(PathBuf);
+
+impl Drop for FileCopies {
+    fn drop(&mut self) {
+        // Most runs have none.
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
 }
 
 struct ComposeLab {

@@ -1,7 +1,7 @@
 //! Runs the user's programs that are not nodes: shell commands and clients.
 
 pub(crate) mod command;
-mod conversation;
+pub(crate) mod conversation;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

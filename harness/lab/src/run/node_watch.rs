@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_engine::finding::{Convergence, Finding, Scheduling};
+use testimony_engine::finding::{Convergence, Finding, FindingKind, Scheduling};
 use testimony_engine::{Conductor, Nanos, NodeName, NodeStatus, Phase};
 use tokio::task::JoinSet;
 
@@ -183,6 +183,15 @@ impl NodeWatch {
     fn write(&mut self, conductor: &mut Conductor) -> Result<(), LabError> {
         let findings = conductor.monitor().findings();
         if findings != self.written {
+            // The node may spin or hang from now on, and the run take long to end.
+            let is_new = |it: &&Finding| self.written.iter().all(|known| known.cause != it.cause);
+            for panic in findings
+                .iter()
+                .filter(|it| it.kind == FindingKind::Panic)
+                .filter(is_new)
+            {
+                tracing::warn!("{}", panic.text);
+            }
             let written = std::fs::write(&self.path, Finding::to_lines(&findings));
             written.map_err(LabError::write(&self.path))?;
             self.written = findings;

@@ -28,7 +28,7 @@ use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::verification::Seen;
-use crate::lab::{Lab, Notes};
+use crate::lab::{Lab, Notes, WRONG_PORT};
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
@@ -36,6 +36,8 @@ use crate::recording::journal::Journal;
 
 /// A start that takes longer is reported, since a mistake in the scenario looks the same.
 const START_NOTICE: Duration = Duration::from_secs(15);
+/// A shrunk plan may have so few calls that a sound cluster completes none.
+const CALLS_FOR_A_CLUE: u64 = 10;
 
 /// Everything of a run.
 pub(super) struct RunLoop {
@@ -182,9 +184,8 @@ impl RunLoop {
                 Some(()) = self.options.interrupts.recv() => {}
             }
         }
-        let clue = lab
-            .clue()
-            .filter(|_| finished.completed() == 0 && !finished.interrupted);
+        let is_mute = finished.completed() == 0 && finished.invoked() >= CALLS_FOR_A_CLUE;
+        let clue = lab.clue().filter(|_| is_mute && !finished.interrupted);
         let mut remarks = self.injections.finish().await;
         remarks.extend(lab.stop().await);
         remarks.extend(clue.map(str::to_owned));
@@ -320,7 +321,10 @@ impl RunLoop {
                         self.adapt_to(self.clock.now().into());
                         return Ok(());
                     }
-                    if notice.take_if(|at| Instant::now() > *at).is_some() {
+                    if notice
+                        .take_if(|at| Instant::now() > *at || has_wrong_port(&status))
+                        .is_some()
+                    {
                         let (seen, limit) = (words(&status), span::format(waited));
                         tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
                     }
@@ -487,6 +491,16 @@ fn one_leads(status: &ClusterStatus) -> bool {
     leader.is_some() && status.nodes.iter().all(follows)
 }
 
+/// Whether every node listens on other ports only. A server may still open the right one later.
+fn has_wrong_port(status: &ClusterStatus) -> bool {
+    let is_wrong = |it: &NodeStatus| {
+        it.trouble
+            .as_ref()
+            .is_some_and(|it| it.starts_with(WRONG_PORT))
+    };
+    !status.nodes.is_empty() && status.nodes.values().all(is_wrong)
+}
+
 /// What the nodes said, for an error message.
 fn words(status: &ClusterStatus) -> String {
     let describe = |(name, node): (&NodeName, &NodeStatus)| match node.role {
@@ -494,16 +508,17 @@ fn words(status: &ClusterStatus) -> String {
             let trouble = node.trouble.as_deref();
             format!("{name} {}", trouble.unwrap_or("does not answer"))
         }
-        Some(role) => format!(
-            "{name} is {role:?} in term {}",
-            node.term.unwrap_or_default()
-        ),
+        Some(role) => {
+            let term = node.term.map(|term| format!(" in term {term}"));
+            format!("{name} is {role:?}{}", term.unwrap_or_default())
+        }
         None => format!("{name} answers"),
     };
     let nodes: Vec<String> = status.nodes.iter().map(describe).collect();
     let leaderless = status.leader().is_none() && status.nodes.values().all(|node| node.alive);
     let hint = match leaderless {
         true => "; no node reports that it leads: for a system of your own, check [system.leader]",
+        false if has_wrong_port(status) => "; if clients are to call such a port, correct `port`",
         false => "",
     };
     printable(&nodes.join(", ")) + hint

@@ -110,18 +110,25 @@ impl ContainerCluster {
     }
 
     async fn compose_up(&self) -> Result<(), String> {
-        let (commands, project) = (&self.around.commands, &self.project);
+        let (project, restarting) = &self.project.with_early_restarts();
+        let commands = &self.around.commands;
         if !project.copies.is_empty() {
             commands.compose(project, &["create", "--no-build"]).await?;
         }
         for copy in &project.copies {
-            let from = format!("{}/.", copy.source.display());
-            let to = format!("{}:{}", project.container(&copy.service, 1), copy.target);
-            let command = [DOCKER, "cp", "--archive", &from, &to];
-            commands.run(&command, &[]).await?;
+            let container = project.container(&copy.service, 1);
+            commands
+                .copy_folder(&copy.source, &container, &copy.target)
+                .await?;
         }
         let up = ["up", "--detach", "--no-build", "--no-recreate"];
-        commands.compose(project, &up).await
+        commands.compose(project, &up).await?;
+        for container in restarting {
+            commands
+                .run(&[DOCKER, "update", "--restart=no", container], &[])
+                .await?;
+        }
+        Ok(())
     }
 
     /// Waits for the health checks of the services that are no nodes. From then on the cluster

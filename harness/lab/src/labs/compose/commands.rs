@@ -2,6 +2,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -83,6 +84,44 @@ impl Commands {
             (_, Some(line)) => Err(printable(line)),
             (exit, None) => Err(format!("`{}` ended with {exit}", command[0])),
         }
+    }
+
+    /// Fills a container's volume with a folder's files, which keep their owners. `--archive` would
+    /// look the service's `user` up on this machine (moby/moby issue 34142).
+    pub(super) async fn copy_folder(
+        &self,
+        source: &Path,
+        container: &str,
+        target: &str,
+    ) -> Result<(), String> {
+        // The folder keeps its own owner and mode only if it is copied by the target's name.
+        let (place, parent) = (
+            Path::new(target),
+            Path::new(target).parent().unwrap_or(Path::new("/")),
+        );
+        let scratch = self.log.with_file_name(".copying");
+        let link = scratch.join(place.file_name().unwrap_or_default());
+        let (from, to) = (
+            link.to_string_lossy(),
+            format!("{container}:{}", parent.display()),
+        );
+        let linked = fs::create_dir_all(&scratch).and_then(|()| symlink(source, &link));
+        let is_copied = linked.is_ok()
+            && self
+                .run(&[DOCKER, "cp", "-L", &from, &to], &[])
+                .await
+                .is_ok();
+        // A link that stays is hidden, and goes into no pack.
+        let _ = fs::remove_dir_all(&scratch);
+        if is_copied {
+            return Ok(());
+        }
+        // A container with a read-only root refuses that.
+        let (from, to) = (
+            format!("{}/.", source.display()),
+            format!("{container}:{target}"),
+        );
+        self.run(&[DOCKER, "cp", &from, &to], &[]).await
     }
 
     /// Starts a program whose standard input and output are pipes to the lab.

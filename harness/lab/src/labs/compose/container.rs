@@ -14,11 +14,11 @@ use super::commands::Commands;
 use super::engine::{Inspection, docker, inspect};
 use super::project::{Project, RestartPolicy, Service};
 use super::sidecars::Sidecars;
-use crate::lab::Notes;
 use crate::lab::death::{Death, last_words_in, tail};
 use crate::lab::error::LabError;
 use crate::lab::packet_faults::PacketLinks;
 use crate::lab::verification::text;
+use crate::lab::{Notes, WRONG_PORT};
 use crate::os::process::{Child, Exit};
 
 /// The exit code of a container that SIGKILL has ended.
@@ -295,7 +295,7 @@ impl Container {
         Ok(Some(match (on_port().next(), Vec::from_iter(others)) {
             (Some(address), _) => format!("listens only on {address}, and not on 0.0.0.0"),
             (None, others) if others.is_empty() => format!("does not listen on port {inner}"),
-            (None, others) => format!("listens on port {}, and not {inner}", others.join(", ")),
+            (None, others) => format!("{WRONG_PORT} {}, and not {inner}", others.join(", ")),
         }))
     }
 

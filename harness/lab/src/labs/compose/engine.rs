@@ -18,9 +18,14 @@ const COMPOSE: [&[&str]; 2] = [&[DOCKER, "compose"], &["docker-compose"]];
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Engine {
     pub(super) version: String,
+    #[serde(default)]
     os: String,
     /// In Go's words.
+    #[serde(default)]
     pub(super) arch: String,
+    /// Podman has both in one word: `linux/amd64`.
+    #[serde(default)]
+    os_arch: String,
 }
 
 /// Compose, in version 2 or later.
@@ -53,9 +58,17 @@ pub(super) struct ContainerState {
 impl Engine {
     /// The engine that `docker` talks to. The error says what to do about it.
     pub(super) fn find() -> Result<Self, String> {
-        let said = call(&[DOCKER, "version", "--format", "{{json .Server}}"], &[]);
-        let said = said.map_err(|why| unreachable_engine(&why))?;
-        let engine: Engine = parsed(&said).map_err(|why| unreachable_engine(&why))?;
+        let ask = |format| parsed(&call(&[DOCKER, "version", "--format", format], &[])?);
+        // A local Podman has no server.
+        let engine = match ask("{{json .Server}}") {
+            Ok(None) => ask("{{json .Client}}"),
+            answer => answer,
+        };
+        let engine = engine.and_then(|it: Option<Engine>| it.ok_or("it names no version".into()));
+        let mut engine = engine.map_err(|why| unreachable_engine(&why))?;
+        if let Some((os, arch)) = engine.os_arch.split_once('/') {
+            (engine.os, engine.arch) = (os.to_owned(), arch.to_owned());
+        }
         if engine.os != "linux" {
             let os = engine.os;
             return Err(format!(

@@ -123,6 +123,26 @@ async fn fetch(commands: &Commands, image: &str, service: &Value) -> Result<Vec<
     ))
 }
 
+/// The TCP ports of `EXPOSE`: in the service's Dockerfile, or in its image if the engine has that.
+pub(super) fn exposed_ports(service: &Value) -> Vec<u16> {
+    let (build, image) = (&service["build"], plain(&service["image"]));
+    let file = Path::new(&plain(&build["context"])).join(plain(&build["dockerfile"]));
+    let recipe =
+        std::fs::read_to_string(file).unwrap_or_else(|_| plain(&build["dockerfile_inline"]));
+    let lines = recipe
+        .lines()
+        .filter_map(|it| it.trim().strip_prefix("EXPOSE "));
+    let mut words = Vec::from_iter(lines.flat_map(str::split_whitespace).map(str::to_owned));
+    if words.is_empty() {
+        let format = "--format={{json .Config.ExposedPorts}}";
+        let said = call(&[DOCKER, "image", "inspect", format, "--", &image], &[]);
+        let ports: Value = said.and_then(|it| parsed(&it)).unwrap_or_default();
+        words.extend(entries(&ports).map(|(port, _)| port.clone()));
+    }
+    let port = |word: &String| word.trim_end_matches("/tcp").parse().ok();
+    words.iter().filter_map(port).collect()
+}
+
 /// Gives the sidecars their image. `program` is this one.
 pub(super) async fn provide_for_sidecars(
     commands: &Commands,

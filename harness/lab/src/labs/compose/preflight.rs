@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 
+use serde_json::json;
 use testimony_engine::RunSpec;
 
 use super::engine::{ComposeProgram, Engine};
-use super::images::SidecarSource;
+use super::images::{self, SidecarSource};
 use super::project::Project;
 use super::project::model::entries;
 use super::project::suggestion::Suggestion;
@@ -56,14 +57,7 @@ impl ResolvedFile {
         let names = plan.node_names();
         let is_called = |place| names.get(place).is_some_and(|it| system.serves_clients(it));
         let project = Project::new(&format!("testimony-{number:012x}"), model, table, is_called);
-        let project = project.map_err(|problems| {
-            of_file(format!(
-                "{} cannot run as it is:\n  {}\n`testimony manual compose` shows how a second file \
-                 overrides a setting",
-                table.file.join(", "),
-                problems.join("\n  ")
-            ))
-        })?;
+        let project = project.map_err(|problems| of_file(refusal(&table.file, &problems)))?;
         let upgrade = system.upgrade.as_ref().and_then(|it| it.image.as_ref());
         Ok(ResolvedFile {
             compose,
@@ -94,15 +88,33 @@ impl ResolvedFile {
     }
 }
 
-/// Guesses the table `[compose]` for these files. It needs Compose, but no engine.
+fn refusal(files: &[String], problems: &[String]) -> String {
+    format!(
+        "{} cannot run as it is:\n  {}\n`testimony manual compose` shows how a second file \
+         overrides a setting",
+        files.join(", "),
+        problems.join("\n  ")
+    )
+}
+
+/// Guesses the table `[compose]` for these files. It needs Compose, and asks an engine only for
+/// the ports of an image that it has already.
 ///
 /// # Errors
-/// If Compose is missing, cannot read the files, or finds no service in them.
+/// If Compose is missing, cannot read the files or finds no service in them, or if a run would
+/// refuse them.
 pub fn suggest(files: &[String]) -> Result<Suggestion, PreflightError> {
     let compose = ComposeProgram::find().map_err(PreflightError::Machine)?;
     let model = compose.resolve(files, &BTreeMap::new());
+    let model = model.map_err(PreflightError::File)?;
     let empty = || PreflightError::File(format!("{} has no service", files.join(", ")));
-    Suggestion::of(&model.map_err(PreflightError::File)?).ok_or_else(empty)
+    let suggestion = Suggestion::of(&model, &images::exposed_ports).ok_or_else(empty)?;
+    let table = json!({ "file": files, "nodes": suggestion.nodes, "port": 1 });
+    let table = serde_json::from_value(table).map_err(|_| empty())?;
+    match Project::new("testimony", model, &table, |_| true) {
+        Ok(_) => Ok(suggestion),
+        Err(problems) => Err(PreflightError::File(refusal(files, &problems))),
+    }
 }
 
 /// Each thing that the lab needs of this machine, and what to do if it is missing.

@@ -9,7 +9,7 @@ pub(super) mod mounts;
 mod refusals;
 pub(super) mod suggestion;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
@@ -47,6 +47,8 @@ pub(super) struct Project {
     /// The nodes in their order, and then the others.
     pub(super) services: Vec<Service>,
     pub(super) copies: Vec<FolderCopy>,
+    /// The files of this machine that containers may write to, and so get a copy of.
+    copied_files: BTreeSet<PathBuf>,
     /// What differs from `docker compose up` in a way that a user may not expect.
     pub(super) notes: Vec<String>,
 }
@@ -61,7 +63,7 @@ pub(super) struct Service {
     pub(super) client_port: Option<u16>,
 }
 
-/// When the file wants a container restarted. The lab decides, and the engine never does.
+/// When the file wants a container restarted. Once the project is up, only the lab restarts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RestartPolicy {
     Never,
@@ -88,6 +90,7 @@ impl Project {
             folder: file.parent().map(PathBuf::from).unwrap_or_default(),
             model,
             copies: Vec::new(),
+            copied_files: BTreeSet::new(),
             notes: Vec::new(),
         };
         problems.extend(project.replace_bind_mounts());
@@ -121,6 +124,27 @@ impl Project {
     /// The image of a service, as the engine names it.
     pub(super) fn image(&self, service: &str) -> String {
         plain(&self.model["services"][service]["image"])
+    }
+
+    /// The project for its first `up`, and the containers that the engine may restart meanwhile.
+    /// Compose gives up on a service that others wait for as soon as that ends for good.
+    pub(super) fn with_early_restarts(&self) -> (Project, Vec<String>) {
+        let (mut project, mut containers) = (self.clone(), Vec::new());
+        for service in &self.services {
+            let conditions = entries(&self.model["services"])
+                .filter_map(|(_, it)| it["depends_on"][&service.name]["condition"].as_str());
+            let is_awaited = Vec::from_iter(conditions)
+                .iter()
+                .any(|it| *it != "service_started");
+            let policy = match service.restart {
+                RestartPolicy::OnFailure if is_awaited => "on-failure",
+                RestartPolicy::Always if is_awaited => "always",
+                _ => continue,
+            };
+            project.service(&service.name)["restart"] = policy.into();
+            containers.extend((1..=service.replicas).map(|it| self.container(&service.name, it)));
+        }
+        (project, containers)
     }
 
     /// The lab cannot keep a container with these keys apart from the machine, and some servers

@@ -22,9 +22,8 @@ use crate::lab::Notes;
 use crate::lab::death::watch as watch_over;
 use crate::lab::error::LabError;
 use crate::os::process::{Child, Exit, Pipes, Spawner, Start};
+use crate::run::host::conversation::LINE_MAX;
 
-/// The longest line that a node may write, as for a client program.
-const LINE_MAX: u64 = 16 << 20;
 /// The sender of `init`, as in Maelstrom itself.
 const DIRECTOR: &str = "c0";
 /// The number of that message.

@@ -17,7 +17,8 @@ use tokio::time::timeout;
 use crate::lab::death::{last_words, tail};
 use crate::os::process::{Child, Spawner, Start};
 
-const LINE_MAX: u64 = 16 << 20;
+/// The longest line that a client program or a Maelstrom node may write.
+pub(crate) const LINE_MAX: u64 = 16 << 20;
 /// How long a program may take to exit after it has closed its output.
 const EXIT_PATIENCE: Duration = Duration::from_secs(2);
 

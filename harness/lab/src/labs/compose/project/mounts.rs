@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::os::unix::fs::FileTypeExt;
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, PermissionsExt, chown};
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -25,14 +26,14 @@ pub(crate) struct FolderCopy {
 }
 
 impl Project {
-    /// A writable folder becomes a volume with a copy of it, and a writable file read-only. Returns
-    /// a sentence for each mount that can be neither.
+    /// A writable folder becomes a volume with a copy of it, and a writable file is noted for
+    /// [`copy_files`](Self::copy_files). Returns a sentence for each mount that can be neither.
     pub(super) fn replace_bind_mounts(&mut self) -> Vec<String> {
         let services = entries(&self.model["services"]);
         let mounts = services.flat_map(|(_, service)| items(&service["volumes"]));
         let written = mounts.filter(|it| it["type"] == "bind" && it["read_only"] != true);
         let written = BTreeSet::from_iter(written.map(|it| PathBuf::from(plain(&it["source"]))));
-        let (mut problems, mut volumes) = (Vec::new(), Vec::new());
+        let (mut problems, mut volumes) = (self.nested_mounts(&written), Vec::new());
         for (name, service) in entries_mut(&mut self.model["services"]) {
             let mounts = service.get_mut("volumes").into_iter().flat_map(items_mut);
             for mount in mounts.filter(|it| it["type"] == "bind") {
@@ -46,6 +47,10 @@ impl Project {
                     // A read-only mount does not keep a container from connecting.
                     let is_socket = source.metadata().is_ok_and(|it| it.file_type().is_socket());
                     problems.extend(is_socket.then(|| refused(SOCKET)));
+                } else if is_small_file(&source) {
+                    self.notes
+                        .push(format!("containers write to a copy of {path}"));
+                    self.copied_files.insert(source);
                 } else if source.is_file() {
                     mount["read_only"] = true.into();
                     self.notes.push(format!("{path} is mounted read-only"));
@@ -76,6 +81,61 @@ impl Project {
             self.model["volumes"][volume_name(place)] = json!({});
         }
         problems
+    }
+
+    /// A mount inside another gets a copy of its own, and so misses what is written through the
+    /// other. That is refused where two services seem to share a folder so, and noted elsewhere:
+    /// many files mount the whole project, or a file of it, only to read it.
+    fn nested_mounts(&mut self, written: &BTreeSet<PathBuf>) -> Vec<String> {
+        let mut mounts = BTreeSet::new();
+        for (name, service) in entries(&self.model["services"]) {
+            let binds = items(&service["volumes"]).filter(|it| it["type"] == "bind");
+            mounts.extend(binds.map(|it| (PathBuf::from(plain(&it["source"])), name)));
+        }
+        let mut problems = Vec::new();
+        for ((outer, one), (inner, other)) in pairs(&mounts) {
+            let is_nested = inner != outer && inner.starts_with(outer);
+            if !is_nested || !(written.contains(inner) || written.contains(outer)) {
+                continue;
+            }
+            let both = format!("{} and {}", outer.display(), inner.display());
+            match one == other || inner.is_file() || self.folder.starts_with(outer) {
+                true => self
+                    .notes
+                    .push(format!("{both} do not share what is written")),
+                false => problems.push(format!(
+                    "the services `{one}` and `{other}` mount {both}, which would not share what \
+                     is written: mount the same folder in both"
+                )),
+            }
+        }
+        problems
+    }
+
+    /// Copies the writable files into `folder`, which it makes, and mounts those copies.
+    pub(crate) fn copy_files(&mut self, folder: &Path) -> io::Result<()> {
+        for (source, number) in self.copied_files.iter().zip(1..) {
+            fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(folder)?;
+            let (copy, status) = (folder.join(format!("{number}")), source.metadata()?);
+            fs::copy(source, &copy)?;
+            // Only root can give a file away, and the container's user must be able to write.
+            let is_given = chown(&copy, Some(status.uid()), Some(status.gid())).is_ok();
+            if !is_given && copy.metadata()?.uid() != status.uid() {
+                fs::set_permissions(&copy, fs::Permissions::from_mode(status.mode() | 0o666))?;
+            }
+            let copy = escaped(&std::path::absolute(copy)?.to_string_lossy());
+            for (_, service) in entries_mut(&mut self.model["services"]) {
+                for mount in service.get_mut("volumes").into_iter().flat_map(items_mut) {
+                    if mount["type"] == "bind" && Path::new(&plain(&mount["source"])) == source {
+                        mount["source"] = copy.clone();
+                    }
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Names a node's anonymous volumes, and those that its image `declares`. They then have the
@@ -111,6 +171,16 @@ impl Project {
         }
         has_one
     }
+}
+
+fn pairs<T>(all: &BTreeSet<T>) -> impl Iterator<Item = (&T, &T)> {
+    all.iter()
+        .flat_map(move |one| all.iter().map(move |other| (one, other)))
+}
+
+fn is_small_file(path: &Path) -> bool {
+    let is_small = |it: fs::Metadata| it.is_file() && it.len() <= COPY_BYTES_MAX;
+    path.metadata().is_ok_and(is_small) && fs::File::open(path).is_ok()
 }
 
 fn volume_name(place: usize) -> String {

@@ -1,6 +1,5 @@
 //! What becomes of a compose file, without Compose and without an engine.
 
-use super::suggestion::Suggestion;
 use super::*;
 
 const NAME: &str = "testimony-1";
@@ -97,15 +96,22 @@ fn one_build_serves_all_its_users_and_moves_no_tag() {
 #[test]
 fn no_container_can_write_to_this_machine() {
     let folder = tempfile::tempdir().unwrap();
-    let (file, absent) = (folder.path().join("a.conf"), folder.path().join("data"));
-    std::fs::write(&file, "").unwrap();
-    let mounts = [&file, folder.path(), &absent].map(|it| bind(it, false));
+    let [file, shared, absent, copies] =
+        ["a.conf", "shared", "data", "copies"].map(|it| folder.path().join(it));
+    std::fs::create_dir_all(shared.join("inner")).unwrap();
+    std::fs::write(&file, "settings").unwrap();
+    let mounts = [&file, &shared, &absent].map(|it| bind(it, false));
     let mut compose = model(&json!({ "volumes": mounts }));
-    compose["services"]["0"] = service(&json!({ "volumes": [bind(folder.path(), true)] }));
-    let project = project(compose).unwrap();
+    let mut nested = compose.clone();
+    compose["services"]["0"] = service(&json!({ "volumes": [bind(&shared, true)] }));
+    nested["services"]["0"] = service(&json!({ "volumes": [bind(&shared.join("inner"), true)] }));
+    assert!(project(nested).unwrap_err()[0].contains("`a` and `0` mount"));
+    let mut project = project(compose).unwrap();
+    project.copy_files(&copies).unwrap();
     let services = &project.model["services"];
     let [of_a, of_reader] = ["a", "0"].map(|name| &services[name]["volumes"]);
-    assert_eq!(of_a[0], bind(&file, true));
+    assert_eq!(of_a[0], bind(&copies.join("1"), false));
+    assert_eq!(std::fs::read(copies.join("1")).unwrap(), b"settings");
     assert_eq!([&of_a[1]["type"], &of_a[2]["type"]], ["volume"; 2]);
     assert_eq!(of_reader[0]["source"], of_a[1]["source"]);
     let copied_in = Vec::from_iter(project.copies.iter().map(|it| &it.service));
@@ -189,18 +195,4 @@ fn what_cannot_be_kept_apart_is_refused_by_name() {
         let problems = project(file).unwrap_err();
         assert!(problems[0].contains(expected), "{problems:?}");
     }
-}
-
-#[test]
-fn the_largest_group_of_one_image_is_suggested_without_its_jobs() {
-    let node = |port: u16| service(&json!({ "ports": [{ "target": port }, { "target": 1 }] }));
-    let services = json!({
-        "db10": node(82), "db2": node(81), "init": service(&Value::Null),
-        "cache": { "image": "cache", "expose": ["11211"] },
-    });
-    let suggestion = Suggestion::of(&json!({ "services": services })).unwrap();
-    assert_eq!(suggestion.nodes, ["db2", "db10"]);
-    assert_eq!(suggestion.ports, [81, 82]);
-    assert_eq!(suggestion.others, ["cache", "init"]);
-    assert_eq!(Suggestion::of(&json!({})), None);
 }
