@@ -12,6 +12,9 @@ use testimony_history::{
     Position, Process, Reach, Recording, Value,
 };
 
+use crate::findings::report::MARK;
+pub use crate::findings::report::is_counterexample;
+
 /// Writes `witness.jsonl`: for each partition a line `{"key":K,"order":[...]}`, the order by the
 /// index of each invocation.
 ///
@@ -94,31 +97,22 @@ pub fn write_counterexample(
     initial: Option<&Value>,
     out: &mut impl io::Write,
 ) -> io::Result<()> {
-    let header = marked(&recording.header, model, initial);
-    let evidence = Recording::from_events(header, events(found, recording));
-    testimony_history::write(&evidence, Format::JsonLines, out)
+    testimony_history::write(
+        &excerpt(found, recording, model, initial),
+        Format::JsonLines,
+        out,
+    )
 }
 
-/// The key of a header that says that the file is a counterexample.
-const MARK: &str = "counterexample";
-
-/// Whether a file was written by [`write_counterexample`].
-pub fn is_counterexample(header: &Header) -> bool {
-    header.extra.iter().any(|(key, _)| **key == *MARK)
-}
-
-/// The counterexample as text, for a page.
-pub(crate) fn counterexample_lines(
+/// The same as a recording.
+pub(crate) fn excerpt(
     found: &Counterexample,
     recording: &Recording,
     model: Model,
     initial: Option<&Value>,
-) -> String {
-    let mut bytes = Vec::new();
-    match write_counterexample(found, recording, model, initial, &mut bytes) {
-        Ok(()) => String::from_utf8_lossy(&bytes).into_owned(),
-        Err(_) => String::new(),
-    }
+) -> Recording {
+    let header = marked(&recording.header, model, initial);
+    Recording::from_events(header, events(found, recording))
 }
 
 /// One event to be written, with its place in the order.

@@ -4,4 +4,5 @@ pub(crate) mod github;
 pub(crate) mod html;
 pub(crate) mod json;
 pub mod junit;
+pub mod quotation;
 pub(crate) mod text;

@@ -26,6 +26,8 @@ pub use findings::stopped_early::StoppedEarly;
 pub use findings::understanding::Tally;
 pub use findings::{order, outcome, stopped_early, understanding};
 pub use formats::junit;
+pub use formats::quotation;
+pub use overview::harm::HarmKind;
 pub use overview::recap;
 pub use scene::nemesis::healed_at;
 pub use scene::surroundings::neighbours;

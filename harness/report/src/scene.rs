@@ -92,6 +92,8 @@ pub(crate) struct Scene {
     pub(crate) hidden: usize,
     /// The cycle, if the contradiction is one.
     pub(crate) cycle: Vec<Because>,
+    /// Whether the cycle is only drawn, and not told in words as well.
+    pub(crate) repeats_headline: bool,
     /// Faults that were active around the operations that contradict each other.
     pub(crate) faults: Vec<Band>,
 }
@@ -172,7 +174,13 @@ impl Scene {
         };
         let cycle = found.explanation.cycle.as_deref().unwrap_or_default();
         let edges: Option<Vec<Because>> = cycle.iter().map(because).collect();
+        // The cycle of a stale answer only says again what the headline and the table show.
+        let is_stale = |it: &[CycleEdge]| {
+            let reasons = it.iter().map(|edge| edge.why);
+            reasons.eq([Why::RealTime, Why::WriteOrder])
+        };
         Scene {
+            repeats_headline: is_stale(cycle),
             headline: phrase::sentence(&found.explanation.headline),
             sentences: found.explanation.sentences.clone(),
             cycle: edges.unwrap_or_default(),
@@ -410,7 +418,7 @@ fn why(why: Why, from: &Shown, to: &Shown) -> String {
         Why::WriteOrder if length(from) < length(to) => {
             format!("{earlier} found fewer elements than {later}")
         }
-        Why::WriteOrder => format!("the value of {later} replaced that of {earlier}"),
+        Why::WriteOrder => "the first has an older value than the second".to_owned(),
     }
 }
 

@@ -9,7 +9,7 @@ use testimony_checker::Counterexample;
 use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
 use testimony_engine::workload::steps;
 use testimony_engine::{DiskRule, DiskRules};
-use testimony_history::{CompactHistory, Event, Outcome};
+use testimony_history::{CompactHistory, Event, Function, Kind, Outcome};
 
 use super::denied::process;
 use crate::words::phrase::{self, Instants, Recorded};
@@ -50,7 +50,14 @@ pub fn explain(
     let last = recorded.iter().filter_map(returned).max();
     let next_loss = |it: &Recorded| {
         let end = returned(it).filter(|_| matches!(it.outcome, Outcome::Completed(_)))?;
-        let next = outages.iter().find(|outage| end <= outage.at.0)?;
+        // A loss explains nothing if its node shows the value afterwards.
+        let has_survived = |outage: &Outage| {
+            let mut later = reads_of(it, events).filter(|read| read.time > Some(outage.at.0));
+            later.any(|read| read.time < last && read.node.as_deref() == Some(outage.node.as_str()))
+        };
+        let next = outages
+            .iter()
+            .find(|it| end <= it.at.0 && !has_survived(it))?;
         (Some(next.at.0) < last).then_some(next.injection)
     };
     let is_marked = |it: &Recorded| found.explanation.marked.contains(&it.call.index);
@@ -100,6 +107,19 @@ fn seen_by(read: &Recorded, shown: &[Recorded], history: &CompactHistory) -> Opt
     earlier.max_by_key(|update| (is_asked(update), update.call.index))
 }
 
+/// The answers of reads that have exactly the value of this update.
+fn reads_of<'a>(update: &'a Recorded, events: &'a [Event]) -> impl Iterator<Item = &'a Event> {
+    let call = &update.input;
+    let is_read = |it: &&Event| it.kind == Kind::Ok && it.f == Function::Read;
+    let has_it =
+        |it: &&Event| call.value.is_some() && (&it.key, &it.value) == (&call.key, &call.value);
+    events
+        .iter()
+        .filter(is_read)
+        .filter(has_it)
+        .filter(|_| call.f == Function::Write)
+}
+
 fn returned(operation: &Recorded) -> Option<u64> {
     operation.end?.time
 }
@@ -138,7 +158,7 @@ fn sentences(update: &str, called: u64, acknowledged: u64, loss: &[&Outage]) -> 
         Some(sync) => format!("{} last synced at {} s", outage.node, instants.say(sync.0)),
         None => format!("{} never synced", outage.node),
     });
-    let unsynced = "No node that lost power synced anything between the call and the loss";
+    let unsynced = "No node that lost power then synced anything between the call and the loss";
     [crossing, format!("{unsynced}: {syncs}.")]
 }
 

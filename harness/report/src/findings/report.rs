@@ -72,6 +72,8 @@ pub struct Detail {
     pub losses: Option<Losses>,
     /// The counts of a promise that is judged in one pass, such as eventual consistency.
     pub census: Option<Census>,
+    /// The harm that a counterexample's file quotes of its recording, as JSON.
+    pub(crate) quoted_harm: Option<serde_json::Value>,
 }
 
 /// How long the parts of a check took, in seconds.
@@ -231,4 +233,12 @@ impl<'a> Report<'a> {
         let sample = self.run.as_ref().and_then(|run| run.status.last());
         events.chain(sample.map(|it| it.time.0)).max().unwrap_or(0)
     }
+}
+
+/// The key of a header that says that the file is a counterexample.
+pub(crate) const MARK: &str = "counterexample";
+
+/// Whether a file was written by [`write_counterexample`](crate::evidence::write_counterexample).
+pub fn is_counterexample(header: &testimony_history::Header) -> bool {
+    header.extra.iter().any(|(key, _)| **key == *MARK)
 }

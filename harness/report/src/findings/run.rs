@@ -25,6 +25,8 @@ use logs::{LogFile, Step};
 
 /// Reasons told of why faults did not go as planned, where space is short.
 const TROUBLES_MAX: usize = 3;
+/// Injections that are named for one reason. The others are counted.
+const NAMED_MAX: usize = 5;
 /// Faults of the plan said at most.
 const SCHEDULE_MAX: usize = 60;
 
@@ -522,7 +524,9 @@ fn trouble_in_words(group: &[&InjectionTrouble]) -> String {
         Trouble::HealFailed => "not seen to be undone",
     };
     let named = |trouble: &&InjectionTrouble| format!("{} ({})", trouble.injection, trouble.kind);
-    let names: Vec<String> = group.iter().map(named).collect();
+    let mut names: Vec<String> = group.iter().take(NAMED_MAX).map(named).collect();
+    let more = group.len() - names.len();
+    names.extend((more > 0).then(|| format!("and {} more", phrase::count(more as u64))));
     format!(
         "{} {} {} {what}: {}",
         phrase::sentence(&phrase::plural(group.len() as u64, "injection")),

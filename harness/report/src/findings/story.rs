@@ -5,21 +5,22 @@
 //! and how many messages were lost meanwhile.
 
 mod cast;
+mod focus;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use testimony_engine::{Happening, Moment};
+use testimony_engine::finding::FindingKind;
+use testimony_engine::{Happening, Moment, NodeStatus, Role};
 
 use crate::findings::report::Report;
 use crate::words::links;
 use crate::words::phrase::{self, Instants};
 
 pub(crate) use cast::Cast;
+pub(crate) use focus::Focus;
 
 /// Sentences at most.
 const SENTENCES_MAX: usize = 40;
-/// Of those that are told where there are more, so many are the first ones.
-const FIRST: usize = 10;
 /// Links named in a sentence about losses.
 const LINKS_MAX: usize = 4;
 
@@ -37,6 +38,8 @@ struct Turn {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Weight {
     Needed,
+    /// A fault, or a change of leader.
+    Event,
     Campaign,
     Loss,
     Remark,
@@ -47,7 +50,11 @@ impl Report<'_> {
     /// lab could not see it. O(moments).
     pub fn story(&self) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
-        let turns = shortened(joined(turns(moments, &Cast::of(self, moments))));
+        let cast = Cast::of(self, moments);
+        let focus = Focus::of(self, moments, &cast);
+        let mut turns = joined(turns(moments, &cast, &focus));
+        turns.extend(self.last_states());
+        let turns = shortened(turns, &focus);
         let instants = Instants::telling_apart([]);
         let numbered = turns.iter().zip(1..).map(|(turn, number)| {
             let (at, text) = (instants.say(turn.time), phrase::printable(&turn.text));
@@ -55,11 +62,85 @@ impl Report<'_> {
         });
         numbered.collect()
     }
+
+    /// What each node last said of itself before a stall.
+    fn last_states(&self) -> Vec<Turn> {
+        let stall = self
+            .finding()
+            .filter(|it| it.kind == FindingKind::Stall && it.time.0 > 0);
+        let Some((stall, run)) = stall.zip(self.run.as_ref()) else {
+            return Vec::new();
+        };
+        let before = || run.status.iter().rev().filter(|it| it.time <= stall.time);
+        let state = |node| {
+            let mut said = before().filter_map(|it| it.nodes.get(&node));
+            let words = state_in_words(said.find(|it| it.alive)?)?;
+            Some(Turn::new(
+                stall.time.0,
+                Weight::Needed,
+                format!("{node} was last {words}"),
+            ))
+        };
+        run.plan
+            .node_names()
+            .into_iter()
+            .filter_map(state)
+            .collect()
+    }
 }
 
-fn turns(moments: &[Moment], cast: &Cast) -> Vec<Turn> {
-    let mut turns = Vec::new();
+fn state_in_words(status: &NodeStatus) -> Option<String> {
+    let role = match status.role? {
+        Role::Leader => "the leader",
+        Role::Follower => "a follower",
+        Role::Candidate | Role::PreCandidate => "a candidate",
+    };
+    let parts = [
+        status.term.map(|it| format!(" in term {it}")),
+        status.commit.map(|it| format!(", committed up to {it}")),
+        status.applied.map(|it| format!(", applied up to {it}")),
+    ];
+    Some(role.to_owned() + &String::from_iter(parts.into_iter().flatten()))
+}
+
+impl Turn {
+    fn new(time: u64, weight: Weight, text: String) -> Self {
+        Turn {
+            time,
+            weight,
+            text,
+            calls: None,
+            ends: None,
+        }
+    }
+}
+
+/// The injection that kills or pauses a node at a time. The node's own turn tells of that.
+type Stops<'a> = BTreeMap<(u64, &'a str), u64>;
+
+/// The nodes of a kill or a pause.
+fn stopped_by(action: &str) -> Option<impl Iterator<Item = &str>> {
+    let nodes = action
+        .strip_prefix("kill ")
+        .or(action.strip_prefix("pause "))?;
+    Some(nodes.split([',', ' ']))
+}
+
+fn turns(moments: &[Moment], cast: &Cast, focus: &Focus) -> Vec<Turn> {
+    let (mut turns, mut stops) = (Vec::new(), Stops::new());
+    for moment in moments {
+        if let Happening::Injected { injection, action } = &moment.what {
+            let nodes = stopped_by(action).into_iter().flatten();
+            stops.extend(nodes.map(|node| ((moment.time.0, node), *injection)));
+        }
+    }
+    // A node tells of a step only when its disk has it, which is a little after the audit saw it.
+    let end = focus
+        .end()
+        .map_or(u64::MAX, |it| it.next_multiple_of(1_000_000));
+    let moments = &moments[..moments.partition_point(|it| it.time.0 <= end)];
     let mut lost: BTreeMap<(&str, &str), u64> = BTreeMap::new();
+    let mut remarks = BTreeSet::new();
     for moment in causes_first(moments) {
         if let Happening::Message {
             from,
@@ -72,11 +153,16 @@ fn turns(moments: &[Moment], cast: &Cast) -> Vec<Turn> {
         {
             *lost.entry((from, to)).or_default() += 1;
         }
-        let Some(turn) = turn(moment, cast) else {
+        let Some(turn) = turn(moment, cast, focus, &stops) else {
             continue;
         };
-        let losses = std::mem::take(&mut lost);
-        turns.extend(loss(moment.time.0, &losses));
+        if turn.weight == Weight::Remark && !remarks.insert(turn.text.clone()) {
+            continue;
+        }
+        // One cut would otherwise be told again before each remark.
+        if !matches!(moment.what, Happening::Says { .. }) {
+            turns.extend(loss(moment.time.0, &std::mem::take(&mut lost)));
+        }
         turns.push(turn);
     }
     turns
@@ -115,37 +201,30 @@ fn loss(time: u64, lost: &BTreeMap<(&str, &str), u64>) -> Option<Turn> {
         "{counted} {verb} lost meanwhile: {}{more}",
         named.join(", ")
     );
-    Some(Turn {
-        time,
-        weight: Weight::Loss,
-        text,
-        calls: None,
-        ends: None,
-    })
+    Some(Turn::new(time, Weight::Loss, text))
 }
 
-fn turn(moment: &Moment, cast: &Cast) -> Option<Turn> {
+fn turn(moment: &Moment, cast: &Cast, focus: &Focus, stops: &Stops<'_>) -> Option<Turn> {
     let time = moment.time.0;
-    let (mut calls, mut ends, mut weight) = (None, None, Weight::Needed);
+    let (mut calls, mut ends, mut weight) = (None, None, Weight::Event);
     let text = match &moment.what {
         Happening::Message { .. } => return None,
         Happening::Started { .. } if time == 0 => return None,
-        Happening::Started { node } => format!("{node} restarts from its disk"),
-        Happening::Crashed { node, lost: 0 } => format!("{node} crashes"),
-        Happening::Crashed { node, lost } => {
-            let records = phrase::counted(*lost as u64, "record");
-            format!("{node} crashes; {records} had not reached its disk")
+        Happening::Injected { action, .. } | Happening::Healed { action, .. }
+            if stopped_by(action).is_some() =>
+        {
+            return None;
         }
-        Happening::Paused { node } => format!("{node} stands still"),
-        Happening::Resumed { node } => format!("{node} goes on"),
-        Happening::Leads { node, term } => format!("{node} leads, from term {term} on"),
-        Happening::StepsDown { node } => format!("{node} leads no more"),
         Happening::Campaigns { node, term } => {
             weight = Weight::Campaign;
             format!("{node} starts an election for term {term}")
         }
         Happening::Says { node, says } => {
-            weight = Weight::Remark;
+            weight = if focus.is_telling(time, node, says) {
+                Weight::Needed
+            } else {
+                Weight::Remark
+            };
             format!("{node} {says}")
         }
         Happening::Injected { injection, action } => {
@@ -179,13 +258,46 @@ fn turn(moment: &Moment, cast: &Cast) -> Option<Turn> {
             format!("{} did not serve after the last heal", nodes.join(", "))
         }
         Happening::Broken { invariant, seen } => format!("{invariant} does not hold: {seen}"),
+        _ => change_of_a_node(moment, stops)?,
     };
+    let is_finding = matches!(
+        moment.what,
+        Happening::Unserved { .. } | Happening::Broken { .. }
+    );
+    if is_finding || calls.is_some() || ends.is_some() {
+        weight = Weight::Needed;
+    }
     Some(Turn {
-        time,
-        weight,
-        text,
         calls,
         ends,
+        ..Turn::new(time, weight, text)
+    })
+}
+
+/// That a node stops, starts, leads or steps down.
+fn change_of_a_node(moment: &Moment, stops: &Stops<'_>) -> Option<String> {
+    let time = moment.time.0;
+    let stopped = |node: &str, by_injection: &str, otherwise: &str| match stops.get(&(time, node)) {
+        Some(injection) => format!("{node} is {by_injection} (injection {injection})"),
+        None => format!("{node} {otherwise}"),
+    };
+    Some(match &moment.what {
+        Happening::Started { node } => format!("{node} restarts from its disk"),
+        Happening::Crashed { node, lost: 0 } => stopped(node, "killed", "crashes"),
+        Happening::Crashed { node, lost } => {
+            let records = phrase::counted(*lost as u64, "record");
+            format!(
+                "{}; {records} had not reached its disk",
+                stopped(node, "killed", "crashes")
+            )
+        }
+        Happening::Paused { node } => stopped(node, "paused", "stands still"),
+        Happening::Resumed { node } => format!("{node} goes on"),
+        // A system without terms has term 0.
+        Happening::Leads { node, term: 0 } => format!("{node} leads"),
+        Happening::Leads { node, term } => format!("{node} leads, from term {term} on"),
+        Happening::StepsDown { node } => format!("{node} leads no more"),
+        _ => return None,
     })
 }
 
@@ -205,30 +317,30 @@ fn joined(turns: Vec<Turn>) -> Vec<Turn> {
     joined
 }
 
-/// Shortens the story to a readable length: the least important turns go first, then the middle.
-fn shortened(mut turns: Vec<Turn>) -> Vec<Turn> {
+/// Shortens the story to a readable length: the least important turns go first, and then those
+/// that are furthest from the violation.
+fn shortened(mut turns: Vec<Turn>, focus: &Focus) -> Vec<Turn> {
     for least in [Weight::Remark, Weight::Loss, Weight::Campaign] {
         if turns.len() > SENTENCES_MAX {
             turns.retain(|turn| turn.weight != least);
         }
     }
-    if turns.len() > SENTENCES_MAX {
-        let left_out = turns.len() - (SENTENCES_MAX - 1);
-        let text = format!(
-            "({} are not told)",
-            phrase::counted(left_out as u64, "turn")
-        );
-        let time = turns[FIRST].time;
-        let gap = Turn {
-            time,
-            weight: Weight::Needed,
-            text,
-            calls: None,
-            ends: None,
-        };
-        turns.splice(FIRST..FIRST + left_out, [gap]);
+    if turns.len() <= SENTENCES_MAX {
+        return turns;
     }
-    turns
+    let mut ranked = Vec::from_iter(turns.into_iter().enumerate());
+    ranked.sort_by_key(|(_, turn)| (turn.weight, focus.distance(turn.time)));
+    let left_out = ranked.split_off(SENTENCES_MAX - 1).len() as u64;
+    ranked.sort_by_key(|(place, _)| *place);
+    let text = format!(
+        "({} are not told)",
+        phrase::counted(left_out, "earlier turn")
+    );
+    let gap = Turn::new(ranked[0].1.time, Weight::Needed, text);
+    [gap]
+        .into_iter()
+        .chain(ranked.into_iter().map(|it| it.1))
+        .collect()
 }
 
 #[cfg(test)]
@@ -243,7 +355,11 @@ mod tests {
     }
 
     fn told(moments: &[Moment]) -> Vec<String> {
-        let turns = shortened(joined(turns(moments, &Cast::of_all(moments))));
+        let focus = Focus::default();
+        let turns = shortened(
+            joined(turns(moments, &Cast::of_all(moments), &focus)),
+            &focus,
+        );
         turns.into_iter().map(|turn| turn.text).collect()
     }
 
@@ -330,7 +446,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_story_loses_its_middle_and_says_so() {
+    fn a_long_story_loses_its_beginning_and_says_so() {
         let crash = |time| {
             moment(
                 time,
@@ -343,10 +459,42 @@ mod tests {
         let story: Vec<Moment> = (1..=100).map(crash).collect();
         let told = told(&story);
         assert_eq!(told.len(), SENTENCES_MAX);
-        assert_eq!(told[FIRST], "(61 turns are not told)");
         assert_eq!(
-            (told[9].as_str(), told[39].as_str()),
-            ("n10 crashes", "n100 crashes")
+            told[..2],
+            ["(61 earlier turns are not told)", "n62 crashes"]
+        );
+    }
+
+    #[test]
+    fn a_kill_and_its_restart_are_each_told_once() {
+        let (node, action, injection) = (|| "n1".to_owned(), || "kill n1".to_owned(), 3);
+        let story = [
+            moment(
+                1,
+                Happening::Crashed {
+                    node: node(),
+                    lost: 0,
+                },
+            ),
+            moment(
+                1,
+                Happening::Injected {
+                    injection,
+                    action: action(),
+                },
+            ),
+            moment(2, Happening::Started { node: node() }),
+            moment(
+                3,
+                Happening::Healed {
+                    injection,
+                    action: action(),
+                },
+            ),
+        ];
+        assert_eq!(
+            told(&story),
+            ["n1 is killed (injection 3)", "n1 restarts from its disk"]
         );
     }
 }

@@ -58,6 +58,9 @@ impl Repetition {
             Some(false) => "not repeatable: a second run, kept in the folder `second`, differs; \
                             `testimony manual virtual` says how to find the cause"
                 .to_owned(),
+            None if outcome == RunOutcome::Violation => {
+                "run once; `testimony replay` shows whether it is repeatable".to_owned()
+            }
             None => "run once; only findings are run twice".to_owned(),
         };
         let mut remarks = vec![("repetition", repetition)];

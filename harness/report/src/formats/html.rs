@@ -11,7 +11,6 @@ mod run;
 use maud::{Markup, html};
 use testimony_checker::promises::one_pass::Spread;
 
-use crate::evidence;
 use crate::findings::outcome::RunOutcome;
 use crate::findings::report::Report;
 use crate::findings::run::finding::{in_words, way_out};
@@ -93,7 +92,7 @@ fn verdict(report: &Report<'_>) -> Markup {
             // The isolation levels begin with the contradiction.
             @if report.levels().is_none() {
                 @let (recording, model) = (report.recording, report.model);
-                @let raw = evidence::counterexample_lines(found, recording, model, report.initial);
+                @let raw = counterexample_lines(report);
                 @let surroundings = scene.surroundings(found, model, recording);
                 (section("The contradiction", &html! {
                     (contradiction::contradiction(&scene, surroundings.as_ref(), &raw))
@@ -159,4 +158,12 @@ fn notes(report: &Report<'_>) -> Markup {
         @if let Some(timings) = report.timings { p.note { (took(timings)) "." } }
         @for warning in &report.recording.warnings { p.note { (warning) } }
     }
+}
+
+fn counterexample_lines(report: &Report<'_>) -> String {
+    let mut bytes = Vec::new();
+    report
+        .write_counterexample(&mut bytes)
+        .expect("memory takes it");
+    String::from_utf8_lossy(&bytes).into_owned()
 }

@@ -11,6 +11,7 @@ use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::overview::harm::{noun, share, unknown};
 use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span, stopped};
+use crate::overview::proposals;
 use crate::words::phrase::{self, Instants, count, counted};
 
 /// The object `coverage` of a verdict.
@@ -89,7 +90,9 @@ impl Coverage {
             let no_failover = it.leaders.as_ref().and_then(Leaders::warning);
             it.warnings.extend(no_failover);
             it.warnings.extend(losses.and_then(maybe_lost));
+            it.warnings.extend(unrest(run, it.leaders.as_ref()));
         }
+        it.warnings.extend(proposals::of(report, run));
         let stretched = run.stretch.and_then(stretched);
         it.lines.extend(stretched.map(|words| ("stretched", words)));
         it
@@ -270,6 +273,35 @@ fn excused(run: &RunFacts<'_>, losses: Option<&Losses>) -> String {
         clauses.push(format!("{unchecked} not checked by a final read"));
     }
     clauses.join("; ")
+}
+
+/// A cluster that struggles although nothing disturbs it is overloaded, or has a bug.
+fn unrest(run: &RunFacts<'_>, leaders: Option<&Leaders>) -> Option<String> {
+    let (summary, workload) = (run.summary, run.plan.workload.name);
+    if !run.injections.is_empty() || run.plan.script.is_some() {
+        return None;
+    }
+    // Transactions abort when they conflict.
+    let failed = if workload.is_transactional() {
+        0
+    } else {
+        summary.failed()
+    };
+    let (lost, all) = (failed + summary.unknown(), summary.invoked());
+    let calls = format!(
+        "{} of {} did not complete",
+        count(lost),
+        counted(all, "call")
+    );
+    let changes = leaders.map(|it| it.changes).filter(|it| *it > 1);
+    let changes = changes.map(|it| format!("the leader changed {} times", count(it)));
+    let signs = Vec::from_iter((lost * 4 > all).then_some(calls).into_iter().chain(changes));
+    (!signs.is_empty()).then(|| {
+        format!(
+            "Without any fault, {}. If the load is the cause, lower `rate`.",
+            signs.join(", and ")
+        )
+    })
 }
 
 /// A consumer never sees what an unanswered dequeue took, so to the user it is lost.

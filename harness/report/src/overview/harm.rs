@@ -1,18 +1,34 @@
-//! What a violation cost, in the user's words: lost updates, or else stale reads.
+//! What a violation cost, in the user's words: lost updates, or else stale or invented answers.
 
-use serde::Serialize;
-use testimony_checker::examination::Examination;
+use serde::{Deserialize, Serialize};
+use testimony_checker::examination::{Answers, Examination};
 use testimony_checker::promises::losses::{Losses, Updates};
+use testimony_history::Header;
 
 use crate::findings::consistency::lag;
-use crate::findings::report::Report;
+use crate::findings::report::is_counterexample;
+use crate::findings::report::{Detail, Report};
 use crate::words::phrase::{count, counted, plural};
 
+/// The kinds of harm. Later releases may add kinds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum HarmKind {
+    /// Acknowledged updates are gone.
+    Lost,
+    /// A counter ended higher than its adds explain.
+    Surplus,
+    /// Answers had values that had been replaced.
+    Stale,
+    /// Answers had values that no update made.
+    Invented,
+}
+
 /// The object `harm` of a verdict.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Harm {
-    /// `lost`, `surplus` or `stale`.
-    kind: &'static str,
+    kind: HarmKind,
     count: u64,
     /// How many updates were acknowledged, or how many answers could be checked.
     of: u64,
@@ -21,6 +37,11 @@ pub(crate) struct Harm {
 }
 
 impl Report<'_> {
+    /// The kind of harm that the headline names, if it names one.
+    pub fn harm(&self) -> Option<HarmKind> {
+        Some(Harm::of(self)?.kind)
+    }
+
     /// The reason for the outcome, after the harm if there is any.
     pub(crate) fn harm_and_reason(&self) -> String {
         let harm = Harm::of(self).map(|harm| harm.headline + ". ");
@@ -32,10 +53,38 @@ impl Harm {
     /// None unless the history is illegal and its harm can be counted.
     pub(crate) fn of(report: &Report<'_>) -> Option<Self> {
         report.counterexample()?;
-        let (losses, examination) = (&report.detail.losses, &report.detail.examination);
+        let mut harm = Harm::in_recording(&report.detail, &report.recording.header)?;
+        if is_counterexample(&report.recording.header) {
+            harm.headline += ", in the whole recording";
+        }
+        Some(harm)
+    }
+
+    /// A counterexample has too few operations to tell a loss from a stale read, so it only quotes.
+    pub(crate) fn in_recording(detail: &Detail, header: &Header) -> Option<Self> {
+        if is_counterexample(header) {
+            return serde_json::from_value(detail.quoted_harm.clone()?).ok();
+        }
         let of_updates = |it| Harm::lost(it).or_else(|| Harm::surplus(it));
-        let stale = || Harm::stale(examination.as_ref()?.as_ref().ok()?);
-        losses.as_ref().and_then(of_updates).or_else(stale)
+        let of_answers = || {
+            let examination = detail.examination.as_ref()?.as_ref().ok()?;
+            Harm::stale(examination).or_else(|| Harm::invented(examination.answers))
+        };
+        detail
+            .losses
+            .as_ref()
+            .and_then(of_updates)
+            .or_else(of_answers)
+    }
+
+    fn invented(answers: Answers) -> Option<Self> {
+        let (wrong, all) = (answers.unexplained, counted(answers.all, "answer"));
+        (wrong > 0).then(|| Harm {
+            kind: HarmKind::Invented,
+            count: wrong,
+            of: answers.all,
+            headline: format!("{} of {all} showed what no update had made", count(wrong)),
+        })
     }
 
     fn lost(losses: &Losses) -> Option<Self> {
@@ -51,7 +100,7 @@ impl Harm {
             ),
         };
         Some(Harm {
-            kind: "lost",
+            kind: HarmKind::Lost,
             count: lost,
             of: losses.acknowledged,
             headline,
@@ -60,7 +109,7 @@ impl Harm {
 
     fn surplus(losses: &Losses) -> Option<Self> {
         (losses.surplus > 0).then(|| Harm {
-            kind: "surplus",
+            kind: HarmKind::Surplus,
             count: losses.surplus,
             of: losses.acknowledged,
             headline: format!(
@@ -79,7 +128,7 @@ impl Harm {
             _ => ("were", "by up to"),
         };
         Some(Harm {
-            kind: "stale",
+            kind: HarmKind::Stale,
             count: stale,
             of: asked,
             headline: format!(

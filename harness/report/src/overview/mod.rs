@@ -3,4 +3,5 @@
 pub(crate) mod coverage;
 pub(crate) mod harm;
 mod leaders;
+mod proposals;
 pub mod recap;

@@ -2,9 +2,10 @@
 //! that contradict each other, and which node took over. It gives times, and claims no cause.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use testimony_engine::{Action, InjectionRecord, NodeName};
-use testimony_history::{Function, Outcome};
+use testimony_history::{Event, Function, Kind, Outcome};
 
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
@@ -12,7 +13,8 @@ pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
 use crate::overview::leaders::{AFTERMATH, Reign, hits, reign_at, reigns, span};
 use crate::scene::{self, Shown};
-use crate::words::{links, phrase};
+use crate::words::links;
+use crate::words::phrase::{self, Recorded};
 
 /// Operations told at most, and the characters of a value in them.
 const OPERATIONS_MAX: usize = 3;
@@ -29,14 +31,17 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
         return Vec::new();
     };
     let reigns = reigns(run.status);
-    // An update is lost soon after its answer, whatever fault is in effect at the much later read.
+    // An update is lost soon after it was last seen, whatever fault is in effect at the later read.
     let has_loss = report
         .detail
         .losses
         .as_ref()
         .is_some_and(|it| it.example.is_some());
-    let decisive = if has_loss { &answers[..1] } else { &answers };
-    let fault = fault(run, decisive, &reigns, (first, last));
+    let (decisive, since) = match &answers[..] {
+        [.., seen, _] if has_loss => (std::slice::from_ref(seen), seen.time_ns),
+        all => (all, first),
+    };
+    let fault = fault(run, decisive, &reigns, (since, last));
     let start = fault.map_or(first, |fault| span(fault).0.min(first));
     let mut steps = leadership(&reigns, start, last);
     if let Some(fault) = fault {
@@ -54,7 +59,8 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     steps
 }
 
-/// The first lost update and the read that lacks it, or else the operations of the contradiction.
+/// The first lost update, the last read that has it and the read that lacks it; or else the
+/// operations of the contradiction.
 fn answers(report: &Report<'_>) -> Option<Vec<Step>> {
     let scene = report.scene()?;
     let (events, losses) = (&report.recording.events, report.detail.losses.as_ref());
@@ -67,6 +73,15 @@ fn answers(report: &Report<'_>) -> Option<Vec<Step>> {
             .skip(told.count().saturating_sub(OPERATIONS_MAX));
         return told.map(|it| answer(it, &it.label(VALUE_MAX))).collect();
     };
+    let seen = last_seen(update, read, events);
+    let seen = seen.and_then(|it| {
+        let node = it.node.as_deref();
+        let text = format!(
+            "{} still had it, or a later write, in an answer",
+            node.unwrap_or("the system")
+        );
+        Some(Step::new(it.time?, node, &text))
+    });
     let [update, read] = [update, read].map(|operation| Shown {
         node: scene::node(operation, event),
         ..Shown::of(operation)
@@ -76,10 +91,29 @@ fn answers(report: &Report<'_>) -> Option<Vec<Step>> {
         _ => format!("the first of {} that were lost", phrase::count(lost)),
     };
     let [made, asked] = [&update, &read].map(|it| phrase::call(&it.call, VALUE_MAX));
-    Some(vec![
-        answer(&update, &format!("{made}, {which}"))?,
-        answer(&read, &format!("{asked} without it"))?,
-    ])
+    let first = answer(&update, &format!("{made}, {which}"))?;
+    let last = answer(&read, &format!("{asked} without it"))?;
+    Some([first].into_iter().chain(seen).chain([last]).collect())
+}
+
+/// The last read before the one that has `missed` an update, which has the value of that update or
+/// of a write that began after it.
+fn last_seen<'a>(update: &Recorded, missed: &Recorded, events: &'a [Event]) -> Option<&'a Event> {
+    let call = Some(&update.input).filter(|it| it.f == Function::Write)?;
+    let of_key = || {
+        events
+            .iter()
+            .filter(|it| it.key == call.key && it.index < missed.call.index)
+    };
+    let is_later = |it: &&Event| {
+        it.f == Function::Write
+            && it.kind == Kind::Invoke
+            && Some(it.index) > update.end.map(|it| it.index)
+    };
+    let later = of_key().filter(is_later).map(|it| &it.value);
+    let values = BTreeSet::from_iter(later.chain([&call.value]));
+    let mut reads = of_key().filter(|it| it.f == Function::Read && it.kind == Kind::Ok);
+    reads.rfind(|it| it.index > update.call.index && values.contains(&it.value))
 }
 
 fn answer(operation: &Shown, what: &str) -> Option<Step> {

@@ -84,7 +84,7 @@ fn stretches(end: u64, samples: &[StatusSample]) -> BTreeMap<NodeName, Vec<Stret
 fn was(status: &NodeStatus) -> Was {
     match status.role {
         _ if !status.alive => Was::Down,
-        Some(Role::Leader) => Was::Leader(status.term),
+        Some(Role::Leader) => Was::Leader(status.term.filter(|it| *it > 0)),
         Some(Role::Candidate | Role::PreCandidate) => Was::Candidate,
         Some(Role::Follower) | None => Was::Follower,
     }

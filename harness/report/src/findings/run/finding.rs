@@ -78,6 +78,7 @@ pub(crate) fn way_out(finding: &Finding) -> Option<&'static str> {
     let is_required = finding.cause.ends_with("no progress") || finding.cause.ends_with("slow");
     match finding.kind {
         _ if !finding.is_violation() || finding.text.starts_with(power::OPENING) => None,
+        FindingKind::Crash if finding.cause.starts_with("crash: panic") => None,
         FindingKind::Crash => Some("If it exits on purpose, see `findings.expected_exits`."),
         FindingKind::Stall if !is_required && !finding.lines.is_empty() => Some(
             "If it needs longer or an operator's help, see `findings.patience` and \

@@ -8,6 +8,8 @@ use crate::findings::report::Report;
 
 /// So many operations are few.
 const FEW: usize = 24;
+/// A history has the events of one moment a nanosecond apart, and so up to so much later.
+const NUDGE: u64 = 2_000;
 
 /// The operations that matter, and their processes.
 pub(crate) struct Cast {
@@ -30,7 +32,8 @@ impl Cast {
             .filter_map(|shown| Some((format!("p{}", shown.process), shown.from?)))
             .collect();
         Cast::among(story, |process, time| {
-            shown.contains(&(process.to_owned(), time))
+            let [from, to] = [time, time + NUDGE].map(|it| (process.to_owned(), it));
+            shown.range(from..=to).next().is_some()
         })
     }
 
@@ -84,6 +87,17 @@ impl Cast {
         processes.dedup();
         processes.sort_by_key(|name| (name.len(), name.clone()));
         processes
+    }
+
+    /// The nodes that were asked.
+    pub(crate) fn nodes<'a>(&self, story: &'a [Moment]) -> BTreeSet<&'a str> {
+        let asked = story.iter().filter_map(|moment| match &moment.what {
+            Happening::Called { process, node, .. } if self.calls(process, moment.time.0) => {
+                Some(node.as_str())
+            }
+            _ => None,
+        });
+        asked.collect()
     }
 
     /// From the first call to the last answer.

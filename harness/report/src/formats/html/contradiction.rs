@@ -123,7 +123,7 @@ fn row(scene: &Scene, shown: &Shown, noted: bool) -> Markup {
 
 fn cycle(scene: &Scene) -> Markup {
     html! {
-        @if !scene.cycle.is_empty() {
+        @if !scene.cycle.is_empty() && !scene.repeats_headline {
             h3 { "Why no order works" }
             p { "Each of these must come before the next, and the last before the first:" }
             ol {

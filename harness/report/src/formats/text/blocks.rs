@@ -123,13 +123,18 @@ pub(crate) fn contradiction(page: &mut Screen, scene: &Scene) {
         page.gap();
     }
     operations(page, scene);
-    for because in &scene.cycle {
+    let cycle = if scene.repeats_headline {
+        &[]
+    } else {
+        &scene.cycle[..]
+    };
+    for because in cycle {
         page.indented(
             INDENT,
             &format!("#{} before #{}: {}", because.from, because.to, because.why),
         );
     }
-    if !scene.cycle.is_empty() {
+    if !cycle.is_empty() {
         page.line("  these orders form a cycle");
         page.gap();
     }

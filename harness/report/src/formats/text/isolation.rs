@@ -28,6 +28,19 @@ pub(super) fn levels(
         page.paragraph(word, &text, 86);
     }
     let is_illegal = matches!(judgement.verdict, Verdict::Illegal(_));
+    // A pass does not need the proof that a level which was not asked for is broken.
+    if judgement.verdict.holds() {
+        let files = assessment
+            .contradictions
+            .iter()
+            .map(|it| format!("breaks-{}.jsonl", it.levels[0]));
+        let files = Vec::from_iter(files).join(", ");
+        if !files.is_empty() {
+            let text = format!("what is broken was not asked for; the evidence has it in {files}");
+            page.paragraph("", &text, 86);
+        }
+        return;
+    }
     for (at, found) in assessment
         .contradictions
         .iter()

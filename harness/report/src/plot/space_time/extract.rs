@@ -7,7 +7,7 @@ use testimony_engine::{Happening, Moment};
 
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::findings::story::Cast;
+use crate::findings::story::{Cast, Focus};
 use crate::scene::band::Band;
 use crate::words::phrase;
 
@@ -89,8 +89,14 @@ impl Extract {
             faults: Vec::new(),
             left_out: BTreeMap::new(),
         };
+        let focus = Focus::of(report, run.story, &cast);
         for moment in run.story {
             extract.look_at(moment, &cast);
+            if let Happening::Says { node, says } = &moment.what
+                && focus.is_telling(moment.time.0, node, says)
+            {
+                extract.sign(node, "remark", moment.time.0, says);
+            }
         }
         extract.close(window.1);
         extract
@@ -239,25 +245,28 @@ impl Extract {
         match &moment.what {
             Happening::Leads { node, term } => {
                 self.end(node, "leads", at);
-                self.begin(node, "leads", at, format!("term {term}"));
+                let label = Some(term)
+                    .filter(|it| **it > 0)
+                    .map(|it| format!("term {it}"));
+                self.begin(node, "leads", at, label.unwrap_or("leads".to_owned()));
             }
             Happening::StepsDown { node } => self.end(node, "leads", at),
             Happening::Crashed { node, .. } => {
                 self.end(node, "leads", at);
                 self.end(node, "still", at);
-                self.sign(node, "crash", at, "crash".to_owned());
+                self.sign(node, "crash", at, "crash");
                 self.begin(node, "down", at, "down".to_owned());
             }
             Happening::Started { node } => {
                 self.end(node, "down", at);
                 if at > 0 {
-                    self.sign(node, "start", at, "start".to_owned());
+                    self.sign(node, "start", at, "start");
                 }
             }
             Happening::Paused { node } => self.begin(node, "still", at, "stands still".to_owned()),
             Happening::Resumed { node } => self.end(node, "still", at),
             Happening::Campaigns { node, term } => {
-                self.sign(node, "campaign", at, format!("wants term {term}"));
+                self.sign(node, "campaign", at, &format!("wants term {term}"));
             }
             _ => {}
         }
@@ -291,14 +300,14 @@ impl Extract {
         }
     }
 
-    fn sign(&mut self, node: &str, class: &'static str, at: u64, label: String) {
+    fn sign(&mut self, node: &str, class: &'static str, at: u64, label: &str) {
         if let Some(lane) = self.lane(node).filter(|_| self.is_inside(at)) {
             let title = format!("{node}: {label}");
             self.signs.push(Sign {
                 lane,
                 at,
                 class,
-                label,
+                label: phrase::shorten(label, LABEL_MAX),
                 title,
             });
         }
@@ -352,6 +361,10 @@ fn window(report: &Report<'_>, story: &[Moment], cast: &Cast) -> Option<((u64, u
         Happening::Broken { .. } => Some(moment.time.0),
         _ => None,
     });
+    let broken = broken.or(report
+        .finding()
+        .map(|it| it.time.0.min(last))
+        .filter(|it| *it > 0));
     let (from, to) = match (report.counterexample().is_some(), broken, cast.window()) {
         (false, Some(at), _) => (at.saturating_sub(BEFORE), at),
         (_, _, Some(window)) => window,

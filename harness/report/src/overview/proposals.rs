@@ -1,0 +1,49 @@
+//! What the answers of a run suggest for its scenario. Only the user can know what a status means,
+//! so nothing is assumed.
+
+use std::collections::BTreeSet;
+
+use testimony_engine::scenario::{Heard, Meaning};
+use testimony_history::{Function, Value};
+
+use crate::findings::report::Report;
+use crate::findings::run::RunFacts;
+
+const NOT_FOUND: u16 = 404;
+/// These ask the client to send the same request elsewhere (RFC 9110, 15.4.8 and 15.4.9).
+const REDIRECTS: [u16; 2] = [307, 308];
+
+/// A sentence for each status that came back, usually has one meaning, and is not listed.
+pub(super) fn of(report: &Report<'_>, run: &RunFacts<'_>) -> Vec<String> {
+    let Some(system) = run.plan.description() else {
+        return Vec::new();
+    };
+    let answered = report.recording.events.iter().filter_map(|event| {
+        let Some(Value::Str(error)) = &event.error else {
+            return None;
+        };
+        let status: u16 = error.strip_prefix("status-")?.parse().ok()?;
+        let is_absent = status == NOT_FOUND && event.f == Function::Read;
+        (is_absent || REDIRECTS.contains(&status)).then(|| (event.f.name(), status))
+    });
+    let proposal = |(name, status): (&str, u16)| {
+        let meaning = system
+            .http
+            .get(name)?
+            .meaning(&Heard::new(status, String::new()));
+        let (key, condition) = match status {
+            NOT_FOUND => ("absent", "there is no such key"),
+            _ => ("redirect", "the node has not applied it"),
+        };
+        (meaning == Meaning::Unknown).then(|| {
+            format!(
+                "A {name} was answered with {status}, which the scenario does not list. If that \
+                 means that {condition}, add `{key} = {status}` to [system.http.{name}]."
+            )
+        })
+    };
+    BTreeSet::from_iter(answered)
+        .into_iter()
+        .filter_map(proposal)
+        .collect()
+}
