@@ -59,6 +59,10 @@ pub enum Bug {
     WriteWithoutSync,
     /// A compaction also drops the removals of the oldest revision that it keeps.
     WatchMissesRemoval,
+    /// A log that was not closed by a snapshot is taken for a damaged one.
+    CrashTakenForDamage,
+    /// A restarted node waits for an answer that no other node sends.
+    RecoveryNeverEnds,
 }
 
 /// Where a mistake is made. Later versions may add variants.
@@ -109,6 +113,8 @@ impl Bug {
         Bug::TxnStaleRead,
         Bug::WriteWithoutSync,
         Bug::WatchMissesRemoval,
+        Bug::CrashTakenForDamage,
+        Bug::RecoveryNeverEnds,
     ];
 
     /// The bug of this name.
@@ -125,6 +131,7 @@ impl Bug {
     /// The target that it can be planted in.
     pub fn target(self) -> &'static str {
         match self {
+            Bug::CrashTakenForDamage | Bug::RecoveryNeverEnds => "single",
             Bug::TagNotPersisted => "quorum",
             Bug::DecisionNotLogged => "two-phase-commit",
             Bug::PaxosForgottenPromise
@@ -197,6 +204,8 @@ impl Bug {
             Bug::TxnWriteSkew => TXN_WRITE_SKEW,
             Bug::TxnStaleRead => TXN_STALE_READ,
             Bug::WatchMissesRemoval => WATCH_MISSES_REMOVAL,
+            Bug::CrashTakenForDamage => CRASH_TAKEN_FOR_DAMAGE,
+            Bug::RecoveryNeverEnds => RECOVERY_NEVER_ENDS,
         }
     }
 }
@@ -326,6 +335,20 @@ const DECISION_NOT_LOGGED: Facts = Facts {
     incident: "Bernstein, Hadzilacos and Goodman, Concurrency Control and Recovery in Database \
                Systems, 1987, section 7.4: the decision must be in the log before anybody hears it",
     shows: "acknowledged updates are gone after the coordinator was killed",
+};
+const CRASH_TAKEN_FOR_DAMAGE: Facts = Facts {
+    name: "crash-taken-for-damage",
+    summary: "a node takes a log that does not end in a snapshot for a damaged one, and does not start",
+    incident: "Ganesan et al., Redundancy Does Not Imply Fault Tolerance, FAST 2017: storage \
+               systems do not tell the traces of a crash from corruption",
+    shows: "the node cannot restart after a kill that followed an update",
+};
+const RECOVERY_NEVER_ENDS: Facts = Facts {
+    name: "recovery-never-ends",
+    summary: "a restarted node waits for another to confirm its log, which none ever does",
+    incident: "RabbitMQ 4.2.5 can wait for its peers for ever in a boot that began during a \
+               partition; see docs/findings",
+    shows: "the node runs again after a kill, and never serves",
 };
 
 const PAXOS_FORGOTTEN_PROMISE: Facts = Facts {

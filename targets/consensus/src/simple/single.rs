@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::bug::Bug;
 use crate::machine::StateMachine;
 use crate::parts::journal::{Journal, UPDATES_MAX};
 use crate::parts::ledger::{Ledger, Update, Wish};
@@ -29,6 +30,8 @@ pub struct Single<M: StateMachine> {
     /// The node that serves.
     server: NodeId,
     durable: bool,
+    /// Only with [`Bug::RecoveryNeverEnds`].
+    is_recovering: bool,
     ledger: Ledger<M>,
     /// How many updates the disk has next to its base.
     kept: usize,
@@ -71,7 +74,12 @@ impl<M: StateMachine> Replica for Single<M> {
         let ledger = disk
             .replay()
             .map_err(|error| setup.refuse(error.to_string()))?;
+        let has_updates = !disk.updates().is_empty();
+        if has_updates && setup.bug == Some(Bug::CrashTakenForDamage) {
+            return Err(setup.refuse("the log does not end in a snapshot".to_owned()));
+        }
         Ok(Single {
+            is_recovering: has_updates && setup.bug == Some(Bug::RecoveryNeverEnds),
             id: setup.id,
             server: setup.nodes.first().copied().unwrap_or(setup.id),
             durable: !setup.is_mode("volatile")?,
@@ -124,6 +132,9 @@ impl<M: StateMachine> Single<M> {
             return Reply::NotLeader {
                 leader: Some(self.server),
             };
+        }
+        if self.is_recovering {
+            return Reply::NotLeader { leader: None };
         }
         match wish {
             Wish::Update(update) => self.update(update, outputs),

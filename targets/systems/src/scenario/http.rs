@@ -19,6 +19,8 @@
 pub(super) mod answer;
 pub(super) mod client;
 pub(super) mod connection;
+pub(super) mod encoding;
+pub(super) mod leader_guess;
 pub(super) mod replica;
 pub(super) mod request;
 pub(super) mod status;

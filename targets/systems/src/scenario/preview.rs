@@ -69,7 +69,8 @@ fn asked(layout: &Layout<'_>, question: &Question<'_>, to: &Address, id: u64) ->
     if system.client.is_some() {
         return protocol::numbered(protocol::call(question, PROCESS, to), id);
     }
-    match request(&system.http, question, &layout.variables.all) {
+    let question = super::http::encoding::encoded(question.clone(), system);
+    match request(&system.http, &question, &layout.variables.all) {
         Ok(request) => {
             let (method, body) = (request.operation.method, request.body.unwrap_or_default());
             format!("{method} {}{} {body}", to.url, request.path)

@@ -10,7 +10,7 @@ use testimony_history::{Answer, Call, Function, Model, Value};
 use crate::client::text;
 
 /// The name and the arguments of an operation.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Question<'a> {
     pub(crate) name: &'a str,
     pub(crate) arguments: Vec<(&'static str, Value)>,

@@ -17,7 +17,7 @@ use tokio::time::timeout;
 
 use super::conformance::{self, Finding};
 use super::http::client::OwnClient;
-use super::http::{connection, status};
+use super::http::{connection, leader_guess, status};
 use super::layout::{ExtraPorts, Layout, Life, Variables};
 use super::operator::{self, Membership, Step};
 use super::program::client::ProgramClient;
@@ -225,6 +225,31 @@ impl OwnTarget {
         Some(status)
     }
 
+    /// A run without faults is a trial of the scenario. One in virtual time asks nothing more than
+    /// it did when its plan was stored.
+    fn propose_leader(&self, cluster: &Cluster) {
+        let is_trial = |plan: &RunSpec| {
+            plan.fault_kinds().next().is_none() && !plan.lab_kind().row().repeatable
+        };
+        let is_open = self.system.client.is_none() && self.system.leader.is_none();
+        if !is_open || !self.plan.as_ref().is_some_and(is_trial) {
+            return;
+        }
+        let urls = Vec::from_iter(
+            self.layout(cluster)
+                .addresses()
+                .into_iter()
+                .map(|it| it.url),
+        );
+        let (http, system) = (self.http.clone(), self.system.clone());
+        // The clients need not wait for the election.
+        tokio::spawn(async move {
+            if let Some(table) = leader_guess::of(&http, &system, &urls).await {
+                tracing::warn!("faults cannot aim at the leader. This seems to find it:\n{table}");
+            }
+        });
+    }
+
     /// The node that takes an operator's request: the leader, or else the first that answers,
     /// preferably not `except`.
     async fn contact<'a>(
@@ -315,6 +340,7 @@ impl Target for OwnTarget {
         Box::pin(async move {
             let (layout, leader) = (self.layout(cluster), self.contact(cluster, None).await);
             self.run(&|setup| layout.completion(setup, leader)).await?;
+            self.propose_leader(cluster);
             if let (Some(findings), Some(plan), [session, ..]) =
                 (&self.findings, &self.plan, self.sessions())
             {

@@ -136,7 +136,9 @@ fn leaderless() -> BTreeSet<FaultKind> {
 /// Each of them forgets something, so nodes are killed, for short and close together.
 fn forgetful(bug: Bug) -> RunProfile {
     let kinds: &[FaultKind] = match bug {
-        Bug::DecisionNotLogged => &[KillLeader, KillAll],
+        Bug::DecisionNotLogged | Bug::CrashTakenForDamage | Bug::RecoveryNeverEnds => {
+            &[KillLeader, KillAll]
+        }
         _ => &[KillAll, KillMinority, RollingRestart],
     };
     let nemesis = NemesisDraft {

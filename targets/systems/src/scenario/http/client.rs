@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::answer;
 use super::connection::{TOO_LONG, headers, hear, tls_trouble};
+use super::encoding::{decoded, encoded};
 use super::request::{Request, request};
 use crate::scenario::address::PAUSE;
 use crate::scenario::layout::Variables;
@@ -49,7 +50,7 @@ impl OwnClient {
             .iter()
             .position(|(name, _)| name == node)
             .unwrap_or(0);
-        let question = Question::of(call, self.process, &self.prefix);
+        let question = encoded(Question::of(call, self.process, &self.prefix), &self.system);
         let request = match request(&self.system.http, &question, &self.variables.all) {
             Ok(request) => request,
             Err(error) => return self.reply(1, at, Ending::Fail(error.into()), None),
@@ -101,6 +102,7 @@ impl OwnClient {
             Err(_) => return (unknown(call, "timeout"), None),
         };
         let meaning = request.operation.meaning(&heard);
+        let heard = decoded(heard, &request.operation, &self.system);
         tracing::trace!(%node, f = %call.f, heard.status, ?meaning, "answered");
         let status = || format!("status-{}", heard.status);
         let met = match meaning {

@@ -54,6 +54,7 @@ impl OwnClient {
                 value,
             };
             let question = Question::of(&call, self.process, &self.prefix);
+            let question = super::encoding::encoded(question, &self.system);
             let request = filled(operation, &question, &self.variables.all);
             let heard = timeout(PATIENCE, self.exchange(url, &request)).await;
             let heard = heard.ok()?.ok()?.0?;

@@ -91,6 +91,10 @@ fn too_long(path: &str) -> NodeStatus {
     }
 }
 
-async fn get(http: &reqwest::Client, url: &str, path: &str) -> reqwest::Result<Option<Heard>> {
+pub(super) async fn get(
+    http: &reqwest::Client,
+    url: &str,
+    path: &str,
+) -> reqwest::Result<Option<Heard>> {
     hear(http.get(format!("{url}{path}")).send().await?).await
 }
