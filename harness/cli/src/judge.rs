@@ -6,6 +6,7 @@ pub(crate) mod checked;
 mod judged;
 pub(crate) mod judged_run;
 pub(crate) mod live;
+mod losses;
 mod properties;
 pub(crate) mod rate;
 mod run_facts;

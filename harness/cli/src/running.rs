@@ -11,3 +11,4 @@ pub(crate) mod secrets;
 pub(crate) mod simulation;
 pub(crate) mod stop_on_violation;
 pub(crate) mod virtual_lab;
+pub(crate) mod warnings;

@@ -8,5 +8,6 @@ pub(crate) mod failure;
 pub(crate) mod interrupts;
 pub(crate) mod limits;
 pub(crate) mod memory;
+pub(crate) mod pool;
 pub(crate) mod stopwatch;
 pub(crate) mod terminal;

@@ -25,6 +25,9 @@ pub(crate) struct Account {
     pub(crate) virtual_micros: u64,
     /// In the order in which they were found.
     pub(crate) causes: Vec<Cause>,
+    /// The first run with each panic that changed no outcome, by the panic's cause.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) panics: BTreeMap<String, String>,
 }
 
 /// The runs that did not pass for one reason.
@@ -73,6 +76,7 @@ impl Account {
             faults: 0,
             virtual_micros: 0,
             causes: Vec::new(),
+            panics: BTreeMap::new(),
         }
     }
 
@@ -103,6 +107,7 @@ impl Account {
         let mut best = attempts.pop()?;
         for other in attempts.iter().rev() {
             best.clear_broken_runs(other);
+            best.panics.extend(other.panics.clone());
         }
         for outcome in [RunOutcome::Violation, RunOutcome::Undecided] {
             let causes = attempts.iter().rev().flat_map(|it| &it.causes);

@@ -49,7 +49,7 @@ fn page(results: &Results, out: &Path) -> CampaignPage {
     let causes = results.causes();
     let mut page = CampaignPage::new(results.outcome(), results.subject.to_string());
     page.missing = results.missing();
-    page.notes.clone_from(&results.notes);
+    page.notes = [results.notes.clone(), results.panics()].concat();
     if causes.len() > CAUSES_SHOWN {
         let more = counted((causes.len() - CAUSES_SHOWN) as u64, "more cause");
         page.notes.push(format!("`testimony merge` lists {more}"));

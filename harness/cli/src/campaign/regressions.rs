@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use testimony_engine::{Plan, RunSpec};
@@ -16,10 +17,13 @@ use crate::files::run_folder::RunFolder;
 use crate::running::{planning, virtual_lab};
 use crate::shell::args::{Limits, Overrides, Shard};
 use crate::shell::failure::{Failure, placed};
+use crate::shell::stopwatch::Stopwatch;
 use crate::shell::terminal;
 
 /// The folder of the regressions, in the folder where the commands are typed.
 pub(crate) const FOLDER: &str = "testimony-regressions";
+/// Names another folder. A shard sets it for the regressions that its job has carried.
+pub(crate) const CARRIED: &str = "TESTIMONY_CARRIED_REGRESSIONS";
 /// Begins the line that says how often a plan is run. As a comment it leaves the file a plan.
 const RUNS: &str = "# runs:";
 
@@ -38,6 +42,15 @@ pub(crate) fn file_of(plan: &RunSpec, finding: &str, runs: u64) -> (PathBuf, Str
     (Path::new(FOLDER).join(name), text)
 }
 
+/// The files of all regressions, in the order of their names.
+pub(crate) fn files() -> Vec<PathBuf> {
+    let folder = std::env::var_os(CARRIED).unwrap_or_else(|| FOLDER.into());
+    let is_plan = |path: &PathBuf| path.extension().is_some_and(|it| it == "toml");
+    let mut files = Vec::from_iter(disk::entries(folder.as_ref()).filter(is_plan));
+    files.sort();
+    files
+}
+
 /// How a command tries the regressions.
 pub(crate) struct Regressions<'a> {
     /// One of the command's own plans. Only the regressions of its system are tried.
@@ -46,6 +59,8 @@ pub(crate) struct Regressions<'a> {
     pub(crate) jobs: Option<u16>,
     /// Of the shards of a campaign, only the first tries them.
     pub(crate) shard: Option<Shard>,
+    /// The command's stopwatch, and the time on it after which no run begins.
+    pub(crate) time_limit: Option<(Stopwatch, Duration)>,
     pub(crate) limits: &'a Limits,
     pub(crate) out: &'a Path,
 }
@@ -59,9 +74,7 @@ impl Regressions<'_> {
         if self.shard.is_some_and(|it| it.part > 0) {
             return Ok(None);
         }
-        let is_plan = |path: &PathBuf| path.extension().is_some_and(|it| it == "toml");
-        let mut files = Vec::from_iter(disk::entries(Path::new(FOLDER)).filter(is_plan));
-        files.sort();
+        let files = files();
         let mut tried = files.iter().map(|file| {
             let hint = "mend or delete that file, or pass --no-regressions";
             let described = |error: anyhow::Error| error.context(file.display().to_string());
@@ -89,12 +102,13 @@ impl Regressions<'_> {
         }
         terminal::progress(&format!("trying {name}: {}", counted(runs, "run")));
         let repetition = Repetition {
+            grace: Duration::ZERO,
             plan: &planning::overridden(plan, self.overrides)?,
             finding: None,
             earlier: None,
             first: 0,
             jobs: self.jobs,
-            duration: None,
+            duration: self.time_limit.map(|(watch, limit)| watch.left_of(limit)),
             limits: self.limits,
             out: self.out,
         };
@@ -102,7 +116,14 @@ impl Regressions<'_> {
         let Some(red) = &repeated.red else {
             return match repeated.is_interrupted {
                 true => Err(Failure::Broken(anyhow!("interrupted"))),
-                false => Ok(None),
+                false if repeated.rate.runs < runs => Err(Failure::Broken(anyhow!(
+                    "the time of --for was used up after {} of its runs; give more time",
+                    repeated.rate.runs
+                ))),
+                false => {
+                    repeated.remarks().lines().for_each(terminal::tell);
+                    Ok(None)
+                }
             };
         };
         terminal::tell(&format!("{name} is red again"));

@@ -9,15 +9,15 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::{Plan, RunSpec, Shortcoming};
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::{Results, TROUBLED_SHARE};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{Seeds, Turn};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::Sweep;
-use crate::campaign::workers::{self, Workers};
+use crate::campaign::sweep::{Place, Sweep};
+use crate::campaign::workers::{self, Urge, Workers};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
@@ -45,6 +45,8 @@ pub(crate) struct Repetition<'a> {
     pub(crate) jobs: Option<u16>,
     /// No run begins after this time.
     pub(crate) duration: Option<Duration>,
+    /// So much later, the runs in progress are ended.
+    pub(crate) grace: Duration,
     pub(crate) limits: &'a Limits,
     /// Where the run that ends the repetition is kept.
     pub(crate) out: &'a Path,
@@ -76,6 +78,10 @@ pub(crate) struct Repeated {
     pub(crate) is_interrupted: bool,
     /// How many runs have tested nothing, and why the last did not.
     untested: (u64, String),
+    /// How many runs count although too few of their listed calls have completed.
+    unserved: u64,
+    /// The first panic that a node survived.
+    panic: Option<String>,
 }
 
 impl Repetition<'_> {
@@ -90,8 +96,10 @@ impl Repetition<'_> {
         let jobs = workers::jobs(self.jobs, spec.lab_kind(), true)?;
         let runner = Runner::new(Runs::unlimited(scratch.path()), self.limits);
         let workers = Workers::apart(runner, self.earlier.clone(), jobs);
-        let make = |turn: Turn| workers.perform(turn, varied(&spec, turn.seed));
         let (mut repeated, watch) = (Repeated::default(), Stopwatch::start());
+        let end = self.duration.map(|it| it.saturating_add(self.grace));
+        let urge = || Urge::at(watch, end, spec.lab_kind());
+        let make = |turn: Turn| workers.perform_until(turn, varied(&spec, turn.seed), &urge);
         if let Goal::Rate(earlier) = goal {
             repeated.rate = earlier;
         }
@@ -113,7 +121,7 @@ impl Repetition<'_> {
                 duration: self.duration,
                 stops_at: None,
                 jobs,
-                in_memory: false,
+                place: Place::Workers,
                 out: self.out,
                 watch,
             };
@@ -138,18 +146,34 @@ impl Repetition<'_> {
         }
     }
 
+    /// Whether all that is wrong with a run is that too few of its listed calls have completed.
+    fn is_only_unserved(&self, run: &RunResult) -> bool {
+        let why = run.cause.as_ref().map_or("", |it| &it.1);
+        let shortcomings = run.summary.shortcomings_of(self.plan);
+        let [few @ Shortcoming::FewListedCompleted { .. }] = &shortcomings[..] else {
+            return false;
+        };
+        run.outcome == RunOutcome::Broken && why.starts_with(&few.to_string())
+    }
+
     /// Counts a run, and removes its folder unless it ends the repetition.
     fn count(&self, run: &RunResult, goal: Goal, repeated: &mut Repeated) -> Result<(), Failure> {
         let is_red = run.outcome == RunOutcome::Violation;
         let is_same = |finding| run.signature.as_deref() == Some(finding);
         let is_hit = is_red && self.finding.is_none_or(is_same);
         repeated.made += 1;
+        let panic = run.panics.first().map(|it| it.1.clone());
+        repeated.panic = repeated.panic.take().or(panic);
         if is_red && !is_hit {
             repeated.others.0 += 1;
             repeated.others.1.get_or_insert_with(|| run.in_brief());
         }
         let is_hidden = is_red && !is_hit && matches!(goal, Goal::Absence(_));
-        if run.outcome == RunOutcome::Pass || (is_red && !is_hidden) {
+        // Under another seed a fault may keep the few calls of a shrunk plan from completing. Such
+        // a run was judged whole, but a system that serves in fewer than half is not tested.
+        let is_unserved = self.is_only_unserved(run) && 2 * repeated.unserved < repeated.rate.runs;
+        repeated.unserved += u64::from(is_unserved);
+        if run.outcome == RunOutcome::Pass || is_unserved || (is_red && !is_hidden) {
             repeated.rate.runs += 1;
             repeated.rate.hits += u64::from(is_hit);
         } else if !run.is_interrupted {
@@ -193,15 +217,17 @@ impl Repeated {
         }
     }
 
-    /// A line about the runs that did not count, if there were any.
+    /// Lines about the runs that did not count and about a panic, if there were any.
     pub(crate) fn remarks(&self) -> String {
-        match &self.untested {
-            (0, _) => String::new(),
-            (count, why) => format!(
-                "  {count} of {} tested nothing, and may have hidden the finding: {why}\n",
-                counted(self.made, "run")
-            ),
-        }
+        let (count, why) = &self.untested;
+        let all = counted(self.made, "run");
+        let untested =
+            format!("{count} of {all} tested nothing, and may have hidden the finding: {why}");
+        let lines = (*count > 0)
+            .then_some(&untested)
+            .into_iter()
+            .chain(&self.panic);
+        lines.map(|it| format!("  {it}\n")).collect()
     }
 
     fn is_over(&self, goal: Goal) -> bool {
@@ -219,11 +245,16 @@ impl Repeated {
 
 /// The plan of the run with this number.
 fn varied(plan: &RunSpec, number: u64) -> Plan {
-    let mut plan = match plan.lab_kind().row().has_interleavings {
-        true => plan.interleaved(plan.virtual_lab().interleaving.wrapping_add(number)),
-        false => plan.clone(),
-    }
-    .into_plan();
+    let mut plan = interleaved(plan, number);
     plan.seed = plan.seed.wrapping_add(number);
     plan
+}
+
+/// The plan in another order of threads, if its lab decides that order.
+pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> Plan {
+    match plan.lab_kind().row().has_interleavings {
+        true => plan.interleaved(plan.virtual_lab().interleaving.wrapping_add(more)),
+        false => plan.clone(),
+    }
+    .into_plan()
 }

@@ -18,6 +18,8 @@ pub(crate) const TROUBLED_SHARE: u64 = 5;
 const LISTED: usize = 100_000;
 /// So many runs that were broken or undecided are told one by one.
 const TROUBLES_TOLD: usize = 10;
+/// So many different panics are told.
+const PANICS_KEPT: usize = 10;
 
 /// The runs of some shards.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -56,6 +58,7 @@ impl Results {
 
     /// Counts a run of that shard. Returns its cause, unless it passed.
     pub(crate) fn add(&mut self, run: &RunResult) -> Option<&Cause> {
+        self.note_panics(run);
         let account = self.own();
         account.runs += u64::from(!run.is_extra);
         account.operations += run.summary.completed();
@@ -71,6 +74,31 @@ impl Results {
         }
         let cause = Cause::of(run.outcome, run.signature.clone(), found);
         Some(self.own().note(cause))
+    }
+
+    /// Keeps the panics of a run, also of one that is not counted.
+    pub(crate) fn note_panics(&mut self, run: &RunResult) {
+        let known = &mut self.own().panics;
+        for (cause, text) in run
+            .panics
+            .iter()
+            .take(PANICS_KEPT.saturating_sub(known.len()))
+        {
+            let (text, seed) = (text.trim_end_matches('.'), run.turn.seed);
+            known
+                .entry(cause.clone())
+                .or_insert(format!("{text} (seed {seed})"));
+        }
+    }
+
+    /// A sentence for each different panic of all shards.
+    pub(crate) fn panics(&self) -> Vec<String> {
+        let all = self.accounts.iter().rev().flat_map(|it| &it.panics);
+        BTreeMap::from_iter(all)
+            .into_values()
+            .take(PANICS_KEPT)
+            .cloned()
+            .collect()
     }
 
     /// What is kept of a run, unless it passed.
@@ -247,7 +275,12 @@ impl Results {
                 count => writeln!(text, "{count} runs, the smallest is {}", cause.smallest),
             };
         }
-        for sentence in self.notes.iter().chain(&self.missing()) {
+        for sentence in self
+            .notes
+            .iter()
+            .chain(&self.panics())
+            .chain(&self.missing())
+        {
             let _ = writeln!(text, "{sentence}");
         }
         text + &self.headline() + "\n"

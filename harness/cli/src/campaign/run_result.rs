@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::failover_in;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{Plan, RunSummary};
 use testimony_lab::sim::{self, SimOptions};
-use testimony_report::{RunOutcome, counted};
+use testimony_report::{HarmKind, RunOutcome, counted};
 
 use crate::campaign::schedule::Turn;
 use crate::files::run_folder::RunFolder;
@@ -28,8 +29,14 @@ pub(crate) struct RunResult {
     pub(crate) cause: Option<(String, String)>,
     /// See [`testimony_report::Report::signature`].
     pub(crate) signature: Option<String>,
+    /// See [`testimony_report::Report::harm`]. A run in memory has none.
+    pub(crate) harm: Option<HarmKind>,
+    /// The cause and the text of each panic that is only a warning.
+    pub(crate) panics: Vec<(String, String)>,
     pub(crate) summary: RunSummary,
     pub(crate) strikes: StrikeLog,
+    /// How many strikes a run had that was ended before it wrote their log.
+    pub(crate) unlogged_strikes: u64,
     /// How long a simulated run took.
     pub(crate) virtual_micros: u64,
     /// How long the cluster took to replace a leader that was cut off.
@@ -51,8 +58,11 @@ impl RunResult {
             outcome: RunOutcome::Broken,
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
             signature: None,
+            harm: None,
+            panics: Vec::new(),
             summary: RunSummary::default(),
             strikes: StrikeLog::default(),
+            unlogged_strikes: 0,
             virtual_micros: 0,
             failover: None,
             is_interrupted: false,
@@ -87,13 +97,25 @@ impl RunResult {
     /// A run that has a folder.
     pub(crate) fn recorded(turn: Turn, judged: &JudgedRun) -> Self {
         let (report, folder) = (judged.report(), RunFolder::open(judged.folder()));
+        let strikes = folder.ok().and_then(|it| it.strikes());
         let run = report.run.as_ref();
+        let findings = run.iter().flat_map(|it| &it.findings);
+        let panics = findings.filter(|it| it.kind == FindingKind::Panic && !it.is_violation());
         RunResult {
+            harm: report.harm(),
+            panics: panics
+                .map(|it| (it.cause.clone(), it.text.clone()))
+                .collect(),
             outcome: judged.outcome,
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),
             signature: report.signature(),
             summary: run.map(|it| it.summary.clone()).unwrap_or_default(),
-            strikes: folder.ok().and_then(|it| it.strikes()).unwrap_or_default(),
+            unlogged_strikes: if strikes.is_none() {
+                judged.strikes() as u64
+            } else {
+                0
+            },
+            strikes: strikes.unwrap_or_default(),
             failover: run.and_then(|it| failover_in(it.injections, it.status)),
             is_interrupted: judged.is_interrupted(),
             rendered: Some(Rendered::of(judged)),

@@ -5,7 +5,6 @@ use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use std::thread;
 use std::time::Duration;
 
 use indicatif::ProgressBar;
@@ -17,13 +16,10 @@ use crate::campaign::schedule::{Schedule, Seeds, Turn};
 use crate::files::disk::write_to;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
+use crate::shell::pool;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::terminal;
+use crate::shell::terminal::{self, TOLD_EVERY};
 
-/// Where no bar can be shown, a line tells the progress after so many seconds.
-const TOLD_EVERY: f64 = 15.0;
-/// How often the bar is drawn while no run ends.
-const TICK: Duration = Duration::from_millis(500);
 /// So many violations reach the shard's file at once. Later ones wait for a second or so.
 const SAVED_AT_ONCE: u64 = 100;
 const BAR_STEPS: u32 = 1_000;
@@ -36,11 +32,21 @@ pub(crate) struct Sweep<'a> {
     /// A run with this outcome or a worse one ends the sweep.
     pub(crate) stops_at: Option<RunOutcome>,
     pub(crate) jobs: usize,
-    /// Whether the runs are simulated and leave no folder. They count in the order of their seeds.
-    pub(crate) in_memory: bool,
+    pub(crate) place: Place,
     /// Where a shard keeps its file.
     pub(crate) out: &'a Path,
     pub(crate) watch: Stopwatch,
+}
+
+/// Where the runs are made.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// They are simulated and leave no folder, and count in the order of their seeds.
+    Memory,
+    /// One after the other in this process. Each has its own bar and its own way to be interrupted.
+    Here,
+    /// Each in a process of its own.
+    Workers,
 }
 
 /// Makes the run of a seed. An error ends the sweep.
@@ -80,9 +86,8 @@ impl Sweep<'_> {
         make: &Perform<'_>,
         count: &mut Count<'_>,
     ) -> Swept {
-        // A single run in a lab has its own bar, and its own way to be interrupted.
-        let is_alone = self.jobs == 1 && !self.in_memory;
-        if self.in_memory {
+        let (is_alone, in_memory) = (self.place == Place::Here, self.place == Place::Memory);
+        if in_memory {
             interrupts::listen(Second::Exits);
         } else if self.seeds.planned() != Some(1) || !is_alone {
             interrupts::listen(Second::IsCounted);
@@ -93,7 +98,7 @@ impl Sweep<'_> {
         );
         let shared = Mutex::new(Shared {
             sweep: self,
-            schedule: Schedule::new(self.seeds.clone(), self.in_memory),
+            schedule: Schedule::new(self.seeds.clone(), in_memory),
             results,
             count,
             swept: Swept::default(),
@@ -104,32 +109,18 @@ impl Sweep<'_> {
             file_due: 0.0,
         });
         lock(&shared).tick();
+        let planned = self.seeds.planned().and_then(|it| usize::try_from(it).ok());
+        let (jobs, work) = (self.jobs.min(planned.unwrap_or(usize::MAX)), || {
+            work(&shared, make);
+        });
         match is_alone {
-            true => work(&shared, make),
-            false => self.work_side_by_side(&shared, make),
+            true => work(),
+            false => pool::side_by_side(jobs, &work, &mut || lock(&shared).tick()),
         }
         shared
             .into_inner()
             .unwrap_or_else(PoisonError::into_inner)
             .end()
-    }
-
-    fn work_side_by_side(&self, shared: &Mutex<Shared<'_, '_>>, make: &Perform<'_>) {
-        let (alive, ended) = std::sync::mpsc::channel::<()>();
-        let planned = self.seeds.planned().and_then(|it| usize::try_from(it).ok());
-        thread::scope(|scope| {
-            for _ in 0..self.jobs.min(planned.unwrap_or(usize::MAX)) {
-                let alive = alive.clone();
-                scope.spawn(move || {
-                    work(shared, make);
-                    drop(alive);
-                });
-            }
-            drop(alive);
-            while ended.recv_timeout(TICK) == Err(std::sync::mpsc::RecvTimeoutError::Timeout) {
-                lock(shared).tick();
-            }
-        });
     }
 
     /// Writes the shard's file, if this is a shard. A reader never sees half of it.
@@ -180,7 +171,7 @@ impl Shared<'_, '_> {
         }
         self.swept.is_interrupted = true;
         self.schedule.close();
-        if self.sweep.in_memory || self.sweep.jobs > 1 {
+        if self.sweep.place != Place::Here {
             terminal::tell(
                 "interrupted: ending the runs that have begun; press Ctrl-C again to stop at once",
             );

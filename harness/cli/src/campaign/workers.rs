@@ -14,6 +14,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
+use testimony_engine::finding::without_numbers;
 use testimony_engine::{LabKind, NodeSource, Plan, RunSpec};
 use testimony_lab::EXEC_SUBCOMMAND;
 
@@ -22,9 +23,11 @@ use crate::campaign::schedule::Turn;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
+use crate::running::warnings::Warnings;
 use crate::running::{namespaces, secrets};
 use crate::shell::args::{Limits, WorkerArguments};
 use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{interrupts, limits, terminal};
 
 const ORDER: &str = "order.json";
@@ -45,6 +48,35 @@ pub(crate) struct Workers<'a> {
     idle: Mutex<Vec<usize>>,
     /// The warnings so far. Hundreds of runs would each repeat them.
     told: Mutex<BTreeSet<String>>,
+}
+
+/// What becomes of a run in a process of its own, now that its command's time is up or is not.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Urge {
+    GoOn,
+    /// It heals its faults, and is judged as far as it goes.
+    End,
+    /// It is killed and lost.
+    Stop,
+}
+
+/// So long after `--for`, a run in progress is told to heal and end.
+pub(crate) const GRACE: Duration = Duration::from_secs(60);
+/// So long after that it is killed.
+const ENDING: Duration = Duration::from_secs(30);
+
+impl Urge {
+    /// For a run in this lab that has to end when the `watch` shows `end`.
+    pub(crate) fn at(watch: Stopwatch, end: Option<Duration>, lab: LabKind) -> Self {
+        let is_past = |more| end.is_some_and(|it| watch.left_of(it.saturating_add(more)).is_zero());
+        // A killed run would leave its faults on a cluster that outlives it.
+        let may_stop = lab.row().nodes != NodeSource::Running;
+        match is_past(Duration::ZERO) {
+            true if may_stop && is_past(ENDING) => Urge::Stop,
+            true => Urge::End,
+            false => Urge::GoOn,
+        }
+    }
 }
 
 /// What a worker is to do.
@@ -109,22 +141,22 @@ impl<'a> Workers<'a> {
     /// # Errors
     /// If the user has to change something, so that no other run would do better.
     pub(crate) fn perform(&self, turn: Turn, plan: Plan) -> Result<RunResult, Failure> {
-        self.perform_unless(turn, plan, &|| false)
+        self.perform_until(turn, plan, &|| Urge::GoOn)
     }
 
-    /// The same, but a run in a process of its own is killed and lost once it `is_late`.
-    pub(crate) fn perform_unless(
+    /// The same, but a run in a process of its own is ended as the `urge` says.
+    pub(crate) fn perform_until(
         &self,
         turn: Turn,
         plan: Plan,
-        is_late: &dyn Fn() -> bool,
+        urge: &dyn Fn() -> Urge,
     ) -> Result<RunResult, Failure> {
         let result = match self.are_apart {
             false => perform_here(&mut self.runner(), turn, &plan, self.earlier.as_ref()),
             true => {
                 let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
                 let job = idle().pop().unwrap_or_default();
-                let result = self.delegate(turn, &plan, job, is_late);
+                let result = self.delegate(turn, &plan, job, urge);
                 idle().push(job);
                 result
             }
@@ -146,7 +178,7 @@ impl<'a> Workers<'a> {
         turn: Turn,
         plan: &Plan,
         job: usize,
-        is_late: &dyn Fn() -> bool,
+        urge: &dyn Fn() -> Urge,
     ) -> Result<RunResult, Failure> {
         let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
         let secrets = secrets::settle(&mut spec)?;
@@ -158,7 +190,8 @@ impl<'a> Workers<'a> {
         command.args(["--quiet", terminal::color_option(), "__run"]);
         command.arg(folder.path()).envs(secrets.values());
         command.stderr(File::create(folder.path().join(STDERR))?);
-        let status = wait_for(command.spawn()?, is_late)?;
+        let mut warnings = Warnings::in_file(folder.path().join(STDERR));
+        let status = wait_for(command.spawn()?, urge, &mut || self.tell(&mut warnings))?;
         let read = |name| fs::read(folder.path().join(name)).unwrap_or_default();
         let said = String::from_utf8_lossy(&read(STDERR)).into_owned();
         let Ok(answer) = serde_json::from_slice(&read(ANSWER)) else {
@@ -166,10 +199,6 @@ impl<'a> Workers<'a> {
             let why = format!("the run's process ended without a result ({status})\n{said}");
             return Err(Failure::Broken(anyhow!("{}", why.trim_end())));
         };
-        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
-        let warnings = said.lines().filter(|it| !it.starts_with("interrupted: "));
-        let warnings = warnings.filter(|it| told.insert((*it).to_owned()));
-        warnings.for_each(terminal::tell);
         match answer {
             WorkerAnswer::Ran(result) => {
                 if let Some(folder) = result.folder() {
@@ -181,6 +210,15 @@ impl<'a> Workers<'a> {
                 Err(Failure::usage_with_hint(anyhow!(error), hint.as_deref()))
             }
             WorkerAnswer::Broken(error) => Err(Failure::Broken(anyhow!(error))),
+        }
+    }
+
+    fn tell(&self, warnings: &mut Warnings) {
+        let mut told = self.told.lock().unwrap_or_else(PoisonError::into_inner);
+        for line in warnings.fresh() {
+            if told.insert(without_numbers(&line)) {
+                terminal::tell(&line);
+            }
         }
     }
 
@@ -274,16 +312,23 @@ pub(crate) fn bound_to_this_thread() -> Result<Command, Failure> {
     Ok(command)
 }
 
-/// Passes on every interrupt meanwhile.
-fn wait_for(mut child: Child, is_late: &dyn Fn() -> bool) -> Result<ExitStatus, Failure> {
+/// Passes on every interrupt meanwhile, and has the worker's warnings told.
+fn wait_for(
+    mut child: Child,
+    urge: &dyn Fn() -> Urge,
+    tell: &mut dyn FnMut(),
+) -> Result<ExitStatus, Failure> {
     let mut passed_on = 0;
     loop {
-        if let Some(status) = child.try_wait()? {
+        let ended = child.try_wait()?;
+        tell();
+        if let Some(status) = ended {
             return Ok(status);
         }
-        if is_late() {
+        let urge = urge();
+        if urge == Urge::Stop {
             child.kill()?;
-        } else if passed_on < interrupts::count() {
+        } else if passed_on < interrupts::count().max((urge == Urge::End).into()) {
             passed_on += 1;
             // It may have ended meanwhile, which is seen next.
             let _ = kill_process(Pid::from_child(&child), Signal::INT);

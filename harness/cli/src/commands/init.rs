@@ -2,6 +2,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
+use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use testimony_lab::compose::{self, Suggestion};
@@ -21,12 +22,17 @@ const EXTERNAL: &str = include_str!("init/external.toml");
 const CONTAINERS: &str = include_str!("init/compose.toml");
 /// The port that is written if the compose file names none.
 const SOME_PORT: u16 = 8080;
+/// The letters of a scenario's `name`.
+const NAME_MAX: usize = 80;
 /// What clients may ask of any of them.
 const HTTP: &str = include_str!("init/http.toml");
 /// How a started node shows over HTTP that it serves.
 const READY: &str = include_str!("init/ready.toml");
 /// The program that calls a system instead.
 const CLIENT: &str = include_str!("init/client.toml");
+/// The outline of that program, and its name.
+const PROGRAM: &str = include_str!("init/client.py");
+const PROGRAM_FILE: &str = "client.py";
 
 /// Writes the file, and never over one that is there.
 pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
@@ -35,16 +41,27 @@ pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
         [] => (scenario(kind), first_step(kind).to_owned()),
         files => from_compose_files(files, kind)?,
     };
-    let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
-    let made = folder.and_then(|()| OpenOptions::new().write(true).create_new(true).open(path));
-    made.and_then(|mut file| file.write_all(text.as_bytes()))
-        .with_context(|| format!("{} cannot be written", path.display()))
-        .map_err(Failure::usage)?;
+    create(path, &text)?;
+    // Commands run in the present folder, wherever the scenario is.
+    if matches!(kind, InitKind::Client) && !Path::new(PROGRAM_FILE).exists() {
+        create(PROGRAM_FILE.as_ref(), PROGRAM)?;
+        terminal::tell(&format!(
+            "{PROGRAM_FILE}: fill in the calls of your system's library"
+        ));
+    }
     terminal::tell(&format!(
         "{}: {first}run it with `testimony run {0}`",
         path.display()
     ));
     Ok(RunOutcome::Pass)
+}
+
+fn create(path: &Path, text: &str) -> Result<(), Failure> {
+    let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
+    let made = folder.and_then(|()| OpenOptions::new().write(true).create_new(true).open(path));
+    made.and_then(|mut file| file.write_all(text.as_bytes()))
+        .with_context(|| format!("{} cannot be written", path.display()))
+        .map_err(Failure::usage)
 }
 
 fn first_step(kind: InitKind) -> &'static str {
@@ -69,6 +86,8 @@ fn from_compose_files(files: &[String], kind: InitKind) -> Result<(String, Strin
         nodes,
         mut ports,
         others,
+        other_groups,
+        name,
         ..
     } = compose::suggest(files)?;
     let mut first = format!("the nodes are {}", nodes.join(", "));
@@ -76,17 +95,22 @@ fn from_compose_files(files: &[String], kind: InitKind) -> Result<(String, Strin
         first += &format!(", and beside them run {}", others.join(", "));
     }
     first += match ports.is_empty() {
-        true => ". The file names no port of theirs, so correct `port`. Fill in",
+        true => {
+            ". Nothing names their port, so correct `port`; a run says where they listen. Fill in"
+        }
         false => ". Check that and `port`, and fill in",
     };
     if ports.iter().all(|port| *port == ports[0]) {
         ports = vec![ports.first().copied().unwrap_or(SOME_PORT)];
     }
-    let text = containers(files, &nodes, &ports) + calls;
+    let name: String = name.chars().take(NAME_MAX).collect();
+    let named = format!("{:28}", format!("name = {}", toml::Value::from(name)));
+    let text = containers(files, &nodes, &ports, &other_groups);
+    let text = text.replacen("# name = \"my-store\"         ", &named, 1) + calls;
     Ok((text, first + " how to call your system; then "))
 }
 
-fn containers(files: &[String], nodes: &[String], ports: &[u16]) -> String {
+fn containers(files: &[String], nodes: &[String], ports: &[u16], others: &[Vec<String>]) -> String {
     let list = |values: Vec<toml::Value>| match <[_; 1]>::try_from(values) {
         Ok([only]) => only,
         Err(values) => toml::Value::Array(values),
@@ -94,7 +118,14 @@ fn containers(files: &[String], nodes: &[String], ports: &[u16]) -> String {
     let file = list(files.iter().map(|it| it.as_str().into()).collect());
     let port = list(ports.iter().map(|it| i64::from(*it).into()).collect());
     let nodes = toml::Value::from(nodes.to_vec());
-    let table = format!("[compose]\nfile = {file}\nnodes = {nodes}\nport = {port}\n");
+    let mut table = format!("[compose]\nfile = {file}\nnodes = {nodes}\nport = {port}\n");
+    if !others.is_empty() {
+        table += "# No fault hits these other groups. To change that, add one to `nodes`, and give its \
+                  nodes a role\n# with `clients = false`.\n";
+    }
+    for group in others {
+        table += &format!("#   {}\n", group.join(", "));
+    }
     CONTAINERS.replacen("[compose]\n", &table, 1)
 }
 
@@ -174,7 +205,9 @@ mod tests {
             ["my \"app\".yaml".to_owned()],
             ["a", "b"].map(str::to_owned),
         );
-        for text in [HTTP, CLIENT].map(|it| containers(&files, &nodes, &[80, 81]) + it) {
+        for text in
+            [HTTP, CLIENT].map(|it| containers(&files, &nodes, &[80, 81], &[nodes.to_vec()]) + it)
+        {
             for draft in [seeded(&text), seeded(&uncommented(&text))] {
                 let info = crate::running::planning::info(&draft).unwrap();
                 assert_eq!(Plan::resolve(draft, &info).unwrap().nodes, 2);

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{InjectionRecord, Moment, Plan, RunSummary, StatusSample};
+use testimony_engine::{InjectionRecord, Moment, NodeName, Plan, RunSummary, StatusSample};
 use testimony_lab::sim::{self, Costs};
 use testimony_report::StoppedEarly;
 
@@ -60,6 +60,9 @@ pub(crate) struct RunEnd {
     /// What it took, where a simulation counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) costs: Option<Costs>,
+    /// The node that used up the real time of a run in the virtual lab.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) spinning: Option<NodeName>,
     /// The folder that relative commands of the plan were meant for.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) called_in: Option<String>,
@@ -268,7 +271,7 @@ impl RunFolder {
         }
     }
 
-    fn findings(&self) -> anyhow::Result<Vec<Finding>> {
+    pub(crate) fn findings(&self) -> anyhow::Result<Vec<Finding>> {
         self.lines(Finding::FILE, |line| serde_json::from_slice(line))
     }
 

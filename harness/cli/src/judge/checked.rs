@@ -8,7 +8,7 @@ use testimony_checker::Verdict;
 use testimony_checker::promises::losses::{Setting, losses};
 use testimony_checker::promises::one_pass;
 use testimony_history::{Promise, Property};
-use testimony_report::{Report, Tally, Timings, evidence};
+use testimony_report::{Report, Tally, Timings, evidence, quotation};
 
 use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
@@ -67,10 +67,24 @@ impl Checked {
         let judged = ambiguity::judge(&mut file, limits)?;
         let is_illegal = judged.judgement.verdict.counterexample().is_some();
         let mut checked = Checked::new(file, judged, Some(tally), limits);
-        if is_illegal && checked.file.beginning != Beginning::Any {
+        if is_illegal && evidence::is_counterexample(&checked.file.recording.header) {
+            checked.explain_as_quoted()?;
+        } else if is_illegal && checked.file.beginning != Beginning::Any {
             checked.count_losses(false);
         }
         Ok(checked)
+    }
+
+    /// The quotation is about the file as it was written, and not under other options.
+    fn explain_as_quoted(&mut self) -> Result<(), Failure> {
+        let Checked { file, judged, .. } = self;
+        let is_as_written = file.typed.is_empty() && file.key.is_none() && file.database.is_none();
+        if let (Verdict::Illegal(found), true) = (&mut judged.judgement.verdict, is_as_written) {
+            file.recall_all()?;
+            let operations = file.history.expand();
+            quotation::restore(found, &mut judged.detail, &mut file.recording, operations);
+        }
+        Ok(())
     }
 
     /// Judges what a run recorded, which can be read in one way only.
@@ -135,7 +149,10 @@ impl Checked {
             }
             (Verdict::Illegal(found), _) => {
                 write_to(&folder.join("counterexample.jsonl"), |out| {
-                    properties::write_counterexample(found, detail, file, out)
+                    match levels.is_some_and(|it| !it.contradictions.is_empty()) {
+                        true => properties::write_counterexample(found, detail, file, out),
+                        false => self.report().write_counterexample(out),
+                    }
                 })?;
             }
             _ => {}

@@ -8,16 +8,17 @@ use std::path::Path;
 use testimony_checker::Verdict;
 use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{
-    LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch, TargetInfo, story,
+    InjectionRecord, LabKind, Moment, Nanos, NodeSource, Plan, RunSpec, RunSummary, Stretch,
+    TargetInfo, story,
 };
-use testimony_history::{Event, Kind, Process};
+use testimony_history::{Event, Kind};
 use testimony_lab::maelstrom::MessageCounts;
 use testimony_report::{LogFile, Report, RunOutcome, power, recap};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder};
 use crate::judge::checked::Checked;
-use crate::judge::run_facts;
+use crate::judge::{losses, run_facts};
 use crate::shell::args::{Limits, Reading};
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -83,10 +84,8 @@ impl JudgedRun {
         if let Verdict::Illegal(found) = &mut judged.judgement.verdict {
             power::explain(found, &file.history, events, &artifacts.outages);
         }
-        let has_final_reads = end.summary.final_reads.completed > 0;
-        if has_final_reads || calls_after_the_last_heal(events) {
-            checked.count_losses(has_final_reads);
-        }
+        date_restarts(&mut artifacts.injections, events);
+        losses::count(&mut checked, &end.summary, &artifacts.injections);
         let stretch = fs::read(folder.file(Stretch::FILE)).ok();
         let traffic = fs::read(folder.file(MessageCounts::FILE)).ok();
         let mut run = JudgedRun {
@@ -163,10 +162,13 @@ impl JudgedRun {
     }
 
     /// Completes a run of the virtual lab by its plan with the fingerprint, and by its story around
-    /// the messages that the links have noted.
+    /// the messages that the links have noted and the rare lines of the nodes.
     pub(crate) fn complete(&mut self, plan: Plan) {
         let (it, events) = (&mut self.artifacts, &self.checked.file.recording.events);
-        let messages = std::mem::take(&mut it.story);
+        let mut messages = std::mem::take(&mut it.story);
+        if self.outcome == RunOutcome::Violation {
+            messages.extend(node_logs::remarks(self.folder.path(), &self.logs, &plan));
+        }
         it.story = story::of_recording(events, &it.injections, &it.status, messages);
         it.plan = plan;
         terminal::survive(
@@ -211,6 +213,14 @@ impl JudgedRun {
         self.with_limits(command)
     }
 
+    /// How many injections took effect that the plan does not list.
+    pub(crate) fn strikes(&self) -> usize {
+        let is_listed = |id| self.plan().injections.iter().any(|it| it.id == id);
+        let all = self.artifacts.injections.iter();
+        all.filter(|it| it.verified && !is_listed(it.injection))
+            .count()
+    }
+
     /// The command that looks for this violation in the virtual lab, if it can be there.
     fn search(&self) -> Option<String> {
         let plan = &self.artifacts.plan;
@@ -253,13 +263,29 @@ pub(crate) fn as_recorded(plan: &Plan) -> Reading {
     }
 }
 
-/// Whether the run had faults, and its last call came after all of them. An old answer before that
-/// may be that of a cut-off node, and does not show that an update is lost.
-fn calls_after_the_last_heal(events: &[Event]) -> bool {
-    let is_client = |event: &Event| matches!(event.process, Process::Client(_));
-    let last_call = |it: &Event| is_client(it) && it.kind == Kind::Invoke;
-    let heal = events.iter().rposition(|it| !is_client(it));
-    heal.is_some() && events.iter().rposition(last_call) > heal
+/// A restart is recorded when the lab has verified it, and a client may be answered before that. A
+/// report would then show a dead node that answers.
+fn date_restarts(faults: &mut [InjectionRecord], events: &[Event]) {
+    for fault in faults.iter_mut().filter(|it| it.action.restarts()) {
+        let Some((killed, verified)) = fault.started_at.zip(fault.ended_at) else {
+            continue;
+        };
+        let meanwhile = events[events.partition_point(|it| it.time <= Some(killed.0))..].iter();
+        let (lives, mut callers) = (fault.action.lives(), Vec::new());
+        for event in meanwhile.take_while(|it| it.time < Some(verified.0)) {
+            let is_its = || {
+                lives
+                    .iter()
+                    .any(|it| event.node.as_deref() == Some(it.as_str()))
+            };
+            if event.kind == Kind::Invoke {
+                callers.push(&event.process);
+            } else if event.kind == Kind::Ok && is_its() && callers.contains(&&event.process) {
+                fault.ended_at = event.time.map(|it| Nanos(it - 1));
+                break;
+            }
+        }
+    }
 }
 
 fn is_simulated(plan: &Plan) -> bool {

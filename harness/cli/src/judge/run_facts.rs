@@ -2,7 +2,7 @@
 
 use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::{Nanos, NodeName, Plan, Recovery, RunSpec};
-use testimony_history::Warning;
+use testimony_history::{Event, Kind, Warning};
 use testimony_lab::sim::Costs;
 use testimony_report::{NO_WRITE_READ, RunFacts, counted};
 
@@ -75,8 +75,8 @@ fn doubt_the_box(plan: &Plan, findings: &mut [Finding]) {
     }
 }
 
-/// Notes what only the recording shows: that it is not the one that the run counted, or that no
-/// transaction read what another wrote.
+/// Notes what only the recording shows: that it is not the one that the run counted, that a node
+/// has only spun since its panic, or that no transaction read what another wrote.
 pub(super) fn compare(end: &mut RunEnd, file: &HistoryFile) {
     let (counted, completed) = (end.summary.completed(), file.completed);
     if end.summary.finished && counted != completed {
@@ -85,9 +85,26 @@ pub(super) fn compare(end: &mut RunEnd, file: &HistoryFile) {
              was changed or cut."
         ));
     }
+    if let Some(node) = &end.spinning {
+        let events = &file.recording.events;
+        for finding in end.findings.iter_mut().filter(|it| it.nodes.contains(node)) {
+            let crash = finding
+                .as_crash()
+                .filter(|it| has_not_served(events, node, it.time));
+            *finding = crash.unwrap_or_else(|| finding.clone());
+        }
+    }
     if file.database.is_some() && file.recording.warnings.contains(&Warning::NothingTold) {
         end.deaths.push(NO_WRITE_READ.to_owned());
     }
+}
+
+/// Whether a node has completed no call in the second or more that the run went on `since`. The
+/// lab reads a log up to a tenth of a second late, so an answer that was under way is earlier.
+fn has_not_served(events: &[Event], node: &NodeName, since: Nanos) -> bool {
+    let mut later = events.iter().rev().take_while(|it| it.time > Some(since.0));
+    let has_gone_on = events.last().and_then(|it| it.time) >= Some(since.0 + 1_000_000_000);
+    has_gone_on && !later.any(|it| it.kind == Kind::Ok && it.node.as_deref() == Some(node.as_str()))
 }
 
 fn costs(costs: &Costs, plan: &Plan, end: &RunEnd) -> String {

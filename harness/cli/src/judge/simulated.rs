@@ -2,14 +2,16 @@
 //! no evidence: that is made when the run is kept.
 
 use testimony_engine::Plan;
-use testimony_report::RunOutcome;
+use testimony_history::Event;
+use testimony_lab::sim::Simulated;
+use testimony_report::{HarmKind, RunOutcome};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::RunEnd;
 use crate::files::source::Source;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::as_recorded;
-use crate::judge::run_facts;
+use crate::judge::{losses, run_facts};
 use crate::shell::args::Limits;
 
 /// What a list of many runs keeps of a report.
@@ -31,6 +33,31 @@ impl Assessed {
             signature: None,
         }
     }
+}
+
+/// The events of a run that has no folder.
+pub(crate) fn events(plan: &Plan, run: &Simulated) -> Option<Vec<Event>> {
+    let mut file = history_of(plan, run)?;
+    file.recall_all().ok()?;
+    Some(file.recording.events)
+}
+
+fn history_of(plan: &Plan, run: &Simulated) -> Option<HistoryFile> {
+    let source = Source::of_bytes(run.history.clone());
+    HistoryFile::of_lines(String::new(), source, &as_recorded(plan)).ok()
+}
+
+/// The kind of harm that the report of this run would name. It takes longer than the verdict.
+pub(crate) fn harm(plan: &Plan, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
+    let mut checked = Checked::of_run(history_of(plan, run)?, limits).ok()?;
+    checked.file.recall_all().ok()?;
+    let faults = serde_json::Deserializer::from_slice(&run.injections).into_iter();
+    losses::count(
+        &mut checked,
+        &run.summary,
+        &Vec::from_iter(faults.map_while(Result::ok)),
+    );
+    checked.report().harm()
 }
 
 /// The result is the same on every machine, because no clock limits it.

@@ -12,7 +12,7 @@ use testimony_lab::maelstrom;
 use testimony_systems::{scenario, settle_isolation, targets};
 
 use crate::running::scenario_file;
-use crate::shell::args::{Overrides, RunArguments};
+use crate::shell::args::{Choice, Overrides, RunArguments};
 use crate::shell::failure::{Failure, placed};
 use crate::shell::terminal;
 
@@ -71,7 +71,29 @@ pub(crate) fn overridden(plan: Plan, overrides: &Overrides) -> Result<Plan, Fail
         let path = path.map_err(Failure::usage)?.display().to_string();
         plan.change_keys(|keys| keys.server.program = Some(path));
     }
+    // A simulated run looks for no program, and so would not refuse one.
+    if let Some(path) = plan
+        .keys()
+        .server
+        .program
+        .as_ref()
+        .filter(|_| plan.lab_kind().is_simulated())
+    {
+        testimony_systems::server_program(&plan.target, Some(path.as_ref()))
+            .map_err(Failure::usage)?;
+    }
     Ok(plan.into_plan())
+}
+
+/// Warns of the keys that the plan's run does not use.
+pub(crate) fn warn_of_unused_keys(plan: &RunSpec, draft: &Draft) {
+    let unused = [
+        plan.keys_of_other_labs(draft),
+        plan.keys_of_other_workloads(),
+    ];
+    for sentence in unused.concat() {
+        terminal::tell(&format!("warning: {sentence}"));
+    }
 }
 
 /// Records the program that a third-party target will run, and says if an earlier run had another.
@@ -105,7 +127,7 @@ pub(crate) fn server_line(program: &ServerProgram) -> String {
 /// The lab that a call asks for, as far as it is understood: what is not is told when it is
 /// carried out.
 pub(crate) fn lab(arguments: &RunArguments) -> Option<String> {
-    let scenario = scenario_file::of(arguments);
+    let scenario = arguments.choice().scenario();
     let (draft, _) = scenario_file::as_written(scenario.as_deref(), typed(arguments).ok()?).ok()?;
     let name = target_name(&draft);
     let info = targets().into_iter().find(|info| info.name == name)?;
@@ -152,8 +174,6 @@ pub(crate) fn typed(arguments: &RunArguments) -> Result<Draft, Failure> {
     let clients = arguments.clients.map(u32::try_from).transpose();
     Ok(Draft {
         seed: arguments.seed,
-        target: arguments.target.clone(),
-        bug: arguments.bug.clone(),
         lab: lab.map(str::to_owned),
         nodes: nodes
             .context("--nodes is too large")
@@ -163,13 +183,24 @@ pub(crate) fn typed(arguments: &RunArguments) -> Result<Draft, Failure> {
             .map_err(Failure::usage)?,
         clients_at: arguments.clients_at,
         rate: arguments.rate,
-        time: arguments.time,
-        settings: arguments.property_args.settings(),
-        workload: arguments.workload.as_deref().map(workload).transpose()?,
-        nemesis: nemesis(arguments.nemesis.as_ref())?,
-        program: (!arguments.program.is_empty()).then(|| arguments.program.clone()),
-        ..Draft::default()
+        ..arguments.choice().draft()?
     })
+}
+
+impl Choice<'_> {
+    /// What these options say.
+    pub(crate) fn draft(&self) -> Result<Draft, Failure> {
+        Ok(Draft {
+            target: self.target.cloned(),
+            bug: self.bug.cloned(),
+            time: self.time,
+            settings: self.property.settings(),
+            workload: self.workload.map(workload).transpose()?,
+            nemesis: nemesis(self.nemesis)?,
+            program: (!self.program.is_empty()).then(|| self.program.to_vec()),
+            ..Draft::default()
+        })
+    }
 }
 
 pub(crate) fn workload(word: &str) -> Result<WorkloadDraft, Failure> {

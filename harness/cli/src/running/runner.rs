@@ -165,7 +165,11 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
     }
     if plan.lab_kind().row().has_interleavings {
         let virtual_lab = plan.virtual_lab();
-        let names = Vec::from_iter(virtual_lab.environment.keys().cloned()).join(", ");
+        let names = virtual_lab
+            .environment
+            .keys()
+            .filter(|it| std::env::var_os(it).is_some());
+        let names = Vec::from_iter(names.cloned()).join(", ");
         let variables = match names.is_empty() {
             true => names,
             false => format!("; of your environment, programs get only {names}"),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, anyhow};
 use testimony_engine::{ClientPlace, Draft, LabKind, NodeSource, Plan};
 
-use crate::shell::args::RunArguments;
+use crate::shell::args::Choice;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
 
@@ -22,16 +22,22 @@ pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raf
     Testimony; `testimony init` writes a scenario \
                                   for yours";
 
-/// Said where the usual scenario is used although it was not typed.
-pub(crate) const USING_THE_USUAL: &str = "using scenario.toml, since no target or bug was given";
+impl Choice<'_> {
+    /// The scenario that was typed, or the usual one if it is here and nothing typed names another
+    /// system. A lab does not: the scenario runs there, or the run is refused.
+    pub(crate) fn scenario(&self) -> Option<PathBuf> {
+        match self.target.is_some() || self.bug.is_some() || !self.program.is_empty() {
+            true => self.scenario.map(Path::to_owned),
+            false => or_usual(self.scenario),
+        }
+    }
 
-/// The scenario of a run: the one that was typed, or the usual one if it is here and nothing typed
-/// names another system. A lab does not: the scenario runs there, or the run is refused.
-pub(crate) fn of(arguments: &RunArguments) -> Option<PathBuf> {
-    let is_typed =
-        arguments.target.is_some() || arguments.bug.is_some() || !arguments.program.is_empty();
-    let usual = || (!is_typed && is_here()).then(|| USUAL.into());
-    arguments.scenario.clone().or_else(usual)
+    /// Says so if the usual scenario is used although it was not typed.
+    pub(crate) fn remark(&self) {
+        if self.scenario.is_none() && self.scenario().is_some() {
+            terminal::tell("using scenario.toml, since no target or bug was given");
+        }
+    }
 }
 
 /// The scenario that was typed, or the usual one if it is here.
@@ -39,12 +45,6 @@ pub(crate) fn or_usual(typed: Option<&Path>) -> Option<PathBuf> {
     typed
         .map(Path::to_owned)
         .or_else(|| is_here().then(|| USUAL.into()))
-}
-
-/// What to say of the usual scenario, if it is here and was not typed.
-pub(crate) fn remark(arguments: &RunArguments) -> Option<&'static str> {
-    let is_usual = arguments.scenario.is_none() && of(arguments).is_some();
-    is_usual.then_some(USING_THE_USUAL)
 }
 
 fn is_here() -> bool {

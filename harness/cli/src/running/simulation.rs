@@ -49,6 +49,7 @@ fn run_end(ended: Simulated, findings: Vec<Finding>) -> RunEnd {
         findings,
         deaths: ended.deaths,
         stopped_early: None,
+        spinning: None,
         called_in: None,
         breach: ended.breach,
         costs: Some(ended.costs),

@@ -1,8 +1,8 @@
 //! One run in the virtual lab: the lab runs in the box, and is judged outside of it.
 
 mod dependencies;
-mod interrupts;
 mod surroundings;
+mod watcher;
 
 use std::cell::Cell;
 use std::fs;
@@ -13,7 +13,7 @@ use anyhow::{Context, anyhow};
 use testimony_box::{Account, Ending, Order, paths};
 use testimony_engine::plan::virtual_lab::Fingerprint;
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::{NodeName, Plan, RunSpec};
 use testimony_report::RunOutcome;
 
 use crate::files::disk;
@@ -22,8 +22,8 @@ use crate::judge::judged_run::JudgedRun;
 use crate::running::secrets;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
-use interrupts::Watcher;
 use surroundings::{SEARCH_PATHS, Surroundings};
+use watcher::Watcher;
 
 /// The hidden commands that are the supervisor, and the harness in the box.
 const SUPERVISOR: &str = "__box";
@@ -74,19 +74,14 @@ impl VirtualRun {
         repeats_findings: bool,
         judge: impl FnOnce(RunEnd) -> Result<JudgedRun, Failure>,
     ) -> Result<JudgedRun, Failure> {
-        let account = self.enter(folder)?;
+        let account = self.enter(folder, true)?;
         let mut fingerprint =
             dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
         if let Some(recorded) = &self.recorded {
             terminal::tell(&dependencies::compare(recorded, &fingerprint));
         }
         self.write_plan(folder, &fingerprint);
-        let (warnings, error) = take_output(folder);
-        // This process has heard the same signal, and has said so.
-        let warnings = warnings
-            .lines()
-            .filter(|it| !it.starts_with("interrupted: "));
-        warnings.for_each(terminal::tell);
+        let error = take_error(folder);
         let run_end = secrets::redact(run_end(folder, &account, &error), &self.secrets)?;
         let mut judged = judge(run_end)?;
         if judged.outcome == RunOutcome::Violation && !self.was_interrupted() {
@@ -119,7 +114,7 @@ impl VirtualRun {
         terminal::progress("a finding: running it again, to see whether it is repeatable");
         let second = RunFolder::make_at(&folder.file(SECOND), &self.plan).ok()?;
         let account = self
-            .enter(&second)
+            .enter(&second, false)
             .inspect_err(|it| terminal::tell(&it.to_string()));
         let history = |folder: &RunFolder| fs::read(folder.file("history.jsonl")).ok();
         let is_same = account
@@ -145,7 +140,7 @@ impl VirtualRun {
         plan.into_plan()
     }
 
-    fn enter(&self, folder: &RunFolder) -> Result<Account, Failure> {
+    fn enter(&self, folder: &RunFolder, is_first: bool) -> Result<Account, Failure> {
         let virtual_lab = self.plan.virtual_lab();
         let mut order = order(&["--quiet", HARNESS], folder.path())?;
         (order.seed, order.interleaving) = (self.plan.seed, virtual_lab.interleaving);
@@ -159,8 +154,13 @@ impl VirtualRun {
         order.project.clone_from(&self.surroundings.project);
         order.shown.clone_from(&self.surroundings.shown);
         order.trace = std::env::var_os(TRACE).is_some();
-        let mut watcher = Watcher::of(&self.plan);
+        order.patience = order
+            .patience
+            .max(self.plan.keys().findings.patience.unwrap_or_default());
+        let mut watcher = Watcher::of(&self.plan, folder.path(), &self.secrets);
+        watcher.warnings.take_if(|_| !is_first);
         let account = testimony_box::run(supervisor()?, &order, &mut watcher);
+        watcher.tell_warnings();
         secrets::remove_from(folder.path(), &self.secrets);
         self.interrupted
             .set(self.was_interrupted() || watcher.interrupts > 0);
@@ -213,8 +213,8 @@ fn supervisor() -> Result<Command, Failure> {
     Ok(command)
 }
 
-/// The warnings and the error of the harness in the box, with the paths of this machine.
-fn take_output(folder: &RunFolder) -> (String, String) {
+/// The error of the harness in the box, with the paths of this machine.
+fn take_error(folder: &RunFolder) -> String {
     let path = folder.file(paths::OUTPUT);
     let said = format!(
         "\n{}",
@@ -222,8 +222,10 @@ fn take_output(folder: &RunFolder) -> (String, String) {
     );
     let _ = fs::remove_file(path);
     let said = said.replace(paths::FOLDER, &folder.path().display().to_string());
-    let (warnings, error) = said.split_once("\nerror: ").unwrap_or((&said, ""));
-    (warnings.trim().to_owned(), error.trim().to_owned())
+    said.split_once("\nerror: ")
+        .map_or("", |it| it.1)
+        .trim()
+        .to_owned()
 }
 
 /// What the harness knew at the end. A run that stalled is broken, and its history is still judged.
@@ -237,6 +239,22 @@ fn run_end(folder: &RunFolder, account: &Account, error: &str) -> Result<RunEnd,
                 deaths,
                 ..RunEnd::default()
             });
+        }
+        Ending::Overrun { host, thread } => {
+            let node = NodeName::numbered(host.0.into());
+            let why = format!(
+                "the run has used up its real time, because on {node} {thread} made system calls \
+                 without a pause. If it is meant to, raise `findings.patience`"
+            );
+            if has_events {
+                let (deaths, spinning) = (vec![why], Some(node));
+                return Ok(RunEnd {
+                    deaths,
+                    spinning,
+                    ..RunEnd::default()
+                });
+            }
+            why
         }
         Ending::Interrupted if has_events => {
             let mut end = RunEnd::default();

@@ -19,7 +19,7 @@ mod running;
 mod shard;
 mod values;
 
-pub(crate) use campaign::{CampaignArguments, EngineKind, MergeArguments};
+pub(crate) use campaign::{CampaignArguments, EngineKind, MergeArguments, USUAL_IMAGE};
 pub(crate) use elle::ElleOutput;
 pub(crate) use fixing::{
     BisectArguments, ConfirmArguments, KeepArguments, PackArguments, Repeating,
@@ -30,7 +30,8 @@ pub(crate) use internal::{
 };
 pub(crate) use maelstrom::{MaelstromCommand, MaelstromTest};
 pub(crate) use running::{
-    ClientArguments, OutputArgs, Overrides, ReplayArguments, RunArguments, SimulateArguments,
+    Choice, ClientArguments, OutputArgs, Overrides, ReplayArguments, RunArguments,
+    SimulateArguments,
 };
 pub(crate) use shard::{SHARDS, Shard};
 use values::{parse_bytes, parse_column};

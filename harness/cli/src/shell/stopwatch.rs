@@ -7,6 +7,11 @@ use std::time::Instant;
 pub(crate) struct Stopwatch(Instant);
 
 impl Stopwatch {
+    /// How much of a time that began with it is left.
+    pub(crate) fn left_of(&self, time: std::time::Duration) -> std::time::Duration {
+        time.saturating_sub(std::time::Duration::from_secs_f64(self.seconds()))
+    }
+
     #[expect(
         clippy::disallowed_methods,
         reason = "timings are shown to people, nothing more"

@@ -16,6 +16,9 @@ use crate::shell::args::GlobalArgs;
 use crate::shell::escaping::{Destination, escaped};
 use crate::shell::failure::Failure;
 
+/// Where no bar can be shown, a line tells the progress after so many seconds.
+pub(crate) const TOLD_EVERY: f64 = 15.0;
+
 static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
 static SOLE_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
 

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 use crate::example::{PYTHON, change, workplace};
 use crate::harness::Harness;
-use crate::program::{Answer, file, text_of, typed, wait_for};
+use crate::program::{Answer, command, file, text_of, typed, wait_for};
 
 /// One fault of each kind that the box has a part in.
 const FAULTS: &str = include_str!("boxed/faults.toml");
@@ -159,19 +159,6 @@ fn workers_that_share_a_port_but_no_data_are_found_and_a_difference_from_linux_i
 }
 
 #[test]
-fn interleavings_keep_the_plan_and_change_the_run() {
-    let Some(folder) = racy_project() else { return };
-    let answer = typed(folder.path(), "run --seed 1 --interleavings 3..5 --json").exits_with(0);
-    let runs: Vec<Value> = serde_json::from_str(&answer.stdout).unwrap();
-    let field = |name: &str| Vec::from_iter(runs.iter().map(|run| &run["virtual"][name]));
-    assert_eq!(field("interleaving"), [3, 4]);
-    assert_ne!(field("digest")[0], field("digest")[1]);
-    assert!(runs.iter().all(|run| run["seed"] == 1));
-    let refused = typed(folder.path(), "run --lab sim --interleavings 2").exits_with(2);
-    refused.complains(&["only the virtual lab"]);
-}
-
-#[test]
 fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
     let Some(folder) = workplace() else { return };
     let start = |name: &str| {
@@ -184,11 +171,13 @@ fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
         });
         (harness, here)
     };
-    start("interrupted")
-        .0
-        .interrupt()
-        .exits_with(4)
-        .says(&["interrupted"]);
+    let (harness, here) = start("interrupted");
+    harness.interrupt().exits_with(4).says(&["interrupted"]);
+    let summary = verdict(&here)["summary"]["operations"].to_string();
+    assert!(
+        summary.contains(|it| ('1'..='9').contains(&it)),
+        "{summary}"
+    );
     let (mut harness, here) = start("killed");
     // Inside, every run has the same paths. Its mounts tell which it is.
     let name = fs::canonicalize(here.join("runs/latest")).unwrap();
@@ -202,6 +191,23 @@ fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
     assert!(inside() >= 3);
     harness.kill();
     wait_for("the end of the box", || inside() == 0);
+}
+
+#[test]
+fn a_bundled_target_inherits_the_variables_that_its_scenario_names() {
+    let Some(folder) = workplace() else { return };
+    file(
+        folder.path(),
+        "scenario.toml",
+        "target = 'single'\nvirtual.inherit = ['SHADE']",
+    );
+    let run = "run --lab virtual --nodes 1 --time 200ms --nemesis none".split(' ');
+    let output = command(folder.path())
+        .args(run)
+        .env("SHADE", "blue")
+        .output();
+    Answer::of(output.unwrap()).exits_with(0);
+    assert!(text_of(folder.path(), "runs/latest/plan.toml").contains("SHADE = \"blue\""));
 }
 
 #[test]
@@ -346,5 +352,18 @@ mod slow {
                 .join("runs/latest/second/history.jsonl")
                 .exists()
         );
+    }
+
+    #[test]
+    fn interleavings_keep_the_plan_and_change_the_run() {
+        let Some(folder) = racy_project() else { return };
+        let answer = typed(folder.path(), "run --seed 1 --interleavings 3..5 --json").exits_with(0);
+        let runs: Vec<Value> = serde_json::from_str(&answer.stdout).unwrap();
+        let field = |name: &str| Vec::from_iter(runs.iter().map(|run| &run["virtual"][name]));
+        assert_eq!(field("interleaving"), [3, 4]);
+        assert_ne!(field("digest")[0], field("digest")[1]);
+        assert!(runs.iter().all(|run| run["seed"] == 1));
+        let refused = typed(folder.path(), "run --lab sim --interleavings 2").exits_with(2);
+        refused.complains(&["only the virtual lab"]);
     }
 }

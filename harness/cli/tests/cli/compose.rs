@@ -16,14 +16,14 @@ const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples");
     clippy::disallowed_methods,
     reason = "the tests look at the engine as a person does"
 )]
-fn try_shell(folder: &Path, script: &str, argument: &str) -> Output {
+pub(crate) fn try_shell(folder: &Path, script: &str, argument: &str) -> Output {
     let mut shell = std::process::Command::new("sh");
     shell.args(["-ec", script, "sh", argument]);
     shell.current_dir(folder).output().expect("a shell")
 }
 
 #[track_caller]
-fn shell(folder: &Path, script: &str, argument: &str) -> String {
+pub(crate) fn shell(folder: &Path, script: &str, argument: &str) -> String {
     let answer = Answer::of(try_shell(folder, script, argument));
     answer.exits_with(0).stdout
 }
@@ -67,10 +67,16 @@ fn init_names_the_nodes_and_a_missing_image_or_a_refused_setting_is_named() {
         "more.yaml",
         more.replace("SETTING", "network_mode: host"),
     );
-    typed(folder, "init two.toml --from compose.yaml --from more.yaml").exits_with(0);
-    typed(folder, "run two.toml")
-        .exits_with(2)
-        .complains(&["service `db` has `network_mode: host`"]);
+    let scenario = text_of(folder, "new.toml");
+    let both = scenario.replace("\"compose.yaml\"", "['compose.yaml', 'more.yaml']");
+    file(folder, "both.toml", both);
+    for line in [
+        "init two.toml --from compose.yaml --from more.yaml",
+        "run both.toml",
+    ] {
+        let refused = typed(folder, line).exits_with(2);
+        refused.complains(&["service `db` has `network_mode: host`"]);
+    }
     assert!(!folder.join("runs").exists());
     file(folder, "more.yaml", more.replace("SETTING", "init: true"));
     typed(folder, "init one.toml --from more.yaml").exits_with(0);
@@ -105,6 +111,9 @@ fn a_machine_without_an_engine_a_permission_or_a_new_compose_is_told_so() {
     program("docker", engine);
     program("docker-compose", "echo 1.29.2");
     is_told("is version 1.29.2; the compose lab needs version 2");
+    let podman = r#"case $3 in *Server*) echo null ;; *Client*)
+        echo '{"Version":"9.9","OsArch":"linux/z80"}' ;; *) exit 1 ;; esac"#;
+    program("docker", podman);
     call("doctor").says(&[
         "ok a container engine (9.9)",
         "missing Compose 2 or later",
@@ -173,7 +182,10 @@ mod slow {
         let folder = folder.path();
         let images = Images(folder, format!("testimony-test-{}", std::process::id()));
         shell(folder, IMAGES, &images.1);
-        shell(folder, "mkdir shared; echo seeded >shared/seed", "");
+        // The job runs as another user, and writes to both.
+        let mounts =
+            "mkdir shared; echo seeded >shared/seed; echo kept >state; chmod a+w shared state";
+        shell(folder, mounts, "");
         let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/compose");
         shell(folder, "cp \"$1\"/faults.* .", files);
         let run = format!(
@@ -193,6 +205,7 @@ mod slow {
         let job = text_of(folder, "runs/latest/services/job/stdout");
         assert_eq!(job, "seeded, ${TOKEN}\n");
         assert!(!folder.join("shared/job").exists());
+        assert_eq!(text_of(folder, "state"), "kept\n");
         assert_eq!(remains(folder, &project(folder)), "");
     }
 

@@ -159,6 +159,34 @@ mod slow {
     }
 
     #[test]
+    fn every_command_heals_the_users_cluster_after_every_signal() {
+        let Some(folder) = example("your-system") else {
+            return;
+        };
+        let folder = folder.path();
+        let _cluster = Cluster::start(folder, &[]);
+        let paused = || ["n1", "n2", "n3"].iter().any(|node| !runs(folder, node));
+        let run = ["run", SCENARIO, "--time", "60s", "--seed", "5"];
+        let hunt = ["hunt", SCENARIO, "--seed", "5"];
+        for words in [&run[..], &["confirm", "red"], &["replay", "red"], &hunt] {
+            for signal in [Signal::HUP, Signal::TERM, Signal::INT] {
+                let harness = Harness::of(folder, words, &[]);
+                wait_for("a paused server", paused);
+                let answer = harness.signal(signal);
+                assert!(!paused(), "{words:?}, {signal:?}: {}", answer.stderr);
+            }
+            // A true finding would end the later runs before their faults, so one is made up.
+            if words == run {
+                let latest = folder.join("runs/latest").canonicalize().unwrap();
+                fs::rename(latest, folder.join("red")).unwrap();
+                let stall = r#"{"kind":"stall","severity":"violation","time":1,"nodes":["n1"],"#;
+                let stall = format!("{stall}\"cause\":\"stall\",\"text\":\"n1 stalled.\"}}\n");
+                fs::write(folder.join("red/findings.jsonl"), stall).unwrap();
+            }
+        }
+    }
+
+    #[test]
     fn a_fault_whose_command_fails_did_not_take_effect() {
         let Some(folder) = example("your-system") else {
             return;

@@ -2,52 +2,9 @@
 
 use std::fs;
 
-use crate::example::example;
 use crate::program::{file, testimony, text_of, typed};
 
 const RED: &str = "run --lab sim --bug local-reads --seed 1 --time 1s --nodes 3 --nemesis none";
-
-#[test]
-fn a_finding_gets_a_rate_and_is_not_fixed_until_something_changes() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let at = folder.path();
-    typed(at, RED).exits_with(1);
-    let early = typed(at, "confirm runs/latest --fixed").exits_with(2);
-    early.complains(&["rate is unknown", "testimony confirm"]);
-    let confirmed = typed(at, "confirm runs/latest --jobs 1").exits_with(1);
-    confirmed.says(&["CONFIRMED 10 in", "a fix needs", "next: testimony bisect"]);
-    assert!(text_of(at, "runs/latest/rate.json").contains("\"interval\""));
-    let unchanged = typed(at, "confirm runs/latest --fixed --jobs 1").exits_with(1);
-    unchanged.says(&["VIOLATION", "NOT FIXED was 10 in"]);
-    assert_eq!(fs::read_dir(at.join("runs")).expect("the runs").count(), 3);
-}
-
-#[test]
-fn a_kept_plan_is_tried_first_for_its_own_system_only() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let at = folder.path();
-    typed(at, RED).exits_with(1);
-    let kept = typed(at, "keep runs/latest").exits_with(0);
-    kept.says(&["KEPT testimony-regressions/raft-"]);
-    let mut files = fs::read_dir(at.join("testimony-regressions")).expect("the folder");
-    let path = files.next().expect("a file").expect("its name").path();
-    let plan = fs::read_to_string(&path).expect("the plan");
-    assert!(plan.matches("[[script.calls]]").count() < 20, "{plan}");
-    // One node has no stale replica, so only the regression can be red.
-    let calm = "--lab sim --bug local-reads --nodes 1 --time 1s --nemesis none";
-    for command in ["run", "hunt --runs 1 --no-shrink"] {
-        let red = typed(at, &format!("{command} {calm}")).exits_with(1);
-        red.complains(&["is red again"]);
-    }
-    typed(at, &format!("run {calm} --no-regressions")).exits_with(0);
-    let other = "run --lab sim --target single --time 1s --nemesis none";
-    typed(at, other)
-        .exits_with(0)
-        .complains(&["is about another system"]);
-    fs::write(&path, plan.replace("# runs: 5", "# runs: 0")).expect("it is written");
-    let damaged = typed(at, &format!("run {calm}")).exits_with(2);
-    damaged.complains(&["testimony-regressions/raft-", "--no-regressions"]);
-}
 
 #[test]
 fn a_shrunk_plan_passes_once_its_bug_is_gone_and_one_without_calls_does_not() {
@@ -124,20 +81,6 @@ fn a_pack_stands_for_its_run_in_another_folder() {
     torn.complains(&["torn cannot be unpacked"]);
 }
 
-#[test]
-fn the_plan_of_a_run_in_real_time_is_shrunk_only_on_request() {
-    let Some(folder) = example("maelstrom") else {
-        return;
-    };
-    let at = folder.path();
-    let red = "run --lab maelstrom --nodes 2 --time 2s --seed 1 --to-the-end -- ./proxy.py seq-kv";
-    typed(at, red).exits_with(1);
-    let history = typed(at, "shrink runs/latest").exits_with(1);
-    assert!(history.stdout.starts_with("{\"testimony\":1"));
-    let plan = typed(at, "shrink runs/latest --plan --tries 1").exits_with(1);
-    plan.says(&["linearizability: from", "next: testimony confirm"]);
-}
-
 #[cfg(feature = "slow-tests")]
 mod slow {
     use std::path::Path;
@@ -146,7 +89,7 @@ mod slow {
     use prerequisites::skip_without;
 
     use super::*;
-    use crate::example::workplace;
+    use crate::example::{example, workplace};
 
     /// Two additions and a read, on a server that forgets them if `FORGETS` is set.
     const FORGETFUL: &str = r#"
@@ -251,5 +194,62 @@ script.calls = [
         file(at, "server.py", right);
         let fixed = typed(at, "confirm runs/latest --fixed").exits_with(0);
         fixed.says(&["FIXED was 40 in 40; 0 in 2 now"]);
+    }
+
+    #[test]
+    fn a_finding_gets_a_rate_and_is_not_fixed_until_something_changes() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let at = folder.path();
+        typed(at, RED).exits_with(1);
+        let early = typed(at, "confirm runs/latest --fixed").exits_with(2);
+        early.complains(&["rate is unknown", "testimony confirm"]);
+        let confirmed = typed(at, "confirm runs/latest --jobs 1").exits_with(1);
+        confirmed.says(&["CONFIRMED 10 in", "a fix needs", "next: testimony bisect"]);
+        assert!(text_of(at, "runs/latest/rate.json").contains("\"interval\""));
+        let unchanged = typed(at, "confirm runs/latest --fixed --jobs 1").exits_with(1);
+        unchanged.says(&["VIOLATION", "NOT FIXED was 10 in"]);
+        assert_eq!(fs::read_dir(at.join("runs")).expect("the runs").count(), 3);
+    }
+
+    #[test]
+    fn a_kept_plan_is_tried_first_for_its_own_system_only() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let at = folder.path();
+        typed(at, RED).exits_with(1);
+        let kept = typed(at, "keep runs/latest").exits_with(0);
+        kept.says(&["KEPT testimony-regressions/raft-"]);
+        let mut files = fs::read_dir(at.join("testimony-regressions")).expect("the folder");
+        let path = files.next().expect("a file").expect("its name").path();
+        let plan = fs::read_to_string(&path).expect("the plan");
+        assert!(plan.matches("[[script.calls]]").count() < 20, "{plan}");
+        // One node has no stale replica, so only the regression can be red.
+        let calm = "--lab sim --bug local-reads --nodes 1 --time 1s --nemesis none";
+        for command in ["run", "hunt --runs 1 --no-shrink"] {
+            let red = typed(at, &format!("{command} {calm}")).exits_with(1);
+            red.complains(&["is red again"]);
+        }
+        typed(at, &format!("run {calm} --no-regressions")).exits_with(0);
+        let other = "run --lab sim --target single --time 1s --nemesis none";
+        typed(at, other)
+            .exits_with(0)
+            .complains(&["is about another system"]);
+        fs::write(&path, plan.replace("# runs: 5", "# runs: 0")).expect("it is written");
+        let damaged = typed(at, &format!("run {calm}")).exits_with(2);
+        damaged.complains(&["testimony-regressions/raft-", "--no-regressions"]);
+    }
+
+    #[test]
+    fn the_plan_of_a_run_in_real_time_is_shrunk_only_on_request() {
+        let Some(folder) = example("maelstrom") else {
+            return;
+        };
+        let at = folder.path();
+        let red =
+            "run --lab maelstrom --nodes 2 --time 2s --seed 1 --to-the-end -- ./proxy.py seq-kv";
+        typed(at, red).exits_with(1);
+        let history = typed(at, "shrink runs/latest").exits_with(1);
+        assert!(history.stdout.starts_with("{\"testimony\":1"));
+        let plan = typed(at, "shrink runs/latest --plan --tries 1").exits_with(1);
+        plan.says(&["linearizability: from", "next: testimony confirm"]);
     }
 }

@@ -14,8 +14,14 @@ pub(crate) struct Harness(Option<Child>);
 impl Harness {
     /// Starts it, with these words besides.
     pub(crate) fn start(folder: &Path, words: &[&str]) -> Self {
+        Harness::of(folder, &["run", "--time", "60s"], words)
+    }
+
+    /// The same for another command.
+    pub(crate) fn of(folder: &Path, first: &[&str], words: &[&str]) -> Self {
         let child = command(folder)
-            .args(["run", "--time", "60s", "--out"])
+            .args(first)
+            .arg("--out")
             .arg(folder.join("runs"))
             .args(words)
             .stdout(Stdio::piped())

@@ -11,13 +11,6 @@ fn simulated(options: &str) -> Answer {
 }
 
 #[test]
-fn a_correct_raft_passes_every_workload_under_faults() {
-    for workload in ["txn", "rw-register", "bank", "long-fork", "predicate"] {
-        simulated(&format!("--time 5s --workload {workload}")).exits_with(0);
-    }
-}
-
-#[test]
 fn a_mix_with_deletes_passes_a_correct_raft_and_finds_a_bug() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let mix =
@@ -86,6 +79,13 @@ mod slow {
             let said = simulated(&options).exits_with(1).stdout;
             assert!(said.to_lowercase().contains(anomaly), "{said}");
             simulated(&format!("{options} --level {kept}")).exits_with(0);
+        }
+    }
+
+    #[test]
+    fn a_correct_raft_passes_every_workload_under_faults() {
+        for workload in ["txn", "rw-register", "bank", "long-fork", "predicate"] {
+            simulated(&format!("--time 5s --workload {workload}")).exits_with(0);
         }
     }
 }

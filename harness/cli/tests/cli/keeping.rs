@@ -10,36 +10,6 @@ const SHORT: &str = "run --lab sim --target raft --time 1s --rate 30 --nemesis n
 const VIOLATION: &str = "run --lab sim --bug local-reads --time 2s --seed 1";
 
 #[test]
-fn a_pass_keeps_the_data_only_on_demand() {
-    let folder = tempfile::tempdir().unwrap();
-    for (option, is_kept) in [("", false), ("--keep-data", true)] {
-        typed(
-            folder.path(),
-            &format!("run --target raft --nodes 1 --time 1s --rate 30 --nemesis none {option}"),
-        )
-        .exits_with(0);
-        assert_eq!(
-            folder.path().join("runs/latest/nodes/n1/data").exists(),
-            is_kept
-        );
-    }
-}
-
-#[test]
-fn passes_make_room_and_an_older_violation_stays() {
-    let folder = tempfile::tempdir().unwrap();
-    let runs = folder.path().join("runs");
-    typed(folder.path(), VIOLATION).exits_with(1);
-    let violation = runs.join("latest").canonicalize().unwrap();
-    typed(folder.path(), &format!("{PASS} --seeds 6 --out-limit 6MB"))
-        .exits_with(0)
-        .complains(&["that passed, to stay below 6.00 MB"]);
-    assert!(violation.join("counterexample.jsonl").exists());
-    assert!(runs.join("latest/report.html").exists());
-    assert!(fs::read_dir(runs).unwrap().count() < 7);
-}
-
-#[test]
 fn a_run_that_a_person_has_renamed_or_added_to_stays() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
@@ -145,6 +115,7 @@ mod slow {
                 > 0
         );
         let mut last = answer.stdout.lines().rev();
+        assert!(last.next().unwrap().starts_with("next: testimony shrink"));
         let again = last
             .next()
             .unwrap()
@@ -157,5 +128,35 @@ mod slow {
         );
         typed(folder, &format!("{again} --out-limit 1B")).exits_with(1);
         assert!(folder.join(report).is_file(), "what is replayed stays");
+    }
+
+    #[test]
+    fn passes_make_room_and_an_older_violation_stays() {
+        let folder = tempfile::tempdir().unwrap();
+        let runs = folder.path().join("runs");
+        typed(folder.path(), VIOLATION).exits_with(1);
+        let violation = runs.join("latest").canonicalize().unwrap();
+        typed(folder.path(), &format!("{PASS} --seeds 6 --out-limit 6MB"))
+            .exits_with(0)
+            .complains(&["that passed, to stay below 6.00 MB"]);
+        assert!(violation.join("counterexample.jsonl").exists());
+        assert!(runs.join("latest/report.html").exists());
+        assert!(fs::read_dir(runs).unwrap().count() < 7);
+    }
+
+    #[test]
+    fn a_pass_keeps_the_data_only_on_demand() {
+        let folder = tempfile::tempdir().unwrap();
+        for (option, is_kept) in [("", false), ("--keep-data", true)] {
+            typed(
+                folder.path(),
+                &format!("run --target raft --nodes 1 --time 1s --rate 30 --nemesis none {option}"),
+            )
+            .exits_with(0);
+            assert_eq!(
+                folder.path().join("runs/latest/nodes/n1/data").exists(),
+                is_kept
+            );
+        }
     }
 }

@@ -1,6 +1,5 @@
 //! `testimony check` and the other commands on histories of transactions.
 
-use std::path::Path;
 use std::process::Command;
 
 use prerequisites::skip_without;
@@ -54,7 +53,7 @@ fn the_level_that_is_asked_for_decides_alone() {
     ]);
     check(&skew, "--level SI")
         .exits_with(0)
-        .says(&["h keeps snapshot-isolation", "Write skew"]);
+        .says(&["h keeps snapshot-isolation", "anomalies G2-item"]);
     check(&skew, "")
         .exits_with(3)
         .says(&["give --level strong-snapshot-isolation"]);
@@ -470,7 +469,7 @@ fn a_bank_keeps_its_total() {
         .says(&["Wrong total"]);
     check(bank("{0 9 1 5}"), "--level read-committed")
         .exits_with(0)
-        .says(&["Wrong total"]);
+        .says(&["anomalies wrong-total"]);
     check(bank("{0 -1 1 10}"), "")
         .exits_with(1)
         .says(&["Negative balance"]);
@@ -492,35 +491,43 @@ fn following_ends_at_the_first_violation() {
     .says(&["strict-serializable"]);
 }
 
-#[test]
-fn published_and_recorded_histories_get_their_known_levels() {
-    for folder in prerequisites::history_folders() {
-        check_known_levels(&folder.join("transactions"));
-    }
-}
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use std::path::Path;
 
-fn check_known_levels(folder: &Path) {
-    let table = std::fs::read_to_string(folder.join("VERDICTS.tsv")).expect("it has a list");
-    assert!(table.lines().count() > 1, "{} is empty", folder.display());
-    for row in table.lines().skip(1) {
-        let [name, format, model, holds, broken, ..] = Vec::from_iter(row.split('\t'))[..] else {
-            panic!("{row}");
-        };
-        let answer = typed(folder, &format!("check --json {name}"));
-        let (found, broken) = (json(&answer), broken.split(':').next().unwrap_or(broken));
-        if model == "bank" || broken == "garbage read" {
-            answer.exits_with(i32::from(!broken.is_empty()));
-            continue;
+    use super::*;
+
+    #[test]
+    fn published_and_recorded_histories_get_their_known_levels() {
+        for folder in prerequisites::history_folders() {
+            check_known_levels(&folder.join("transactions"));
         }
-        for (levels, standing) in [(holds, "holds"), (broken, "broken")] {
-            for level in levels.split_terminator(", ") {
-                let is_awdits = format.starts_with("awdit") && level == "read-committed";
-                let level = if is_awdits {
-                    "monotonic-read-committed"
-                } else {
-                    level
-                };
-                assert_eq!(found["levels"][level], standing, "{name}: {level}");
+    }
+
+    fn check_known_levels(folder: &Path) {
+        let table = std::fs::read_to_string(folder.join("VERDICTS.tsv")).expect("it has a list");
+        assert!(table.lines().count() > 1, "{} is empty", folder.display());
+        for row in table.lines().skip(1) {
+            let [name, format, model, holds, broken, ..] = Vec::from_iter(row.split('\t'))[..]
+            else {
+                panic!("{row}");
+            };
+            let answer = typed(folder, &format!("check --json {name}"));
+            let (found, broken) = (json(&answer), broken.split(':').next().unwrap_or(broken));
+            if model == "bank" || broken == "garbage read" {
+                answer.exits_with(i32::from(!broken.is_empty()));
+                continue;
+            }
+            for (levels, standing) in [(holds, "holds"), (broken, "broken")] {
+                for level in levels.split_terminator(", ") {
+                    let is_awdits = format.starts_with("awdit") && level == "read-committed";
+                    let level = if is_awdits {
+                        "monotonic-read-committed"
+                    } else {
+                        level
+                    };
+                    assert_eq!(found["levels"][level], standing, "{name}: {level}");
+                }
             }
         }
     }

@@ -13,14 +13,19 @@ mod external;
 mod fixing;
 mod following;
 mod harness;
+mod headlines;
 mod hunting;
 mod isolation;
+#[cfg(feature = "slow-tests")]
+mod journeys;
 mod keeping;
 mod levels;
 mod maelstrom;
 mod manual;
 mod modelling;
 mod namespaces;
+#[cfg(feature = "slow-tests")]
+mod obeying;
 mod ordering;
 mod own;
 mod pipelines;
@@ -32,6 +37,7 @@ mod reading;
 mod running;
 mod scenarios;
 mod shapes;
+#[cfg(feature = "slow-tests")]
 mod shrinking;
 mod simulating;
 #[cfg(feature = "slow-tests")]

@@ -12,7 +12,7 @@ mod tempo;
 mod variables;
 
 use crate::example::{change, example};
-use crate::program::{testimony, typed};
+use crate::program::testimony;
 
 const SCENARIO: &str = "scenario.toml";
 
@@ -107,25 +107,11 @@ fn an_operation_that_is_not_described_is_not_made() {
         .complains(&["scenario.toml, line 21", "invokes `contains`"]);
 }
 
-#[test]
-fn a_cluster_that_is_slow_to_begin_is_waited_for() {
-    let Some(folder) = example("adapter") else {
-        return;
-    };
-    let folder = folder.path();
-    change(
-        folder,
-        "store.py",
-        "    while True:",
-        "    __import__('time').sleep(4)\n    while True:",
-    );
-    typed(folder, "run lines.toml --time 2s --nemesis none").exits_with(0);
-}
-
 #[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;
     use crate::program::text_of;
+    use crate::program::typed;
 
     #[test]
     fn a_right_server_passes_while_it_is_killed_cut_off_and_paused() {
@@ -176,8 +162,8 @@ mod slow {
         assert!(said.contains("nothing at /valeu: {\"value\":"), "{said}");
         assert!(said.contains("[system.http.read]"), "{said}");
         assert!(!said.contains("final_reads"), "{said}");
-        // The nodes do not tell which one leads.
-        assert!(!answer.stderr.contains("leader"), "{}", answer.stderr);
+        // The scenario does not say how to find the leader, so that is proposed and not missed.
+        answer.complains(&["[system.leader]\npath = \"/status\"\nrole = \"/role\""]);
         assert!(!said.contains("leader"), "{said}");
     }
 
@@ -228,5 +214,20 @@ mod slow {
         typed(&folder.join("runs"), "replay latest")
             .exits_with(4)
             .complains(&[&hint]);
+    }
+
+    #[test]
+    fn a_cluster_that_is_slow_to_begin_is_waited_for() {
+        let Some(folder) = example("adapter") else {
+            return;
+        };
+        let folder = folder.path();
+        change(
+            folder,
+            "store.py",
+            "    while True:",
+            "    __import__('time').sleep(4)\n    while True:",
+        );
+        typed(folder, "run lines.toml --time 2s --nemesis none").exits_with(0);
     }
 }

@@ -101,28 +101,33 @@ fn an_element_is_lost_only_if_the_queue_ends_empty() {
     }
 }
 
-#[test]
-fn a_scenario_keeps_its_promise_through_every_command() {
-    let folder = tempfile::tempdir().expect("a temporary folder");
-    let at = folder.path();
-    file(
-        at,
-        "s.toml",
-        "promise = 'stale 60s'\nbug = 'local-reads'\ntime = '2s'\n",
-    );
-    for line in [
-        "run s.toml --lab sim --seed 0",
-        "replay runs/latest",
-        "check runs/latest/history.jsonl",
-    ] {
-        typed(at, line)
-            .exits_with(0)
-            .says(&["keeps the promise \"stale 1m\"", "broken linearizable"]);
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_scenario_keeps_its_promise_through_every_command() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let at = folder.path();
+        file(
+            at,
+            "s.toml",
+            "promise = 'stale 60s'\nbug = 'local-reads'\ntime = '2s'\n",
+        );
+        for line in [
+            "run s.toml --lab sim --seed 0",
+            "replay runs/latest",
+            "check runs/latest/history.jsonl",
+        ] {
+            typed(at, line)
+                .exits_with(0)
+                .says(&["keeps the promise \"stale 1m\"", "broken linearizable"]);
+        }
+        typed(at, "explain runs/latest --promise stale=1ms").exits_with(1);
+        typed(at, "simulate s.toml --seeds 0..1").exits_with(0);
+        typed(at, "simulate s.toml --seeds 0..1 --promise stale=1ms").exits_with(1);
+        typed(at, "run s.toml --workload lock")
+            .exits_with(2)
+            .complains(&["lease 10s"]);
     }
-    typed(at, "explain runs/latest --promise stale=1ms").exits_with(1);
-    typed(at, "simulate s.toml --seeds 0..1").exits_with(0);
-    typed(at, "simulate s.toml --seeds 0..1 --promise stale=1ms").exits_with(1);
-    typed(at, "run s.toml --workload lock")
-        .exits_with(2)
-        .complains(&["lease 10s"]);
 }

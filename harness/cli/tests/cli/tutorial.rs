@@ -12,7 +12,8 @@ fn blocks(page: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// Fails unless the command printed every line of the excerpt, and exited as its first word says.
 fn shows(answer: Answer, excerpt: &str) {
-    let answer = answer.exits_with(i32::from(excerpt.starts_with("VIOLATION")));
+    let is_green = ["PASS", "FIXED"].iter().any(|it| excerpt.starts_with(it));
+    let answer = answer.exits_with(i32::from(!is_green));
     for line in excerpt.lines() {
         assert!(answer.stdout.contains(line), "{line}\n{}", answer.stdout);
     }
@@ -68,5 +69,11 @@ mod slow {
         }
         assert!(last.is_none() && excerpts >= 6);
         assert!(folder.path().join("junit.xml").is_file());
+        // The gate is red without the fix.
+        let forgetful = blocks(TUTORIAL).find(|it| it.1.starts_with("# store.py"));
+        file(folder.path(), "store.py", forgetful.unwrap().1);
+        let gate = blocks(TUTORIAL).filter(|it| it.0 == "sh").last().unwrap().1;
+        let red = typed(folder.path(), gate.strip_prefix("testimony ").unwrap());
+        red.exits_with(1).complains(&["is red again"]);
     }
 }

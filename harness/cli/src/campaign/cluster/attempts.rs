@@ -16,6 +16,8 @@ pub(crate) enum ShardState {
     Running,
     /// The engine will not run it again, and says no more.
     Ended,
+    /// The engine has seen it end without a finding.
+    Passed,
     /// The engine will not run it again, because of a finding, a usage error or too many failures.
     Failed,
     /// Its job was cancelled.
@@ -96,8 +98,10 @@ impl Attempts {
             _ if self.0.values().any(Attempt::is_final) => Need::Nothing,
             ShardState::Waiting(_) => Need::Time,
             ShardState::Cancelled => Need::Nothing,
+            // Its pod was collected with the log, and another attempt can hide no finding.
+            ShardState::Passed if self.count() == 0 => Need::Retry(2),
             _ if may_retry && !self.may_hide_a_finding(state) => Need::Retry(self.count() + 1),
-            ShardState::Ended | ShardState::Failed => Need::Nothing,
+            ShardState::Ended | ShardState::Passed | ShardState::Failed => Need::Nothing,
         }
     }
 
@@ -166,6 +170,7 @@ mod tests {
         );
         assert_eq!(need(&[(RunOutcome::Pass, false, Some(2))]), Need::Nothing);
         assert_eq!(need(&[]), Need::Nothing);
+        assert_eq!(attempts(&[]).need(&ShardState::Passed), Need::Retry(2));
         assert_eq!(attempts(&[killed]).need(&ShardState::Running), Need::Time);
         assert_eq!(
             attempts(&[killed]).need(&ShardState::Cancelled),

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::io::{Seek, Write};
-use std::process::Command;
+use std::process::{Command, Output};
 
 use anyhow::{Context, Result, ensure};
 
 use crate::campaign::cluster::attempts::ShardState;
 use crate::campaign::cluster::folder::CampaignFolder;
 use crate::campaign::cluster::job::Retry;
+use crate::shell::terminal;
 
 /// A scheduler, and one campaign on it.
 pub(crate) trait Engine {
@@ -28,24 +29,60 @@ pub(crate) trait Engine {
     /// Whether a job that has ended stays until that command is given.
     fn keeps_jobs(&self) -> bool;
 
-    /// Whether the last look has left logs of ended tasks for the next.
-    fn has_unread_logs(&self) -> bool {
-        false
+    /// Whether the engine knows any job of the campaign.
+    fn has_jobs(&self) -> Result<bool>;
+
+    /// What the last look has left of the logs of ended tasks.
+    fn logs(&self) -> Logs {
+        Logs::Read
     }
 
-    fn submit(&self, retry: Option<Retry>) -> Result<()> {
-        call(&self.submitter(), &self.text(retry)).map(drop)
-    }
+    fn submit(&self, retry: Option<Retry>) -> Result<()>;
 }
+
+/// How far the logs of ended tasks have been fetched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Logs {
+    Read,
+    /// The next look asks for more of them.
+    Pending,
+    /// Some could not be fetched for minutes. They are still on the cluster.
+    OutOfReach,
+}
+
+/// The variables with these prefixes make `squeue` and `scancel` pass over jobs, as their manual
+/// pages say under "Environment variables".
+const FILTERS: [&str; 2] = ["SQUEUE_", "SCANCEL_"];
 
 /// Runs a program, never through a shell, and returns its standard output.
 pub(crate) fn call(words: &[String], input: &str) -> Result<Vec<u8>> {
+    Ok(output_of(words, input)?.stdout)
+}
+
+/// The same for a submission, whose warnings may be the only sign that no task will ever start.
+pub(crate) fn call_aloud(words: &[String], input: &str) -> Result<Vec<u8>> {
+    let output = output_of(words, input)?;
+    let warnings = String::from_utf8_lossy(&output.stderr);
+    warnings.lines().for_each(terminal::tell);
+    Ok(output.stdout)
+}
+
+fn output_of(words: &[String], input: &str) -> Result<Output> {
     let (program, arguments) = words.split_first().context("there is nothing to call")?;
     let mut stdin = tempfile::tempfile()?;
     stdin.write_all(input.as_bytes())?;
     stdin.rewind()?;
     #[expect(clippy::disallowed_methods, reason = "it is the engine's own client")]
-    let output = Command::new(program).args(arguments).stdin(stdin).output();
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        if FILTERS
+            .iter()
+            .any(|it| name.to_string_lossy().starts_with(it))
+        {
+            command.env_remove(name);
+        }
+    }
+    let output = command.args(arguments).stdin(stdin).output();
     let output = output.with_context(|| format!("{program} cannot be started; is it on PATH?"))?;
     let (status, said) = (output.status, String::from_utf8_lossy(&output.stderr));
     ensure!(
@@ -53,5 +90,5 @@ pub(crate) fn call(words: &[String], input: &str) -> Result<Vec<u8>> {
         "{program} failed ({status}): {}",
         said.trim()
     );
-    Ok(output.stdout)
+    Ok(output)
 }

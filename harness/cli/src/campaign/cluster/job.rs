@@ -11,6 +11,8 @@ use crate::shell::limits::CORES_GIVEN;
 pub(crate) const ATTEMPTS: u32 = 3;
 /// The variable that carries the scenario to a shard.
 pub(crate) const SCENARIO_TEXT: &str = "TESTIMONY_SCENARIO_TEXT";
+/// The variable that carries the regressions: a JSON object of their names and texts.
+pub(crate) const REGRESSIONS_TEXT: &str = "TESTIMONY_REGRESSIONS_TEXT";
 
 /// A campaign as it was asked for. It holds no secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -25,6 +27,9 @@ pub(crate) struct Job {
     pub(crate) words: Vec<String>,
     /// The word that names the scenario, and the scenario's text.
     pub(crate) scenario: Option<(String, String)>,
+    /// The value of [`REGRESSIONS_TEXT`], where the shards do not see the submitter's folder.
+    #[serde(default)]
+    pub(crate) regressions: Option<String>,
     /// The scenario's variables that the submitter's environment has set.
     pub(crate) variables: BTreeMap<String, String>,
     pub(crate) kubernetes: KubernetesOptions,
@@ -78,6 +83,8 @@ impl Job {
         variables.insert(CORES_GIVEN.to_owned(), self.cpus.to_string());
         let scenario = self.scenario.iter();
         variables.extend(scenario.map(|it| (SCENARIO_TEXT.to_owned(), it.1.clone())));
+        let regressions = self.regressions.clone();
+        variables.extend(regressions.map(|it| (REGRESSIONS_TEXT.to_owned(), it)));
         variables
     }
 }

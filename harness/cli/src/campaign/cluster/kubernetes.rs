@@ -5,13 +5,13 @@ mod status;
 
 use std::collections::BTreeMap;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use crate::campaign::cluster::attempts::ShardState;
-use crate::campaign::cluster::engine::{Engine, call};
+use crate::campaign::cluster::engine::{Engine, Logs, call, call_aloud};
 use crate::campaign::cluster::folder::CampaignFolder;
-use crate::campaign::cluster::job::{Job, Retry};
+use crate::campaign::cluster::job::{Job, KubernetesOptions, Retry};
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{interrupts, terminal};
 use status::Pod;
@@ -22,23 +22,51 @@ const RUNNING_EVERY: f64 = 10.0;
 /// So many logs of pods that have ended are. The rest wait, so that a pod which is being deleted
 /// is seen in time.
 const ENDED_AT_A_LOOK: usize = 20;
-/// How often the log of a pod that has ended is asked for before it counts as lost.
-const TRIES: u32 = 3;
+/// The log of a pod that has ended is asked for during so many seconds. It comes through the
+/// kubelet, which may be out of reach while the API server answers.
+const LOG_PATIENCE: f64 = 120.0;
 
 pub(crate) struct Kubernetes<'a> {
     job: &'a Job,
     watch: Stopwatch,
     /// By the name of the pod.
     fetches: BTreeMap<String, Fetches>,
-    has_unread_logs: bool,
+    logs: Logs,
+    /// Why the job's first pod was refused.
+    refusal: Option<String>,
 }
 
 #[derive(Clone, Copy, Default)]
 struct Fetches {
     /// When the log is next due while the pod runs, in seconds.
     due: f64,
-    /// How often it was asked for after the pod's end; [`TRIES`] once it is here.
-    tries: u32,
+    /// When the log of the ended pod first could not be fetched.
+    failing_since: Option<f64>,
+    /// Whether it is asked for no more: it is here, or the patience is used up.
+    is_over: bool,
+}
+
+impl KubernetesOptions {
+    /// Fills in kubectl's present context and namespace, which any other process may change while
+    /// the campaign runs. Inside a pod kubectl has no context.
+    pub(crate) fn pin(&mut self) {
+        let ask = |words: &[&str]| {
+            let words = ["kubectl", "config"].iter().chain(words);
+            let said = call(&Vec::from_iter(words.map(|it| (*it).to_owned())), "").ok()?;
+            Some(String::from_utf8_lossy(&said).trim().to_owned()).filter(|it| !it.is_empty())
+        };
+        self.context = self.context.take().or_else(|| ask(&["current-context"]));
+        if let (Some(context), None) = (&self.context, &self.namespace) {
+            let context = format!("--context={context}");
+            let namespace = ask(&[
+                "view",
+                "--minify",
+                &context,
+                "--output=jsonpath={..namespace}",
+            ]);
+            self.namespace = namespace.or(Some("default".to_owned()));
+        }
+    }
 }
 
 impl<'a> Kubernetes<'a> {
@@ -47,7 +75,8 @@ impl<'a> Kubernetes<'a> {
             job,
             watch: Stopwatch::start(),
             fetches: BTreeMap::new(),
-            has_unread_logs: false,
+            logs: Logs::Read,
+            refusal: None,
         }
     }
 
@@ -76,7 +105,7 @@ impl<'a> Kubernetes<'a> {
     /// The pods whose logs are to be fetched now, the most urgent first.
     fn due<'p>(&self, pods: &'p [Pod]) -> Vec<&'p Pod> {
         let now = self.watch.seconds();
-        let open = || pods.iter().filter(|it| self.fetches_of(it).tries < TRIES);
+        let open = || pods.iter().filter(|it| !self.fetches_of(it).is_over);
         let staying = |state| open().filter(move |it| !it.is_going && it.state == state);
         let mut running = Vec::from_iter(staying(ShardState::Running));
         running.retain(|it| self.fetches_of(it).due <= now);
@@ -91,26 +120,77 @@ impl<'a> Kubernetes<'a> {
     }
 
     fn fetch(&mut self, pod: &Pod, folder: &CampaignFolder) -> Result<()> {
-        let log = call(
-            &self.kubectl(&["logs", &pod.name, "--request-timeout=60s"]),
-            "",
-        );
+        let container = format!("--container={}", manifest::CONTAINER);
+        let words = ["logs", &pod.name, &container, "--request-timeout=60s"];
+        let (log, now) = (call(&self.kubectl(&words), ""), self.watch.seconds());
         let fetches = self.fetches.entry(pod.name.clone()).or_default();
         let has_ended = pod.state == ShardState::Ended;
-        fetches.due = self.watch.seconds() + RUNNING_EVERY;
-        fetches.tries += u32::from(has_ended);
+        fetches.due = now + RUNNING_EVERY;
         match log {
             Ok(log) => {
                 folder.store(pod.shard, pod.attempt, &log)?;
-                fetches.tries = if has_ended { TRIES } else { 0 };
+                (fetches.is_over, fetches.failing_since) = (has_ended, None);
             }
-            Err(error) if fetches.tries == TRIES => {
-                terminal::tell(&format!(
-                    "warning: the log of {} is lost: {error:#}",
-                    pod.name
-                ));
+            Err(error) if has_ended => {
+                if fetches.failing_since.is_none() {
+                    let name = &pod.name;
+                    terminal::tell(&format!("warning: the log of {name} is unread: {error:#}"));
+                }
+                fetches.is_over = now >= *fetches.failing_since.get_or_insert(now) + LOG_PATIENCE;
             }
             Err(_) => {}
+        }
+        Ok(())
+    }
+
+    /// What `kubectl get` lists.
+    fn get(&self, kinds: &str, selector: &str) -> Result<Vec<Value>> {
+        let words = [
+            "get",
+            kinds,
+            selector,
+            "--output=json",
+            "--request-timeout=60s",
+        ];
+        let mut list: Value = serde_json::from_slice(&call(&self.kubectl(&words), "")?)
+            .context("kubectl get did not print JSON")?;
+        let items = list.get_mut("items").and_then(Value::as_array_mut);
+        let items = items.context("kubectl get did not print a list")?;
+        Ok(std::mem::take(items))
+    }
+
+    /// Admission accepts a job and then refuses its pods, which only an event tells. A user may
+    /// lack the permission to list events.
+    fn find_refusal(&self) -> Option<String> {
+        let name = &self.job.name;
+        let fields = format!("--field-selector=reason=FailedCreate,involvedObject.name={name}");
+        let events = self.get("events", &fields).ok()?;
+        Some(
+            events
+                .iter()
+                .rev()
+                .find_map(|it| it["message"].as_str())?
+                .to_owned(),
+        )
+    }
+
+    /// Gives the waiting shards the reason why the job has no pod. A quota may get room again.
+    fn explain_waiting(&mut self, states: &mut BTreeMap<u64, ShardState>) -> Result<()> {
+        let mut waiting = Vec::from_iter(states.values_mut());
+        waiting.retain(|it| **it == ShardState::Waiting(None));
+        if !waiting.is_empty() && self.refusal.is_none() {
+            self.refusal = self.find_refusal();
+        }
+        let Some(why) = self.refusal.as_ref().filter(|_| !waiting.is_empty()) else {
+            return Ok(());
+        };
+        ensure!(
+            !why.contains("violates PodSecurity"),
+            "the cluster refuses the job's pods: {why}\nhint: choose a --namespace with the Pod \
+             Security level `baseline`, or `privileged` for --privileged"
+        );
+        for state in waiting {
+            *state = ShardState::Waiting(Some(why.clone()));
         }
         Ok(())
     }
@@ -125,40 +205,44 @@ impl Engine for Kubernetes<'_> {
         self.kubectl(&["create", "-f", "-"])
     }
 
+    fn submit(&self, retry: Option<Retry>) -> Result<()> {
+        call_aloud(&self.submitter(), &self.text(retry)).map(drop)
+    }
+
     fn look(&mut self, folder: &CampaignFolder) -> Result<BTreeMap<u64, ShardState>> {
-        let selector = self.selector();
-        let words = [
-            "get",
-            "jobs,pods",
-            &selector,
-            "--output=json",
-            "--request-timeout=60s",
-        ];
-        let list: Value = serde_json::from_slice(&call(&self.kubectl(&words), "")?)
-            .context("kubectl get did not print JSON")?;
-        let items = list["items"]
-            .as_array()
-            .context("kubectl get did not print a list")?;
-        let (mut states, pods) = status::of(self.job.shards, items);
+        let items = self.get("jobs,pods", &self.selector())?;
+        let (mut states, pods) = status::of(self.job.shards, &items);
         for pod in self.due(&pods) {
             if interrupts::count() == 0 {
                 self.fetch(pod, folder)?;
             }
         }
-        let is_unread =
-            |it: &&Pod| it.state == ShardState::Ended && self.fetches_of(it).tries < TRIES;
-        let unread = Vec::from_iter(pods.iter().filter(is_unread));
-        self.has_unread_logs = !unread.is_empty();
+        let ended = || pods.iter().filter(|it| it.state == ShardState::Ended);
+        let unread = Vec::from_iter(ended().filter(|it| !self.fetches_of(it).is_over));
+        let has_failed = ended().any(|it| self.fetches_of(it).failing_since.is_some());
+        self.logs = match (unread.is_empty(), has_failed) {
+            (false, _) => Logs::Pending,
+            (true, true) => Logs::OutOfReach,
+            (true, false) => Logs::Read,
+        };
         states.extend(unread.iter().map(|it| (it.shard, ShardState::Running)));
+        if pods.is_empty() {
+            self.explain_waiting(&mut states)?;
+        }
         Ok(states)
+    }
+
+    fn has_jobs(&self) -> Result<bool> {
+        let items = self.get("jobs,pods", &self.selector())?;
+        Ok(items.iter().any(|it| it["kind"] == "Job"))
     }
 
     fn canceller(&self) -> Vec<String> {
         self.kubectl(&["delete", "jobs", &self.selector()])
     }
 
-    fn has_unread_logs(&self) -> bool {
-        self.has_unread_logs
+    fn logs(&self) -> Logs {
+        self.logs
     }
 
     fn keeps_jobs(&self) -> bool {

@@ -2,19 +2,55 @@
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+use std::fs;
+use std::path::{Path, PathBuf};
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use testimony_lab::quoted;
 
 use crate::campaign::cluster::attempts::ShardState;
-use crate::campaign::cluster::engine::{Engine, call};
+use crate::campaign::cluster::engine::{Engine, call, call_aloud};
 use crate::campaign::cluster::folder::CampaignFolder;
 use crate::campaign::cluster::job::{ATTEMPTS, Job, Retry};
 
 /// The reasons of a pending job that need no remark (squeue(1), "Job reason codes").
 const USUAL_REASONS: [&str; 4] = ["None", "Resources", "Priority", "JobArrayTaskLimit"];
 
+/// The file in the campaign's folder that lists the ids of its jobs.
+const IDS: &str = "slurm-jobs";
+
 pub(crate) struct Slurm<'a>(pub(crate) &'a Job);
+
+impl Slurm<'_> {
+    fn file_of_ids(&self) -> PathBuf {
+        Path::new(&self.0.slurm.logs).with_file_name(IDS)
+    }
+
+    /// An option or `SBATCH_JOB_NAME` may rename a job, so only its id finds it for certain. A
+    /// campaign of release 0.1.2 has no ids, and goes by its name.
+    fn ids(&self) -> Vec<String> {
+        let listed = fs::read_to_string(self.file_of_ids()).unwrap_or_default();
+        Vec::from_iter(listed.split_whitespace().map(str::to_owned))
+    }
+
+    /// A line for each task of the campaign that has not ended: its index, state and reason.
+    fn queue(&self) -> Result<String> {
+        let ids = self.ids();
+        // `--jobs` fails for a job that Slurm has forgotten.
+        let (chosen, format) = match ids.is_empty() {
+            true => (format!("--name={}", self.0.name), "--format=%K %T %r"),
+            false => ("--me".to_owned(), "--format=%F %K %T %r"),
+        };
+        let words = ["squeue", "--all", "--array", "--noheader", format, &chosen];
+        let queue = String::from_utf8_lossy(&call(&words.map(str::to_owned), "")?).into_owned();
+        if ids.is_empty() {
+            return Ok(queue);
+        }
+        let tasks = queue.lines().filter_map(|it| it.trim().split_once(' '));
+        let own = tasks.filter(|(job, _)| ids.iter().any(|id| id == job));
+        Ok(own.map(|(_, task)| format!("{task}\n")).collect())
+    }
+}
 
 impl Engine for Slurm<'_> {
     /// Slurm reads `#SBATCH` lines only up to the first command, and the user's text comes later.
@@ -61,25 +97,43 @@ exit 4
     }
 
     fn submitter(&self) -> Vec<String> {
-        [&["sbatch".to_owned()], &self.0.slurm.sbatch[..]].concat()
+        let own = ["sbatch", "--parsable"].map(str::to_owned);
+        [&own, &self.0.slurm.sbatch[..]].concat()
+    }
+
+    fn submit(&self, retry: Option<Retry>) -> Result<()> {
+        let said = call_aloud(&self.submitter(), &self.text(retry)).map_err(|error| match error
+            .to_string()
+            .contains("Invalid job array specification")
+        {
+            true => anyhow!(
+                "{error}\nhint: --shards may be at most MaxArraySize, usually 1001; `scontrol \
+                     show config` has it"
+            ),
+            false => error,
+        })?;
+        // It prints the id, and after a semicolon perhaps the name of the cluster.
+        let said = String::from_utf8_lossy(&said);
+        let mut printed = said.lines().filter_map(|it| it.trim().split(';').next());
+        let id = printed.rfind(|it| it.parse::<u64>().is_ok());
+        let ids = [self.ids(), Vec::from_iter(id.map(str::to_owned))].concat();
+        Ok(fs::write(self.file_of_ids(), ids.join("\n"))?)
     }
 
     fn look(&mut self, _: &CampaignFolder) -> Result<BTreeMap<u64, ShardState>> {
-        let name = format!("--name={}", self.0.name);
-        let words = [
-            "squeue",
-            "--all",
-            "--array",
-            "--noheader",
-            "--format=%K %T %r",
-            &name,
-        ];
-        let queue = call(&words.map(str::to_owned), "")?;
-        Ok(states(self.0.shards, &String::from_utf8_lossy(&queue)))
+        Ok(states(self.0.shards, &self.queue()?))
+    }
+
+    fn has_jobs(&self) -> Result<bool> {
+        Ok(!self.queue()?.trim().is_empty())
     }
 
     fn canceller(&self) -> Vec<String> {
-        vec!["scancel".to_owned(), format!("--name={}", self.0.name)]
+        let mut chosen = self.ids();
+        if chosen.is_empty() {
+            chosen.push(format!("--name={}", self.0.name));
+        }
+        [vec!["scancel".to_owned()], chosen].concat()
     }
 
     fn keeps_jobs(&self) -> bool {

@@ -15,8 +15,9 @@ use crate::campaign::merging::Merger;
 use crate::campaign::page;
 use crate::campaign::results::Results;
 use crate::shell::failure::Failure;
+use crate::shell::interrupts;
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{interrupts, terminal};
+use crate::shell::terminal::{self, TOLD_EVERY};
 
 /// The pause between two looks grows with the campaign's age, within these bounds in seconds. A
 /// shard that is deleted waits for longer than that.
@@ -24,8 +25,6 @@ const PAUSE_MIN: f64 = 0.2;
 const PAUSE_MAX: f64 = 5.0;
 /// An engine may fail to answer for so many seconds, as while its controller restarts.
 const PATIENCE: f64 = 120.0;
-/// Where no bar can be shown, a line tells the progress after so many seconds.
-const TOLD_EVERY: f64 = 15.0;
 
 /// A campaign that has been submitted.
 pub(crate) struct Watch<'a> {
@@ -88,8 +87,8 @@ impl<'a> Watch<'a> {
         self.folder.read_logs(&mut self.shards);
         self.states = states?;
         if self.folder.is_cancelled() {
-            let is_over =
-                |it: &&mut ShardState| matches!(it, ShardState::Ended | ShardState::Failed);
+            use ShardState::{Ended, Failed, Passed};
+            let is_over = |it: &&mut ShardState| matches!(it, Ended | Passed | Failed);
             self.states
                 .values_mut()
                 .filter(is_over)

@@ -1,7 +1,7 @@
 //! `testimony __shard`: one task of a campaign's job. It runs the shard's command in a temporary
 //! folder, and copies the results and the red runs from there into its own log as they appear.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -13,8 +13,9 @@ use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
 use testimony_report::RunOutcome;
 
 use crate::campaign::cluster::bundle::{self, Extent};
-use crate::campaign::cluster::job::SCENARIO_TEXT;
+use crate::campaign::cluster::job::{REGRESSIONS_TEXT, SCENARIO_TEXT};
 use crate::campaign::cluster::log::{self, Frame, ShardEnd};
+use crate::campaign::regressions;
 use crate::campaign::results::Results;
 use crate::campaign::subject::Method;
 use crate::campaign::workers::bound_to_this_thread;
@@ -101,6 +102,17 @@ fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Chi
     }
     let mut command = bound_to_this_thread()?;
     command.args([&words[0], "--shard", &arguments.shard.to_string()]);
+    if let Ok(carried) = std::env::var(REGRESSIONS_TEXT) {
+        let files: BTreeMap<PathBuf, String> =
+            serde_json::from_str(&carried).map_err(std::io::Error::from)?;
+        let folder = scratch.join(regressions::FOLDER);
+        fs::create_dir(&folder)?;
+        for (path, text) in files {
+            fs::write(folder.join(path.file_name().unwrap_or_default()), text)?;
+        }
+        command.env(regressions::CARRIED, folder);
+        command.env_remove(REGRESSIONS_TEXT);
+    }
     // With `--out`, `simulate` would keep every run. It needs no file of the user's.
     match words[0] == Method::Simulate.name() {
         true => command.current_dir(scratch),

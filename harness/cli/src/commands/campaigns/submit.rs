@@ -10,7 +10,7 @@ use anyhow::anyhow;
 use testimony_lab::quoted;
 use testimony_report::{RunOutcome, counted};
 
-use crate::campaign::cluster::engine::{Engine, call};
+use crate::campaign::cluster::engine::{Engine, Logs, call};
 use crate::campaign::cluster::folder::{CampaignFolder, LOGS};
 use crate::campaign::cluster::job::Job;
 use crate::campaign::cluster::kubernetes::Kubernetes;
@@ -90,7 +90,13 @@ fn attach(job: &Job, folder: &mut CampaignFolder, json: bool) -> Result<RunOutco
         );
     }
     let outcome = conclude(&watch, &path, json);
-    if engine.keeps_jobs() {
+    if engine.logs() == Logs::OutOfReach {
+        let folder = quoted(&path.display().to_string());
+        terminal::tell(&format!(
+            "some logs are unread and may hold findings, so keep the job, and try again: testimony \
+             campaign --attach {folder}"
+        ));
+    } else if engine.keeps_jobs() {
         let command = typed(&engine.canceller());
         terminal::progress(&format!("this removes the job from the cluster: {command}"));
     }
@@ -106,8 +112,15 @@ fn cancel(path: &Path, json: bool) -> Result<RunOutcome, Failure> {
     if lock.is_ok() && engine.keeps_jobs() {
         read_all_logs(&mut watch, &mut *engine)?;
     }
-    call(&engine.canceller(), "").map_err(Failure::Broken)?;
-    terminal::progress(&format!("cancelled {}", job.name));
+    if engine.has_jobs().map_err(Failure::Broken)? {
+        call(&engine.canceller(), "").map_err(Failure::Broken)?;
+        terminal::progress(&format!("cancelled {}", job.name));
+    } else {
+        let name = &job.name;
+        terminal::tell(&format!(
+            "{name} was not found: it is over, or on another cluster"
+        ));
+    }
     if lock.is_err() {
         terminal::progress("the process that is attached to it merges the results");
         return Ok(RunOutcome::Broken);
@@ -121,9 +134,13 @@ fn cancel(path: &Path, json: bool) -> Result<RunOutcome, Failure> {
 fn read_all_logs(watch: &mut Watch<'_>, engine: &mut dyn Engine) -> Result<(), Failure> {
     let mut failures = 0;
     loop {
-        match watch.look(engine) {
-            Ok(()) if engine.has_unread_logs() => {}
-            Ok(()) => return Ok(()),
+        let looked = watch.look(engine).and_then(|()| match engine.logs() {
+            Logs::OutOfReach => Err(anyhow!("the logs of some pods cannot be fetched")),
+            logs => Ok(logs),
+        });
+        match looked {
+            Ok(Logs::Pending) => std::thread::park_timeout(LOOK_PAUSE),
+            Ok(_) => return Ok(()),
             Err(error) if failures < LOOKS_REPEATED => {
                 failures += 1;
                 terminal::tell(&format!("warning: {error:#}"));

@@ -8,7 +8,9 @@ use testimony_lab::{command_line, quoted};
 use testimony_report::RunOutcome;
 
 use crate::running::labs::{own_target, target_of};
-use crate::running::planning::{find_server, info, overridden, resolved, typed};
+use crate::running::planning::{
+    find_server, info, overridden, resolved, typed, warn_of_unused_keys,
+};
 use crate::running::runner::{headline, inputs};
 use crate::running::{scenario_file, secrets};
 use crate::shell::args::RunArguments;
@@ -19,13 +21,14 @@ use crate::shell::{chance, terminal};
 type Lines = Vec<(String, String)>;
 
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
-    let path = scenario_file::of(arguments);
+    let path = arguments.choice().scenario();
     let mut draft = scenario_file::over(path.as_deref(), typed(arguments)?)?;
     draft.seed.get_or_insert_with(chance::seed);
     let info = info(&draft)?;
-    let plan = resolved(draft, &info, path.as_deref())?;
+    let plan = resolved(draft.clone(), &info, path.as_deref())?;
     let plan = overridden(plan, &arguments.overrides)?;
     let mut plan = RunSpec::try_from(plan).map_err(Failure::usage)?;
+    warn_of_unused_keys(&plan, &draft);
     find_server(&mut plan)?;
     for name in secrets::settle(&mut plan)?.values().keys() {
         plan.add_secret(name, &format!("${{{name}}}"));

@@ -4,17 +4,17 @@
 //! first finding is shrunk.
 
 mod ground;
+mod runs;
 mod search;
 mod tally;
 
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use anyhow::Context;
 use testimony_engine::Plan;
-use testimony_engine::labs::{LabKind, NodeSource};
+use testimony_engine::labs::LabKind;
 use testimony_lab::quoted;
 use testimony_report::RunOutcome;
 
@@ -64,39 +64,43 @@ pub(crate) fn run(arguments: &HuntArguments, inside: bool) -> Result<u8, Failure
     let first = keep_findings(&ground, &mut results, &mut tally);
     // The finding is in a shard's file also if the shard is killed while it shrinks.
     sweep.save(&mut results);
-    let mut next = String::new();
-    if let Some(first) = first {
-        // Shrinking may take minutes, so the finding is told before it.
-        match arguments.json {
-            true => terminal::tell(&format!("the finding is recorded in {}", first.folder)),
-            false => terminal::verdict(&format!("{}\n", first.report)),
-        }
-        let may_shrink = !arguments.no_shrink && !tally.is_interrupted;
-        let shrunk = may_shrink.then(|| shrink(&ground, &sweep, &first.folder));
-        next = match shrunk.flatten() {
-            Some(Shrunk { folder, text }) => {
-                let folder = folder.display().to_string();
-                results.change_run(first.seed, &|found| found.shrunk = Some(folder.clone()));
-                sweep.save(&mut results);
-                if !arguments.json {
-                    terminal::verdict(&format!("{text}\n"));
-                }
-                format!("next: testimony confirm {}\n", quoted(&folder))
-            }
-            None => next_without_shrinking(ground.lab, &first.folder),
-        };
-    }
+    let next = first.map(|first| tell_and_shrink(&ground, &sweep, &mut results, &first));
     // How soon a hunt finds a bug does not include the shrinking.
     results.seconds = seconds;
     terminal::verdict(&match (arguments.json, arguments.shard) {
         (true, Some(_)) => results.to_json(),
         (true, None) => tally.to_json(&results),
-        (false, _) => tally.to_text(&results) + &next,
+        (false, _) => tally.to_text(&results) + &next.unwrap_or_default(),
     });
     if !ground.names_a_system() {
         terminal::tell(scenario_file::BUNDLED);
     }
     Ok(results.outcome().exit_code())
+}
+
+/// Tells the finding before it shrinks it, which may take minutes. Returns the line that names the
+/// next command.
+fn tell_and_shrink(
+    ground: &Ground<'_>,
+    sweep: &Sweep<'_>,
+    results: &mut Results,
+    first: &KeptFinding,
+) -> String {
+    let arguments = ground.arguments;
+    match arguments.json {
+        true => terminal::tell(&format!("the finding is recorded in {}", first.folder)),
+        false => terminal::verdict(&format!("{}\n", first.report)),
+    }
+    let Some(Shrunk { folder, text }) = shrink(ground, sweep, &first.folder) else {
+        return shrink_run::next_after(&first.folder);
+    };
+    let folder = folder.display().to_string();
+    results.change_run(first.seed, &|found| found.shrunk = Some(folder.clone()));
+    sweep.save(results);
+    if !arguments.json {
+        terminal::verdict(&format!("{text}\n"));
+    }
+    format!("next: testimony confirm {}\n", quoted(&folder))
 }
 
 /// A plan of the hunt with its first seed, and the scenario. What is wrong with that plan is wrong
@@ -177,11 +181,10 @@ fn keep_findings(
 
 /// Shrinks a run of a repeatable lab, with the hunt's jobs and in what is left of its time.
 fn shrink(ground: &Ground<'_>, sweep: &Sweep<'_>, folder: &str) -> Option<Shrunk> {
-    if !ground.lab.row().repeatable || interrupts::count() > 0 {
+    if ground.arguments.no_shrink || !ground.lab.row().repeatable || interrupts::count() > 0 {
         return None;
     }
-    let spent = Duration::from_secs_f64(sweep.watch.seconds());
-    let time_left = sweep.duration.map(|it| it.saturating_sub(spent));
+    let time_left = sweep.duration.map(|it| sweep.watch.left_of(it));
     if time_left.is_some_and(|it| it.is_zero()) {
         terminal::progress("the time of --for is used up, so the finding is not shrunk");
         return None;
@@ -197,15 +200,4 @@ fn shrink(ground: &Ground<'_>, sweep: &Sweep<'_>, folder: &str) -> Option<Shrunk
     shrunk
         .inspect_err(|it| terminal::tell(&it.to_string()))
         .ok()
-}
-
-/// The line that names the next command for a run that was not shrunk.
-fn next_without_shrinking(lab: LabKind, folder: &str) -> String {
-    let command = match lab.row() {
-        // An external cluster keeps its state from one try to the next.
-        lab if lab.nodes == NodeSource::Running => "confirm",
-        lab if lab.repeatable => "shrink",
-        _ => "shrink --plan",
-    };
-    format!("next: testimony {command} {}\n", quoted(folder))
 }

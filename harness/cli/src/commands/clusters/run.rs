@@ -1,9 +1,11 @@
 //! `testimony run`: a plan, a cluster under faults, a recording, a verdict.
 
+use std::collections::BTreeSet;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, Plan, RunSpec};
+use testimony_engine::{Draft, FaultKind, Plan, RunSpec};
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::regressions::Regressions;
@@ -11,12 +13,13 @@ use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{Seeds, Turn};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::{Sweep, Swept};
+use crate::campaign::sweep::{Perform, Place, Sweep, Swept};
 use crate::campaign::workers::{self, Workers};
+use crate::commands::clusters::shrink_run;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::output::Output;
-use crate::running::planning::{info, overridden, resolved, typed};
+use crate::running::planning::{info, overridden, resolved, typed, warn_of_unused_keys};
 use crate::running::runner::Runner;
 use crate::running::scenario_file;
 use crate::shell::args::RunArguments;
@@ -27,19 +30,20 @@ use crate::shell::{chance, terminal};
 /// Said after a single pass.
 const ONE_SEED: &str =
     "one pass says little, rare bugs need more seeds: --seeds 20 (`testimony manual ci` says why)";
+/// The plans of so many seeds, each at most so long, show which kinds of faults a scenario has.
+const SEEDS_SAMPLED: u64 = 100;
+const TIME_SAMPLED: Duration = Duration::from_secs(60);
 
 /// One run, or one for each seed and interleaving.
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let mut output = Output::new(arguments);
-    let scenario = scenario_file::of(arguments);
+    let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), typed(arguments)?);
     let is_named = draft.as_ref().map_or(true, scenario_file::names_a_system);
     if !is_named {
         terminal::tell(scenario_file::BUNDLED);
     }
-    if let Some(remark) = scenario_file::remark(arguments) {
-        terminal::tell(remark);
-    }
+    arguments.choice().remark();
     let outcome = sweep(arguments, &draft?, scenario.as_deref(), &mut output)?;
     if outcome == RunOutcome::Pass && arguments.seeds.is_none() && arguments.interleavings.is_none()
     {
@@ -53,7 +57,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
 
 /// One of the command's plans. What is wrong with it is wrong with all.
 pub(crate) fn sample(arguments: &RunArguments) -> Result<Plan, Failure> {
-    let scenario = scenario_file::of(arguments);
+    let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), typed(arguments)?)?;
     plan(arguments, &draft, scenario.as_deref(), Turn::default())
 }
@@ -71,14 +75,20 @@ pub(crate) fn sweep(
         interleaving: None,
     };
     let usual = RunSpec::of(&plan(arguments, draft, scenario, first)?);
+    warn_of_unused_keys(&usual, draft);
     let jobs = workers::jobs(arguments.jobs, usual.lab_kind(), seeds.shard.is_some())?;
     let mut results = Results::new(Subject::here(Method::Run, &usual, scenario), &seeds);
+    let jobs = if seeds.planned() == Some(1) { 1 } else { jobs };
     let sweep = Sweep {
-        jobs: if seeds.planned() == Some(1) { 1 } else { jobs },
+        jobs,
         seeds,
         duration: None,
         stops_at: (!arguments.keep_going).then_some(RunOutcome::Broken),
-        in_memory: false,
+        place: if jobs > 1 {
+            Place::Workers
+        } else {
+            Place::Here
+        },
         out,
         watch: Stopwatch::start(),
     };
@@ -104,9 +114,26 @@ pub(crate) fn sweep(
         true => workers.perform(turn, usual.clone().into_plan()),
         false => workers.perform(turn, plan(arguments, draft, scenario, turn)?),
     };
-    let mut lost = None;
-    let swept = sweep.run(&mut results, &make, &mut |results, run: RunResult| {
+    let (swept, tried) = show_each(&sweep, &mut results, &make, output);
+    let outcome = conclude(arguments, &sweep, &results, swept, output)?;
+    if outcome == RunOutcome::Pass && results.runs() > 1 && arguments.shard.is_none() {
+        tell_untried(draft, &usual, &tried);
+    }
+    Ok(outcome)
+}
+
+/// Makes the runs and shows them. Returns also the kinds of faults that took effect.
+fn show_each(
+    sweep: &Sweep<'_>,
+    results: &mut Results,
+    make: &Perform<'_>,
+    output: &mut Output,
+) -> (Swept, BTreeSet<FaultKind>) {
+    let (mut lost, mut tried) = (None, BTreeSet::new());
+    let mut swept = sweep.run(results, make, &mut |results, run: RunResult| {
         results.add(&run);
+        let faults = run.summary.injections.iter();
+        tried.extend(faults.filter(|it| it.1.verified > 0).map(|it| *it.0));
         let Turn { seed, interleaving } = run.turn;
         let Some(rendered) = run.rendered else {
             let failure = Failure::Broken(anyhow!(run.cause.unwrap_or_default().1));
@@ -117,14 +144,32 @@ pub(crate) fn sweep(
         output.show(seed, interleaving, rendered);
         true
     });
-    let failure = swept.failure.or(lost);
-    conclude(
-        arguments,
-        &sweep,
-        &results,
-        Swept { failure, ..swept },
-        output,
-    )
+    swept.failure = swept.failure.or(lost);
+    (swept, tried)
+}
+
+/// Each seed draws only some kinds of faults, so a few seeds may pass without the one that matters.
+fn tell_untried(draft: &Draft, usual: &Plan, tried: &BTreeSet<FaultKind>) {
+    let Ok(info) = info(draft) else { return };
+    let drawn = (0..SEEDS_SAMPLED).filter_map(|seed| {
+        let (seed, time) = (Some(seed), Some(usual.time.min(TIME_SAMPLED)));
+        Plan::resolve(
+            Draft {
+                seed,
+                time,
+                ..draft.clone()
+            },
+            &info,
+        )
+        .ok()
+    });
+    let kinds = BTreeSet::from_iter(drawn.flat_map(|it| it.injections).map(|it| it.kind));
+    let untried = Vec::from_iter(kinds.difference(tried).map(|it| it.name())).join(", ");
+    if !untried.is_empty() {
+        terminal::tell(&format!(
+            "warning: these seeds never tried {untried}; more --seeds or a longer --time would"
+        ));
+    }
 }
 
 /// The run of a regression that is red again. A plan is one particular run, so it has none.
@@ -138,6 +183,7 @@ fn regression(
         overrides: &arguments.overrides,
         jobs: arguments.jobs,
         shard: arguments.shard,
+        time_limit: None,
         limits: &arguments.limits,
         out: &arguments.output_args.out,
     };
@@ -177,6 +223,13 @@ fn conclude(
         (Some(_), false) => terminal::verdict(&results.to_text()),
         (None, false) if sweep.jobs > 1 => terminal::verdict(&results.to_text()),
         (None, _) => {}
+    }
+    let red = results
+        .causes()
+        .into_iter()
+        .find(|it| it.outcome == RunOutcome::Violation);
+    if let Some(red) = red.filter(|_| !arguments.json && arguments.shard.is_none()) {
+        terminal::verdict(&shrink_run::next_after(&red.smallest.folder));
     }
     match swept.failure {
         Some(failure) => terminal::unless_violation(failure, results.outcome()),

@@ -2,6 +2,7 @@
 
 mod recorded;
 mod simulated;
+mod symptom;
 mod tries;
 
 use std::fmt::Write as _;
@@ -11,8 +12,9 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_checker::Counterexample;
 use testimony_engine::finding::FindingKind;
+use testimony_engine::trigger::StrikeLog;
 use testimony_engine::workload::steps;
-use testimony_engine::{LabKind, NodeSource, Plan, Script};
+use testimony_engine::{LabKind, NodeSource, Plan, RunSpec, Script};
 use testimony_history::{Event, Kind, Process};
 use testimony_report::{RunOutcome, counted};
 
@@ -46,6 +48,23 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let folder = testimony_lab::quoted(&folder.display().to_string());
     terminal::verdict(&format!("{text}next: testimony confirm {folder}\n"));
     Ok(RunOutcome::Violation)
+}
+
+/// The line that names the next command for a red run that has not been shrunk by this command.
+pub(crate) fn next_after(folder: &str) -> String {
+    let plan = RunFolder::open(folder.as_ref())
+        .ok()
+        .and_then(|it| it.plan().ok());
+    let command = match plan.as_ref().map(|it| (it.lab_kind().row(), &it.script)) {
+        // An external cluster keeps its state from one try to the next.
+        Some((lab, script)) if lab.nodes == NodeSource::Running || script.is_some() => "confirm",
+        Some((lab, _)) if lab.repeatable => "shrink",
+        _ => "shrink --plan",
+    };
+    format!(
+        "next: testimony {command} {}\n",
+        testimony_lab::quoted(folder)
+    )
 }
 
 /// The run of the smallest plan that was found.
@@ -108,22 +127,11 @@ fn told(mut text: String, again: &JudgedRun) -> Shrunk {
     Shrunk { folder, text }
 }
 
-/// How long after the first call the history has become illegal, or a finding was complete.
-fn end_of_finding(run: &JudgedRun) -> Option<Duration> {
-    let report = run.report();
-    let events: &[Event] = &report.recording.events;
-    let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
-    let last = match report.counterexample() {
-        Some(found) => {
-            let operations = found.operations.operations().iter();
-            // The counterexample of transactions names no operations: then all of the run counts.
-            let called = operations.map(|it| it.call.index).max();
-            called.and_then(time).or(events.last()?.time)?
-        }
-        None => report.finding()?.time.0,
-    };
-    let span = Duration::from_nanos(last.saturating_sub(events.first()?.time?));
-    Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
+/// The plan that lists the strikes of a run in place of its triggers, so that each is counted, and
+/// can be left out by itself.
+fn with_strikes(plan: &Plan, strikes: Option<&StrikeLog>) -> Plan {
+    let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(strikes).into_plan());
+    pinned.unwrap_or_else(|| plan.clone())
 }
 
 /// How many tries are left, by their number and by time.
@@ -169,7 +177,9 @@ impl Allowance {
         let (made, seconds) = (self.made, self.watch.seconds());
         let bound = match self.is_spent() {
             true if interrupts::count() > 0 => "; interrupted, so a smaller plan may exist",
-            true => "; stopped at the limit, so a smaller plan may exist (--tries, --within)",
+            true => {
+                "; stopped at the limit, so a smaller plan may exist (shrink --tries, --within)"
+            }
             false => "",
         };
         format!("{finding}: from {before}\n  to {after}\n  {made} tries in {seconds:.1} s{bound}\n")
@@ -206,9 +216,14 @@ impl Size {
             nodes: plan.nodes,
             processes: plan.clients,
             keys: script.map_or(plan.workload.keys as usize, keys),
-            length: (plan.warm_up + plan.time).max(last.unwrap_or_default()),
+            length: rounded((plan.warm_up + plan.time).max(last.unwrap_or_default())),
         }
     }
+}
+
+/// To the next millisecond.
+fn rounded(length: Duration) -> Duration {
+    Duration::from_millis(u64::try_from(length.as_micros().div_ceil(1_000)).unwrap_or(u64::MAX))
 }
 
 impl std::fmt::Display for Size {

@@ -4,11 +4,11 @@
 //! comes to depends on nothing but the seed; so neither does what a campaign finds, however many
 //! threads it has.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, LabKind, Plan, TargetInfo};
+use testimony_engine::{Draft, LabKind, Plan, RunSpec, TargetInfo};
 use testimony_report::RunOutcome;
 use testimony_systems::targets;
 
@@ -16,7 +16,7 @@ use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{Seeds, Turn};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::Sweep;
+use crate::campaign::sweep::{Place, Sweep};
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
 use crate::running::{planning, scenario_file};
@@ -27,25 +27,23 @@ use crate::shell::{interrupts, limits, terminal};
 
 /// Runs the seeds.
 pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> {
-    if arguments.scenario.is_none() && scenario(arguments).is_some() {
-        terminal::tell(scenario_file::USING_THE_USUAL);
-    }
+    arguments.choice().remark();
     let draft = draft(arguments)?;
     let is_named = scenario_file::names_a_system(&draft);
     if !is_named {
         terminal::tell(scenario_file::BUNDLED);
     }
     let info = simulated(&planning::target_name(&draft))?;
-    let scenario = scenario(arguments);
+    let scenario = arguments.choice().scenario();
     let plan = |seed| plan(&draft, &info, seed, scenario.as_deref());
     // What is wrong with the plan is wrong with that of every seed: say it once, before the start.
-    plan(arguments.seeds.start)?;
+    planning::warn_of_unused_keys(&RunSpec::of(&plan(arguments.seeds.start)?), &draft);
     let sweep = Sweep {
         seeds: Seeds::of(&arguments.seeds, arguments.shard),
         duration: None,
         stops_at: (!arguments.keep_going).then_some(RunOutcome::Violation),
         jobs: arguments.jobs.unwrap_or_else(limits::cores).max(1),
-        in_memory: true,
+        place: Place::Memory,
         out: arguments.out.as_deref().unwrap_or(Path::new("runs")),
         watch: Stopwatch::start(),
     };
@@ -89,7 +87,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
 pub(crate) fn sample(arguments: &SimulateArguments) -> Result<Plan, Failure> {
     let draft = draft(arguments)?;
     let info = simulated(&planning::target_name(&draft))?;
-    plan(&draft, &info, 0, scenario(arguments).as_deref())
+    plan(&draft, &info, 0, arguments.choice().scenario().as_deref())
 }
 
 /// The plan of one seed.
@@ -206,36 +204,15 @@ fn typed_words(arguments: &SimulateArguments) -> String {
 /// The usual time under faults.
 const TIME: Duration = Duration::from_secs(60);
 
-/// As in `run`: the one that was typed, or the usual one unless an option names another system.
-fn scenario(arguments: &SimulateArguments) -> Option<PathBuf> {
-    match arguments.target.is_some() || arguments.bug.is_some() {
-        true => arguments.scenario.clone(),
-        false => scenario_file::or_usual(arguments.scenario.as_deref()),
-    }
-}
-
 fn draft(arguments: &SimulateArguments) -> Result<Draft, Failure> {
-    let mut draft = scenario_file::over(scenario(arguments).as_deref(), typed(arguments)?)?;
-    draft.time.get_or_insert(TIME);
-    Ok(draft)
-}
-
-fn typed(arguments: &SimulateArguments) -> Result<Draft, Failure> {
-    Ok(Draft {
-        target: arguments.target.clone(),
-        bug: arguments.bug.clone(),
+    let typed = Draft {
         lab: Some(LabKind::Sim.to_string()),
         nodes: arguments.nodes,
         clients: arguments.clients,
         rate: arguments.rate,
-        time: arguments.time,
-        settings: arguments.property_args.settings(),
-        workload: arguments
-            .workload
-            .as_deref()
-            .map(planning::workload)
-            .transpose()?,
-        nemesis: planning::nemesis(arguments.nemesis.as_ref())?,
-        ..Draft::default()
-    })
+        ..arguments.choice().draft()?
+    };
+    let mut draft = scenario_file::over(arguments.choice().scenario().as_deref(), typed)?;
+    draft.time.get_or_insert(TIME);
+    Ok(draft)
 }

@@ -8,6 +8,7 @@ use testimony_report::RunOutcome;
 
 use super::rates::{Measured, Rates, Settings};
 use crate::campaign::repetition::Repetition;
+use crate::campaign::workers::GRACE;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::judge::rate::Rate;
@@ -93,6 +94,7 @@ impl RedRun {
             first: 1 + self.measured(plan).made,
             jobs: how.jobs,
             duration: None,
+            grace: GRACE,
             limits: &how.limits,
             out: &how.out,
         }

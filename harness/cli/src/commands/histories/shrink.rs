@@ -3,7 +3,7 @@
 use std::io::Write;
 
 use testimony_report::text::Layout;
-use testimony_report::{RunOutcome, counted, evidence};
+use testimony_report::{RunOutcome, counted};
 
 use crate::commands::clusters::shrink_run;
 use crate::files::disk::write_to;
@@ -29,10 +29,7 @@ pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
         terminal::tell(&report.to_text(Layout::new(false)));
         return Ok(report.outcome());
     };
-    let write = |mut out: &mut dyn Write| {
-        let (recording, initial) = (report.recording, report.initial);
-        evidence::write_counterexample(found, recording, report.model, initial, &mut out)
-    };
+    let write = |out: &mut dyn Write| report.write_counterexample(out);
     let written = match &arguments.output {
         None => terminal::answer_with(write),
         Some(path) => write_to(path, |out| write(out)),

@@ -1,14 +1,19 @@
 //! The nodes' output in a run's folder, found by the time at which it was written.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-use testimony_engine::{OutputSizes, Plan};
+use testimony_engine::finding::without_numbers;
+use testimony_engine::{Happening, Moment, Nanos, OutputSizes, Plan};
 use testimony_report::{LogFile, LogLine};
 
 /// The most that is read of what a node wrote between two measurements.
 const CHUNK_MAX: u64 = 64 * 1024;
+/// A rare line has at most so many of its kind, and a story has so many such lines of a node.
+const RARE: usize = 20;
+const REMARKS_MAX: usize = 2_000;
 
 /// The output files that hold anything.
 pub(super) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
@@ -44,6 +49,31 @@ pub(super) fn lines(
         }
     }
     lines
+}
+
+/// The lines of each node that have few of their kind, for a story.
+pub(super) fn remarks(folder: &Path, files: &[LogFile], plan: &Plan) -> Vec<Moment> {
+    let mut remarks = Vec::new();
+    for node in plan.node_names() {
+        let all = lines(folder, files, node.as_str(), (0, u64::MAX));
+        let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+        for line in &all {
+            *counts.entry(without_numbers(&line.text)).or_default() += 1;
+        }
+        counts.retain(|kind, count| !kind.is_empty() && *count <= RARE);
+        let is_rare = |line: &LogLine| counts.contains_key(&without_numbers(&line.text));
+        let mut rare = Vec::from_iter(all.into_iter().filter(is_rare));
+        rare.sort_by_key(|it| it.time_ns);
+        let remark = |line: LogLine| Moment {
+            time: Nanos(line.time_ns),
+            what: Happening::Says {
+                node: node.to_string(),
+                says: format!("logs: {}", line.text),
+            },
+        };
+        remarks.extend(rare.into_iter().rev().take(REMARKS_MAX).rev().map(remark));
+    }
+    remarks
 }
 
 /// A line belongs to the time at which it was first seen complete.

@@ -4,7 +4,7 @@ use std::panic::resume_unwind;
 use std::sync::atomic::Ordering;
 use std::thread;
 
-use testimony_checker::examination::{self, Delta, Examination, examine};
+use testimony_checker::examination::{self, Examination, examine};
 use testimony_checker::promises::{Inquiry, check_recording};
 use testimony_checker::{Budget, Judgement, Verdict, decide_compact, decide_recorded};
 use testimony_history::Recording;
@@ -87,14 +87,13 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
 fn examined(file: &HistoryFile) -> Result<Examination, String> {
     // Expanding a history that is too long would take its memory for nothing.
     examination::covers(file.model(), file.history.len())?;
-    let examination = examine(file.model(), file.initial.as_ref(), &file.history.expand())?;
     // "Staleness explains nothing" would be said of a read that its run has just called stale.
-    if examination.delta == Delta::Least(0) && evidence::is_counterexample(&file.recording.header) {
+    if evidence::is_counterexample(&file.recording.header) {
         let why = "a counterexample leaves out ends and answers that tell how stale a read was; \
                    the whole recording has them";
         return Err(why.to_owned());
     }
-    Ok(examination)
+    examine(file.model(), file.initial.as_ref(), &file.history.expand())
 }
 
 /// Where the clock cannot order a client's calls, their order may close a cycle through several

@@ -80,6 +80,10 @@ impl Surroundings {
                 &mut virtual_lab.environment,
                 inherited(plan.virtual_lab(), &project),
             );
+            // A stored plan keeps its environment, and so its run.
+            virtual_lab
+                .environment
+                .insert("RUST_BACKTRACE".to_owned(), "1".to_owned());
             virtual_lab.environment.extend(written);
         } else if fingerprint.is_some_and(lacks_programs) {
             terminal::tell(

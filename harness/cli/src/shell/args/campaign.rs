@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use super::heading;
 
+/// The image of a campaign on Kubernetes, unless another is named.
+pub(crate) const USUAL_IMAGE: &str = "testimony";
+
 #[derive(Debug, Args)]
 pub(crate) struct MergeArguments {
     /// The results of shards: what `--shard K/N --json` printed, or the folders that they wrote.
@@ -33,7 +36,7 @@ pub(crate) struct CampaignArguments {
     /// Where to run the shards.
     #[arg(long, value_name = "ENGINE", required_unless_present = "earlier")]
     pub(crate) on: Option<EngineKind>,
-    /// How many shards share the seeds.
+    /// How many shards share the seeds. Slurm usually allows 1001.
     #[arg(long, value_name = "N", required_unless_present = "earlier")]
     #[arg(value_parser = value_parser!(u64).range(1..=10_000))]
     pub(crate) shards: Option<u64>,
@@ -55,8 +58,9 @@ pub(crate) struct CampaignArguments {
     #[arg(long, value_name = "DIR", group = "earlier")]
     #[arg(conflicts_with_all = ["on", "shards", "print", "command"])]
     pub(crate) cancel: Option<PathBuf>,
-    /// An image with testimony on its PATH, and with your system.
-    #[arg(long, default_value = "testimony", help_heading = heading::KUBERNETES)]
+    /// An image with testimony on its PATH, and with your system. The default has to be on the
+    /// nodes already.
+    #[arg(long, default_value = USUAL_IMAGE, help_heading = heading::KUBERNETES)]
     pub(crate) image: String,
     /// The namespace of the job. [default: that of kubectl]
     #[arg(long, help_heading = heading::KUBERNETES)]

@@ -15,7 +15,8 @@ pub(crate) struct ConfirmArguments {
     /// stop at the first red one.
     #[arg(long)]
     pub(crate) fixed: bool,
-    /// Start runs for this long. [default: 10m; no limit with --fixed]
+    /// Start runs for this long. Those in progress then get 90 s at most to end.
+    /// [default: 10m; no limit with --fixed]
     #[arg(long = "for", value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub(crate) duration: Option<Duration>,
     #[command(flatten)]

@@ -14,7 +14,8 @@ pub(crate) struct HuntArguments {
     /// A scenario; options override the file. The hunt draws what both leave open.
     /// [default: scenario.toml, if it exists and no target or bug is given]
     pub(crate) scenario: Option<PathBuf>,
-    /// Start runs for this long. [default: 10m, or no limit with --runs]
+    /// Hunt and shrink for this long. Runs in progress then get 90 s at most to end.
+    /// [default: 10m, or no limit with --runs]
     #[arg(long = "for", value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub(crate) duration: Option<Duration>,
     /// Stop after this many seeds, over all shards.
@@ -69,7 +70,7 @@ pub(crate) struct HuntArguments {
     #[arg(long, value_parser = humantime::parse_duration, help_heading = heading::SEARCH)]
     pub(crate) time: Option<Duration>,
     #[command(flatten)]
-    pub(crate) property: PropertyArgs,
+    pub(crate) property_args: PropertyArgs,
     #[command(flatten)]
     pub(crate) output_args: OutputArgs,
     /// One JSON object on stdout instead of text.

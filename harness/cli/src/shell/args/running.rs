@@ -1,7 +1,7 @@
 //! The arguments of the commands that run clusters.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
@@ -118,7 +118,8 @@ pub(crate) struct RunArguments {
 
 #[derive(Debug, Args)]
 pub(crate) struct SimulateArguments {
-    /// A scenario, which the options override.
+    /// A scenario, which the options override. [default: scenario.toml, unless a target or bug is
+    /// named]
     pub(crate) scenario: Option<PathBuf>,
     /// The system to test, as NAME or NAME:MODE; `testimony targets` lists them. [default: raft]
     #[arg(long)]
@@ -187,6 +188,43 @@ pub(crate) struct ClientArguments {
     #[arg(last = true, value_name = "PROGRAM")]
     pub(crate) program: Vec<String>,
 }
+
+/// The options that `run`, `hunt` and `simulate` share, each with a help of its own.
+pub(crate) struct Choice<'a> {
+    pub(crate) scenario: Option<&'a Path>,
+    pub(crate) target: Option<&'a String>,
+    pub(crate) bug: Option<&'a String>,
+    pub(crate) program: &'a [String],
+    pub(crate) time: Option<Duration>,
+    pub(crate) workload: Option<&'a str>,
+    pub(crate) nemesis: Option<&'a Vec<String>>,
+    pub(crate) property: &'a PropertyArgs,
+}
+
+/// The [`Choice`] of a command's arguments, with its program.
+macro_rules! choice {
+    ($arguments:ty, $program:expr) => {
+        impl $arguments {
+            pub(crate) fn choice(&self) -> Choice<'_> {
+                let program: fn(&Self) -> &[String] = $program;
+                Choice {
+                    scenario: self.scenario.as_deref(),
+                    target: self.target.as_ref(),
+                    bug: self.bug.as_ref(),
+                    program: program(self),
+                    time: self.time,
+                    workload: self.workload.as_deref(),
+                    nemesis: self.nemesis.as_ref(),
+                    property: &self.property_args,
+                }
+            }
+        }
+    };
+}
+
+choice!(RunArguments, |it| &it.program);
+choice!(SimulateArguments, |_| &[]);
+choice!(super::HuntArguments, |_| &[]);
 
 // The options that say what a run is judged by.
 #[derive(Debug, Args)]

@@ -161,17 +161,6 @@ fn an_unknown_call_fails_and_is_reported_by_its_name() {
 }
 
 #[test]
-fn a_thread_that_computes_without_end_is_interrupted_and_named() {
-    let program = "import os, time\nif os.fork() == 0:\n    sum(range(1 << 60))\ntime.sleep(0.2)";
-    let Some((account, _)) = boxed(program, |_| ()) else {
-        return;
-    };
-    assert_eq!(account.ending, Ending::Exited(0));
-    let named = r#"thread 4 (python3) of "/usr/bin/python3 program.py""#;
-    assert_eq!(Vec::from_iter(account.preempted), [named]);
-}
-
-#[test]
 fn a_thread_that_spins_until_another_writes_is_set_aside_alike_in_every_run() {
     let program = "import mmap, os, time\nflag = mmap.mmap(-1, 1)\nif os.fork() == 0:\n    \
                    while not flag[0]: pass\nelse:\n    time.sleep(0.01)\n    flag[0] = 1\n    \
@@ -206,4 +195,21 @@ fn nothing_that_a_program_writes_reaches_the_machine() {
         return;
     };
     assert!(said.starts_with("False []\n"), "{said}");
+}
+
+#[cfg(feature = "slow-tests")]
+mod slow {
+    use super::*;
+
+    #[test]
+    fn a_thread_that_computes_without_end_is_interrupted_and_named() {
+        let program =
+            "import os, time\nif os.fork() == 0:\n    sum(range(1 << 60))\ntime.sleep(0.2)";
+        let Some((account, _)) = boxed(program, |_| ()) else {
+            return;
+        };
+        assert_eq!(account.ending, Ending::Exited(0));
+        let named = r#"thread 4 (python3) of "/usr/bin/python3 program.py""#;
+        assert_eq!(Vec::from_iter(account.preempted), [named]);
+    }
 }

@@ -25,14 +25,17 @@ case $tasks in
   0-*) echo Killed >"$(echo runs/campaign-*)/logs/2.1.log"; tasks=0 ;;
 esac
 SLURM_ARRAY_TASK_ID=$tasks sh job.sh || true
+echo "4$tasks;cluster"
 "#;
 
 /// Lists what the file `items` has, and takes a pod's log from the file of its name.
 const KUBECTL: &str = r#"echo "kubectl $1" >>calls
-case $1 in
-  create) cat >job.json ;;
-  get) cat items ;;
-  logs) cat "$2" ;;
+case $1$2 in
+  configcurrent-context) echo present ;;
+  create*) cat >job.json; cat warnings >&2 2>/dev/null || true ;;
+  getevents) cat events ;;
+  get*) cat items; echo "$*" >asked ;;
+  logs*) cat "$2" ;;
 esac
 "#;
 
@@ -40,11 +43,14 @@ fn workplace(scenario: &str) -> tempfile::TempDir {
     let folder = tempfile::tempdir().expect("the test has set it up");
     file(folder.path(), NAME, format!("{COMMENT}{scenario}"));
     for (name, script) in [("sbatch", SBATCH), ("squeue", ""), ("kubectl", KUBECTL)] {
-        let path = file(folder.path(), name, format!("#!/bin/sh\n{script}"));
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755))
-            .expect("the test has set it up");
+        script_in(folder.path(), name, script);
     }
     folder
+}
+
+fn script_in(folder: &Path, name: &str, script: &str) {
+    let path = file(folder, name, format!("#!/bin/sh\n{script}"));
+    fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("the test has set it up");
 }
 
 fn campaign(here: &Path, words: &str) -> Command {
@@ -107,7 +113,32 @@ fn on_slurm_a_killed_shard_runs_again_and_is_reported_and_text_stays_text() {
         "3 runs, 3 passed",
     ];
     answer(campaign(here, line)).exits_with(0).says(&said);
-    assert_eq!(text_of(here, "calls"), "sbatch --partition=p\n".repeat(2));
+    assert_eq!(
+        text_of(here, "calls"),
+        "sbatch --parsable --partition=p\n".repeat(2)
+    );
+    let path = fs::read_dir(here.join("runs"))
+        .unwrap()
+        .next()
+        .unwrap()
+        .unwrap()
+        .path();
+    let cancel = || answer(campaign(here, &format!("--cancel {}", path.display())));
+    assert!(
+        !cancel()
+            .complains(&["was not found"])
+            .stderr
+            .contains("cancelled")
+    );
+    // The job has another name, and runs until it is cancelled.
+    let queue = "[ -e ended ] || [ -n \"$SQUEUE_STATES\" ] || echo '41 1 RUNNING None'";
+    for (name, script) in [("squeue", queue), ("scancel", "echo $* >ended")] {
+        script_in(here, name, script);
+    }
+    let mut filtered = campaign(here, &format!("--cancel {}", path.display()));
+    filtered.env("SQUEUE_STATES", "PENDING");
+    answer(filtered).complains(&["cancelled"]);
+    assert_eq!(text_of(here, "ended"), "40 41\n");
     assert!(!here.join("acted").exists());
 }
 
@@ -208,4 +239,37 @@ fn a_campaign_is_not_deleted_while_its_logs_cannot_be_read() {
     file(here, "items", items.to_string());
     cancel().exits_with(1);
     assert!(text_of(here, "calls").contains("delete"));
+}
+
+#[test]
+fn a_pod_gets_the_regressions_and_a_refusal_of_pods_is_told() {
+    let folder = workplace(RED);
+    let here = folder.path();
+    let red = RED.replace("torn-cas", "local-reads");
+    file(
+        here,
+        NAME,
+        red.replace("nodes = 3", "nodes = 1\nnemesis = 'none'"),
+    );
+    file(here, "red.toml", red + "nemesis = 'none'");
+    typed(here, "run red.toml --seed 1").exits_with(1);
+    fs::create_dir(here.join("testimony-regressions")).unwrap();
+    let plan = text_of(here, "runs/latest/plan.toml");
+    file(here, "testimony-regressions/stale.toml", plan);
+    file(
+        here,
+        "items",
+        json!({ "items": [{ "kind": "Job" }] }).to_string(),
+    );
+    let refusal = json!({ "message": "pods are forbidden: violates PodSecurity" });
+    file(here, "events", json!({ "items": [refusal] }).to_string());
+    file(here, "warnings", "Warning: would violate PodSecurity");
+    let line = "--on kubernetes --shards 1 -- run SCENARIO --seeds 1";
+    let refused = answer(campaign(here, line)).exits_with(4);
+    refused.complains(&["would violate", "pods are forbidden", "`baseline`"]);
+    assert!(text_of(here, "asked").contains("--context=present --namespace=default"));
+    // One node has no stale replica, so only the regression can be red.
+    let job: Value = serde_json::from_str(&text_of(here, "job.json")).unwrap();
+    run_pod(here, &job, 0);
+    assert!(text_of(here, "pod-0").contains("stale.toml is red again"));
 }

@@ -20,5 +20,6 @@ services:
     <<: *store
   job:
     image: ${OLD}
-    entrypoint: [/bin/sh, -c, 'read -r seed </shared/seed && echo "$$seed, $TOKEN" && echo made >/shared/job']
-    volumes: ["./shared:/shared"]
+    entrypoint: [/bin/sh, -c, 'read -r seed </shared/seed && echo "$$seed, $TOKEN" && echo made >/shared/job && echo changed >/state']
+    user: "1234"
+    volumes: ["./shared:/shared", "./state:/state"]

@@ -4,56 +4,10 @@ use std::path::Path;
 
 use super::clients::{SCENARIO, each};
 use crate::example::change;
-use crate::program::{file, testimony, text_of, typed};
+use crate::program::{file, text_of, typed};
 
 fn add(folder: &Path, tables: &str) {
     file(folder, SCENARIO, text_of(folder, SCENARIO) + tables);
-}
-
-const TABLES: &str = r#"
-[system.setup]
-prepare = 'test -d {data} && test -d "{data}" && echo prepare {id} >> steps'
-bootstrap = "touch {node}; echo bootstrap {role} >> steps"
-join = "test -e {node} && echo join {node} >> steps || ! touch {node}"
-command = "echo schema {node} >> steps"
-[system.first]
-env.FIRST = "yes"
-[system.members]
-leave = "rm {node} && echo left >> steps"
-join = "touch {node} && echo joined >> steps"
-verify = "test -e {node}"
-[[injections]]
-at = "200ms"
-duration = "100ms"
-kind = "membership"
-fault = { do = "remove", node = "n3" }
-[[injections]]
-at = "2s"
-duration = "100ms"
-kind = "kill-one"
-fault = { do = "kill", nodes = ["n1"] }
-"#;
-
-#[test]
-fn commands_run_in_order_and_only_the_first_start_differs() {
-    let steps =
-        "prepare 1,prepare 2,prepare 3,bootstrap leader,join n2,join n3,schema n1,left,joined,";
-    each(&[(TABLES, steps)], |folder, tables, steps| {
-        add(folder, tables);
-        let shown = [
-            "n1 start FIRST=yes python3",
-            "n1 restart python3",
-            "rm n3",
-            r#""f":"write""#,
-        ];
-        typed(folder, "run --dry-run").exits_with(0).says(&shown);
-        assert!(!folder.join("steps").exists() && !folder.join("runs").exists());
-        testimony(folder, &["run", "--time", "3s", "--out", "it's $my runs"]).exits_with(0);
-        assert_eq!(text_of(folder, "steps").replace('\n', ","), steps);
-        let commands = text_of(folder, "it's $my runs/latest/nodes/n1/commands");
-        let programs = commands.lines().filter_map(|line| line.split(' ').next());
-        assert_eq!(Vec::from_iter(programs), ["sh", "FIRST=yes", "python3"]);
-    });
 }
 
 #[test]
@@ -113,6 +67,7 @@ fn a_dead_node_is_shown_before_the_contradiction() {
 #[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;
+    use crate::program::testimony;
 
     #[test]
     fn an_upgrade_reaches_every_node_and_a_faulty_version_is_found() {
@@ -135,4 +90,50 @@ mod slow {
             },
         );
     }
+
+    #[test]
+    fn commands_run_in_order_and_only_the_first_start_differs() {
+        let steps =
+            "prepare 1,prepare 2,prepare 3,bootstrap leader,join n2,join n3,schema n1,left,joined,";
+        each(&[(TABLES, steps)], |folder, tables, steps| {
+            add(folder, tables);
+            let shown = [
+                "n1 start FIRST=yes python3",
+                "n1 restart python3",
+                "rm n3",
+                r#""f":"write""#,
+            ];
+            typed(folder, "run --dry-run").exits_with(0).says(&shown);
+            assert!(!folder.join("steps").exists() && !folder.join("runs").exists());
+            testimony(folder, &["run", "--time", "3s", "--out", "it's $my runs"]).exits_with(0);
+            assert_eq!(text_of(folder, "steps").replace('\n', ","), steps);
+            let commands = text_of(folder, "it's $my runs/latest/nodes/n1/commands");
+            let programs = commands.lines().filter_map(|line| line.split(' ').next());
+            assert_eq!(Vec::from_iter(programs), ["sh", "FIRST=yes", "python3"]);
+        });
+    }
+
+    const TABLES: &str = r#"
+[system.setup]
+prepare = 'test -d {data} && test -d "{data}" && echo prepare {id} >> steps'
+bootstrap = "touch {node}; echo bootstrap {role} >> steps"
+join = "test -e {node} && echo join {node} >> steps || ! touch {node}"
+command = "echo schema {node} >> steps"
+[system.first]
+env.FIRST = "yes"
+[system.members]
+leave = "rm {node} && echo left >> steps"
+join = "touch {node} && echo joined >> steps"
+verify = "test -e {node}"
+[[injections]]
+at = "200ms"
+duration = "100ms"
+kind = "membership"
+fault = { do = "remove", node = "n3" }
+[[injections]]
+at = "2s"
+duration = "100ms"
+kind = "kill-one"
+fault = { do = "kill", nodes = ["n1"] }
+"#;
 }

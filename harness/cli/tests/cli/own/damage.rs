@@ -4,7 +4,7 @@ use prerequisites::skip_without;
 use tempfile::TempDir;
 
 use crate::example::has_python;
-use crate::program::{file, text_of, typed};
+use crate::program::{file, typed};
 
 fn project(mode: &str, survives: &str, kinds: &str) -> Option<TempDir> {
     if !has_python() {
@@ -33,17 +33,6 @@ fn project(mode: &str, survives: &str, kinds: &str) -> Option<TempDir> {
 }
 
 #[test]
-fn a_node_that_refuses_an_empty_folder_stays_down_and_passes() {
-    let Some(folder) = project("careful", "", "'delete-data'") else {
-        return;
-    };
-    typed(folder.path(), "run").exits_with(0).says(&["skipped"]);
-    let injections = text_of(folder.path(), "runs/latest/injections.jsonl");
-    assert!(injections.contains("and stays down"), "{injections}");
-    assert_eq!(injections.lines().count(), 1, "{injections}");
-}
-
-#[test]
 fn a_wrong_answer_from_damaged_data_is_a_violation() {
     let Some(folder) = project("careless", "'flip-bit'", "'flip-bit'") else {
         return;
@@ -69,6 +58,7 @@ fn claimed_damage_joins_the_default_faults() {
 #[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;
+    use crate::program::text_of;
 
     #[test]
     fn a_node_that_refuses_a_damaged_file_is_repaired_and_passes() {
@@ -82,5 +72,16 @@ mod slow {
             |line: &str| line.contains(" of own; ") && line.contains("it was repaired");
         assert!(injections.lines().count() > 1, "{injections}");
         assert!(injections.lines().all(is_repaired), "{injections}");
+    }
+
+    #[test]
+    fn a_node_that_refuses_an_empty_folder_stays_down_and_passes() {
+        let Some(folder) = project("careful", "", "'delete-data'") else {
+            return;
+        };
+        typed(folder.path(), "run").exits_with(0).says(&["skipped"]);
+        let injections = text_of(folder.path(), "runs/latest/injections.jsonl");
+        assert!(injections.contains("and stays down"), "{injections}");
+        assert_eq!(injections.lines().count(), 1, "{injections}");
     }
 }

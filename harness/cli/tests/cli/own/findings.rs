@@ -166,6 +166,25 @@ mod slow {
     }
 
     #[test]
+    fn a_panic_after_which_a_node_hangs_or_spins_is_a_crash_in_every_summary() {
+        for then in ["threading.Event().wait()", "list(iter(os.getppid, None))"] {
+            let panic = "self.calls == 21 and os.write(2, b'AssertionError: odd\\n')";
+            let line = format!("if self.calls > 20: {panic}; {then}");
+            let keys = "recovery = '1s'\nfindings.patience = '1s'\nlab = 'virtual'";
+            let Some(folder) = server(&line, keys).and_then(for_the_box) else {
+                return;
+            };
+            let said = ["n2 logged a panic and never served again: AssertionError: odd"];
+            typed(folder.path(), RUN).exits_with(1).says(&said);
+            assert_eq!(verdict(folder.path())["finding"], "crash");
+            let hunt = "hunt --time 2s --seed 1 --no-shrink";
+            if then.contains("wait") {
+                typed(folder.path(), hunt).exits_with(1).says(&said);
+            }
+        }
+    }
+
+    #[test]
     fn a_server_that_never_answers_again_has_stalled() {
         let hang = "if self.calls > 20: threading.Event().wait()";
         let keys = "recovery = '1s'\nfindings.patience = '1s'\nlab = 'virtual'";

@@ -5,11 +5,14 @@
 use serde_json::{Value, json};
 
 use crate::campaign::cluster::job::{ATTEMPTS, Job, Retry};
+use crate::shell::args::USUAL_IMAGE;
 
 /// The labels of jobs and their pods. Only a retry has the last two.
 pub(super) const CAMPAIGN: &str = "testimony-campaign";
 pub(super) const SHARD: &str = "testimony-shard";
 pub(super) const FIRST_ATTEMPT: &str = "testimony-attempt";
+/// The name of the container that runs the shard.
+pub(super) const CONTAINER: &str = "shard";
 
 /// A shard that is told to end heals its cluster, judges its runs, and lets its log be read.
 const GRACE_SECONDS: u32 = 90;
@@ -56,7 +59,7 @@ fn container(job: &Job, shard: &str) -> Value {
     let variable =
         |(name, value): (String, String)| json!({ "name": name, "value": literal(&value) });
     let mut container = json!({
-        "name": "shard",
+        "name": CONTAINER,
         "image": options.image,
         "command": ["testimony"],
         "args": Vec::from_iter(job.arguments(shard).iter().map(|it| literal(it))),
@@ -64,6 +67,10 @@ fn container(job: &Job, shard: &str) -> Value {
         // A limit would stop the nodes for tens of milliseconds at a time, which is a fault.
         "resources": { "requests": { "cpu": job.cpus.to_string() } },
     });
+    // An image without a tag is otherwise always pulled, and no registry has ours by this name.
+    if options.image == USUAL_IMAGE {
+        container["imagePullPolicy"] = "IfNotPresent".into();
+    }
     if !options.secrets.is_empty() {
         let source = |name| json!({ "secretRef": { "name": name } });
         container["envFrom"] = options.secrets.iter().map(source).collect();

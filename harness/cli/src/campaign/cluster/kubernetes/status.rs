@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::manifest::{FIRST_ATTEMPT, SHARD};
+use super::manifest::{CONTAINER, FIRST_ATTEMPT, SHARD};
 use crate::campaign::cluster::attempts::ShardState;
 
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
@@ -20,6 +20,9 @@ pub(super) struct Pod {
     pub(super) state: ShardState,
     /// Whether it is being deleted, and its log with it.
     pub(super) is_going: bool,
+    /// The exit code of the shard, if an injected sidecar keeps its pod running. The job then
+    /// never learns of that end.
+    unnoticed_exit: Option<u64>,
 }
 
 /// The states of the shards, and the pods, from what `kubectl get jobs,pods` has listed.
@@ -29,13 +32,31 @@ pub(super) fn of(shards: u64, items: &[Value]) -> (BTreeMap<u64, ShardState>, Ve
     // A retry overrides what the earlier jobs say of its shard.
     let mut jobs = Vec::from_iter(of_kind("Job"));
     jobs.sort_by_key(|job| number(&job["metadata"]["labels"][FIRST_ATTEMPT]));
+    let mut first_attempts = BTreeMap::new();
     for job in jobs {
-        match number(&job["metadata"]["labels"][SHARD]) {
-            Some(shard) => drop(states.insert(shard, state_in(job, 0))),
-            None => states.extend((1..=shards).map(|it| (it, state_in(job, it - 1)))),
-        }
+        let labels = &job["metadata"]["labels"];
+        let Some(shard) = number(&labels[SHARD]) else {
+            states.extend((1..=shards).map(|it| (it, state_in(job, it - 1))));
+            continue;
+        };
+        first_attempts.insert(shard, number(&labels[FIRST_ATTEMPT]));
+        // A retry whose pod is gone too is not repeated, since its name is taken.
+        let state = Some(state_in(job, 0)).filter(|it| *it != ShardState::Passed);
+        states.insert(shard, state.unwrap_or(ShardState::Ended));
     }
     let pods = Vec::from_iter(of_kind("Pod").filter_map(pod));
+    for pod in &pods {
+        let first = first_attempts.get(&pod.shard).copied().flatten();
+        let exit = pod
+            .unnoticed_exit
+            .filter(|_| first <= Some(pod.attempt.into()));
+        if let Some((code, state)) = exit.zip(states.get_mut(&pod.shard)) {
+            *state = match code {
+                1..=3 => ShardState::Failed,
+                _ => ShardState::Ended,
+            };
+        }
+    }
     for pod in pods.iter().filter(|it| it.state != ShardState::Ended) {
         let state = states.get_mut(&pod.shard);
         // A pod of a deleted job may still have something to say.
@@ -52,7 +73,7 @@ fn state_in(job: &Value, index: u64) -> ShardState {
     let is_over =
         |it: &Value| it["status"] == "True" && (it["type"] == "Failed" || it["type"] == "Complete");
     if lists(&status["completedIndexes"], index) {
-        ShardState::Ended
+        ShardState::Passed
     } else if lists(&status["failedIndexes"], index) {
         ShardState::Failed
     } else if conditions.into_iter().any(is_over) {
@@ -76,12 +97,18 @@ fn pod(pod: &Value) -> Option<Pod> {
     let (labels, annotations) = (&metadata["labels"], &metadata["annotations"]);
     let first_attempt = number(&labels[FIRST_ATTEMPT]).unwrap_or(1);
     let attempt = first_attempt.checked_add(number(&annotations[EARLIER_FAILURES]).unwrap_or(0))?;
+    let containers = status["containerStatuses"].as_array();
+    let shared = containers.filter(|it| it.len() > 1 && status["phase"] == "Running");
+    let own = shared.and_then(|all| all.iter().find(|it| it["name"] == CONTAINER));
+    let unnoticed_exit = own.and_then(|it| it["state"]["terminated"]["exitCode"].as_u64());
     Some(Pod {
+        unnoticed_exit,
         name: metadata["name"].as_str()?.to_owned(),
         shard: number(&labels[SHARD]).or_else(|| number(&annotations[INDEX])?.checked_add(1))?,
         attempt: u32::try_from(attempt).ok()?,
         state: match status["phase"].as_str() {
             Some("Succeeded" | "Failed") => ShardState::Ended,
+            Some("Running") if unnoticed_exit.is_some() => ShardState::Ended,
             Some("Running") => ShardState::Running,
             _ => ShardState::Waiting(obstacle(status)),
         },
@@ -128,8 +155,8 @@ mod tests {
         ];
         let (states, pods) = of(6, &items);
         let expected = [
-            ShardState::Ended,
-            ShardState::Ended,
+            ShardState::Passed,
+            ShardState::Passed,
             ShardState::Failed,
             ShardState::Running,
             ShardState::Waiting(Some("ErrImagePull: no such image".to_owned())),
@@ -139,5 +166,25 @@ mod tests {
         let attempts = Vec::from_iter(pods.iter().map(|it| (it.shard, it.attempt)));
         assert_eq!(attempts, [(4, 3), (5, 1)]);
         assert_eq!(of(1, &[]).0[&1], ShardState::Cancelled);
+    }
+
+    #[test]
+    fn a_shard_has_ended_although_a_sidecar_keeps_its_pod_running() {
+        let containers = json!([
+            { "name": "mesh", "state": { "running": {} } },
+            { "name": CONTAINER, "state": { "terminated": { "exitCode": 137 } } },
+        ]);
+        let mut items = vec![
+            json!({ "kind": "Job" }),
+            json!({
+                "kind": "Pod",
+                "metadata": { "name": "a", "annotations": { INDEX: "0" } },
+                "status": { "phase": "Running", "containerStatuses": containers },
+            }),
+        ];
+        assert_eq!(of(1, &items).0[&1], ShardState::Ended);
+        let retry = json!({ SHARD: "1", FIRST_ATTEMPT: "2" });
+        items.push(json!({ "kind": "Job", "metadata": { "labels": retry } }));
+        assert_eq!(of(1, &items).0[&1], ShardState::Waiting(None));
     }
 }

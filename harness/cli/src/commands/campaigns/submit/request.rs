@@ -13,9 +13,9 @@ use testimony_report::counted;
 
 use crate::campaign::cluster::folder::LOGS;
 use crate::campaign::cluster::job::{Job, KubernetesOptions, SlurmOptions};
+use crate::campaign::regressions;
 use crate::commands::clusters::{hunt, run, simulate};
 use crate::files::run_folder::utc_now;
-use crate::running::scenario_file;
 use crate::shell::args::{Arguments, CampaignArguments, Command, EngineKind};
 use crate::shell::failure::Failure;
 use crate::shell::{chance, terminal};
@@ -30,7 +30,7 @@ const NOT_FOR_SHARDS: [&str; 6] = [
     "--dry-run",
 ];
 /// Linux limits a variable of the environment to 128 KiB.
-const SCENARIO_BYTES_MAX: usize = 120_000;
+const CARRIED_BYTES_MAX: usize = 120_000;
 
 /// What the command of the shards asks for.
 struct Asked {
@@ -41,6 +41,7 @@ struct Asked {
     runs: Option<u64>,
     /// The values of `--set`.
     pairs: Vec<String>,
+    tries_regressions: bool,
 }
 
 /// The job, and the path of its folder.
@@ -71,6 +72,10 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
             .map(|it| carried(it, &mut words))
             .transpose()?,
         words,
+        regressions: match engine == EngineKind::Kubernetes && asked.tries_regressions {
+            true => carried_regressions()?,
+            false => None,
+        },
         variables: BTreeMap::new(),
         kubernetes: KubernetesOptions {
             image: arguments.image.clone(),
@@ -87,6 +92,9 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         },
     };
     settle_variables(&mut job, spec, &asked.pairs)?;
+    if engine == EngineKind::Kubernetes && !arguments.print {
+        job.kubernetes.pin();
+    }
     Ok((job, path))
 }
 
@@ -120,7 +128,7 @@ fn complete(words: &mut Vec<String>) -> Result<Asked, Failure> {
         }
         Command::Run(it) => Asked {
             plan: run::sample(&it)?,
-            scenario: scenario_file::of(&it),
+            scenario: it.choice().scenario(),
             runs: it
                 .seeds
                 .iter()
@@ -128,6 +136,7 @@ fn complete(words: &mut Vec<String>) -> Result<Asked, Failure> {
                 .map(length)
                 .reduce(u64::saturating_mul),
             pairs: it.overrides.variables,
+            tries_regressions: !it.no_regressions,
         },
         Command::Hunt(it) => {
             let (plan, scenario) = hunt::sample(&it)?;
@@ -139,13 +148,15 @@ fn complete(words: &mut Vec<String>) -> Result<Asked, Failure> {
                 scenario,
                 runs: it.runs,
                 pairs: it.overrides.variables,
+                tries_regressions: !it.no_regressions,
             }
         }
         Command::Simulate(it) => Asked {
             plan: simulate::sample(&it)?,
             runs: Some(length(&it.seeds)),
-            scenario: it.scenario,
+            scenario: it.choice().scenario(),
             pairs: Vec::new(),
+            tries_regressions: false,
         },
         _ => return refuse(wrong),
     };
@@ -197,9 +208,9 @@ fn carried(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Fai
     let text = fs::read_to_string(path).with_context(|| format!("{name} cannot be read"));
     // `sbatch` refuses a script with these line endings.
     let text = text.map_err(Failure::usage)?.replace("\r\n", "\n");
-    if text.len() > SCENARIO_BYTES_MAX {
+    if text.len() > CARRIED_BYTES_MAX {
         let why =
-            anyhow!("{name} has more than the {SCENARIO_BYTES_MAX} bytes that a job can carry");
+            anyhow!("{name} has more than the {CARRIED_BYTES_MAX} bytes that a job can carry");
         return Err(Failure::usage(why));
     }
     if !words[1..]
@@ -210,6 +221,25 @@ fn carried(path: &Path, words: &mut Vec<String>) -> Result<(String, String), Fai
         words.insert(1, name.clone());
     }
     Ok((name, text))
+}
+
+/// The regressions travel too, since an image that lacked them would pass without them.
+fn carried_regressions() -> Result<Option<String>, Failure> {
+    let mut files = BTreeMap::new();
+    for path in regressions::files() {
+        let name = path.display().to_string();
+        let text = fs::read_to_string(&path).with_context(|| format!("{name} cannot be read"));
+        files.insert(name, text.map_err(Failure::usage)?);
+    }
+    let text = serde_json::to_string(&files).map_err(std::io::Error::from)?;
+    if text.len() > CARRIED_BYTES_MAX {
+        let folder = regressions::FOLDER;
+        let why =
+            anyhow!("{folder} has more than the {CARRIED_BYTES_MAX} bytes that a job carries");
+        let hint = "try them here with `testimony run`, and give the shards --no-regressions";
+        return Err(Failure::usage_with_hint(why, Some(hint)));
+    }
+    Ok((!files.is_empty()).then_some(text))
 }
 
 /// Gives the job the scenario's variables that are set here. The job is written to files and stored

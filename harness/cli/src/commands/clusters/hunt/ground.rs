@@ -27,17 +27,20 @@ pub(super) struct Ground<'a> {
     /// The scenario as it was, if the hunt has chosen its lab.
     open: Option<Draft>,
     names_a_system: bool,
+    unused_keys: Vec<String>,
 }
 
 impl<'a> Ground<'a> {
     /// The scenario in the lab that it names, or else in the strongest that can have it.
     pub(super) fn choose(arguments: &'a HuntArguments, inside: bool) -> Result<Self, Failure> {
-        let is_typed = arguments.target.is_some() || arguments.bug.is_some();
-        let scenario = match is_typed {
-            true => arguments.scenario.clone(),
-            false => scenario_file::or_usual(arguments.scenario.as_deref()),
+        let typed = Draft {
+            seed: arguments.seed,
+            lab: arguments.lab.clone(),
+            nodes: arguments.nodes,
+            ..arguments.choice().draft()?
         };
-        let mut draft = scenario_file::over(scenario.as_deref(), typed(arguments)?)?;
+        let scenario = arguments.choice().scenario();
+        let mut draft = scenario_file::over(scenario.as_deref(), typed)?;
         if let (None, None, Some(bug)) = (&draft.target, &draft.system, &draft.bug) {
             let owner = targets().into_iter().find(|info| info.bug(bug).is_some());
             draft.target = owner.map(|info| info.name);
@@ -93,6 +96,8 @@ impl<'a> Ground<'a> {
         Ok(Ground {
             arguments,
             lab: usual.lab_kind(),
+            // A hunt draws its workloads, so only the lab can leave a key unused.
+            unused_keys: usual.keys_of_other_labs(&draft),
             hunt: Hunt::new(draft, info, choices).map_err(Failure::usage)?,
             usual,
             first_seed,
@@ -109,6 +114,9 @@ impl<'a> Ground<'a> {
     pub(super) fn announce(&self) {
         if !self.names_a_system {
             terminal::tell(scenario_file::BUNDLED);
+        }
+        for sentence in &self.unused_keys {
+            terminal::tell(&format!("warning: {sentence}"));
         }
         let file = self.scenario.as_ref();
         let file = file.map_or_else(String::new, |it| format!(" of {}", it.display()));
@@ -153,20 +161,4 @@ fn is_available(lab: LabKind) -> bool {
     let row = lab.row();
     (!row.has_interleavings || virtual_lab::obstacle().is_none())
         && (!row.has_addresses || netns::try_from_outside().is_ok_and(has_network))
-}
-
-fn typed(arguments: &HuntArguments) -> Result<Draft, Failure> {
-    let workload = arguments.workload.as_deref().map(planning::workload);
-    Ok(Draft {
-        seed: arguments.seed,
-        target: arguments.target.clone(),
-        bug: arguments.bug.clone(),
-        lab: arguments.lab.clone(),
-        nodes: arguments.nodes,
-        time: arguments.time,
-        settings: arguments.property.settings(),
-        workload: workload.transpose()?,
-        nemesis: planning::nemesis(arguments.nemesis.as_ref())?,
-        ..Draft::default()
-    })
 }

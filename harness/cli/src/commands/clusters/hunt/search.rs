@@ -1,25 +1,28 @@
 //! Measures the failover, and then runs the seeds of a hunt until it is decided or its time is up.
 
+use std::sync::OnceLock;
 use std::time::Duration;
 
-use testimony_engine::{Plan, span};
+use testimony_engine::{Draft, span};
 use testimony_report::RunOutcome;
 
 use super::ground::Ground;
+use super::runs::HuntRuns;
 use super::tally::Tally;
 use crate::campaign::regressions::Regressions;
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{Seeds, Turn};
 use crate::campaign::subject::{Method, Subject};
-use crate::campaign::sweep::Sweep;
-use crate::campaign::workers::{self, Workers};
-use crate::files::runs::Runs;
-use crate::running::runner::Runner;
+use crate::campaign::sweep::{Place, Sweep};
+use crate::campaign::workers;
+use crate::campaign::workers::GRACE;
 use crate::shell::args::HuntArguments;
 use crate::shell::failure::Failure;
+use crate::shell::interrupts::{self, Second};
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{chance, terminal};
+use crate::shell::terminal::{self, TOLD_EVERY};
+use crate::shell::{chance, pool};
 
 const USUAL_DURATION: Duration = Duration::from_secs(600);
 /// The runs that measure the failover have this seed, so that a seed gives the same plan wherever
@@ -35,17 +38,20 @@ pub(super) struct Hunted<'a> {
 
 pub(super) fn run<'a>(ground: &mut Ground<'a>) -> Result<Hunted<'a>, Failure> {
     let mut hunted = Hunted::new(ground)?;
-    hunted.try_regressions(ground)?;
-    if !is_decided(ground.arguments, &hunted.results, &hunted.tally) {
-        hunted.measure(ground)?;
+    let runs = HuntRuns::new(ground.arguments, &hunted.sweep);
+    if hunted.sweep.place == Place::Workers {
+        interrupts::listen(Second::IsCounted);
     }
+    hunted.try_regressions(ground)?;
+    hunted.make_first_runs(ground, &runs)?;
     let Hunted {
         sweep,
         results,
         tally,
     } = &mut hunted;
     tally.failover = span::format(ground.hunt.failover());
-    if is_decided(ground.arguments, results, tally) {
+    if is_decided(ground.arguments, results, tally) || runs.is_too_late() {
+        tally.is_out_of_time |= runs.is_too_late();
         sweep.save(results);
         return Ok(hunted);
     }
@@ -53,16 +59,21 @@ pub(super) fn run<'a>(ground: &mut Ground<'a>) -> Result<Hunted<'a>, Failure> {
     terminal::progress(&format!(
         "seeds from {first_seed}, for a failover of {failover}"
     ));
-    let (ground, workers) = (&*ground, workers(ground.arguments, sweep.jobs));
+    let ground = &*ground;
     let make = |turn: Turn| {
-        let draft = ground.hunt.draft(turn.seed).map_err(Failure::usage);
-        match draft.and_then(|draft| ground.plan(draft)) {
-            Ok(plan) => perform(ground, &workers, turn, plan, false),
-            // The draws of this seed gave no possible plan.
-            Err(failure) => Ok(RunResult::lost(turn, failure.to_string())),
-        }
+        let mut run = match ground.hunt.draft(turn.seed) {
+            Ok(draft) => runs.perform(ground, turn, draft, false)?,
+            Err(error) => RunResult::lost(turn, error.to_string()),
+        };
+        mark_if_cut_short(&mut run, &runs);
+        Ok(run)
     };
     let swept = sweep.run(results, &make, &mut |results, run| {
+        if run.is_extra {
+            tally.pass_over(results, &run);
+            tally.is_out_of_time = true;
+            return true;
+        }
         let (seed, is_recorded) = (run.turn.seed, run.rendered.is_some());
         let style = ground.hunt.style(seed);
         let line = format!("seed {seed} ({style}): {}", run.in_brief());
@@ -76,6 +87,7 @@ pub(super) fn run<'a>(ground: &mut Ground<'a>) -> Result<Hunted<'a>, Failure> {
         }
         !tally.is_hopeless(results)
     });
+    tally.dropped = runs.dropped();
     tally.is_interrupted |= swept.is_interrupted;
     if let Some(failure) = swept.failure {
         terminal::unless_violation(failure, results.outcome())?;
@@ -99,7 +111,11 @@ impl<'a> Hunted<'a> {
             duration: arguments.duration.or(usual_duration),
             stops_at: (!arguments.keep_going).then_some(RunOutcome::Violation),
             jobs: workers::jobs(arguments.jobs, ground.lab, true)?,
-            in_memory: ground.lab.is_simulated(),
+            place: if ground.lab.is_simulated() {
+                Place::Memory
+            } else {
+                Place::Workers
+            },
             out: &arguments.output_args.out,
             watch: Stopwatch::start(),
         };
@@ -120,6 +136,10 @@ impl<'a> Hunted<'a> {
             overrides: &arguments.overrides,
             jobs: arguments.jobs,
             shard: arguments.shard,
+            time_limit: self
+                .sweep
+                .duration
+                .map(|it| (self.sweep.watch, it.saturating_add(GRACE))),
             limits: &arguments.limits,
             out: &arguments.output_args.out,
         };
@@ -131,70 +151,74 @@ impl<'a> Hunted<'a> {
         Ok(())
     }
 
-    /// The first runs are counted only if they decide something: they have too few faults to be a
-    /// test.
-    fn measure(&mut self, ground: &mut Ground<'_>) -> Result<(), Failure> {
-        let turn = Turn {
-            seed: MEASURING_SEED,
-            interleaving: None,
-        };
-        for draft in ground.hunt.first_runs(turn.seed) {
-            terminal::progress("measuring how long the cluster takes to replace its leader");
-            let workers = workers(ground.arguments, 1);
-            let mut run = perform(ground, &workers, turn, ground.plan(draft)?, true)?;
-            let failover = run.failover;
-            run.is_extra = true;
-            self.tally.has_answered |= run.summary.completed() > 0;
-            let is_finding = run.outcome == RunOutcome::Violation;
-            if is_finding || run.is_interrupted || !self.tally.has_answered {
-                self.tally.add(&mut self.results, run);
-            }
-            if let Some(failover) = failover {
+    fn make_first_runs(
+        &mut self,
+        ground: &mut Ground<'_>,
+        runs: &HuntRuns<'_>,
+    ) -> Result<(), Failure> {
+        let calm = ground.hunt.first_run_without_faults(MEASURING_SEED);
+        self.make_first_run(ground, runs, calm, "trying the full rate without faults")?;
+        for draft in ground.hunt.first_runs(MEASURING_SEED) {
+            let what = "measuring how long the cluster takes to replace its leader";
+            if let Some(failover) = self.make_first_run(ground, runs, Some(draft), what)? {
                 ground.hunt.set_failover(failover);
-            }
-            if failover.is_some() || is_decided(ground.arguments, &self.results, &self.tally) {
                 break;
             }
         }
+        let transactions = ground.hunt.first_run_of_transactions(MEASURING_SEED);
+        self.make_first_run(ground, runs, transactions, "trying transactions")
+            .map(drop)
+    }
+
+    /// Returns the failover that the run shows. It is counted only if it decides something, since
+    /// it has too few faults to be a test.
+    fn make_first_run(
+        &mut self,
+        ground: &Ground<'_>,
+        runs: &HuntRuns<'_>,
+        draft: Option<Draft>,
+        what: &str,
+    ) -> Result<Option<Duration>, Failure> {
         let is_open = !is_decided(ground.arguments, &self.results, &self.tally);
-        let draft = ground.hunt.first_run_of_transactions(turn.seed);
-        if let Some(draft) = draft.filter(|_| is_open) {
-            terminal::progress("trying transactions");
-            let workers = workers(ground.arguments, 1);
-            let mut run = perform(ground, &workers, turn, ground.plan(draft)?, false)?;
-            run.is_extra = true;
-            if run.outcome == RunOutcome::Violation || run.is_interrupted {
-                self.tally.add(&mut self.results, run);
+        let Some(draft) = draft.filter(|_| is_open && !runs.is_too_late()) else {
+            return Ok(None);
+        };
+        terminal::progress(what);
+        let (seed, interleaving) = (MEASURING_SEED, None);
+        let (made, mut silence) = (OnceLock::new(), Stopwatch::start());
+        let work = || {
+            drop(made.set(runs.perform(ground, Turn { seed, interleaving }, draft.clone(), true)));
+        };
+        pool::side_by_side(1, &work, &mut || {
+            if silence.seconds() >= TOLD_EVERY {
+                silence = Stopwatch::start();
+                terminal::progress(&format!(
+                    "{:.0} s: still {what}",
+                    self.sweep.watch.seconds()
+                ));
             }
+        });
+        let mut run = made.into_inner().expect("the job has set it")?;
+        mark_if_cut_short(&mut run, runs);
+        let (failover, is_cut_short) = (run.failover, std::mem::replace(&mut run.is_extra, true));
+        self.tally.pass_over(&mut self.results, &run);
+        let is_dead = !self.tally.has_answered && !is_cut_short;
+        if run.outcome == RunOutcome::Violation || run.is_interrupted || is_dead {
+            self.tally.add(&mut self.results, run);
         }
-        Ok(())
+        Ok(failover)
+    }
+}
+
+/// A run that the hunt's time has ended is none of its seeds, unless it has found something.
+fn mark_if_cut_short(run: &mut RunResult, runs: &HuntRuns<'_>) {
+    if runs.is_too_late() && interrupts::count() == 0 {
+        let is_cut_short = std::mem::take(&mut run.is_interrupted) || run.rendered.is_none();
+        run.is_extra = is_cut_short && run.outcome == RunOutcome::Broken;
     }
 }
 
 fn is_decided(arguments: &HuntArguments, results: &Results, tally: &Tally) -> bool {
     let has_found = results.count(RunOutcome::Violation) > 0 && !arguments.keep_going;
     has_found || tally.is_interrupted || tally.is_hopeless(results)
-}
-
-fn workers(arguments: &HuntArguments, jobs: usize) -> Workers<'_> {
-    let runner = Runner {
-        announces: false,
-        ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
-    };
-    Workers::new(runner, None, jobs)
-}
-
-/// A simulated run is recorded only later, if it is kept.
-fn perform(
-    ground: &Ground<'_>,
-    workers: &Workers<'_>,
-    turn: Turn,
-    plan: Plan,
-    measures: bool,
-) -> Result<RunResult, Failure> {
-    let limits = &ground.arguments.limits;
-    match ground.lab.is_simulated() {
-        true => Ok(RunResult::simulated(turn, plan, limits, measures)),
-        false => workers.perform(turn, plan),
-    }
 }

@@ -1,9 +1,10 @@
 //! What the runs of a hunt have covered, and its summary in words and in JSON.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use serde::Serialize;
+use testimony_engine::FaultKind;
 use testimony_engine::trigger::RareCounts;
 use testimony_report::{RunOutcome, counted};
 
@@ -23,6 +24,12 @@ pub(super) struct Tally {
     pub(super) failover: String,
     #[serde(rename = "interrupted")]
     pub(super) is_interrupted: bool,
+    /// Whether `--for` has ended a run, or left no time for one.
+    #[serde(skip)]
+    pub(super) is_out_of_time: bool,
+    /// The kinds of faults that could not take effect.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) dropped: BTreeSet<FaultKind>,
     /// The injections that took effect, by kind. The strikes are among them.
     faults: BTreeMap<&'static str, u64>,
     strikes: u64,
@@ -59,6 +66,7 @@ struct TallyJson<'a> {
     tally: &'a Tally,
     findings: Vec<CauseJson<'a>>,
     troubles: Vec<CauseJson<'a>>,
+    panics: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -77,7 +85,7 @@ impl Tally {
     pub(super) fn add(&mut self, results: &mut Results, run: RunResult) -> bool {
         self.has_answered |= run.summary.completed() > 0;
         self.failovers += run.summary.leader_changes;
-        self.strikes += run.strikes.injections.len() as u64;
+        self.strikes += run.strikes.injections.len() as u64 + run.unlogged_strikes;
         self.is_interrupted |= run.is_interrupted;
         if let Some(plan) = &run.plan {
             *self.workloads.entry(plan.workload.name.name()).or_default() += 1;
@@ -104,6 +112,12 @@ impl Tally {
             self.smallest_runs.insert(key(cause), run);
         }
         cause.count == 1
+    }
+
+    /// Keeps what matters of a run that is not counted.
+    pub(super) fn pass_over(&mut self, results: &mut Results, run: &RunResult) {
+        self.has_answered |= run.summary.completed() > 0;
+        results.note_panics(run);
     }
 
     pub(super) fn take_smallest_run(&mut self, cause: &Cause) -> Option<RunResult> {
@@ -150,6 +164,7 @@ impl Tally {
             tally: self,
             findings: listed(true),
             troubles: listed(false),
+            panics: results.panics(),
         };
         serde_json::to_string(&json).expect("it is words and numbers") + "\n"
     }
@@ -171,6 +186,7 @@ impl Tally {
 
     fn rows(&self, results: &Results) -> Vec<(&str, String)> {
         let mut rows = Vec::from_iter(causes(results, true).map(|it| ("finding", in_words(it))));
+        rows.extend(results.panics().into_iter().map(|it| ("panic", it)));
         let [passed, violations, undecided, broken] = counts(results);
         let runs = passed + violations + undecided + broken;
         let parts = results.accounts.iter().map(|it| it.part);
@@ -191,15 +207,7 @@ impl Tally {
             "operations",
             format!("{operations} completed; workloads {workloads}"),
         ));
-        let faults: u64 = self.faults.values().sum();
-        let kinds = counted(self.faults.len() as u64, "kind");
-        rows.push((
-            "faults",
-            format!(
-                "{faults} of {kinds}, {} of them strikes at events",
-                self.strikes
-            ),
-        ));
+        rows.extend(self.fault_rows());
         rows.push(("failovers", self.failovers.to_string()));
         if !self.rare_events.is_empty() {
             rows.extend(self.rare_rows(violations));
@@ -209,11 +217,30 @@ impl Tally {
         let reason = match results.outcome() {
             RunOutcome::Pass | RunOutcome::Violation => return rows,
             _ if self.is_interrupted => "the hunt was interrupted".to_owned(),
+            _ if runs == 0 && self.is_out_of_time => {
+                "no run came to its end in the time of --for; give more time".to_owned()
+            }
             _ if runs == 0 => "it had no seed to run".to_owned(),
             _ => format!("more than one run in {TROUBLED_SHARE} was broken or undecided"),
         };
         rows.push(("no pass", reason));
         rows
+    }
+
+    fn fault_rows(&self) -> Vec<(&str, String)> {
+        let kinds = counted(self.faults.len() as u64, "kind");
+        let faults = match self.faults.values().sum::<u64>() {
+            0 => "none was injected".to_owned(),
+            all => format!(
+                "{all} of {kinds}, {} of them strikes at events",
+                self.strikes
+            ),
+        };
+        let dropped = self
+            .dropped
+            .iter()
+            .map(|it| ("dropped", format!("{it}, which took no effect")));
+        [("faults", faults)].into_iter().chain(dropped).collect()
     }
 
     fn rare_rows(&self, violations: u64) -> Vec<(&str, String)> {

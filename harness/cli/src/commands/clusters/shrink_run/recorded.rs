@@ -7,13 +7,14 @@
 
 use std::time::Duration;
 
-use anyhow::anyhow;
+use testimony_engine::Plan;
 use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::{Shrinker, likely_cuts};
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::trigger::StrikeLog;
 
+use super::symptom::Symptom;
 use super::tries::Tries;
-use super::{Allowance, Shrunk, Size, conclude, end_of_finding, guesses, told};
+use super::{Allowance, Shrunk, Size, conclude, guesses, told, with_strikes};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
@@ -34,11 +35,10 @@ const EXPECTED_HITS: u64 = 2;
 pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let allowance = Allowance::new(arguments, WITHIN);
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
-    let nothing = || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
-    let signature = judged.report().signature().ok_or_else(nothing)?;
+    let symptom = Symptom::of(&judged)?;
     let (before, is_virtual) = (size_of(&judged), judged.plan().lab_kind().row().repeatable);
-    let start = resumed(earlier, &signature, arguments).unwrap_or(judged);
-    let mut tries = Tries::new(arguments, earlier, start, allowance)?;
+    let start = resumed(earlier, &symptom, arguments).unwrap_or(judged);
+    let mut tries = Tries::new(arguments, earlier, symptom, start, allowance)?;
     let mut remark = String::new();
     if is_virtual {
         cut(&mut tries, &VIRTUAL_ROUNDS)?;
@@ -48,7 +48,10 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Sh
         cut(&mut tries, &REAL_ROUNDS)?;
     }
     let after = size_of(&tries.best);
-    let text = tries.allowance.summary(&signature, &before, &after) + &remark;
+    let text = tries
+        .allowance
+        .summary(&tries.symptom.signature, &before, &after)
+        + &remark;
     if !tries.has_shrunk {
         return Ok(told(text, &tries.best));
     }
@@ -64,28 +67,27 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Sh
 }
 
 /// The run at which an earlier call has stopped.
-fn resumed(earlier: &RunFolder, signature: &str, arguments: &ShrinkArguments) -> Option<JudgedRun> {
+fn resumed(
+    earlier: &RunFolder,
+    symptom: &Symptom,
+    arguments: &ShrinkArguments,
+) -> Option<JudgedRun> {
     let path = earlier.shrunk()?;
     let run = JudgedRun::of(RunFolder::open(&path).ok()?, &arguments.limits).ok()?;
-    let is_same = run.report().signature().as_deref() == Some(signature);
-    is_same.then(|| {
+    symptom.is_shown_by(&run).then(|| {
         terminal::progress(&format!("going on from {}", path.display()));
         run
     })
 }
 
-fn size_of(run: &JudgedRun) -> Size {
-    Size::of(&with_strikes(run, run.plan()))
+pub(super) fn size_of(run: &JudgedRun) -> Size {
+    let mut size = Size::of(run.plan());
+    size.injections += run.strikes();
+    size
 }
 
-/// The plan that lists the strikes of the run in place of its triggers, so that each can be left
-/// out by itself.
-fn with_strikes(run: &JudgedRun, plan: &Plan) -> Plan {
-    let strikes = RunFolder::open(run.folder())
-        .ok()
-        .and_then(|it| it.strikes());
-    let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(&strikes).into_plan());
-    pinned.unwrap_or_else(|| plan.clone())
+fn strikes_of(run: &JudgedRun) -> Option<StrikeLog> {
+    RunFolder::open(run.folder()).ok()?.strikes()
 }
 
 /// Takes likely cuts until none shows the finding in the last of the `rounds`.
@@ -93,8 +95,9 @@ fn cut(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
     while let Some(times) = rounds.get(round).filter(|_| !tries.is_over()) {
         let best = tries.best.plan().clone();
-        let brief = end_of_finding(&tries.best).map_or(best.clone(), |end| best.until(end));
-        let listed = with_strikes(&tries.best, &brief);
+        let end = tries.symptom.end_in(&tries.best);
+        let brief = end.map_or(best.clone(), |end| best.until(end));
+        let listed = with_strikes(&brief, strikes_of(&tries.best).as_ref());
         let mut cuts = likely_cuts(&listed);
         cuts.extend((listed != brief).then_some(("triggers", listed)));
         cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
@@ -125,9 +128,7 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
     let guesses = guesses(report.counterexample(), events);
     let mut listed = tries.best.plan().scripted(events);
     if let Some(script) = &mut listed.script {
-        script.probes = report
-            .finding()
-            .is_some_and(|it| it.kind == FindingKind::Stall);
+        script.probes = tries.symptom.kind == Some(FindingKind::Stall);
     }
     tries.first_of(&[("list of operations", listed)], times)?;
     let (start, mut failure) = (tries.best.plan().clone(), None);

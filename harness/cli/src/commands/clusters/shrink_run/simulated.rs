@@ -1,26 +1,29 @@
 //! Shrinks the plan of a simulated run.
 //!
-//! The operations that the run called are listed in the plan, so that each can be left out without
-//! moving the others. What is left out moves other things, though: messages take other times. So a
-//! plan that does not show what was found is tried with a few more seeds.
+//! First a brief run is looked for that shows the same after few faults. The operations that it
+//! called are listed in the plan, so that each can be left out without moving the others. What is
+//! left out moves other things, though: messages take other times. So a plan that does not show
+//! what was found is tried with a few more seeds.
 
 use std::time::Duration;
 
-use anyhow::anyhow;
+use testimony_engine::Chance;
+use testimony_engine::Plan;
 use testimony_engine::finding::FindingKind;
-use testimony_engine::shrink::Shrinker;
-use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::shrink::{FOLLOWED, Shrinker, excerpt};
 use testimony_history::Event;
-use testimony_lab::sim::{self, SimOptions};
+use testimony_lab::sim::{self, SimOptions, SimRun};
 
-use super::{Allowance, Shrunk, Size, conclude, guesses};
+use super::symptom::Symptom;
+use super::{Allowance, Shrunk, Size, conclude, guesses, with_strikes};
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
+use crate::judge::simulated;
 use crate::running::simulation;
 use crate::shell::args::{Limits, ShrinkArguments};
 use crate::shell::failure::Failure;
-use crate::shell::terminal;
+use crate::shell::stopwatch::Stopwatch;
+use crate::shell::terminal::{self, TOLD_EVERY};
 
 /// Seeds tried with a plan that has few operations, and with any other.
 const SEEDS_OF_SMALL: u64 = 8;
@@ -29,60 +32,90 @@ const SEEDS: u64 = 2;
 const SMALL: usize = 64;
 /// A plan with a fraction of the operations is worth as many times more seeds, up to so many.
 const SEEDS_MAX: u64 = 64;
-/// Progress is told after so many tries.
-const TOLD_EVERY: u64 = 250;
+/// So many excerpts in a row may fail to show the finding after fewer faults.
+const MISSES_MAX: u32 = 1_500;
 const WITHIN: Duration = Duration::from_secs(120);
 
 pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Shrunk, Failure> {
     let judged = JudgedRun::of(earlier.clone(), &arguments.limits)?;
-    let report = judged.report();
-    let (plan, events) = (judged.plan(), report.recording.events.as_slice());
-    let mut trials = SimulatedTrials::new(arguments, plan)?;
-    let start = trials.start(plan, earlier.strikes().as_ref(), events);
-    let guesses = guesses(report.counterexample(), events);
-    let before = Size::of(&start);
-    let shrunk = Shrinker::new(start, &mut |plan, what| trials.shows(plan, what)).shrink(&guesses);
-    let summary = trials
-        .allowance
-        .summary(&trials.finding, &before, &Size::of(&shrunk));
+    let (plan, report) = (judged.plan(), judged.report());
+    let events = report.recording.events.as_slice();
+    let pinned = with_strikes(plan, earlier.strikes().as_ref());
+    let before = Size::of(&pinned.scripted(events));
+    let mut trials = SimulatedTrials {
+        limits: &arguments.limits,
+        symptom: Symptom::of(&judged)?,
+        calls: 0,
+        size: before.to_string(),
+        allowance: Allowance::new(arguments, WITHIN),
+        silence: Stopwatch::start(),
+    };
+    let end = trials.symptom.end_in(&judged).unwrap_or(plan.time);
+    let (start, guesses) = match trials.briefest(plan, pinned.until(end)) {
+        Some(start) => (start, Vec::new()),
+        None => {
+            let listed = trials.listed(&pinned, events);
+            let guesses = guesses(report.counterexample(), events);
+            (listed.unwrap_or_else(|| plan.clone()), guesses)
+        }
+    };
+    let shown = &mut |plan: &Plan, what| trials.shows(plan, what);
+    let shrunk = Shrinker::new(start, shown).shrink(&guesses);
+    let after = Size::of(&trials.pinned(&shrunk));
+    let summary = (trials.allowance).summary(&trials.symptom.signature, &before, &after);
     conclude(arguments, earlier, &shrunk, summary)
 }
 
 /// Carries plans out and looks whether they show what was found; a limited number of times.
 struct SimulatedTrials<'a> {
     limits: &'a Limits,
-    finding: String,
+    symptom: Symptom,
     /// How many operations the last plan has that showed it, and how large it is.
     calls: usize,
     size: String,
     allowance: Allowance,
+    silence: Stopwatch,
 }
 
-impl<'a> SimulatedTrials<'a> {
-    fn new(arguments: &'a ShrinkArguments, plan: &Plan) -> Result<Self, Failure> {
-        let mut trials = SimulatedTrials {
-            limits: &arguments.limits,
-            finding: String::new(),
-            calls: 0,
-            size: Size::of(plan).to_string(),
-            allowance: Allowance::new(arguments, WITHIN),
-        };
-        let nothing =
-            || Failure::usage(anyhow!("this run found nothing, so nothing can be shrunk"));
-        trials.finding = trials.finding(plan).ok_or_else(nothing)?;
-        Ok(trials)
+impl SimulatedTrials<'_> {
+    /// The listed plan of an excerpt that shows the finding after fewer faults than `best`. The
+    /// search takes a third of the time at most.
+    fn briefest(&mut self, plan: &Plan, mut best: Plan) -> Option<Plan> {
+        let mut chance = Chance::new(plan.seed, "excerpts");
+        let (mut missed, mut has_shrunk) = (0, false);
+        while best.injections.len() > FOLLOWED
+            && missed < MISSES_MAX
+            && !self.allowance.is_spent()
+            && self.allowance.watch.seconds() < self.allowance.seconds_max / 3.0
+        {
+            missed += 1;
+            let listed = excerpt(plan, best.time, &mut chance).and_then(|part| {
+                let run = self.try_once(&part, "time")?;
+                let pinned = with_strikes(&part, run.strikes.as_ref());
+                let is_fewer = pinned.injections.len() < best.injections.len();
+                let events = is_fewer.then(|| simulated::events(&part, &run.simulated))??;
+                self.listed(&pinned, &events)
+            });
+            if let Some(listed) = listed {
+                (best, missed, has_shrunk) = (listed, 0, true);
+            }
+        }
+        has_shrunk.then_some(best)
     }
 
-    /// The plan with its strikes and operations listed, if it still shows what was found; else as
-    /// it was.
-    fn start(&mut self, plan: &Plan, strikes: Option<&StrikeLog>, events: &[Event]) -> Plan {
-        let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(strikes));
-        let mut listed = pinned.as_deref().unwrap_or(plan).scripted(events);
+    /// The plan with its operations listed, if it still shows what was found.
+    fn listed(&mut self, plan: &Plan, events: &[Event]) -> Option<Plan> {
+        let mut listed = plan.scripted(events);
         if let Some(script) = &mut listed.script {
-            script.probes = self.finding.starts_with(FindingKind::Stall.name());
+            script.probes = self.symptom.kind == Some(FindingKind::Stall);
         }
-        let shown = self.shows(&listed, "list of operations");
-        shown.unwrap_or_else(|| plan.clone())
+        self.shows(&listed, "list of operations")
+    }
+
+    /// The plan with the strikes of its run, if it has kept its triggers.
+    fn pinned(&self, plan: &Plan) -> Plan {
+        let run = sim::run(plan, SimOptions::default()).ok();
+        with_strikes(plan, run.and_then(|it| it.strikes).as_ref())
     }
 
     /// The plan, with another seed perhaps, if it shows what was found.
@@ -102,7 +135,7 @@ impl<'a> SimulatedTrials<'a> {
                 seed: plan.seed.wrapping_add(more),
                 ..plan.clone()
             };
-            self.try_once(&plan, what).then_some(plan)
+            self.try_once(&plan, what).map(|_| plan)
         });
         if let Some(shown) = &shown {
             (self.calls, self.size) = (calls, Size::of(shown).to_string());
@@ -110,28 +143,30 @@ impl<'a> SimulatedTrials<'a> {
         shown
     }
 
-    fn try_once(&mut self, plan: &Plan, what: &'static str) -> bool {
+    /// The run of the plan, if it shows what was found.
+    fn try_once(&mut self, plan: &Plan, what: &'static str) -> Option<SimRun> {
         if !self.allowance.take() {
-            return false;
+            return None;
         }
-        let shows = self.finding(plan).as_ref() == Some(&self.finding);
-        if self.allowance.made.is_multiple_of(TOLD_EVERY) {
+        if self.silence.seconds() > TOLD_EVERY {
             let (made, size) = (self.allowance.made, &self.size);
             terminal::progress(&format!("{made} tries: {size}; trying less: {what}"));
+            self.silence = Stopwatch::start();
         }
-        shows
-    }
-
-    /// The signature of the violation that a plan shows.
-    fn finding(&self, plan: &Plan) -> Option<String> {
         // Nodes that disagree may do much useless work, which says nothing more about the finding.
         let options = SimOptions {
-            until_breach: [FindingKind::Invariant, FindingKind::Divergence]
-                .iter()
-                .any(|kind| self.finding.starts_with(kind.name())),
+            until_breach: matches!(
+                self.symptom.kind,
+                Some(FindingKind::Invariant | FindingKind::Divergence)
+            ),
             ..SimOptions::default()
         };
-        let ended = sim::run(plan, options).ok()?;
-        simulation::judge(plan, ended, self.limits).signature
+        let run = sim::run(plan, options).ok()?;
+        let signature = simulation::judge(plan, run.clone(), self.limits).signature;
+        let harm = || simulated::harm(plan, &run.simulated, self.limits);
+        let is_shown = self
+            .symptom
+            .is_shown(signature.as_deref(), &run.findings, harm);
+        (is_shown && self.symptom.is_tested_by(plan, &run.simulated.summary)).then_some(run)
     }
 }

@@ -1,16 +1,18 @@
 //! Runs smaller plans side by side, and keeps the last run that shows the finding.
 
-use std::panic::resume_unwind;
+use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
-use std::{fs, thread};
 
 use tempfile::TempDir;
 use testimony_engine::{Plan, RunSpec};
 
-use super::{Allowance, Size};
+use super::Allowance;
+use super::recorded::size_of;
+use super::symptom::Symptom;
+use crate::campaign::repetition::interleaved;
 use crate::campaign::schedule::Turn;
-use crate::campaign::workers::Workers;
+use crate::campaign::workers::{Urge, Workers};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
@@ -20,16 +22,14 @@ use crate::shell::args::ShrinkArguments;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
 use crate::shell::stopwatch::Stopwatch;
-use crate::shell::{limits, terminal};
-
-/// A try that shows nothing is told if there has been no word for so many seconds.
-const SILENCE: f64 = 5.0;
+use crate::shell::terminal::{self, TOLD_EVERY};
+use crate::shell::{limits, pool};
 
 pub(super) struct Tries<'a> {
     arguments: &'a ShrinkArguments,
     /// The run that is being shrunk. It notes each better one, so that a later call can go on.
     original: &'a RunFolder,
-    signature: Option<String>,
+    pub(super) symptom: Symptom,
     pub(super) best: JudgedRun,
     /// Whether that run is one of these tries.
     pub(super) has_shrunk: bool,
@@ -57,6 +57,7 @@ impl<'a> Tries<'a> {
     pub(super) fn new(
         arguments: &'a ShrinkArguments,
         original: &'a RunFolder,
+        symptom: Symptom,
         best: JudgedRun,
         allowance: Allowance,
     ) -> Result<Self, Failure> {
@@ -73,11 +74,10 @@ impl<'a> Tries<'a> {
         let jobs = arguments
             .jobs
             .map_or((limits::cores() / cores_each).max(1), usize::from);
-        let signature = best.report().signature();
         Ok(Tries {
             arguments,
             original,
-            signature,
+            symptom,
             workers: Workers::apart(runner, Some(RunFolder::open(best.folder())?), jobs),
             best,
             has_shrunk: false,
@@ -106,7 +106,7 @@ impl<'a> Tries<'a> {
         // A run in its own interleaving is the same up to the first change.
         let varied = |plan: &Plan, time| match time {
             0 => plan.clone(),
-            _ => interleaved(plan, first + time),
+            _ => interleaved(&RunSpec::of(plan), first + time),
         };
         let all = plans
             .iter()
@@ -128,7 +128,7 @@ impl<'a> Tries<'a> {
             self.reserve = hit.seconds;
         }
         let what = plans[hit.place / usize::try_from(times).unwrap_or(1)].0;
-        terminal::progress(&format!("{what}: {}", Size::of(self.best.plan())));
+        terminal::progress(&format!("{what}: {}", size_of(&self.best)));
         self.silence = Stopwatch::start();
         Ok(true)
     }
@@ -136,7 +136,7 @@ impl<'a> Tries<'a> {
     /// How many other interleavings of the best plan show the finding, of how many.
     pub(super) fn rate(&mut self, enough: u64, most: u64) -> Result<(u64, u64), Failure> {
         let (first, made) = (self.more_interleavings(most), self.allowance.made);
-        let best = self.best.plan().clone();
+        let best = RunSpec::of(self.best.plan());
         let plans = (1..=most).map(|more| interleaved(&best, first + more));
         let hits = self.run(plans, usize::try_from(enough).unwrap_or(usize::MAX))?;
         hits.iter()
@@ -160,63 +160,57 @@ impl<'a> Tries<'a> {
             self.allowance.seconds_max - self.reserve,
         );
         let is_late = || watch.seconds() > seconds || interrupts::count() > 0;
-        let (workers, signature) = (&self.workers, &self.signature);
-        let state = (
-            plans.enumerate(),
-            &mut self.allowance,
-            &mut self.silence,
-            Vec::new(),
-        );
-        let state = Mutex::new(state);
+        let urge = || if is_late() { Urge::Stop } else { Urge::GoOn };
+        let (workers, symptom) = (&self.workers, &self.symptom);
+        let state = Mutex::new((plans.enumerate(), &mut self.allowance, Vec::new(), Ok(())));
         let lock = || state.lock().unwrap_or_else(PoisonError::into_inner);
         let next = || {
-            let (plans, allowance, silence, hits) = &mut *lock();
-            let (place, plan) = plans.next().filter(|_| hits.len() < enough)?;
-            if silence.seconds() > SILENCE {
-                let (made, size) = (allowance.made, Size::of(&plan));
-                terminal::progress(&format!("{made} tries; trying {size}"));
-                **silence = Stopwatch::start();
+            let (plans, allowance, hits, worked) = &mut *lock();
+            let next = plans
+                .next()
+                .filter(|_| hits.len() < enough && worked.is_ok())?;
+            (!is_late() && allowance.take()).then_some(next)
+        };
+        let try_one = |place, plan: Plan| {
+            let watch = Stopwatch::start();
+            let run = workers.perform_until(Turn::default(), plan.clone(), &urge)?;
+            let Some(folder) = run.folder().map(Path::new) else {
+                return Ok(());
+            };
+            let findings = RunFolder::open(folder).map(|it| it.findings().unwrap_or_default());
+            let findings = findings.unwrap_or_default();
+            let is_shown = symptom.is_shown(run.signature.as_deref(), &findings, || run.harm);
+            match is_shown && symptom.is_tested_by(&plan, &run.summary) {
+                true => lock().2.push(Hit {
+                    place,
+                    folder: RunFolder::open(folder)?,
+                    seconds: watch.seconds(),
+                }),
+                false => disk::remove(folder)?,
             }
-            (!is_late() && allowance.take()).then_some((place, plan))
+            Ok::<(), Failure>(())
         };
         let work = || {
             while let Some((place, plan)) = next() {
-                let watch = Stopwatch::start();
-                let run = workers.perform_unless(Turn::default(), plan, &is_late)?;
-                match run.folder().map(Path::new) {
-                    Some(folder) if run.signature == *signature => lock().3.push(Hit {
-                        place,
-                        folder: RunFolder::open(folder)?,
-                        seconds: watch.seconds(),
-                    }),
-                    Some(folder) => disk::remove(folder)?,
-                    None => {}
+                if let Err(failure) = try_one(place, plan) {
+                    lock().3 = Err(failure);
                 }
             }
-            Ok(())
         };
-        let worked: Result<(), Failure> = thread::scope(|scope| {
-            let jobs = Vec::from_iter((0..self.jobs).map(|_| scope.spawn(work)));
-            let mut ends = jobs.into_iter().map(|job| job.join());
-            ends.try_for_each(|end| end.unwrap_or_else(|panic| resume_unwind(panic)))
+        let (silence, best) = (&mut self.silence, size_of(&self.best));
+        pool::side_by_side(self.jobs, &work, &mut || {
+            if silence.seconds() > TOLD_EVERY {
+                let made = lock().1.made;
+                terminal::progress(&format!("{made} tries; the smallest so far has {best}"));
+                *silence = Stopwatch::start();
+            }
         });
-        let (_, allowance, _, mut hits) =
+        let (_, allowance, mut hits, worked) =
             state.into_inner().unwrap_or_else(PoisonError::into_inner);
         if worked.is_err() || is_late() {
             allowance.give_up();
         }
         hits.sort_by_key(|hit| hit.place);
         worked.map(|()| hits)
-    }
-}
-
-/// The plan in another order of threads, if its lab decides that order.
-fn interleaved(plan: &Plan, more: u64) -> Plan {
-    let spec = RunSpec::of(plan);
-    match plan.lab_kind().row().has_interleavings {
-        true => spec
-            .interleaved(spec.virtual_lab().interleaving.wrapping_add(more))
-            .into_plan(),
-        false => plan.clone(),
     }
 }

@@ -1,0 +1,108 @@
+//! Makes the single runs of a hunt: within its time, and without faults that cannot take effect.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use testimony_engine::{Draft, FaultKind, RunSpec};
+
+use super::ground::Ground;
+use crate::campaign::run_result::RunResult;
+use crate::campaign::schedule::Turn;
+use crate::campaign::sweep::Sweep;
+use crate::campaign::workers::{GRACE, Urge, Workers};
+use crate::files::runs::Runs;
+use crate::running::runner::Runner;
+use crate::shell::args::HuntArguments;
+use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
+use crate::shell::terminal;
+
+pub(super) struct HuntRuns<'a> {
+    workers: Workers<'a>,
+    watch: Stopwatch,
+    /// When the runs in progress have to end.
+    end: Option<Duration>,
+    /// Whether each kind of fault that depends on the server has ever taken effect.
+    effects: Mutex<BTreeMap<FaultKind, bool>>,
+}
+
+impl<'a> HuntRuns<'a> {
+    pub(super) fn new(arguments: &'a HuntArguments, sweep: &Sweep<'_>) -> Self {
+        let runner = Runner {
+            announces: false,
+            ..Runner::new(Runs::new(&arguments.output_args), &arguments.limits)
+        };
+        HuntRuns {
+            workers: Workers::apart(runner, None, sweep.jobs),
+            watch: sweep.watch,
+            end: sweep.duration.map(|it| it.saturating_add(GRACE)),
+            effects: Mutex::default(),
+        }
+    }
+
+    /// Whether a run that began now would be ended at once.
+    pub(super) fn is_too_late(&self) -> bool {
+        self.end.is_some_and(|it| self.watch.left_of(it).is_zero())
+    }
+
+    /// The kinds of faults that the hunt has given up.
+    pub(super) fn dropped(&self) -> BTreeSet<FaultKind> {
+        let effects = self.effects();
+        effects.iter().filter(|it| !it.1).map(|it| *it.0).collect()
+    }
+
+    /// A simulated run is recorded only later, if it is kept. Only one that `measures` looks for
+    /// its failover.
+    pub(super) fn perform(
+        &self,
+        ground: &Ground<'_>,
+        turn: Turn,
+        draft: Draft,
+        measures: bool,
+    ) -> Result<RunResult, Failure> {
+        let mut plan = match ground.plan(draft) {
+            Ok(plan) => plan,
+            // The draws of this seed gave no possible plan.
+            Err(failure) if !measures => return Ok(RunResult::lost(turn, failure.to_string())),
+            Err(failure) => return Err(failure),
+        };
+        if ground.lab.is_simulated() {
+            return Ok(RunResult::simulated(
+                turn,
+                plan,
+                &ground.arguments.limits,
+                measures,
+            ));
+        }
+        let (dropped, had_faults) = (self.dropped(), !plan.injections.is_empty());
+        plan.injections.retain(|it| !dropped.contains(&it.kind));
+        if had_faults && RunSpec::of(&plan).fault_kinds().next().is_none() {
+            let why = "none of its faults can take effect on this server";
+            return Ok(RunResult::lost(turn, why.to_owned()));
+        }
+        let urge = || Urge::at(self.watch, self.end, ground.lab);
+        let run = self.workers.perform_until(turn, plan, &urge)?;
+        self.note_effects(&run);
+        Ok(run)
+    }
+
+    fn note_effects(&self, run: &RunResult) {
+        let faults = run.summary.injections.iter();
+        let faults =
+            faults.filter(|(kind, it)| kind.depends_on_the_server() && it.verified + it.failed > 0);
+        for (kind, counts) in faults {
+            let mut effects = self.effects();
+            if counts.verified == 0 && !effects.contains_key(kind) {
+                terminal::tell(&format!(
+                    "{kind} took no effect on this server, so the hunt drops it"
+                ));
+            }
+            *effects.entry(*kind).or_default() |= counts.verified > 0;
+        }
+    }
+
+    fn effects(&self) -> MutexGuard<'_, BTreeMap<FaultKind, bool>> {
+        self.effects.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,104 @@
+//! What every smaller plan has to show.
+//!
+//! The earliest finding of a run is nearest to its cause, and needs the least of the plan: two
+//! leaders at 13 s explain a wrong read at 30 s.
+
+use std::time::Duration;
+
+use anyhow::anyhow;
+use testimony_engine::finding::{Finding, FindingKind};
+use testimony_engine::{Plan, RunSummary};
+use testimony_history::{Event, Kind};
+use testimony_report::{HarmKind, Report};
+
+use crate::judge::judged_run::JudgedRun;
+use crate::shell::failure::Failure;
+
+#[derive(Clone)]
+pub(super) struct Symptom {
+    /// See [`Report::signature`].
+    pub(super) signature: String,
+    /// The kind of the finding, unless the symptom is a wrong answer.
+    pub(super) kind: Option<FindingKind>,
+    harm: Option<HarmKind>,
+    /// Whether any call of the original run has completed.
+    has_served: bool,
+}
+
+impl Symptom {
+    pub(super) fn of(run: &JudgedRun) -> Result<Self, Failure> {
+        let report = run.report();
+        let finding = earliest_finding(&report);
+        let signature = finding.map(|it| it.cause.clone()).or(report.signature());
+        let nothing = "this run found nothing, so nothing can be shrunk";
+        Ok(Symptom {
+            signature: signature.ok_or_else(|| Failure::usage(anyhow!(nothing)))?,
+            kind: finding.map(|it| it.kind),
+            harm: report.harm(),
+            has_served: report.recording.events.iter().any(|it| it.kind == Kind::Ok),
+        })
+    }
+
+    /// Whether a run shows the symptom. A stale read never becomes a lost write by shrinking.
+    pub(super) fn is_shown(
+        &self,
+        signature: Option<&str>,
+        findings: &[Finding],
+        harm: impl FnOnce() -> Option<HarmKind>,
+    ) -> bool {
+        let is_found = findings.iter().any(|it| it.cause == self.signature);
+        let has_it = signature == Some(&self.signature) || (signature.is_some() && is_found);
+        let is_same = |harm: Option<_>| harm == self.harm || (harm.is_none() && is_found);
+        has_it && (self.harm.is_none() || is_same(harm()))
+    }
+
+    /// Whether the run of a smaller plan would pass without its finding. Otherwise its fix could
+    /// never be proved.
+    pub(super) fn is_tested_by(&self, plan: &Plan, summary: &RunSummary) -> bool {
+        match &plan.script {
+            Some(script) if script.calls.is_empty() => !plan.injections.is_empty(),
+            Some(_) => summary.completed() > 0 || !self.has_served,
+            None => true,
+        }
+    }
+
+    pub(super) fn is_shown_by(&self, run: &JudgedRun) -> bool {
+        let report = run.report();
+        let findings = report.run.as_ref().map_or(&[][..], |it| &it.findings);
+        self.is_shown(report.signature().as_deref(), findings, || report.harm())
+    }
+
+    /// How long after the first call the run has shown the symptom.
+    pub(super) fn end_in(&self, run: &JudgedRun) -> Option<Duration> {
+        let report = run.report();
+        let mut findings = report.run.iter().flat_map(|it| &it.findings);
+        let found = findings.find(|it| it.cause == self.signature);
+        let last = found.map(|it| it.time.0).or(last_call(&report))?;
+        let span =
+            Duration::from_nanos(last.saturating_sub(report.recording.events.first()?.time?));
+        Some(Duration::from_secs(span.as_secs() + 1) + run.plan().call_timeout)
+    }
+}
+
+/// The run's first finding, unless a wrong answer came before it. A broken invariant of a bundled
+/// protocol precedes every wrong answer, so it counts only where there is none.
+fn earliest_finding<'a>(report: &'a Report<'_>) -> Option<&'a Finding> {
+    let Some(wrong_answer) = last_call(report) else {
+        return report.finding();
+    };
+    let findings = report.run.iter().flat_map(|it| &it.findings);
+    findings
+        .filter(|it| it.is_violation() && it.kind != FindingKind::Invariant)
+        .filter(|it| it.time.0 < wrong_answer)
+        .min_by_key(|it| it.time.0)
+}
+
+/// When the last operation of the counterexample was called.
+fn last_call(report: &Report<'_>) -> Option<u64> {
+    let events: &[Event] = &report.recording.events;
+    let time = |index: u64| events.iter().find(|event| event.index == index)?.time;
+    let operations = report.counterexample()?.operations.operations().iter();
+    // The counterexample of transactions names no operations: then all of the run counts.
+    let called = operations.map(|it| it.call.index).max();
+    called.and_then(time).or(events.last()?.time)
+}

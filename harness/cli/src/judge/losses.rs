@@ -1,0 +1,51 @@
+//! Decides whether a run shows that updates are lost, and not only that a node was behind.
+
+use std::ops::Range;
+
+use testimony_checker::promises::losses::{Setting, lost_in_restart};
+use testimony_engine::{Action, InjectionRecord, RunSummary};
+use testimony_history::{Event, Kind, Process};
+
+use crate::judge::checked::Checked;
+
+/// Counts the losses at the end of the run, or those of the restart before its wrong answer. The
+/// recording has to have all its events.
+pub(super) fn count(checked: &mut Checked, summary: &RunSummary, faults: &[InjectionRecord]) {
+    let has_final_reads = summary.final_reads.completed > 0;
+    if has_final_reads || calls_after_the_last_heal(&checked.file.recording.events) {
+        checked.count_losses(has_final_reads);
+    }
+    let Checked { file, judged, .. } = checked;
+    let found = judged.judgement.verdict.counterexample();
+    let operations = found.iter().flat_map(|it| it.operations.operations());
+    let answered = operations.filter_map(|it| it.end?.time).max();
+    let Some(calm) = answered.and_then(|it| calm_after_a_kill(faults, it)) else {
+        return;
+    };
+    let mut setting = Setting::default();
+    setting.initial = file.initial.as_ref();
+    let at_the_end = judged.detail.losses.as_ref().map_or(0, |it| it.lost);
+    let losses = lost_in_restart(&file.history, setting, &calm);
+    if let Some(losses) = losses.filter(|it| it.lost > at_the_end && file.promise().is_none()) {
+        judged.detail.losses = Some(losses);
+    }
+}
+
+/// An old answer before the last heal may be that of a cut-off node.
+fn calls_after_the_last_heal(events: &[Event]) -> bool {
+    let is_client = |event: &Event| matches!(event.process, Process::Client(_));
+    let last_call = |it: &Event| is_client(it) && it.kind == Kind::Invoke;
+    events.iter().rposition(last_call) > events.iter().rposition(|it| !is_client(it))
+}
+
+/// The time from the last kill before `answered` until a fault of another kind is in effect.
+fn calm_after_a_kill(faults: &[InjectionRecord], answered: u64) -> Option<Range<u64>> {
+    let kills = faults.iter().filter(|it| it.action.restarts());
+    let kills = kills.filter_map(|it| Some(it.started_at?.0));
+    let start = kills.filter(|it| *it < answered).max()?;
+    let is_later = |it: &&InjectionRecord| it.ended_at.is_none_or(|end| end.0 > start);
+    let others = faults.iter().filter(is_later);
+    let others =
+        others.filter(|it| !it.action.restarts() && !matches!(it.action, Action::Reset { .. }));
+    Some(start..others.map(|it| it.requested_at.0).min().unwrap_or(u64::MAX))
+}

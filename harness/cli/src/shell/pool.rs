@@ -1,0 +1,26 @@
+//! Does the same work on several threads, while the calling thread shows the progress.
+
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::thread;
+use std::time::Duration;
+
+/// How often the progress is looked at.
+const TICK: Duration = Duration::from_millis(500);
+
+/// Returns when `work` has returned on each of so many threads. A panic of one is passed on.
+pub(crate) fn side_by_side(jobs: usize, work: &(dyn Fn() + Sync), tick: &mut dyn FnMut()) {
+    let (alive, ended) = channel::<()>();
+    thread::scope(|scope| {
+        for _ in 0..jobs {
+            let alive = alive.clone();
+            scope.spawn(move || {
+                work();
+                drop(alive);
+            });
+        }
+        drop(alive);
+        while ended.recv_timeout(TICK) == Err(RecvTimeoutError::Timeout) {
+            tick();
+        }
+    });
+}

@@ -1,0 +1,215 @@
+//! What a report claims of a run, looked up in its history by a program that knows only registers.
+
+use std::path::Path;
+
+use serde_json::Value as Json;
+
+use crate::program::{text_of, typed};
+
+/// Runs of each bug.
+const SEEDS: u64 = if cfg!(feature = "slow-tests") { 12 } else { 2 };
+
+/// A call that did not certainly fail. One without an answer never returns.
+struct Operation {
+    /// Such as `p3 write k1 7`, with the answer of a read as its value.
+    words: [String; 4],
+    node: String,
+    called: u64,
+    returned: u64,
+}
+
+impl Operation {
+    fn is(&self, function: &str) -> bool {
+        self.words[1] == function && self.returned < u64::MAX
+    }
+
+    fn has_value_of(&self, other: &Operation) -> bool {
+        self.words[2..] == other.words[2..]
+    }
+}
+
+fn plain(value: &Json) -> String {
+    value.as_str().map_or(value.to_string(), str::to_owned)
+}
+
+fn operations(at: &Path) -> Vec<Operation> {
+    let text = text_of(at, "runs/latest/history.jsonl");
+    let events = text.lines().map(|it| serde_json::from_str(it).expect(it));
+    let events: Vec<Json> = events.filter(|it: &Json| it["process"].is_u64()).collect();
+    let calls = events
+        .iter()
+        .enumerate()
+        .filter(|it| it.1["type"] == "invoke");
+    let operations = calls.filter_map(|(place, call)| {
+        let end = events[place + 1..]
+            .iter()
+            .find(|it| it["process"] == call["process"])?;
+        let value = if call["f"] == "read" { end } else { call };
+        let time = |event: &Json| event["time"].as_u64().expect("a time");
+        (end["type"] != "fail").then(|| Operation {
+            words: [
+                format!("p{}", call["process"]),
+                plain(&call["f"]),
+                plain(&call["key"]),
+                plain(&value["value"]),
+            ],
+            node: plain(end.get("node").unwrap_or(&call["node"])),
+            called: time(call),
+            returned: if end["type"] == "ok" {
+                time(end)
+            } else {
+                u64::MAX
+            },
+        })
+    });
+    operations.collect()
+}
+
+/// Whether another value was there before the read began, and also after the read's value was.
+fn is_stale(read: &Operation, all: &[Operation]) -> bool {
+    let with_value_of = |of| all.iter().filter(move |it| it.has_value_of(of));
+    let known = match read.words[3].as_str() {
+        "null" => Some(0),
+        _ => with_value_of(read).map(|it| it.returned).min(),
+    };
+    let is_other = |it: &&Operation| it.words[2] == read.words[2] && !it.has_value_of(read);
+    let mut earlier = all
+        .iter()
+        .filter(is_other)
+        .filter(|it| it.returned <= read.called);
+    earlier.any(|other| with_value_of(other).any(|it| known <= Some(it.called)))
+}
+
+/// Whether a read that began after the write returned has an older value, and no later one has its.
+fn is_lost(write: &Operation, all: &[Operation]) -> bool {
+    let is_later = |it: &&Operation| it.words[2] == write.words[2] && it.called >= write.returned;
+    let reads = || all.iter().filter(is_later).filter(|it| it.is("read"));
+    let is_older = |read: &&Operation| !read.has_value_of(write) && is_stale(read, all);
+    let last_seen = reads()
+        .filter(|it| it.has_value_of(write))
+        .map(|it| it.called)
+        .max();
+    reads()
+        .filter(is_older)
+        .any(|it| Some(it.called) > last_seen)
+}
+
+fn check_harm(harm: &Json, all: &[Operation]) {
+    let (function, is_harmed): (_, fn(&Operation, &[Operation]) -> bool) = match &harm["kind"] {
+        kind if kind == "stale" => ("read", is_stale),
+        kind if kind == "lost" => ("write", is_lost),
+        kind => return assert!(kind.is_null(), "no planted bug invents values: {harm}"),
+    };
+    let completed = || all.iter().filter(|it| it.is(function));
+    let harmed = completed().filter(|it| is_harmed(it, all)).count() as u64;
+    assert_eq!(harm["of"], completed().count(), "{harm}");
+    assert!(
+        (1..=harmed).contains(&harm["count"].as_u64().expect("a count")),
+        "{harmed}: {harm}"
+    );
+}
+
+fn words(text: &str) -> Vec<&str> {
+    let text = text.split([' ', '=', ',', '(', ')']);
+    text.map(|it| it.trim_end_matches("'s"))
+        .filter(|it| !it.is_empty())
+        .collect()
+}
+
+/// Whether a time is what these seconds say, to their last digit.
+fn is_at(time: u64, seconds: &str) -> bool {
+    let digits = u32::try_from(seconds.split_once('.').expect(seconds).1.len()).expect(seconds);
+    let said: u64 = seconds.replace('.', "").parse().expect(seconds);
+    time.abs_diff(said * 10_u64.pow(9 - digits)) < 10_u64.pow(9 - digits)
+}
+
+/// Returns whether the headline has a form that this program can read.
+fn check_headline(headline: &str, all: &[Operation]) -> bool {
+    let [
+        reader,
+        "read",
+        key,
+        old,
+        "at",
+        called,
+        "s",
+        "but",
+        other,
+        "had",
+        "already",
+        verb,
+        _,
+        new,
+        "returned",
+        "at",
+        returned,
+        "s",
+    ] = words(headline)[..]
+    else {
+        return false;
+    };
+    let function = if verb == "seen" { "read" } else { "write" };
+    let is_read =
+        |it: &&Operation| it.words == [reader, "read", key, old] && is_at(it.called, called);
+    let is_newer =
+        |it: &&Operation| it.words == [other, function, key, new] && is_at(it.returned, returned);
+    let read = all.iter().find(is_read).expect(headline);
+    let newer = all.iter().find(is_newer).expect(headline);
+    assert!(
+        newer.returned <= read.called && is_stale(read, all),
+        "{headline}"
+    );
+    true
+}
+
+fn check_story(turn: &Json, all: &[Operation]) {
+    let text = plain(&turn["text"]);
+    let (node, said) = match words(&text)[..] {
+        [node, "acknowledged", process, "write", key, value, ..] => {
+            (node, [process, "write", key, value])
+        }
+        [node, "answered", process, "read", key, "→", value] => {
+            (node, [process, "read", key, value])
+        }
+        _ => return,
+    };
+    let is_it =
+        |it: &Operation| it.words == said && it.node == node && turn["time_ns"] == it.returned;
+    assert!(all.iter().any(is_it), "{turn}");
+}
+
+#[test]
+fn every_claim_of_a_headline_is_in_the_history_and_in_the_counterexample() {
+    let bugs = "local-reads stale-leader-read ack-before-majority ack-before-fsync half-quorum";
+    let (mut read, mut kinds) = (0, std::collections::BTreeSet::new());
+    for (bug, seed) in bugs
+        .split(' ')
+        .flat_map(|bug| (0..SEEDS).map(move |it| (bug, it)))
+    {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let at = folder.path();
+        let run = "run --lab sim --workload register --nodes 3 --rate 20 --time 3s";
+        typed(at, &format!("{run} --bug {bug} --seed {seed}"));
+        let verdict: Json = serde_json::from_str(&text_of(at, "runs/latest/verdict.json")).unwrap();
+        let Some(headline) = verdict["headline"]
+            .as_str()
+            .filter(|_| verdict["verdict"] == "illegal")
+        else {
+            continue;
+        };
+        let all = operations(at);
+        check_harm(&verdict["harm"], &all);
+        read += u64::from(check_headline(headline, &all));
+        for turn in verdict["story"].as_array().expect("a story") {
+            check_story(turn, &all);
+        }
+        let harm = verdict["harm"]["headline"].as_str().unwrap_or_default();
+        let again = typed(at, "check runs/latest/counterexample.jsonl").exits_with(1);
+        again.says(&[headline, harm]);
+        kinds.insert(plain(&verdict["harm"]["kind"]));
+    }
+    assert!(
+        read > 2 * SEEDS && kinds.contains("lost") && kinds.contains("stale"),
+        "{read} {kinds:?}"
+    );
+}
