@@ -1,6 +1,8 @@
 //! Everything that a change must pass.
 
+use std::panic::resume_unwind;
 use std::process::{Child, Stdio};
+use std::thread;
 
 use anyhow::{Context, Result, ensure};
 
@@ -21,21 +23,29 @@ const SLOW_TESTS: &str = "test --release --workspace --locked --no-fail-fast \
 /// How many times their default number of cases the optimised tests draw.
 const TIMES: u32 = 3;
 
+/// The slow tests that take minutes each, most of which they wait.
+const JOURNEYS: &str = "journeys::";
+
 /// Checks format, layers, tidiness and lints, and runs the README's tests and the slow ones.
 pub(crate) fn run() -> Result<()> {
     cargo(&["fmt", "--all", "--check"], &[])?;
     layers::check()?;
     tidy::check()?;
     let head_start = HeadStart::of(SLOW_TESTS)?;
-    cargo(&words(LINTS), &[])?;
     cargo(&words(TESTS), &[])?;
     no_warnings(TESTS)?;
-    cargo(&words(TIKV_TESTS), &[])?;
     head_start.wait()?;
-    cargo(
-        &words(SLOW_TESTS),
-        &[("TESTIMONY_TIMES", TIMES.to_string())],
-    )
+    let slow = |filter: &[&str]| {
+        let arguments = [&words(SLOW_TESTS), &["--"][..], filter].concat();
+        cargo(&arguments, &[("TESTIMONY_TIMES", TIMES.to_string())])
+    };
+    thread::scope(|scope| {
+        let journeys = scope.spawn(|| slow(&[JOURNEYS, "--test-threads=4"]));
+        let others = cargo(&words(LINTS), &[])
+            .and_then(|()| cargo(&words(TIKV_TESTS), &[]))
+            .and_then(|()| slow(&["--skip", JOURNEYS]));
+        others.and(journeys.join().unwrap_or_else(|it| resume_unwind(it)))
+    })
 }
 
 fn words(arguments: &str) -> Vec<&str> {
