@@ -53,6 +53,7 @@ pub struct Shrinker<'a> {
     /// The small plans that have shown nothing since `best` was found. Many steps make the same.
     refused: Vec<Plan>,
     judge: &'a mut Judge<'a>,
+    is_over: &'a dyn Fn() -> bool,
 }
 
 impl<'a> Shrinker<'a> {
@@ -62,7 +63,15 @@ impl<'a> Shrinker<'a> {
             best: plan,
             refused: Vec::new(),
             judge,
+            is_over: &|| false,
         }
+    }
+
+    /// Tries no more plans once `is_over` says so. A judge that only refuses them is still offered
+    /// thousands, each of which is validated first: for a long plan that takes minutes.
+    #[must_use]
+    pub fn until(self, is_over: &'a dyn Fn() -> bool) -> Self {
+        Shrinker { is_over, ..self }
     }
 
     /// The smallest plan that was found. `guesses` are lists of operations, by their places in the
@@ -112,7 +121,8 @@ impl<'a> Shrinker<'a> {
     }
 
     fn attempt(&mut self, what: &'static str, plan: &Plan) -> bool {
-        if *plan == self.best || self.refused.contains(plan) || !is_valid(plan) {
+        let is_known = || *plan == self.best || self.refused.contains(plan);
+        if (self.is_over)() || is_known() || !is_valid(plan) {
             return false;
         }
         let Some(found) = (self.judge)(plan, what) else {

@@ -5,6 +5,7 @@ mod simulated;
 mod symptom;
 mod tries;
 
+use std::cell::Cell;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_checker::Counterexample;
 use testimony_engine::finding::FindingKind;
+use testimony_engine::shrink::Shrinker;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::workload::steps;
 use testimony_engine::{LabKind, NodeSource, Plan, RunSpec, Script};
@@ -132,6 +134,24 @@ fn told(mut text: String, again: &JudgedRun) -> Shrunk {
 fn with_strikes(plan: &Plan, strikes: Option<&StrikeLog>) -> Plan {
     let pinned = strikes.map(|strikes| RunSpec::of(plan).pinned(strikes).into_plan());
     pinned.unwrap_or_else(|| plan.clone())
+}
+
+/// Shrinks with a judge that also says whether its allowance is spent.
+fn smallest(
+    start: Plan,
+    guesses: &[Vec<usize>],
+    mut judge: impl FnMut(&Plan, &'static str) -> (Option<Plan>, bool),
+) -> Plan {
+    let is_spent = Cell::new(false);
+    let mut shows = |plan: &Plan, what| {
+        let (shown, is_last) = judge(plan, what);
+        is_spent.set(is_last);
+        shown
+    };
+    let is_over = || is_spent.get();
+    Shrinker::new(start, &mut shows)
+        .until(&is_over)
+        .shrink(guesses)
 }
 
 /// How many tries are left, by their number and by time.

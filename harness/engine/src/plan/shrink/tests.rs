@@ -107,6 +107,20 @@ fn a_judge_that_gives_up_ends_it() {
 }
 
 #[test]
+fn no_plan_is_tried_once_it_is_over() {
+    let tries = std::cell::Cell::new(0);
+    let mut judge = |_: &Plan, _: &'static str| {
+        tries.set(tries.get() + 1);
+        None
+    };
+    let is_over = || tries.get() == 3;
+    Shrinker::new(plan(), &mut judge)
+        .until(&is_over)
+        .shrink(&[]);
+    assert_eq!(tries.get(), 3);
+}
+
+#[test]
 fn a_workload_is_made_smaller_where_nothing_is_listed() {
     let whole = Plan {
         script: None,

@@ -7,14 +7,13 @@
 
 use std::time::Duration;
 
-use testimony_engine::Plan;
 use testimony_engine::finding::FindingKind;
-use testimony_engine::shrink::{Shrinker, likely_cuts};
+use testimony_engine::shrink::likely_cuts;
 use testimony_engine::trigger::StrikeLog;
 
 use super::symptom::Symptom;
 use super::tries::Tries;
-use super::{Allowance, Shrunk, Size, conclude, guesses, told, with_strikes};
+use super::{Allowance, Shrunk, Size, conclude, guesses, smallest, told, with_strikes};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
@@ -132,12 +131,11 @@ fn shrink_operations(tries: &mut Tries<'_>) -> Result<String, Failure> {
     }
     tries.first_of(&[("list of operations", listed)], times)?;
     let (start, mut failure) = (tries.best.plan().clone(), None);
-    let mut shows = |plan: &Plan, what| {
+    smallest(start, &guesses, |plan, what| {
         let shown = tries.first_of(&[(what, plan.clone())], times);
         let shown = shown.map_err(|it| failure = Some(it)).unwrap_or(false);
-        shown.then(|| tries.best.plan().clone())
-    };
-    Shrinker::new(start, &mut shows).shrink(&guesses);
+        (shown.then(|| tries.best.plan().clone()), tries.is_over())
+    });
     let remark = format!("{remark}, so each plan was tried with up to {times}\n");
     failure.map_or(Ok(remark), Err)
 }

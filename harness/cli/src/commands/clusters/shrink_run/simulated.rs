@@ -10,12 +10,12 @@ use std::time::Duration;
 use testimony_engine::Chance;
 use testimony_engine::Plan;
 use testimony_engine::finding::FindingKind;
-use testimony_engine::shrink::{FOLLOWED, Shrinker, excerpt};
+use testimony_engine::shrink::{FOLLOWED, excerpt};
 use testimony_history::Event;
 use testimony_lab::sim::{self, SimOptions, SimRun};
 
 use super::symptom::Symptom;
-use super::{Allowance, Shrunk, Size, conclude, guesses, with_strikes};
+use super::{Allowance, Shrunk, Size, conclude, guesses, smallest, with_strikes};
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::judge::simulated;
@@ -59,8 +59,9 @@ pub(super) fn run(arguments: &ShrinkArguments, earlier: &RunFolder) -> Result<Sh
             (listed.unwrap_or_else(|| plan.clone()), guesses)
         }
     };
-    let shown = &mut |plan: &Plan, what| trials.shows(plan, what);
-    let shrunk = Shrinker::new(start, shown).shrink(&guesses);
+    let shrunk = smallest(start, &guesses, |plan, what| {
+        (trials.shows(plan, what), trials.allowance.is_spent())
+    });
     let after = Size::of(&trials.pinned(&shrunk));
     let summary = (trials.allowance).summary(&trials.symptom.signature, &before, &after);
     conclude(arguments, earlier, &shrunk, summary)
