@@ -26,7 +26,7 @@ impl ClientPort {
     /// It is closed at first.
     pub(super) fn new() -> io::Result<Self> {
         Ok(ClientPort {
-            reserved: ReservedPort::new()?,
+            reserved: ReservedPort::for_the_lab()?,
             acceptor: Mutex::default(),
         })
     }
