@@ -197,6 +197,18 @@ impl Conductor {
         self.summary.completed()
     }
 
+    /// Counts so many dequeues as completed, whose answers came after they were reported as
+    /// unknown.
+    pub fn count_late_dequeues(&mut self, answered: u64) {
+        if answered > 0 {
+            let counts = self
+                .summary
+                .counts_of(&testimony_history::Function::Dequeue, None);
+            counts.unknown = counts.unknown.saturating_sub(answered);
+            counts.completed += answered;
+        }
+    }
+
     /// What the run amounted to so far.
     pub fn summary(&self) -> RunSummary {
         let mut summary = self.summary.clone();

@@ -144,6 +144,12 @@ pub trait Client: Send {
     /// Makes the call, asking `node` first, and says what became of it within the timeout of the
     /// client's options. An error is a [`Reply`] too.
     fn invoke<'a>(&'a mut self, node: &'a NodeName, call: &'a Call) -> BoxFuture<'a, Reply>;
+
+    /// The reply that may still come for the last call, which has timed out. The future ends within
+    /// a time limit of the client's own, if need be with an unknown outcome again.
+    fn late_reply(&mut self) -> Option<BoxFuture<'static, Reply>> {
+        None
+    }
 }
 
 /// What all clients of a run have in common.

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec, Signal};
-use testimony_history::{Call, Ending, Recorder, Reply};
-use tokio::sync::mpsc;
+use testimony_history::{Call, Ending, Function, Property, Recorder, Reply};
+use tokio::sync::{RwLock, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -23,6 +24,14 @@ use crate::os::process::secrets_of;
 /// not.
 const CLIENT_GRACE: Duration = Duration::from_millis(500);
 
+/// The dequeues that have timed out, and whose clients may still get an answer.
+#[derive(Default)]
+struct OverdueDequeues {
+    /// Shared by the processes that wait.
+    waiting: RwLock<()>,
+    answered: AtomicU64,
+}
+
 /// All processes that have called and are not retired.
 pub(crate) struct Processes {
     lab: Arc<dyn Lab>,
@@ -35,6 +44,8 @@ pub(crate) struct Processes {
     events: Option<EventSink>,
     plan: RunSpec,
     secrets: Arc<Secrets>,
+    /// `None` if the promise does not count the elements that were delivered.
+    overdue: Option<Arc<OverdueDequeues>>,
     /// Where the clients of each node are, if not all in one place. Dropped when all tasks have
     /// ended.
     client_threads: BTreeMap<NodeName, ClientThread>,
@@ -56,6 +67,8 @@ impl Processes {
             apart: !client_threads.is_empty(),
         };
         let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
+        let counts_deliveries =
+            matches!(plan.property(), Property::Promise(it) if it.is_of_delivery());
         Ok(Processes {
             lab,
             options,
@@ -66,6 +79,7 @@ impl Processes {
             events,
             plan: plan.clone(),
             secrets: Arc::new(secrets),
+            overdue: counts_deliveries.then(Arc::default),
             client_threads,
         })
     }
@@ -82,6 +96,7 @@ impl Processes {
                 recorder: Arc::clone(&self.recorder),
                 signals: self.signals.clone(),
                 events: self.events.clone(),
+                overdue: self.overdue.clone(),
             };
             match self.client_threads.get(&self.plan.home(process)) {
                 Some(client_thread) => self
@@ -102,9 +117,19 @@ impl Processes {
         while self.tasks.try_join_next().is_some() {}
     }
 
-    /// Ends all; calls that are still open stay open in the history.
-    pub(crate) async fn stop(mut self) {
+    /// Waits for the dequeues that have timed out and may still be answered.
+    pub(crate) async fn await_late_answers(&self) {
+        if let Some(overdue) = &self.overdue {
+            drop(overdue.waiting.write().await);
+        }
+    }
+
+    /// Ends all; calls that are still open stay open in the history. Returns how many dequeues
+    /// completed after they were reported as unknown.
+    pub(crate) async fn stop(mut self) -> u64 {
         self.tasks.shutdown().await;
+        self.overdue
+            .map_or(0, |it| it.answered.load(Ordering::Relaxed))
     }
 }
 
@@ -117,6 +142,22 @@ struct Task {
     recorder: Arc<Recorder<File>>,
     signals: mpsc::UnboundedSender<Signal>,
     events: Option<EventSink>,
+    overdue: Option<Arc<OverdueDequeues>>,
+}
+
+/// The end of a call, which is recorded when this is dropped, also if the run stops the task.
+struct Completion<'a> {
+    task: &'a Task,
+    call: &'a Call,
+    reply: Reply,
+}
+
+impl Drop for Completion<'_> {
+    fn drop(&mut self) {
+        let Completion { task, call, reply } = self;
+        task.secrets.redact_reply(reply);
+        task.recorder.complete(task.process.0, call, reply);
+    }
 }
 
 impl Task {
@@ -130,18 +171,41 @@ impl Task {
             let answered = timeout(limit, client.invoke(&node, &call)).await;
             let mut reply = answered.unwrap_or_else(|_| silent());
             self.secrets.redact_reply(&mut reply);
-            self.recorder.complete(process.0, &call, &reply);
-            if let (Some(events), Ending::Ok(_)) = (&self.events, &reply.ending) {
-                let answering = reply.node.as_deref().unwrap_or(node.as_str());
-                events.report(answering, NodeEvent::Answer);
-            }
-            // The loop that listens is gone only when the run is over.
-            let _ = self.signals.send(Signal::Replied {
-                process,
-                call,
-                ending: reply.ending,
-            });
+            let late = self
+                .overdue
+                .as_ref()
+                .filter(|_| call.f == Function::Dequeue);
+            let Some((overdue, late)) = late.zip(client.late_reply()) else {
+                self.recorder.complete(process.0, &call, &reply);
+                if let (Some(events), Ending::Ok(_)) = (&self.events, &reply.ending) {
+                    let answering = reply.node.as_deref().unwrap_or(node.as_str());
+                    events.report(answering, NodeEvent::Answer);
+                }
+                self.report(call, reply.ending);
+                continue;
+            };
+            // The system has delivered the element of a late answer, and would seem to have lost
+            // it. So the run goes on with a new process, while this call stays open in the history.
+            let _waiting = overdue.waiting.try_read();
+            self.report(call.clone(), reply.ending.clone());
+            let (task, call) = (&self, &call);
+            let mut completion = Completion { task, call, reply };
+            completion.reply = late.await;
+            let is_answered = matches!(completion.reply.ending, Ending::Ok(_));
+            overdue
+                .answered
+                .fetch_add(is_answered.into(), Ordering::Relaxed);
         }
+    }
+
+    fn report(&self, call: Call, ending: Ending) {
+        let process = self.process;
+        // The loop that listens is gone only when the run is over.
+        let _ = self.signals.send(Signal::Replied {
+            process,
+            call,
+            ending,
+        });
     }
 }
 

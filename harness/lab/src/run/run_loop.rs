@@ -168,7 +168,7 @@ impl RunLoop {
             self.died(death);
         }
         let watched = self.watch.finish(self.clock.now(), &mut self.conductor);
-        let finished = self.conductor.summary();
+        let is_finished = performed.is_ok() && self.conductor.summary().finished;
         let RunLoop {
             lab,
             processes,
@@ -176,9 +176,16 @@ impl RunLoop {
             works,
             ..
         } = self;
-        processes.stop().await;
+        if is_finished {
+            tokio::select! {
+                () = processes.await_late_answers() => {}
+                Some(()) = self.options.interrupts.recv() => {}
+            }
+        }
+        self.conductor.count_late_dequeues(processes.stop().await);
+        let finished = self.conductor.summary();
         drop((works, observer));
-        if performed.is_ok() && finished.finished {
+        if is_finished {
             tokio::select! {
                 () = lab.investigate() => {}
                 Some(()) = self.options.interrupts.recv() => {}

@@ -376,6 +376,7 @@ impl Target for OwnTarget {
                 process,
                 nodes,
                 timeout: options.timeout,
+                overdue: None,
             });
         }
         Box::new(self.http_client(cluster, process, options))

@@ -61,6 +61,25 @@ fn the_check_names_each_usual_lie_and_passes_an_honest_program() {
     });
 }
 
+#[test]
+fn a_dequeue_that_is_answered_after_its_timeout_has_delivered_its_element() {
+    each(
+        &[("at-least-once-acked", "PASS")],
+        |folder, promise, verdict| {
+            file(folder, "slow_queue.py", include_str!("slow_queue.py"));
+            let scenario = format!(
+                "promise = '{promise}'\nnodes = 1\nwarm_up = '100ms'\ntime = '1s'\nrate = 60\n\
+             call_timeout = '300ms'\nworkload = {{ name = 'queue', keys = 1 }}\n\
+             nemesis = {{ kinds = [] }}\n[system]\n\
+             start.command = ['python3', 'objects.py', '{{port}}']\n\
+             client.command = 'python3 slow_queue.py'"
+            );
+            file(folder, SCENARIO, scenario);
+            typed(folder, "run --seed 1").exits_with(0).says(&[verdict]);
+        },
+    );
+}
+
 #[cfg(feature = "slow-tests")]
 mod slow {
     use super::*;

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use testimony_engine::{BoxFuture, Client, NodeName, ProcessId};
 use testimony_history::{Call, Reply};
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use super::protocol::Outcome;
-use super::session::Session;
+use super::session::{Session, Told};
 use crate::client::errors::{CallError, reply};
 use crate::scenario::address::{Address, PAUSE};
 
@@ -18,10 +19,13 @@ pub(crate) struct ProgramClient {
     pub(crate) process: ProcessId,
     pub(crate) nodes: Vec<Address>,
     pub(crate) timeout: Duration,
+    /// The last call and its node, if the program had not answered it by the timeout.
+    pub(crate) overdue: Option<(NodeName, Call, oneshot::Receiver<Told>)>,
 }
 
 impl ProgramClient {
-    async fn perform(&self, node: &NodeName, call: &Call) -> Reply {
+    async fn perform(&mut self, node: &NodeName, call: &Call) -> Reply {
+        self.overdue = None;
         let deadline = Instant::now() + self.timeout;
         let mut at = self
             .nodes
@@ -31,11 +35,15 @@ impl ProgramClient {
         let mut attempts = 0;
         let became = loop {
             attempts += 1;
-            let answer = match self.session.call(self.process, &self.nodes[at], call) {
-                Ok(answer) => timeout_at(deadline, answer).await,
+            let mut answer = match self.session.call(self.process, &self.nodes[at], call) {
+                Ok(answer) => answer,
                 Err(why) => break Err(CallError::NotApplied(why)),
             };
-            match answer.ok().and_then(Result::ok).map(|told| told.outcome) {
+            let told = timeout_at(deadline, &mut answer).await;
+            if told.is_err() {
+                self.overdue = Some((self.nodes[at].node.clone(), call.clone(), answer));
+            }
+            match told.ok().and_then(Result::ok).map(|told| told.outcome) {
                 Some(Outcome::Completed(answer)) => break Ok(answer.into()),
                 // An attempt just before the deadline would turn a certain failure into an unknown.
                 Some(Outcome::Elsewhere(_)) if Instant::now() + self.timeout / 2 < deadline => {
@@ -59,5 +67,17 @@ impl ProgramClient {
 impl Client for ProgramClient {
     fn invoke<'a>(&'a mut self, node: &'a NodeName, call: &'a Call) -> BoxFuture<'a, Reply> {
         Box::pin(self.perform(node, call))
+    }
+
+    fn late_reply(&mut self) -> Option<BoxFuture<'static, Reply>> {
+        let ((node, call, answer), patience) = (self.overdue.take()?, self.session.patience);
+        Some(Box::pin(async move {
+            let told = timeout(patience, answer).await.ok().and_then(Result::ok);
+            let became = match told.map(|told| told.outcome) {
+                Some(Outcome::Completed(answer)) => Ok(answer.into()),
+                _ => Err(CallError::Unknown("timeout".to_owned())),
+            };
+            reply(&node, &call, became)
+        }))
     }
 }

@@ -30,7 +30,7 @@ pub(crate) struct Session {
     workload: WorkloadKind,
     prefix: Arc<str>,
     secrets: Secrets,
-    patience: Duration,
+    pub(super) patience: Duration,
     offers: OnceLock<Vec<String>>,
     breach: OnceLock<String>,
     calls: Mutex<Calls>,
@@ -238,7 +238,7 @@ impl Session {
         // A call with a malformed answer stays open, so that `close` cannot miss the breach.
         let (outcome, text) = (line.outcome(asked, self.workload)?, text.to_owned());
         if let Some((_, caller)) = calls.open.remove(&id) {
-            // After its timeout the caller has gone, and the outcome stays unknown.
+            // After its timeout the caller may have gone, and then the outcome stays unknown.
             let _ = caller.send(Told {
                 outcome,
                 number,
