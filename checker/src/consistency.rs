@@ -1,4 +1,4 @@
-//! Staleness and weaker guarantees of an illegal history: what the objects' examinations share.
+//! The staleness of an illegal history: what the objects' examinations share.
 
 pub(crate) mod delta;
 pub(crate) mod examination;
@@ -6,6 +6,4 @@ pub(crate) mod findings;
 pub(crate) mod growing;
 pub(crate) mod need;
 pub(crate) mod staleness;
-pub(crate) mod tally;
 pub(crate) mod time;
-mod timeless;

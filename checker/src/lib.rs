@@ -75,9 +75,10 @@
 //! - [`own`]: models that are only known at run time, such as a program in another language.
 //! - [`oracle`]: brute force for a dozen operations, which shares nothing with the search.
 
-pub mod check;
 mod consistency;
 mod decide;
+mod entry;
+pub mod examination;
 pub mod explain;
 mod objects;
 pub mod online;
@@ -96,9 +97,9 @@ mod sorting;
 mod spec;
 pub mod transactions;
 
-pub use check::columns::decide_compact;
-pub use check::{Decision, check, check_recorded, decide, decide_recorded, verify_recorded};
-pub use check::{beginning, examination, oracle, own};
+pub use entry::columns::decide_compact;
+pub use entry::{Decision, check, check_recorded, decide, decide_recorded, verify_recorded};
+pub use entry::{beginning, oracle, own};
 pub use explain::{Accusation, CycleEdge, Explanation, Why};
 pub use model::Model;
 pub use online as stream;
@@ -112,6 +113,12 @@ pub use verdict::{
     PartitionWitness, Reason, Standing, Verdict, Witness,
 };
 pub use witness::{WitnessError, verify_witness};
+
+/// The entry points: a history and a model in, a judgement out.
+pub mod check {
+    pub use crate::entry::*;
+    pub use crate::examination;
+}
 
 /// The bundled models. Each is one object; [`Keyed`](models::Keyed) makes a map of objects of it.
 pub mod models {

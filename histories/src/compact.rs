@@ -8,6 +8,7 @@
 //! Any part can be had as ordinary operations again.
 
 pub mod absences;
+mod clients;
 mod first_values;
 pub(crate) mod origins;
 mod row;

@@ -17,8 +17,11 @@ mod outcomes;
 mod raw;
 mod rules;
 mod settled;
+mod times;
 mod transactions;
 mod unpacking;
+mod unused;
+mod updates;
 
 use std::sync::Arc;
 
@@ -29,7 +32,7 @@ use crate::reading::fields::Named;
 pub(crate) use outcomes::Said;
 pub(crate) use raw::{Raw, RecordShape};
 pub(crate) use rules::keys::Pairs;
-pub(crate) use rules::synonyms::{is_read, known, looks_up};
+pub(crate) use rules::synonyms::{is_read, known, looks_up, of_store, removes, writes};
 pub(crate) use settled::Settled;
 pub(crate) use transactions::{is_transaction, unnamed_process};
 pub(crate) use unpacking::{Events, Silent, Unpacker};

@@ -12,7 +12,7 @@ mod sessions;
 use std::borrow::Cow;
 use std::io;
 
-use crate::account::Account;
+use crate::account::{Account, DraftReading};
 use crate::conventions::{Conventions, Raw, Settled};
 use crate::events::recording::{Recording, Warning};
 use crate::reading::definition::Entry;
@@ -22,6 +22,7 @@ use crate::reading::window::Window;
 
 pub use crate::reading::errors::{ReadError, ReadProblem};
 pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};
+pub use jepsen::with_polled_messages;
 pub use robustness::read_etcd_report;
 pub use sessions::join_cobra_logs;
 
@@ -76,6 +77,27 @@ pub fn read_accounted(
             Ok((settled.recording, Some(settled.account)))
         }
     }
+}
+
+/// What the beginning of a table or of foreign JSON shows of its fields, even if it makes no
+/// history. `None` for any other format.
+pub fn draft(
+    start: &[u8],
+    options: &ReadOptions,
+    conventions: &Conventions,
+) -> Option<DraftReading> {
+    let bytes = encoding::plain(start);
+    let format = options
+        .format
+        .or_else(|| detection::detect(&bytes, conventions));
+    let format = format.filter(|it| matches!(it, Format::Records | Format::Table))?;
+    let text = String::from_utf8_lossy(&bytes);
+    let text = &mut Window::whole(text.trim_start_matches('\u{feff}'));
+    records::draft(
+        format,
+        text,
+        &mut Raw::new(format, options, conventions).ok()?,
+    )
 }
 
 /// A file that has been read.

@@ -84,7 +84,7 @@ pub use operations::naming::Naming;
 pub use operations::spelling::spelled_alike;
 pub use pairing::online::{OnlinePairing, Paired};
 pub use pairing::{HistoryError, HistoryProblem};
-pub use reading::definition::{Entry, Reading};
+pub use reading::definition::{Clause, Entry, Reading};
 pub use reading::fields::{Part, Unit};
 pub use reading::outcomes::Meaning;
 pub use recorder::{Ending, InjectionState, Recorder, Reply, Stamp};

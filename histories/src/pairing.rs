@@ -61,6 +61,7 @@ pub(crate) struct Oddities {
     fresh: Option<(u64, u32, u64)>,
     named: Option<(Arc<str>, u32, u64)>,
     differing: Option<(u32, u64)>,
+    unjudged: Option<(u32, u64)>,
 }
 
 impl<'a> Pairing<'a> {
@@ -193,6 +194,11 @@ impl<'a> Pairing<'a> {
         if self.model != Model::Own && !vocabulary::repeats(call, event) {
             self.oddities.value_differs(self.recording.line(index));
         }
+        let tells = self.model.tells(&call.f, call.value.is_some());
+        let parts = [event.value.as_ref(), event.result.as_ref()];
+        if self.model != Model::Own && vocabulary::is_unjudged(tells, parts, event.swapped) {
+            self.oddities.answer_is_unjudged(self.recording.line(index));
+        }
         self.complained(index, vocabulary::answer(self.model, call, event))
     }
 
@@ -270,6 +276,11 @@ impl Oddities {
         self.differing.get_or_insert((line, 0)).1 += 1;
     }
 
+    /// A completion has an answer that the model does not judge.
+    pub(crate) fn answer_is_unjudged(&mut self, line: u32) {
+        self.unjudged.get_or_insert((line, 0)).1 += 1;
+    }
+
     /// What to say about it.
     pub(crate) fn warnings(self) -> Vec<Warning> {
         let fresh = self
@@ -285,7 +296,13 @@ impl Oddities {
         let differing = self
             .differing
             .map(|(line, times)| Warning::ValueDiffers { line, times });
-        fresh.into_iter().chain(named).chain(differing).collect()
+        let unjudged = self
+            .unjudged
+            .map(|(line, times)| Warning::AnswersUnjudged { line, times });
+        [fresh, named, differing, unjudged]
+            .into_iter()
+            .flatten()
+            .collect()
     }
 }
 

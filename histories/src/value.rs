@@ -38,6 +38,14 @@ impl Value {
         Value::Str(Arc::from(text))
     }
 
+    /// The member of a map that has this name.
+    pub(crate) fn member(&self, name: &str) -> Option<&Value> {
+        let Value::Map(members) = self else {
+            return None;
+        };
+        members.iter().find(|it| *it.0 == *name).map(|it| &it.1)
+    }
+
     /// A list value.
     pub fn list(items: impl IntoIterator<Item = Value>) -> Self {
         Value::List(items.into_iter().collect())

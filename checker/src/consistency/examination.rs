@@ -134,32 +134,21 @@ pub enum Delta {
     Never,
 }
 
-/// Promises weaker than linearizability, each for every key by itself: what a process did on one
-/// key is not compared with what it did on another.
-///
-/// The *versions* of a key are its initial value and what its updates made. The session guarantees
-/// (Terry et al., "Session guarantees for weakly consistent replicated data", PDIS 1994) are about
-/// the order of versions. No history shows that order, so a guarantee *holds* if there is one in
-/// which it holds. Orders considered put the initial value first, and what a compare-and-set or an
-/// append made after what it saw.
-///
-/// A process is a session. One that goes on after an unknown outcome counts as a new one.
+/// Five promises that are weaker than linearizability, as [`promises`](crate::promises) defines and
+/// decides them. The four session guarantees (Terry et al., "Session guarantees for weakly
+/// consistent replicated data", PDIS 1994) apply to each key by itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Guarantees {
     /// One order of all operations explains every answer and keeps the order of each process, but
     /// not that of real time (Lamport 1979).
     pub sequential_consistency: Answer,
-    /// What a process reads is not older than what it made before. Older is told by real time: an
-    /// order is considered only if an update that had taken effect before another was called comes
-    /// before it.
+    /// An operation sees the earlier updates of its process.
     pub read_your_writes: Answer,
-    /// What a process reads is not older than what it had read before; older as above.
+    /// An operation sees all that its process has seen before.
     pub monotonic_reads: Answer,
-    /// What a process makes comes after what it had made before. Only readers show that, so an
-    /// order is asked for in which this, read your writes and monotonic reads hold at once, real
-    /// time aside.
+    /// An update is seen only after the earlier updates of its process.
     pub monotonic_writes: Answer,
-    /// What a process makes comes after what it had read before; asked for in the same way.
+    /// An update is seen only after all that its process had seen.
     pub writes_follow_reads: Answer,
 }
 
@@ -181,12 +170,12 @@ impl Guarantees {
 pub enum Answer {
     /// It was put to the test and kept on every key.
     Holds {
-        /// How many pairs of operations of one process could have broken it.
+        /// How many operations could have broken it.
         tested: u64,
     },
     /// It was broken.
     Broken {
-        /// On how many keys.
+        /// On how many keys at least; 1 if it takes several keys together to break it.
         keys: u64,
         /// A short proof.
         example: Box<Example>,
@@ -195,7 +184,7 @@ pub enum Answer {
     Unknown {
         /// Why not.
         why: Doubt,
-        /// How many pairs were tested all the same.
+        /// How many operations were tested all the same.
         tested: u64,
     },
 }
@@ -211,10 +200,12 @@ impl Answer {
     }
 }
 
-/// Why a history does not settle whether a promise was kept.
+/// Why a history does not settle whether a promise was kept. An examination gives only
+/// [`NothingToTest`](Doubt::NothingToTest) and [`TooLong`](Doubt::TooLong); earlier releases gave
+/// the others too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doubt {
-    /// No process did on one key what it takes to break it.
+    /// No process did what it takes to break it, or no answer could show that.
     NothingToTest,
     /// It was not seen broken, but so many answers could not be asked about.
     AnswersNotAsked(u64),
@@ -225,14 +216,14 @@ pub enum Doubt {
     NoOrder,
     /// A counter's sum does not show which adds are in it.
     SumsOnly,
-    /// To find out takes too long.
+    /// A brief attempt did not settle it.
     TooLong,
 }
 
 /// Operations that cannot all keep a promise.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Example {
-    /// Their key.
+    /// Their key, if they have one in common.
     pub key: Option<Value>,
     /// The operations, with their places in the file. If `direct`, one process called the first
     /// and then the second, and the second saw a version older than that of the first.

@@ -4,15 +4,14 @@ use testimony_history::{Outcome, RecordedHistory, Value};
 
 use super::delta::LeastDelta;
 use super::examination::{
-    Answers, Counted, Doubt, Examination, Missing, StaleRead, Staleness, Unit,
+    Answers, Counted, Examination, Guarantees, Missing, StaleRead, Staleness, Unit,
 };
 use super::growing::Growing;
 use super::staleness::{Stale, histogram};
-use super::tally::{SEQUENTIAL, Tally};
 use super::time::{Moment, Span};
-use super::timeless::{Timeless, TimelessDecider, TimelessSearch};
 use crate::sorting::Sorting;
 use crate::spec::decode::{Decode, Decoded, decode};
+use crate::spec::operations::Recorded;
 
 /// Examines every key of a history whose objects start as the given value.
 pub(crate) type Examiner = fn(Option<&Value>, &mut Findings<'_>) -> Result<Counted, String>;
@@ -29,16 +28,10 @@ pub(crate) struct Findings<'a> {
     worst: Option<((u64, u64), [u32; 2])>,
     missing: Missing,
     pub(crate) delta: LeastDelta,
-    pub(crate) sessions: Tally,
-    timeless: TimelessSearch<'a>,
 }
 
 impl<'a> Findings<'a> {
-    pub(crate) fn new(
-        history: &'a RecordedHistory,
-        spans: &'a [Span],
-        decide: TimelessDecider<'a>,
-    ) -> Self {
+    pub(crate) fn new(history: &'a RecordedHistory, spans: &'a [Span]) -> Self {
         Findings {
             history,
             answers: Answers::default(),
@@ -46,21 +39,16 @@ impl<'a> Findings<'a> {
             worst: None,
             missing: Missing::default(),
             delta: LeastDelta::default(),
-            sessions: Tally::default(),
             spans,
-            timeless: TimelessSearch::new(decide),
         }
     }
 
-    /// Looks at one more key of logs or sets, with these operations.
-    pub(crate) fn add_growing(&mut self, key: &Option<Value>, grown: &Growing, numbers: &[u32]) {
+    /// Looks at one more key of logs or sets.
+    pub(crate) fn add_growing(&mut self, key: &Option<Value>, grown: &Growing) {
         let missing = grown.missing();
         self.missing.elements += missing.elements;
         self.missing.of += missing.of;
         self.add_answers(key, &grown.answers(), grown.stale());
-        if grown.judge(key, &mut self.sessions) {
-            self.without_times(key, numbers);
-        }
     }
 
     /// Counts the answers of a key whose Δ is only known to be at least its greatest lag.
@@ -89,18 +77,6 @@ impl<'a> Findings<'a> {
         Ok(())
     }
 
-    /// Finds out by search whether a key is sequentially consistent.
-    pub(crate) fn without_times(&mut self, key: &Option<Value>, numbers: &[u32]) {
-        match self.timeless.judge(self.history, numbers) {
-            Timeless::Explained => {}
-            Timeless::Broken(operations) => {
-                self.sessions.found(SEQUENTIAL, key, operations, false);
-            }
-            Timeless::BrokenToo => self.sessions.found_too(SEQUENTIAL),
-            Timeless::Open => self.sessions.doubt(SEQUENTIAL, Doubt::TooLong),
-        }
-    }
-
     pub(crate) fn count(&mut self, here: &Answers) {
         self.answers.all += here.all;
         self.answers.asked += here.asked;
@@ -126,7 +102,13 @@ impl<'a> Findings<'a> {
         });
     }
 
-    pub(crate) fn conclude(mut self, unit: Unit, counted: Counted) -> Examination {
+    /// `judge` is given the operations that show the worst stale answer.
+    pub(crate) fn conclude(
+        mut self,
+        unit: Unit,
+        counted: Counted,
+        judge: &dyn Fn(&[Recorded]) -> Guarantees,
+    ) -> Examination {
         if counted != Counted::Versions {
             self.delta.at_least(0, false);
         }
@@ -146,10 +128,10 @@ impl<'a> Findings<'a> {
             unit,
             counted,
             answers: self.answers,
+            guarantees: judge(&staleness.worst),
             staleness,
             missing: self.missing,
             delta: self.delta.conclude(),
-            guarantees: self.sessions.conclude(self.history),
         }
     }
 }

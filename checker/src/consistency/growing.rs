@@ -3,15 +3,12 @@
 //!
 //! An *entry* is an element that stays once it is there, and whose update is known: in a log what
 //! one append appends, in a set what is never removed. All else is hidden: answers about it are
-//! counted, and nothing is claimed to hold that they could have broken.
+//! only counted.
 
 mod behind;
-mod places;
-mod promises;
 
 use super::examination::{Answers, Missing};
 use super::staleness::Stale;
-use super::tally::acts_of_sessions;
 use super::time::{Moment, NEVER, Span};
 use crate::spec::partition::narrow;
 
@@ -25,8 +22,8 @@ pub(crate) struct Entry {
     pub(crate) effect: Moment,
     /// The act whose end that was.
     pub(crate) effect_by: u32,
-    /// The update that put it there, if only one can have.
-    pub(crate) maker: Option<u32>,
+    /// The first update that may have put it there.
+    maker: u32,
 }
 
 /// What an answer shows.
@@ -36,11 +33,8 @@ pub(crate) struct Shown {
     pub(crate) all: Option<Box<[u32]>>,
     /// Whether this one is there.
     pub(crate) one: Option<(u32, bool)>,
-    /// The fewest and the most elements that can be there; of a log only.
-    pub(crate) least: u64,
+    /// The most elements that can be there; of a log only.
     pub(crate) most: u64,
-    /// Whether it says something of hidden elements as well.
-    pub(crate) hides: bool,
 }
 
 /// What an act saw.
@@ -50,9 +44,8 @@ pub(crate) enum Observation {
     Nothing,
     /// Something of hidden elements only.
     Hidden,
-    /// An element whose update had not been called by then, or what no such object answers; and
-    /// whether it would be wrong at any time.
-    Wrong { ever: bool },
+    /// An element whose update had not been called by then, or what no such object answers.
+    Wrong,
     /// This.
     Shown(Shown),
 }
@@ -62,7 +55,6 @@ pub(crate) enum Observation {
 pub(crate) struct Act {
     /// Its number in the history.
     pub(crate) source: u32,
-    pub(crate) process: u64,
     pub(crate) start: Moment,
     /// `None` for an unknown outcome.
     pub(crate) end: Option<Moment>,
@@ -70,8 +62,6 @@ pub(crate) struct Act {
     pub(crate) puts: bool,
     pub(crate) entry: Option<u32>,
     pub(crate) sight: Observation,
-    /// The entry that it says to be at an offset of the log.
-    pub(crate) place: Option<(u32, u64)>,
 }
 
 /// One key.
@@ -88,23 +78,21 @@ pub(crate) struct Growing {
 }
 
 impl Act {
-    pub(crate) fn new(source: u32, process: u64, (start, end): Span) -> Self {
+    pub(crate) fn new(source: u32, (start, end): Span) -> Self {
         Act {
             source,
-            process,
             start,
             end,
             puts: false,
             entry: None,
             sight: Observation::Nothing,
-            place: None,
         }
     }
 
     pub(crate) fn shown(&self) -> Option<&Shown> {
         match &self.sight {
             Observation::Shown(shown) => Some(shown),
-            Observation::Nothing | Observation::Hidden | Observation::Wrong { .. } => None,
+            Observation::Nothing | Observation::Hidden | Observation::Wrong => None,
         }
     }
 }
@@ -138,7 +126,7 @@ impl Growing {
                 Observation::Nothing => continue,
                 Observation::Hidden if self.toggled.is_some() => &mut answers.asked,
                 Observation::Hidden => &mut answers.ambiguous,
-                Observation::Wrong { .. } => &mut answers.unexplained,
+                Observation::Wrong => &mut answers.unexplained,
                 Observation::Shown(_) => &mut answers.asked,
             };
             *count += 1;
@@ -167,7 +155,7 @@ impl Growing {
             start: NEVER,
             effect: NEVER,
             effect_by: act,
-            maker: Some(act),
+            maker: act,
         });
         self.put(entry, act);
         entry
@@ -177,9 +165,7 @@ impl Growing {
     pub(crate) fn forget(&mut self, entry: u32) {
         let known = &mut self.entries[entry as usize];
         (known.start, known.effect) = (NEVER, NEVER);
-        if let Some(maker) = known.maker.take() {
-            self.acts[maker as usize].entry = None;
-        }
+        self.acts[known.maker as usize].entry = None;
     }
 
     /// Observations of what had not been called yet are wrong; the others show since when entries
@@ -192,7 +178,7 @@ impl Growing {
             };
             let early = |entry: u32| self.entries[entry as usize].start > end;
             if shown.there().any(early) {
-                self.acts[number].sight = Observation::Wrong { ever: false };
+                self.acts[number].sight = Observation::Wrong;
                 continue;
             }
             for entry in shown.there() {
@@ -219,15 +205,5 @@ impl Growing {
             elements: missing.elements + u64::from(!there),
             of: missing.of + 1,
         })
-    }
-
-    fn sessions(&self) -> Vec<Vec<u32>> {
-        let acts = self.acts.iter();
-        acts_of_sessions(acts.map(|act| (act.process, act.end.is_some())))
-    }
-
-    /// Whether an entry was surely there at some time.
-    fn happened(&self, entry: u32) -> bool {
-        self.entries[entry as usize].effect < NEVER
     }
 }

@@ -53,7 +53,7 @@ pub(crate) trait Object: Follow {
         Guesses::default()
     }
 
-    /// Measures staleness and session guarantees, if the object has reads.
+    /// Measures staleness, if the object has reads.
     const EXAMINER: Option<Examiner> = None;
 
     /// Tells which updates an answer needs to have seen, for promises about sessions.

@@ -147,7 +147,7 @@ mod tests {
     use testimony_history::History;
 
     use super::*;
-    use crate::check::oracle::judge_recorded;
+    use crate::entry::oracle::judge_recorded;
     use crate::objects::tests::{arbitrary, lines};
     use crate::{Budget, Verdict, check_recorded};
 

@@ -5,8 +5,8 @@ use std::cell::Cell;
 use rustc_hash::FxHashMap;
 use testimony_history::{Function, History, Model, Outcome, RecordedHistory, Value};
 
-use crate::check::{Decision, decide_recorded};
 use crate::consistency::time::Moment;
+use crate::entry::{Decision, decide_recorded};
 use crate::objects::for_object;
 use crate::spec::budget::Budget;
 use crate::spec::decode::{Decode, is_pure, key_of};

@@ -5,23 +5,30 @@ use testimony_history::{Answer, Contents, Function, Promise, RecordedHistory};
 use super::attempt::{Attempt, predecessors};
 use crate::spec::operations::answer;
 
-/// What all of these histories lack to test a promise about sessions.
-pub(super) fn gap(
-    attempt: &Attempt<'_>,
-    promise: Promise,
-    parts: &[&RecordedHistory],
-) -> Option<String> {
-    // Whether the earlier and the later operation must be an update, or else have an answer.
-    let (first, then, what) = match promise {
+/// Whether the earlier and the later operation of a session must be an update, or else have an
+/// answer, to test a promise; and that in words.
+fn roles(promise: Promise) -> Option<(Option<bool>, Option<bool>, &'static str)> {
+    Some(match promise {
         Promise::Sequential | Promise::Causal => (None, None, "makes two calls"),
         Promise::ReadYourWrites => (Some(true), Some(false), "reads a key after updating it"),
         Promise::MonotonicReads => (Some(false), Some(false), "reads a key twice"),
         Promise::MonotonicWrites => (Some(true), Some(true), "updates a key twice"),
         Promise::WritesFollowReads => (Some(false), Some(true), "updates a key after reading it"),
         _ => return None,
+    })
+}
+
+/// How many operations of these histories could have broken a promise about sessions.
+pub(super) fn occasions(
+    attempt: &Attempt<'_>,
+    promise: Promise,
+    parts: &[&RecordedHistory],
+) -> u64 {
+    let Some((first, then, _)) = roles(promise) else {
+        return 0;
     };
-    let has_pair = |part: &&RecordedHistory| {
-        let all = part.operations();
+    let mut occasions = 0;
+    for all in parts.iter().map(|part| part.operations()) {
         let is_update = attempt.updates(all);
         let fits = |op: usize, role| match role {
             Some(true) => is_update[op],
@@ -29,16 +36,26 @@ pub(super) fn gap(
             None => true,
         };
         let mut has_begun = Vec::new();
-        predecessors(all)
-            .into_iter()
-            .enumerate()
-            .any(|(op, before)| {
-                let follows = before.is_some_and(|it| has_begun[it as usize]);
-                has_begun.push(follows || fits(op, first));
-                follows && fits(op, then)
-            })
-    };
-    if !parts.iter().any(has_pair) {
+        for (op, before) in predecessors(all).into_iter().enumerate() {
+            let follows = before.is_some_and(|it| has_begun[it as usize]);
+            has_begun.push(follows || fits(op, first));
+            occasions += u64::from(follows && fits(op, then));
+        }
+    }
+    occasions
+}
+
+/// What all of these histories lack to test a promise about sessions.
+pub(super) fn gap(
+    attempt: &Attempt<'_>,
+    promise: Promise,
+    parts: &[&RecordedHistory],
+) -> Option<String> {
+    let (_, then, what) = roles(promise)?;
+    if parts
+        .iter()
+        .all(|it| occasions(attempt, promise, &[it]) == 0)
+    {
         return Some(format!("no process {what}, so nothing tests \"{promise}\""));
     }
     let mut all = parts.iter().flat_map(|part| part.operations());

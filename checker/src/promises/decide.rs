@@ -45,7 +45,7 @@ impl Decider<'_> {
                 pairs.extend(joint::in_sessions(all));
                 self.in_one_order(attempt, all, &witness, &pairs)
             }
-            promise if promise.is_of_delivery() => delivery::decide(attempt, promise, all),
+            promise if promise.is_of_delivery() => delivery::decide(attempt, promise, history),
             Promise::Stale(lag) => self.stale(attempt, history, lag),
             Promise::Lease(lease) => {
                 match (

@@ -3,15 +3,15 @@
 use std::fmt;
 
 use rustc_hash::FxHashMap;
-use testimony_history::{Function, Model, Outcome, Promise, RecordedHistory, Value};
+use testimony_history::compact::{Action, Fate, ValueId};
+use testimony_history::{CompactHistory, Model, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, Failure, Suspects, by_key};
 use crate::explain::scene::times;
 use crate::explain::words::values::short;
 use crate::sorting::sorted_once;
-use crate::spec::operations::{Recorded, answer, precedes, returned_value};
 use crate::spec::partition::narrow;
-use crate::spec::values::{argument, canonical, starting_elements};
+use crate::spec::values::starting_elements;
 use crate::spec::verdict::Reason;
 
 /// The elements that queues acknowledged and never delivered. It displays as a clause for a report.
@@ -37,15 +37,22 @@ pub fn undelivered(
     promise: Promise,
 ) -> Option<Undelivered> {
     Promise::AtLeastOnce.fitting(model).ok()?;
-    let (all, mut sum) = (history.operations(), Undelivered::default());
-    for key in by_key(all) {
-        let key = key.into_iter().map(|op| op as usize);
-        let queue = QueueOperations::of(initial, promise, all, key).ok()?;
-        let is_acknowledged = |op: usize| answer(&all[op]).is_some();
-        let missing = queue.missing(&is_acknowledged) as u64;
-        let unknown = queue.unknown.len() as u64;
-        let owed = queue.fates.values().map(|it| it.owed(&is_acknowledged));
-        sum.acknowledged += owed.sum::<usize>() as u64;
+    let keys = by_key(history.operations());
+    count(&CompactHistory::of(model, history), initial, promise, &keys)
+}
+
+/// The same for a history in columns, given the operations of each key.
+pub(super) fn count(
+    history: &CompactHistory,
+    initial: Option<&Value>,
+    promise: Promise,
+    keys: &[Vec<u32>],
+) -> Option<Undelivered> {
+    let mut sum = Undelivered::default();
+    for key in keys {
+        let queue = QueueOperations::of(history, initial, promise, key).ok()?;
+        let (missing, unknown) = (queue.missing() as u64, queue.unknown.len() as u64);
+        sum.acknowledged += queue.fates.iter().map(|it| u64::from(it.owed)).sum::<u64>();
         sum.missing += missing;
         sum.unknown_dequeues += if missing > 0 { unknown } else { 0 };
         sum.excused += missing.min(unknown);
@@ -84,157 +91,219 @@ impl fmt::Display for Undelivered {
 }
 
 /// What happened to one value.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct ValueFate {
-    initially: usize,
-    enqueues: Vec<usize>,
-    dequeues: Vec<usize>,
+    value: Value,
+    initially: u32,
+    /// The initial copies, and those whose enqueue completed.
+    owed: u32,
+    delivered: u32,
+    first_enqueue: Option<u32>,
 }
 
 impl ValueFate {
-    /// How many copies the queue had, of those whose enqueue counts.
-    fn owed(&self, counts: &dyn Fn(usize) -> bool) -> usize {
-        self.initially + self.enqueues.iter().filter(|&&op| counts(op)).count()
-    }
-
-    /// How many of those were never delivered.
-    fn missing(&self, counts: &dyn Fn(usize) -> bool) -> usize {
-        self.owed(counts).saturating_sub(self.dequeues.len())
+    fn missing(&self) -> usize {
+        self.owed.saturating_sub(self.delivered) as usize
     }
 }
 
 /// The operations on one queue, sorted by what they did.
-#[derive(Default)]
-struct QueueOperations {
-    fates: FxHashMap<Value, ValueFate>,
+struct QueueOperations<'a> {
+    history: &'a CompactHistory,
+    fates: Vec<ValueFate>,
+    /// The enqueues that did not fail and the dequeues of an element, each with the place of its
+    /// value among the fates.
+    moves: Vec<(u32, u32)>,
     /// The dequeues of unknown outcome, if they may have taken an element.
-    unknown: Vec<usize>,
+    unknown: Vec<u32>,
     /// The dequeues that found nothing, and after which no dequeue found anything.
-    empty: Vec<usize>,
+    empty: Vec<u32>,
 }
 
-impl QueueOperations {
+impl<'a> QueueOperations<'a> {
     fn of(
+        history: &'a CompactHistory,
         initial: Option<&Value>,
         promise: Promise,
-        all: &[Recorded],
-        numbers: impl Iterator<Item = usize>,
+        numbers: &[u32],
     ) -> Result<Self, String> {
-        let mut queue = QueueOperations::default();
-        for value in starting_elements(initial)? {
-            queue.fates.entry(value).or_default().initially += 1;
+        let (mut fates, mut moves) = (Vec::<ValueFate>::new(), Vec::new());
+        let (mut unknown, mut empty) = (Vec::new(), Vec::new());
+        let mut places: FxHashMap<ValueId, usize> = FxHashMap::default();
+        let mut elements = starting_elements(initial)?;
+        elements.sort_unstable();
+        for copies in elements.chunk_by(|a, b| a == b) {
+            places.extend(
+                history
+                    .values()
+                    .find(&copies[0])
+                    .map(|id| (id, fates.len())),
+            );
+            fates.push(ValueFate {
+                value: copies[0].clone(),
+                initially: narrow(copies.len()),
+                owed: narrow(copies.len()),
+                ..ValueFate::default()
+            });
         }
-        for number in numbers.filter(|&it| all[it].outcome != Outcome::Failed) {
-            let op = &all[number];
-            match returned_value(op) {
-                _ if op.input.f == Function::Enqueue => {
-                    let fate = queue.fates.entry(argument(&op.input)?).or_default();
-                    fate.enqueues.push(number);
-                }
-                None if promise == Promise::AtLeastOnceAcked => {}
-                None => queue.unknown.push(number),
-                Some(Value::Null) => queue.empty.push(number),
-                Some(value) => {
-                    // A queue that hides elements until it redelivers them only seemed empty.
-                    queue.empty.retain(|&it| !precedes(all, it, number));
-                    let fate = queue.fates.entry(canonical(value)).or_default();
-                    fate.dequeues.push(number);
+        for &op in numbers {
+            let it = &history.rows()[op as usize];
+            let is_enqueue = it.action == Action::Enqueue;
+            match (it.fate, if is_enqueue { it.argument } else { it.answer }) {
+                (Fate::Failed, _) => {}
+                (_, ValueId::ABSENT) if is_enqueue => return Err("it has no `value`".to_owned()),
+                (_, ValueId::ABSENT) if promise == Promise::AtLeastOnceAcked => {}
+                (_, ValueId::ABSENT) => unknown.push(op),
+                (_, ValueId::NULL) if !is_enqueue => empty.push(op),
+                (fate, id) => {
+                    let place = *places.entry(id).or_insert(fates.len());
+                    fates.extend((place == fates.len()).then(|| ValueFate {
+                        value: history.values().get(id),
+                        ..ValueFate::default()
+                    }));
+                    moves.push((op, narrow(place)));
+                    if is_enqueue {
+                        fates[place].owed += u32::from(fate.happened());
+                        fates[place].first_enqueue.get_or_insert(op);
+                    } else {
+                        fates[place].delivered += 1;
+                        // A queue that hides elements until it redelivers them only seemed empty.
+                        empty.retain(|&it| !history.precedes(it, op));
+                    }
                 }
             }
         }
-        Ok(queue)
+        Ok(QueueOperations {
+            history,
+            fates,
+            moves,
+            unknown,
+            empty,
+        })
     }
 
-    fn missing(&self, counts: &dyn Fn(usize) -> bool) -> usize {
-        self.fates.values().map(|it| it.missing(counts)).sum()
+    fn missing(&self) -> usize {
+        self.fates.iter().map(ValueFate::missing).sum()
     }
-}
 
-/// The suspects of a broken promise are a sound counterexample as they stand.
-pub(super) fn decide(
-    attempt: &Attempt<'_>,
-    promise: Promise,
-    all: &[Recorded],
-) -> Result<(), Failure> {
-    let queue = QueueOperations::of(attempt.initial, promise, all, 0..all.len())?;
-    let fates: Vec<_> = sorted_once(queue.fates.keys().cloned())
-        .into_iter()
-        .map(|it| (&queue.fates[&it], it))
-        .collect();
-    for (fate, value) in fates.iter().filter(|it| it.0.initially == 0) {
-        let is_early = |&&op: &&usize| {
-            fate.enqueues
-                .iter()
-                .all(|&it| op < it && precedes(all, op, it))
-        };
-        if let Some(&op) = fate.dequeues.iter().find(is_early) {
-            let (process, value) = (all[op].process, short(value));
-            let how =
-                format!("p{process} dequeued {value}, but no enqueue can have added it by then");
-            return Err(broken(vec![op], how));
+    fn is_enqueue(&self, op: u32) -> bool {
+        self.history.rows()[op as usize].action == Action::Enqueue
+    }
+
+    fn decide(&self) -> Result<(), Failure> {
+        let history = self.history;
+        for (at, &(op, place)) in self.moves.iter().enumerate() {
+            let (fate, returned) = (
+                &self.fates[place as usize],
+                history.rows()[op as usize].returned,
+            );
+            let is_invoked = |it: &&(u32, u32)| history.rows()[it.0 as usize].called <= returned;
+            let adds_it = |it: &(u32, u32)| {
+                it.1 == place && self.is_enqueue(it.0) && !history.precedes(op, it.0)
+            };
+            if fate.initially == 0
+                && fate.first_enqueue.is_none_or(|first| first > op)
+                && !self.moves[at..].iter().take_while(is_invoked).any(adds_it)
+            {
+                let (process, value) = (history.client(op), short(&fate.value));
+                let how = format!(
+                    "p{process} dequeued {value}, but no enqueue can have added it by then"
+                );
+                return Err(broken(vec![op], how));
+            }
         }
+        let left = self.missing();
+        if left <= self.unknown.len() {
+            return Ok(());
+        }
+        // With equal times, the last call need not be the one that most enqueues precede.
+        for &end in self.empty.iter().rev().take(ENDS_MAX) {
+            self.loss(end)?;
+        }
+        Err(Failure::Undecided(Reason::Untested(format!(
+            "no dequeue returned {left} of the elements, which may be lost or still queued. End \
+             the test with dequeues until one finds the queue empty; a `drain` does not say that \
+             it was"
+        ))))
     }
-    let left = queue.missing(&|op| answer(&all[op]).is_some());
-    if left <= queue.unknown.len() {
-        return Ok(());
+
+    /// Fails if more elements are missing at a final empty dequeue than unknown dequeues can take.
+    fn loss(&self, end: u32) -> Result<(), Failure> {
+        let (history, few) = (self.history, self.unknown.len());
+        let mut owed = Vec::from_iter(self.fates.iter().map(|it| it.initially));
+        for &(op, place) in &self.moves {
+            owed[place as usize] += u32::from(self.is_enqueue(op) && history.precedes(op, end));
+        }
+        let lost = |place: usize| owed[place].saturating_sub(self.fates[place].delivered) as usize;
+        let places = (0..owed.len()).filter(|&place| lost(place) > 0);
+        let is_proven = places.clone().map(lost).sum::<usize>() > few;
+        let Some(first) = places
+            .min_by_key(|&it| &self.fates[it].value)
+            .filter(|_| is_proven)
+        else {
+            return Ok(());
+        };
+        // Against unknown dequeues the headline counts all missing elements, so all are shown.
+        let is_shown = |place: usize| {
+            let fate = &self.fates[place];
+            place == first || fate.initially > 0 || (few > 0 && fate.missing() > 0)
+        };
+        let moves = self.moves.iter().filter(|it| is_shown(it.1 as usize));
+        let shown = Vec::from_iter(moves.map(|it| it.0).chain([end]));
+        let value = short(&self.fates[first].value);
+        let what = match (few, self.fates[first].delivered) {
+            (0, 0) => format!("{value} was enqueued and never delivered"),
+            (0, delivered) => format!(
+                "{value} was enqueued {} and delivered only {}",
+                times(owed[first] as usize),
+                times(delivered as usize)
+            ),
+            _ => format!(
+                "{} elements such as {value} were never delivered, and dequeues of unknown \
+                 outcome can have taken only {few}",
+                self.missing()
+            ),
+        };
+        let process = history.client(end);
+        let headline = format!("{what}, yet p{process} found the queue empty in the end");
+        Err(broken([&shown[..], &self.unknown].concat(), headline))
     }
-    // With equal times, the last call need not be the one that most enqueues precede.
-    for &end in queue.empty.iter().rev().take(ENDS_MAX) {
-        loss(all, &fates, &queue.unknown, end)?;
-    }
-    Err(Failure::Undecided(Reason::Untested(format!(
-        "no dequeue returned {left} of the elements, which may be lost or still queued. End the \
-         test with dequeues until one finds the queue empty; a `drain` does not say that it was"
-    ))))
 }
 
 /// So many of the last empty dequeues are tried as the proof of a loss.
 const ENDS_MAX: usize = 16;
 
-/// Fails if more elements are missing at a final empty dequeue than unknown dequeues can take.
-fn loss(
-    all: &[Recorded],
-    fates: &[(&ValueFate, Value)],
-    unknown: &[usize],
-    end: usize,
+/// The suspects of a broken promise are a sound counterexample as they stand.
+pub(super) fn decide(
+    attempt: &Attempt<'_>,
+    promise: Promise,
+    history: &RecordedHistory,
 ) -> Result<(), Failure> {
-    let (mut shown, mut first) = ([unknown, &[end]].concat(), None);
-    let (mut count, is_owed) = (0, |op| precedes(all, op, end));
-    for (fate, value) in fates {
-        let missing = fate.missing(&is_owed);
-        let is_needed = missing > 0 && count <= unknown.len();
-        if is_needed || fate.initially > 0 {
-            shown.extend(fate.enqueues.iter().chain(&fate.dequeues));
-        }
-        if is_needed {
-            first.get_or_insert((fate, short(value)));
-            count += missing;
-        }
-    }
-    let Some((fate, value)) = first.filter(|_| count > unknown.len()) else {
-        return Ok(());
-    };
-    let what = match (unknown.len(), fate.dequeues.len()) {
-        (0, 0) => format!("{value} was enqueued and never delivered"),
-        (0, delivered) => format!(
-            "{value} was enqueued {} and delivered only {}",
-            times(fate.owed(&is_owed)),
-            times(delivered)
-        ),
-        (few, _) => format!(
-            "{count} elements such as {value} were never delivered, and dequeues of unknown \
-             outcome can have taken only {few}"
-        ),
-    };
-    let process = all[end].process;
-    let headline = format!("{what}, yet p{process} found the queue empty in the end");
-    Err(broken(shown, headline))
+    let history = CompactHistory::of(attempt.model, history);
+    let all = Vec::from_iter(0..narrow(history.len()));
+    decide_keys(&history, attempt.initial, promise, &[all])
 }
 
-fn broken(shown: Vec<usize>, headline: String) -> Failure {
-    let operations = sorted_once(shown.into_iter().map(narrow));
+/// The same for a history in columns, given the operations of each key.
+pub(super) fn decide_keys(
+    history: &CompactHistory,
+    initial: Option<&Value>,
+    promise: Promise,
+    keys: &[Vec<u32>],
+) -> Result<(), Failure> {
+    let mut decided = Ok(());
+    for key in keys {
+        match QueueOperations::of(history, initial, promise, key)?.decide() {
+            Err(broken @ Failure::Broken(_)) => return Err(broken),
+            other => decided = other.and(decided),
+        }
+    }
+    decided
+}
+
+fn broken(shown: Vec<u32>, headline: String) -> Failure {
     Failure::Broken(Suspects {
-        operations,
+        operations: sorted_once(shown),
         missed: None,
         headline: Some(headline),
     })

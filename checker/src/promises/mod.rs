@@ -10,6 +10,7 @@ mod coverage;
 mod cycle;
 mod decide;
 mod delivery;
+pub(crate) mod guarantees;
 mod joint;
 pub mod losses;
 mod needs;
@@ -27,7 +28,7 @@ use testimony_history::{
     CompactHistory, Contents, Model, Position, Promise, RecordedHistory, Recording, Value,
 };
 
-use crate::check::check_recorded;
+use crate::entry::check_recorded;
 use crate::sorting::{Sorting, sorted_once};
 use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
@@ -63,7 +64,9 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
     Ok(match header.promise()?.or(Promise::only_for(model)) {
         Some(promise) if one_pass::covers(promise) => {
             let history = CompactHistory::of(model, &history);
-            one_pass::judge(&history, promise, Circumstances::of(header)).0
+            let mut circumstances = Circumstances::of(header);
+            circumstances.budget = Some(budget);
+            one_pass::judge(&history, promise, circumstances).0
         }
         Some(promise) => inquiry().judge(promise),
         None if joint::links_keys(history.operations()) => inquiry().judge(Promise::Linearizable),
@@ -84,6 +87,8 @@ pub struct Inquiry<'a> {
     known: RefCell<Vec<(Promise, Standing)>>,
     /// Why the model cannot read the history.
     problem: Option<String>,
+    /// Whether the budget was stopped before all keys had been looked at.
+    is_stopped: bool,
 }
 
 /// Why a promise was not shown to hold, and in which part of the history.
@@ -136,8 +141,13 @@ impl<'a> Inquiry<'a> {
             moments: Moments::default(),
             known: RefCell::default(),
             problem,
+            is_stopped: false,
         };
         for key in by_key(inquiry.whole.operations()) {
+            if budget.stopped() {
+                inquiry.is_stopped = true;
+                break;
+            }
             let all = inquiry.whole.operations();
             inquiry.add_key(key.iter().map(|&op| all[op as usize].clone()).collect());
         }
@@ -218,7 +228,7 @@ impl<'a> Inquiry<'a> {
     }
 
     fn is_linearizable(&self) -> bool {
-        self.keys.iter().all(|key| key.1)
+        !self.is_stopped && self.keys.iter().all(|key| key.1)
     }
 
     /// The verdict [`Verdict::Linearizable`] says that the promise is kept. Its witness is empty
@@ -368,6 +378,9 @@ impl<'a> Inquiry<'a> {
             .or_else(|| self.problem.clone())
         {
             return Err((problem.into(), &self.whole));
+        }
+        if self.is_stopped {
+            return Err((Reason::Stopped.into(), &self.whole));
         }
         if self.is_implied(promise) {
             return Ok(());

@@ -12,6 +12,8 @@ use crate::spec::operations::Recorded;
 #[derive(Clone, Default)]
 pub(super) struct OperationFacts {
     pub(super) needs: Vec<Rc<Need>>,
+    /// The number of its key.
+    pub(super) key: u32,
     /// The operations on its key.
     pub(super) neighbours: Rc<[u32]>,
     /// The updates among them.
@@ -51,7 +53,7 @@ pub(super) fn facts(
         .ok_or_else(|| format!("the model {} has no views", attempt.model))?;
     let is_update = attempt.updates(all);
     let mut facts = vec![OperationFacts::default(); all.len()];
-    for key in by_key(all) {
+    for (number, key) in (0..).zip(by_key(all)) {
         let updates = key.iter().copied().filter(|&op| is_update[op as usize]);
         let updates: Rc<[u32]> = updates.collect();
         let reader = make_reader(attempt.initial, all, &updates)?;
@@ -63,6 +65,7 @@ pub(super) fn facts(
         for &op in key.iter().filter(|&&op| is_wanted(op)) {
             let known = &mut facts[op as usize];
             (known.neighbours, known.updates) = (key.clone(), updates.clone());
+            known.key = number;
             known.needs = reader.needs(&all[op as usize])?;
             known.height = match known.needs.first().filter(|_| grows).map(|it| &**it) {
                 Some(Need::Sum(Sum {

@@ -139,34 +139,35 @@ impl Cutter<'_> {
 
     /// The core, with all that it brings along.
     fn around(&self, core: &[u32]) -> RecordedHistory {
-        let op = |number: u32| &self.all[number as usize];
-        let (mut is_whole, mut is_source) =
-            (vec![false; self.all.len()], vec![false; self.all.len()]);
-        for &number in core {
-            is_whole[number as usize] = true;
-            let end = op(number)
-                .returned
-                .filter(|_| heeds_real_time(self.decider.promise));
-            for source in self
-                .facts
-                .get(number as usize)
-                .map(OperationFacts::sources)
-                .unwrap_or_default()
-            {
-                is_source[source as usize] |= end.is_none_or(|end| op(source).called <= end);
-            }
+        let promise = self.decider.promise;
+        if let Promise::Lease(_) = promise {
+            let kept = self.all.iter().zip(self.whole_holds(core));
+            return excerpt(kept.filter(|it| it.1).map(|it| it.0.clone()).collect());
         }
-        if let Promise::Lease(_) = self.decider.promise {
-            is_whole = self.whole_holds(core);
-        }
-        let kept = self
-            .all
-            .iter()
-            .enumerate()
-            .filter_map(|(number, op)| match is_whole[number] {
-                true => Some(op.clone()),
-                false => is_source[number].then(|| blind(op)),
-            });
-        excerpt(kept.collect())
+        with_sources(self.all, &self.facts, core, heeds_real_time(promise))
     }
+}
+
+/// Some operations, and the updates that their answers may rest on. With `is_timed`, no answer
+/// rests on an update that was invoked after it.
+pub(super) fn with_sources(
+    all: &[Recorded],
+    facts: &[OperationFacts],
+    core: &[u32],
+    is_timed: bool,
+) -> RecordedHistory {
+    let (mut is_whole, mut is_source) = (vec![false; all.len()], vec![false; all.len()]);
+    for number in core.iter().map(|&it| it as usize) {
+        is_whole[number] = true;
+        let end = all[number].returned.filter(|_| is_timed);
+        let sources = facts.get(number).map(OperationFacts::sources);
+        for source in sources.into_iter().flatten().map(|it| it as usize) {
+            is_source[source] |= end.is_none_or(|end| all[source].called <= end);
+        }
+    }
+    let kept = |(number, op): (usize, &Recorded)| match is_whole[number] {
+        true => Some(op.clone()),
+        false => is_source[number].then(|| blind(op)),
+    };
+    excerpt(all.iter().enumerate().filter_map(kept).collect())
 }

@@ -23,7 +23,7 @@ use crate::spec::partition::narrow;
 use crate::spec::verdict::Reason;
 use choices::{Clause, ClauseStep, ViewChoices};
 use graph::{ViewEdge, ViewGraph};
-use rules::PromiseRules;
+use rules::{PromiseRules, spans_keys};
 use sight::{Repair, Sight};
 
 /// Whether the effects of some updates, in order, give an operation's answer. Unless they are its
@@ -39,10 +39,17 @@ pub(super) fn decide(
     order: &[u32],
     pairs: Option<&[Pair]>,
 ) -> Result<(), Failure> {
+    let mut facts = facts(attempt, all, &|_| true)?;
+    // Under a session guarantee, an update that tells nothing has no view in which it could fail.
+    for (op, facts) in all.iter().zip(&mut facts) {
+        if !spans_keys(promise) && answer(op) == Some(&Answer::default()) {
+            facts.needs.clear();
+        }
+    }
     let rules = PromiseRules {
         promise,
         all,
-        facts: facts(attempt, all, &|_| true)?,
+        facts,
     };
     let order = rules.with_sources_first(order);
     let is_judged = |&op: &u32| {

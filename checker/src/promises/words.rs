@@ -254,8 +254,10 @@ fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<Strin
         ));
     }
     let of_holder = told.iter().map(|&op| words.relaxed(op));
-    let mut renewals = of_holder.filter(|op| op.process == earlier.process && has_renewed(op));
-    let mut expiry = renewals.next_back().unwrap_or(earlier).call;
+    let renewals = of_holder.filter(|op| op.process == earlier.process && has_renewed(op));
+    let (late, timely): (Vec<&Recorded>, Vec<&Recorded>) =
+        renewals.partition(|op| later.returned < Some(op.called));
+    let mut expiry = timely.last().unwrap_or(&earlier).call;
     expiry.time = Some(
         expiry
             .time?
@@ -267,16 +269,22 @@ fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<Strin
         .copied()
         .find(|&op| words.relaxed(op).process == earlier.process);
     let is_held = release.is_none_or(|op| words.relaxed(op).called > later.returned.unwrap_or(0));
-    (is_held && later.end?.time < expiry.time).then(|| {
-        format!(
-            "{} had {} by {}, but the lease of {} lasted until {}, and {3} had not released it",
-            words.process(then),
-            words.it(then),
-            words.moment(&later.end.unwrap_or(later.call)),
-            words.process(first),
+    let (taker, lock, holder) = (words.process(then), words.it(then), words.process(first));
+    let had_it = words.moment(&later.end?);
+    if is_held && later.end?.time < expiry.time {
+        return Some(format!(
+            "{taker} had {lock} by {had_it}, but the lease of {holder} lasted until {}, and \
+             {holder} had not released it",
             words.moment(&expiry)
-        )
-    })
+        ));
+    }
+    let renewal = late
+        .first()
+        .filter(|_| earlier.returned < Some(later.called))?;
+    Some(format!(
+        "{holder} renewed its lease of {lock} at {}, but {taker} had taken it over by {had_it}",
+        words.moment(&renewal.call)
+    ))
 }
 
 fn headline(

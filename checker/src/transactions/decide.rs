@@ -17,6 +17,7 @@ use std::cell::OnceCell;
 
 use testimony_history::{Level, Precedence, Rule, Transactions};
 
+use super::verify::{is_proof, verify};
 use crate::spec::verdict::{Algorithm, Reason};
 use meter::{Meter, Setback};
 use versions::Versions;
@@ -26,6 +27,13 @@ pub(super) struct LevelDecider<'a> {
     pub(super) history: &'a Transactions,
     /// With the rows that predicates missed, and without.
     versions: [OnceCell<Versions<'a>>; 2],
+    /// Whether rows that predicates left out have no steps, so that no order can be searched for.
+    defers_rows: bool,
+}
+
+/// About the memory that a search for the causes of all absences takes.
+pub(super) fn bytes_to_search(history: &Transactions) -> usize {
+    graph::BYTES_OF_A_STEP * (history.absences().len() + history.deferred_rows())
 }
 
 impl<'a> LevelDecider<'a> {
@@ -33,6 +41,7 @@ impl<'a> LevelDecider<'a> {
         LevelDecider {
             history,
             versions: Default::default(),
+            defers_rows: history.deferred_rows() > 0,
         }
     }
 
@@ -47,8 +56,18 @@ impl<'a> LevelDecider<'a> {
     /// twice: its start, and then its commit.
     pub(super) fn decide(&self, level: Level, meter: &mut Meter<'_>) -> Result<Vec<u32>, Setback> {
         let order = self.decide_steps(level, meter)?;
-        if !self.history.has_open_reads() || level.rule() == Rule::ReadUncommitted {
+        let is_partial = self.history.has_open_reads() || self.defers_rows;
+        if !is_partial || level.rule() == Rule::ReadUncommitted {
             return Ok(order);
+        }
+        // Where few transactions overlap, the order of the steps explains the other reads too.
+        if is_proof(level.rule()) && verify(self.history, level, &order).is_ok() {
+            meter.spend(self.history.absences().len());
+            return Ok(order);
+        }
+        meter.check()?;
+        if self.defers_rows || !meter.has_room(bytes_to_search(self.history)) {
+            return Err(Reason::Bytes.into());
         }
         let decide = |history: &Transactions, meter: &mut Meter<'_>| {
             LevelDecider::new(history).decide_steps(level, meter)

@@ -162,7 +162,12 @@ impl Follower {
                         Outcome::Completed(())
                     }
                     Outcome::Failed => Outcome::Failed,
-                    Outcome::Unknown => Outcome::Unknown,
+                    Outcome::Unknown => {
+                        // Its reads have no answers, so nothing says which values it replaced.
+                        let overwrites = |it: &Micro| matches!(it.verb, Verb::Write | Verb::Insert);
+                        self.has_blind_writes |= ended.input.iter().any(overwrites);
+                        Outcome::Unknown
+                    }
                 };
             }
         }

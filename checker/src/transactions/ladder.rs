@@ -3,8 +3,8 @@
 use testimony_history::{Level, Precedence, Rule, Transactions};
 
 use super::assessment::Question;
-use super::decide::LevelDecider;
 use super::decide::meter::{Meter, Setback};
+use super::decide::{LevelDecider, bytes_to_search};
 use super::verify::verify;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Reason, Standing};
@@ -12,6 +12,12 @@ use crate::spec::verdict::{Algorithm, Reason, Standing};
 /// A level that was not asked for gets so many steps, and so many more for each step of the
 /// history and for each of its absences: it must not hold the verdict up.
 const GLANCE: (u64, u64, u64) = (30_000_000, 200, 2_000);
+
+fn glance(history: &Transactions) -> u64 {
+    GLANCE.0
+        + GLANCE.1 * history.all_steps().len() as u64
+        + GLANCE.2 * history.absences().len() as u64
+}
 
 /// What is known of each level.
 pub(super) struct Ladder<'a> {
@@ -75,9 +81,16 @@ impl<'a> Ladder<'a> {
             asked => asked,
         };
         let history = self.decider.history;
-        let glance = GLANCE.0
-            + GLANCE.1 * history.all_steps().len() as u64
-            + GLANCE.2 * history.absences().len() as u64;
+        if history.deferred_rows() > 0 {
+            self.attempt(levels[levels.len() - 1], glance(history), budget);
+            let is_kept = |it: &Level| self.standing(*it) == Standing::Holds;
+            let has_room = bytes_to_search(history) as u64 <= budget.bytes;
+            if !levels.iter().all(is_kept) && has_room && !budget.stopped() {
+                self.decider = LevelDecider::new(history.with_deferred_rows());
+                self.tried.clear();
+            }
+        }
+        let glance = glance(self.decider.history);
         // Sessions and real time narrow a search, so a stronger form is often the easier one.
         let helps = |it: &&Level| {
             let is_form = |of: &Level| it.rule() == of.rule() && it.implies(*of);

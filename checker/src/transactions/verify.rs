@@ -29,6 +29,11 @@ struct Database<'a> {
     latest_calls: Vec<u32>,
 }
 
+/// Whether an order that passes for a rule proves it.
+pub(super) fn is_proof(rule: Rule) -> bool {
+    matches!(rule, Rule::Snapshot | Rule::Serializable)
+}
+
 /// Says what is wrong with an order, if anything is. O(n).
 pub(super) fn verify(history: &Transactions, level: Level, order: &[u32]) -> Result<(), String> {
     let keys = history.keys();
@@ -115,6 +120,10 @@ impl Database<'_> {
 
     fn execute(&mut self, transaction: u32, compares: bool) -> bool {
         if compares && self.history.has_open_reads() && !self.finds_nothing(transaction) {
+            return false;
+        }
+        let is_exact = compares && is_proof(self.rule);
+        if is_exact && !self.history.find_no_other_rows(transaction, &self.current) {
             return false;
         }
         self.history.steps(transaction).iter().all(|step| {

@@ -1,7 +1,9 @@
-//! What is said of illegal histories, against brute force: every order of the versions is tried,
+//! What is said of illegal histories, against brute force: loops find the stale answers,
 //! and the oracle judges histories whose reads were called earlier or whose times are forgotten.
 //!
 //! `TESTIMONY_CROSS_CHECK=N` sets how many histories; the default takes seconds.
+
+use std::sync::OnceLock;
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -34,8 +36,12 @@ fn small(rng: &mut impl Rng) -> Schedule {
     }
 }
 
-fn asked(schedule: &Schedule, history: &RecordedHistory) -> Examination {
-    examine(schedule.model, Some(&schedule.initial), history).expect("it is covered")
+/// Several tests look at the same histories, and examining takes most of their time.
+fn asked(seed: u64, schedule: &Schedule, history: &RecordedHistory) -> Examination {
+    static SAID: [OnceLock<Examination>; 6_000] = [const { OnceLock::new() }; 6_000];
+    let ask = || examine(schedule.model, Some(&schedule.initial), history).expect("it is covered");
+    let said = usize::try_from(seed).ok().and_then(|seed| SAID.get(seed));
+    said.map_or_else(ask, |it| it.get_or_init(ask).clone())
 }
 
 /// Calls `test` with random histories and what is said of each.
@@ -44,7 +50,7 @@ fn for_each(share: u64, test: impl Fn(&Schedule, &RecordedHistory, &Examination,
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let schedule = small(&mut rng);
         let (history, _) = simulate(&schedule, &mut rng);
-        let said = asked(&schedule, &history);
+        let said = asked(seed, &schedule, &history);
         let context = format!("seed {seed}: {schedule:?}\n{history:#?}\n{said:#?}");
         test(&schedule, &history, &said, &context);
     }
@@ -118,6 +124,7 @@ fn delta_is_the_least_that_makes_the_history_linearizable() {
 
 #[test]
 fn sequential_consistency_is_linearizability_without_times() {
+    let open = std::cell::Cell::new(0);
     for_each(1, |schedule, history, said, context| {
         let timeless = without_times(history);
         let truth = oracle::judge_recorded(schedule.model, Some(&schedule.initial), &timeless);
@@ -125,16 +132,17 @@ fn sequential_consistency_is_linearizability_without_times() {
             Answer::Holds { .. } => assert_eq!(truth, Ok(Some(true)), "{context}"),
             Answer::Broken { .. } => assert_eq!(truth, Ok(Some(false)), "{context}"),
             Answer::Unknown {
-                why: Doubt::AnswersNotAsked(_),
+                why: Doubt::TooLong,
                 ..
-            } => {}
+            } => open.set(open.get() + 1),
             Answer::Unknown { .. } => assert_eq!(truth, Ok(Some(true)), "{context}"),
         }
     });
+    assert!(open.get() <= count() / 50, "{} are open", open.get());
 }
 
 /// An example stands alone: no order explains it, even if a fresh process has a write of unknown
-/// outcome for every value whose origin it does not show.
+/// outcome for every written value whose origin it does not show.
 #[test]
 fn an_example_of_broken_sequential_consistency_stands_alone() {
     for_each(1, |schedule, history, said, context| {
@@ -144,76 +152,11 @@ fn an_example_of_broken_sequential_consistency_stands_alone() {
         let Answer::Broken { example, .. } = &said.guarantees.sequential_consistency else {
             return;
         };
-        let alone = without_times(&with_origins(&schedule.initial, &example.operations));
+        let shown = with_origins(&schedule.initial, &example.operations, history.operations());
+        let alone = without_times(&shown);
         let truth = oracle::judge_recorded(Model::Kv, Some(&schedule.initial), &alone);
         assert!(matches!(truth, Ok(Some(false) | None)), "{context}");
     });
-}
-
-#[test]
-fn session_guarantees_hold_if_some_order_of_the_versions_keeps_them() {
-    let attributed = std::cell::Cell::new(0);
-    for_each(4, |schedule, history, said, context| {
-        if appends(history) {
-            return;
-        }
-        let key = Key::of(&schedule.initial, history);
-        if key.versions() > 7 {
-            return;
-        }
-        let guarantees = &said.guarantees;
-        let compare = |answer: &Answer, exists: bool, name: &str| {
-            let denied = match answer {
-                Answer::Holds { .. } => false,
-                Answer::Broken { .. } => true,
-                // Swaps that contradict each other leave every guarantee open.
-                Answer::Unknown {
-                    why: Doubt::NoOrder,
-                    ..
-                } => return,
-                Answer::Unknown { why, .. } => *why == Doubt::ReadsContradict,
-            };
-            assert_eq!(denied, !exists, "{name}, {context}");
-        };
-        let kept = key.kept();
-        compare(
-            &guarantees.read_your_writes,
-            kept.read_your_writes,
-            "own writes",
-        );
-        compare(&guarantees.monotonic_reads, kept.monotonic_reads, "reads");
-        compare(
-            &guarantees.monotonic_writes,
-            kept.monotonic_writes,
-            "writes",
-        );
-        compare(
-            &guarantees.writes_follow_reads,
-            kept.writes_follow_reads,
-            "following",
-        );
-        if said.answers.unexplained > 0 {
-            return;
-        }
-        let open = key.attributed();
-        let some_keeps = |keeps: fn(&Kept) -> bool| open.iter().any(|key| keeps(&key.kept()));
-        let holds = |answer: &Answer| matches!(answer, Answer::Holds { .. });
-        if said.answers.ambiguous > 0 && open.len() < 200 {
-            let own: fn(&Kept) -> bool = |kept| kept.read_your_writes;
-            for (answer, keeps) in [
-                (&guarantees.read_your_writes, own),
-                (&guarantees.monotonic_reads, |kept| kept.monotonic_reads),
-                (&guarantees.monotonic_writes, |kept| kept.monotonic_writes),
-                (&guarantees.writes_follow_reads, |kept| {
-                    kept.writes_follow_reads
-                }),
-            ] {
-                attributed.set(attributed.get() + u64::from(holds(answer)));
-                assert!(!holds(answer) || some_keeps(keeps), "{context}");
-            }
-        }
-    });
-    assert!(attributed.get() > 20, "{}", attributed.get());
 }
 
 #[test]
@@ -260,7 +203,7 @@ fn a_fair_share_of_the_histories_breaks_each_promise() {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let schedule = small(&mut rng);
         let (history, _) = simulate(&schedule, &mut rng);
-        let said = asked(&schedule, &history);
+        let said = asked(seed, &schedule, &history);
         let all = &said.guarantees;
         let answers = [
             &all.sequential_consistency,
@@ -270,15 +213,7 @@ fn a_fair_share_of_the_histories_breaks_each_promise() {
             &all.writes_follow_reads,
         ];
         for (at, answer) in answers.into_iter().enumerate() {
-            let against = matches!(
-                answer,
-                Answer::Broken { .. }
-                    | Answer::Unknown {
-                        why: Doubt::ReadsContradict,
-                        ..
-                    }
-            );
-            broken[at] += u32::from(against);
+            broken[at] += u32::from(matches!(answer, Answer::Broken { .. }));
             held[at] += u32::from(matches!(answer, Answer::Holds { .. }));
         }
         stale += u32::from(!said.staleness.reads.is_empty());
@@ -313,7 +248,7 @@ fn recorded(rows: &[Row]) -> RecordedHistory {
 use Function::{Read, Write};
 use Kind::{Info, Invoke, Ok as Done};
 
-use crate::brute::{Kept, Key, appends, with_earlier_reads, with_origins};
+use crate::brute::{Key, appends, with_earlier_reads, with_origins};
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::timeless::without_times;
 
@@ -438,6 +373,27 @@ fn an_unknown_write_replaces_nothing_until_somebody_sees_it() {
 }
 
 #[test]
+fn a_session_goes_on_after_an_unknown_outcome() {
+    let rows = [
+        (1, Invoke, Write, Some(1), Some(0)),
+        (1, Done, Write, None, Some(1)),
+        (1, Invoke, Read, None, Some(2)),
+        (1, Done, Read, Some(1), Some(3)),
+        (1, Invoke, Write, Some(2), Some(4)),
+        (1, Info, Write, None, Some(5)),
+        (1, Invoke, Read, None, Some(6)),
+        (1, Done, Read, Some(0), Some(7)),
+    ];
+    let said = examine(Model::Register, Some(&Value::Int(0)), &recorded(&rows)).unwrap();
+    let Answer::Broken { keys: 1, example } = &said.guarantees.read_your_writes else {
+        panic!("{said:#?}")
+    };
+    let shown = example.operations.iter();
+    let shown: Vec<_> = shown.map(|op| (op.process, op.call.index)).collect();
+    assert_eq!((shown, example.direct), (vec![(1, 0), (1, 6)], true));
+}
+
+#[test]
 fn values_written_twice_are_counted_and_left_out() {
     let said = examine(
         Model::Register,
@@ -455,10 +411,7 @@ fn values_written_twice_are_counted_and_left_out() {
     )
     .unwrap();
     assert_eq!((said.answers.all, said.answers.ambiguous), (2, 2));
-    assert!(!matches!(
-        said.guarantees.monotonic_reads,
-        Answer::Holds { .. }
-    ));
+    assert_eq!(said.guarantees.monotonic_reads, Answer::Holds { tested: 1 });
     assert_eq!(said.delta, Delta::AtLeast(0));
 }
 

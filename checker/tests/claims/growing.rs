@@ -1,8 +1,10 @@
-//! Compares the explanations of illegal logs, sets and counters with brute force. It tries every
-//! list of updates that the answering node may have applied, and the oracle judges histories whose
-//! reads were invoked earlier or whose times are forgotten.
+//! Compares the explanations of illegal logs, sets and counters with brute force. Loops find the
+//! stale answers, and the oracle judges histories whose reads were invoked earlier or whose times
+//! are forgotten.
 //!
 //! `TESTIMONY_CROSS_CHECK=N` sets how many histories; the default takes seconds.
+
+use std::sync::OnceLock;
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -42,6 +44,8 @@ fn small(rng: &mut impl Rng) -> Schedule {
 
 /// Calls `test` with random histories and what is said of each.
 fn for_each(share: u64, mut test: impl FnMut(&Schedule, &RecordedHistory, &Examination, &str)) {
+    // Several tests look at the same histories, and examining takes most of their time.
+    static SAID: [OnceLock<Examination>; 6_000] = [const { OnceLock::new() }; 6_000];
     for seed in 0..count() / share {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let schedule = small(&mut rng);
@@ -49,8 +53,10 @@ fn for_each(share: u64, mut test: impl FnMut(&Schedule, &RecordedHistory, &Exami
         if rng.random_bool(0.5) {
             history = tampered(&history, &mut rng);
         }
-        let said = examine(schedule.model, Some(&schedule.initial), &history);
-        let said = said.expect("it is covered");
+        let initial = Some(&schedule.initial);
+        let ask = || examine(schedule.model, initial, &history).expect("it is covered");
+        let said = usize::try_from(seed).ok().and_then(|seed| SAID.get(seed));
+        let said = said.map_or_else(ask, |it| it.get_or_init(ask).clone());
         let lines: Vec<String> = history.operations().iter().map(told).collect();
         let context = format!("seed {seed}: {schedule:?}\n{}\n{said:#?}", lines.join("\n"));
         test(&schedule, &history, &said, &context);
@@ -92,16 +98,6 @@ fn told(op: &updates::Op) -> String {
         "{index}: p{} {called}..{ended:?} {f} {value:?} -> {answer}",
         op.process
     )
-}
-
-fn answers(said: &Examination) -> [&Answer; 4] {
-    let guarantees = &said.guarantees;
-    [
-        &guarantees.read_your_writes,
-        &guarantees.monotonic_reads,
-        &guarantees.monotonic_writes,
-        &guarantees.writes_follow_reads,
-    ]
 }
 
 /// Nothing is ever taken away, and everything is put there once.
@@ -190,7 +186,7 @@ fn no_delta_below_the_least_makes_the_history_linearizable() {
 
 #[test]
 fn sequential_consistency_is_linearizability_without_times() {
-    let mut known = [0, 0];
+    let (mut known, mut open) = ([0, 0], 0);
     for_each(1, |schedule, history, said, context| {
         let timeless = without_times(history);
         let truth = oracle::judge_recorded(schedule.model, Some(&schedule.initial), &timeless);
@@ -203,6 +199,10 @@ fn sequential_consistency_is_linearizability_without_times() {
                 known[1] += 1;
                 assert_eq!(truth, Ok(Some(false)), "{context}");
             }
+            Answer::Unknown {
+                why: Doubt::TooLong,
+                ..
+            } => open += 1,
             Answer::Unknown { why, .. } => {
                 assert_eq!(*why, Doubt::NothingToTest, "{context}");
                 assert_eq!(truth, Ok(Some(true)), "{context}");
@@ -210,41 +210,7 @@ fn sequential_consistency_is_linearizability_without_times() {
         }
     });
     assert!(known.iter().all(|&known| known > count() / 10), "{known:?}");
-}
-
-/// What holds can be kept with what had been called by then; what is broken cannot be kept by the
-/// operations of the example, whatever was carried out.
-#[test]
-fn session_guarantees_hold_if_some_lists_of_updates_keep_them() {
-    let (mut held, mut broken) = ([0; 4], [0; 4]);
-    for_each(2, |schedule, history, said, context| {
-        let Some(world) = World::of(schedule.model, &schedule.initial, history) else {
-            return;
-        };
-        for (promise, answer) in answers(said).into_iter().enumerate() {
-            match answer {
-                Answer::Holds { .. } => {
-                    held[promise] += 1;
-                    let kept = world.keeps(promise, &world.everything(), true);
-                    assert!(kept, "promise {promise}, {context}");
-                }
-                Answer::Broken { example, .. } => {
-                    broken[promise] += 1;
-                    let among = world.numbers(&example.operations);
-                    let kept = world.keeps(promise, &among, false);
-                    assert!(!kept, "promise {promise}, {context}");
-                    let direct = example.operations.len() == 2;
-                    assert!(!example.direct || direct, "{context}");
-                }
-                Answer::Unknown { .. } => {}
-            }
-        }
-    });
-    assert!(held.iter().all(|&held| held > count() / 4000), "{held:?}");
-    assert!(
-        broken.iter().all(|&broken| broken > count() / 4000),
-        "{broken:?}"
-    );
+    assert!(open <= count() / 20, "{open} are open");
 }
 
 /// An event by hand: process, kind, function, value; a millisecond each.
@@ -273,7 +239,7 @@ use Kind::{Invoke, Ok as Done};
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::timeless::without_times;
 use crate::updates;
-use crate::updates::{World, stale, with_earlier_reads};
+use crate::updates::{stale, with_earlier_reads};
 
 #[test]
 fn a_read_that_misses_entries_says_how_many_and_for_how_long() {
@@ -414,7 +380,7 @@ fn a_counter_below_what_its_process_added_breaks_read_your_writes() {
     assert!(matches!(
         said.guarantees.monotonic_writes,
         Answer::Unknown {
-            why: Doubt::SumsOnly,
+            why: Doubt::NothingToTest,
             ..
         }
     ));

@@ -1,14 +1,16 @@
 //! The promises that are judged in one pass agree with brute force, and their counterexamples break
 //! them too.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use prerequisites::history_seeds;
-use testimony_checker::promises::one_pass::{Circumstances, judge};
-use testimony_checker::{Reason, Verdict};
+use testimony_checker::promises::Inquiry;
+use testimony_checker::promises::one_pass::{Circumstances, judge, shortcut};
+use testimony_checker::{Budget, Reason, Verdict};
 use testimony_history::{CompactHistory, Function as F, Kind, Model, Promise, Value};
 
-use crate::scripted::{Step, oracles, recorded, steps};
+use crate::scripted::{Step, broker, oracles, recorded, steps};
 
 const AT_ONCE: Option<Duration> = Some(Duration::ZERO);
 
@@ -67,13 +69,100 @@ fn ids_are_judged_as_defined() {
     );
 }
 
+/// Only polls place a send that reported no offset, and they cannot tell equal messages apart.
 #[test]
 fn streams_are_judged_as_defined() {
-    agrees(
-        (Model::Stream, Promise::Stream(AT_ONCE)),
-        &oracles::streams,
-        |_| true,
-    );
+    let is_placed = |steps: &[Step]| {
+        let sends = || {
+            steps
+                .iter()
+                .filter(|it| it.f == F::Send && it.ending != Kind::Fail)
+        };
+        let is_shown = |message: Value| {
+            let ends_with_it = |it: &Value| matches!(it, Value::List(pair) if pair[1] == message);
+            steps
+                .iter()
+                .any(|it| oracles::items(&it.answer).iter().any(ends_with_it))
+        };
+        sends().filter(|it| it.answer == Value::Null).all(|send| {
+            let message = send.argument.map(Value::Int).unwrap_or_default();
+            sends().filter(|it| it.argument == send.argument).count() == 1
+                && (send.ending == Kind::Info || is_shown(message))
+        })
+    };
+    let promise = Promise::Stream(AT_ONCE);
+    agrees((Model::Stream, promise), &oracles::streams, is_placed);
+}
+
+#[test]
+fn a_correct_broker_is_never_accused() {
+    let mut passes = 0;
+    for seed in history_seeds(500, 1) {
+        let history = CompactHistory::of(Model::Stream, &broker::history(seed));
+        let (judgement, _) = judge(&history, Promise::Stream(None), Circumstances::default());
+        let found = judgement.verdict.counterexample();
+        assert_eq!(
+            found.map(|it| &it.explanation.headline),
+            None,
+            "seed {seed}"
+        );
+        passes += u32::from(judgement.verdict.holds());
+    }
+    assert!(passes >= 10, "{passes}");
+}
+
+#[test]
+fn a_check_in_one_pass_keeps_to_its_budget() {
+    for (model, promise) in [
+        (Model::Set, Promise::SetFull),
+        (Model::Stream, Promise::Stream(None)),
+        (Model::Mutex, Promise::Reentrant),
+    ] {
+        let history = CompactHistory::of(model, &recorded(model, &steps(model, 1)));
+        let [mut stopped, mut small] = [(); 2].map(|()| Budget::for_tests());
+        (stopped.stop, small.bytes) = (Some(Arc::new(true.into())), 100);
+        for (budget, reason) in [(stopped, Reason::Stopped), (small, Reason::Bytes)] {
+            let mut circumstances = Circumstances::default();
+            circumstances.budget = Some(&budget);
+            let verdict = judge(&history, promise, circumstances).0.verdict;
+            assert!(matches!(verdict, Verdict::Undecided(why) if why.reason == reason));
+        }
+    }
+}
+
+/// The shortcut may leave a lease to the inquiry, but decides every queue.
+#[test]
+fn the_shortcut_finds_what_an_inquiry_finds() {
+    let (budget, lease) = (Budget::for_tests(), Promise::Lease(Duration::from_nanos(3)));
+    for (model, promise) in [
+        (Model::Mutex, lease),
+        (Model::Queue, Promise::AtLeastOnce),
+        (Model::Queue, Promise::AtLeastOnceAcked),
+    ] {
+        let mut decided = 0;
+        for seed in history_seeds(150, 4) {
+            let mut steps = steps(model, seed);
+            let releases = steps.iter_mut().filter(|it| it.f == F::Release);
+            releases.step_by(2).for_each(|it| it.f = F::Renew);
+            let history = recorded(model, &steps);
+            let columns = CompactHistory::of(model, &history);
+            let Some(short) = shortcut(&columns, promise, Circumstances::default(), &budget) else {
+                assert_eq!(model, Model::Mutex);
+                continue;
+            };
+            decided += 1;
+            let inquiry = Inquiry::of(model, None, &history, &budget);
+            let [short, long] = [short.judgement, inquiry.judge(promise)].map(|it| {
+                let found = it.verdict.counterexample();
+                (
+                    it.verdict.holds(),
+                    found.map(|it| it.explanation.headline.clone()),
+                )
+            });
+            assert_eq!(short, long, "{promise}, seed {seed}:\n{steps:#?}");
+        }
+        assert!(decided >= 5, "{promise}: {decided}");
+    }
 }
 
 /// Each refusal and each unknown outcome is explained by itself, so together they may excuse more

@@ -1,16 +1,18 @@
 //! The decider of each promise agrees with its definition, on histories and on counterexamples.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use prerequisites::history_seeds;
-use testimony_checker::examination::examine;
+use testimony_checker::examination::{Answer, Doubt, examine};
 use testimony_checker::promises::Inquiry;
 use testimony_checker::{Budget, Reason, Standing, Verdict};
-use testimony_history::{Model, Promise, RecordedHistory, Value};
+use testimony_history::{Call, Function, Model, Promise, RecordedHistory, Value};
 
 use crate::promised::definitions::keeps;
-use crate::promised::{clock_error, history, replicated, rounds};
+use crate::promised::{clock_error, history, replicated};
 
 fn agrees_with_the_definitions(model: Model) {
     let mut promises = match model {
@@ -32,7 +34,14 @@ fn agrees_with_the_definitions(model: Model) {
                 other => other,
             };
             let verdict = inquiry.judge(promise).verdict;
-            let keeps = |history| keeps(model, &initial, history, (promise, error));
+            let keeps = |part: &RecordedHistory| {
+                keeps(
+                    model,
+                    &initial,
+                    (&history, part.operations()),
+                    (promise, error),
+                )
+            };
             let agrees = match &verdict {
                 Verdict::Linearizable(witness) => {
                     counts[0] += u32::from(
@@ -77,6 +86,16 @@ fn promises_of_maps_are_judged_as_defined() {
     agrees_with_the_definitions(Model::Kv);
 }
 
+/// A client finds the key present by a swap that needs the empty text which it appends afterwards.
+#[test]
+fn an_append_without_an_answer_has_no_view_under_a_session_guarantee() {
+    let (initial, history) = history(Model::Kv, 1024);
+    let (promise, whole) = (Promise::MonotonicReads, (&history, history.operations()));
+    assert!(keeps(Model::Kv, &initial, whole, (promise, 0)));
+    let inquiry = Inquiry::of(Model::Kv, Some(&initial), &history, &Budget::for_tests());
+    assert!(inquiry.judge(promise).verdict.holds());
+}
+
 #[test]
 fn promises_of_counters_are_judged_as_defined() {
     agrees_with_the_definitions(Model::Counter);
@@ -106,7 +125,7 @@ fn promises_of_locks_are_judged_as_defined() {
 fn the_work_on_unique_values_grows_with_the_length_of_a_history() {
     for promise in [Promise::Sequential, Promise::Causal] {
         let judge = |operations, has_bug| {
-            let history = replicated(promise, operations, has_bug);
+            let history = replicated(promise, (operations, 10), has_bug);
             Inquiry::of(Model::Kv, None, &history, &Budget::for_tests()).judge(promise)
         };
         let [short, long] = [1_000, 10_000].map(|operations| judge(operations, false));
@@ -124,77 +143,113 @@ fn the_work_on_unique_values_grows_with_the_length_of_a_history() {
     }
 }
 
-/// Each promise that both the quick examination and its decider settle, with their two answers.
-fn both(model: Model, initial: &Value, history: &RecordedHistory) -> Vec<(Promise, [Standing; 2])> {
-    let examination = examine(model, Some(initial), history).expect("it is covered");
-    let inquiry = Inquiry::of(model, Some(initial), history, &Budget::for_tests());
-    let mut both = Vec::from_iter(
-        examination
-            .guarantees
-            .by_promise()
-            .map(|(promise, answer)| {
-                (
-                    promise,
-                    [answer.standing(), inquiry.judge(promise).verdict.standing()],
-                )
-            }),
+#[test]
+fn the_work_on_unique_values_does_not_grow_with_the_number_of_keys() {
+    let [few, many] = [10, 300].map(|keys| {
+        let history = replicated(Promise::Causal, (3_000, keys), false);
+        Inquiry::of(Model::Kv, None, &history, &Budget::for_tests()).judge(Promise::Causal)
+    });
+    assert!(few.verdict.holds() && many.verdict.holds());
+    assert!(
+        many.steps < 3 * few.steps / 2,
+        "{} {}",
+        few.steps,
+        many.steps
     );
-    both.retain(|it| !it.1.contains(&Standing::Undecided));
-    both
 }
 
-/// The two define the session guarantees alike as long as every answer shows updates that had
-/// returned; `docs/reference/staleness.md` lists how they differ otherwise.
 #[test]
-fn the_examination_and_the_promises_agree_on_one_key() {
-    let mut seen = BTreeSet::new();
-    for model in [Model::Register, Model::Counter, Model::Set, Model::Log] {
-        for seed in history_seeds(60, 4) {
-            let (initial, history) = rounds(model, seed);
-            for (promise, [quick, decided]) in both(model, &initial, &history) {
-                assert_eq!(
-                    quick, decided,
-                    "{model}, {promise}, seed {seed}:\n{history:?}"
-                );
-                seen.insert((promise.to_string(), quick.name()));
-            }
-        }
+fn an_inquiry_that_was_stopped_before_its_first_key_keeps_no_promise() {
+    let history = replicated(Promise::Causal, (100, 10), false);
+    let budget = Budget {
+        stop: Some(Arc::new(AtomicBool::new(true))),
+        ..Budget::for_tests()
+    };
+    let inquiry = Inquiry::of(Model::Kv, None, &history, &budget);
+    for promise in [Promise::Causal, Promise::ReadYourWrites] {
+        let verdict = inquiry.judge(promise).verdict;
+        assert!(matches!(verdict, Verdict::Undecided(why) if why.reason == Reason::Stopped));
     }
-    assert_eq!(
-        seen.len(),
-        10,
-        "each of five promises held and broke: {seen:?}"
-    );
 }
 
-/// Only a promise follows a session past an unknown outcome, so it may find more.
 #[test]
-fn both_decide_sequential_consistency_alike_on_any_history_of_one_key() {
-    let mut seen = BTreeSet::new();
-    for model in [
+fn an_examination_says_of_each_promise_what_its_decider_does() {
+    let (mut seen, mut open, seeds) = (BTreeSet::new(), 0, history_seeds(30, 5));
+    let models = [
         Model::CasRegister,
         Model::Kv,
         Model::Counter,
         Model::Set,
         Model::Log,
-    ] {
-        for seed in history_seeds(60, 5) {
+    ];
+    for model in models {
+        for seed in seeds.clone() {
             let (initial, history) = history(model, seed);
-            let all = history.operations();
-            if all.iter().any(|it| it.input.key != all[0].input.key) {
-                continue;
-            }
-            let goes_on = all
-                .iter()
-                .any(|it| history.client(it.process) != it.process);
-            if let [(Promise::Sequential, [quick, decided]), ..] =
-                both(model, &initial, &history)[..]
-            {
-                let agrees = quick == decided || (goes_on && decided == Standing::Broken);
-                assert!(agrees, "{model}, seed {seed}:\n{history:?}");
-                seen.insert(quick.name());
+            let examination = examine(model, Some(&initial), &history).expect("it is covered");
+            let inquiry = Inquiry::of(model, Some(&initial), &history, &Budget::for_tests());
+            for (promise, answer) in examination.guarantees.by_promise() {
+                let decided = inquiry.judge(promise).verdict.standing();
+                let agrees = match answer {
+                    Answer::Unknown {
+                        why: Doubt::TooLong,
+                        ..
+                    } => {
+                        open += 1;
+                        true
+                    }
+                    Answer::Unknown { .. } => decided != Standing::Broken,
+                    settled => settled.standing() == decided,
+                };
+                assert!(
+                    agrees,
+                    "{model}, {promise}, seed {seed}:\n{history:?}\n{answer:?}"
+                );
+                seen.insert((promise.to_string(), answer.standing().name()));
             }
         }
     }
-    assert_eq!(seen.len(), 2, "it held and broke");
+    assert!(2 * open < seeds.count(), "{open} are open");
+    seen.retain(|it| it.1 != Standing::Undecided.name());
+    assert_eq!(seen.len(), 10, "each promise held and broke: {seen:?}");
+}
+
+#[test]
+fn an_examination_of_a_long_history_judges_the_stretch_around_its_stalest_answer() {
+    let mut history = RecordedHistory::builder();
+    let mut call = |f, value, found| {
+        let op = history.invoke(
+            0,
+            Call {
+                f,
+                key: None,
+                value,
+            },
+        );
+        let answer = testimony_history::Answer {
+            value: found,
+            ..Default::default()
+        };
+        history.complete(op, answer);
+    };
+    for value in 0..20_000 {
+        call(Function::Write, Some(Value::Int(value)), None);
+    }
+    call(Function::Read, None, Some(Value::Int(7)));
+    let said = examine(Model::Register, None, &history.finish()).expect("it is covered");
+    let own = &said.guarantees.read_your_writes;
+    assert!(
+        matches!(own, Answer::Broken { example, .. } if example.direct),
+        "{own:?}"
+    );
+    let reads = &said.guarantees.monotonic_reads;
+    assert!(
+        matches!(
+            reads,
+            Answer::Unknown {
+                why: Doubt::TooLong,
+                ..
+            }
+        ),
+        "{reads:?}"
+    );
 }

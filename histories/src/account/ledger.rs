@@ -1,5 +1,6 @@
 //! Keeps the account while a file is read, and knows what each word for an outcome means.
 
+use std::cell::RefCell;
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -8,8 +9,10 @@ use super::{Account, Concern, Doubt};
 use crate::events::place::excerpt;
 use crate::events::recording::{Counted, Warning};
 use crate::models::function::Function;
-use crate::reading::definition::{Entry, Reading, UNFAMILIAR};
-use crate::reading::outcomes::{Meaning, begins_as_success, looks_like_failure};
+use crate::reading::definition::{Entry, Reading, UNFAMILIAR, is_same_word};
+use crate::reading::outcomes::{
+    Meaning, begins_as_success, looks_like_failure, looks_like_refusal, names_system,
+};
 
 /// So many different words are told apart. Errors with an id in them are all different.
 const WORDS_MAX: usize = 256;
@@ -61,6 +64,11 @@ struct Uses {
     updates: u64,
     /// Whether a read has it beside an answer.
     is_answered: bool,
+    /// Whether it is the answer of an update that succeeded.
+    is_beside_success: bool,
+    /// Whether an update that can be refused has it, and whether any other operation does.
+    may_refuse: bool,
+    is_of_others: bool,
 }
 
 /// An account in the making.
@@ -71,6 +79,8 @@ pub(crate) struct Ledger {
     meanings: FxHashMap<Arc<str>, Option<Meaning>>,
     groups: FxHashMap<(Counted, Why), (u32, u64)>,
     unfamiliar: FxHashMap<Arc<str>, Uses>,
+    /// The words that a person explained, and that a record has had.
+    met: RefCell<Vec<Box<str>>>,
 }
 
 impl Ledger {
@@ -84,6 +94,7 @@ impl Ledger {
             meanings: FxHashMap::default(),
             groups: FxHashMap::default(),
             unfamiliar: FxHashMap::default(),
+            met: RefCell::default(),
         }
     }
 
@@ -99,12 +110,26 @@ impl Ledger {
         }
     }
 
+    /// What a person said that a word of a record means.
+    pub(crate) fn told_meaning(&self, word: &str) -> Option<Meaning> {
+        let meaning = self.told.meaning(word)?;
+        if !self.has_met(word) {
+            self.met.borrow_mut().push(word.into());
+        }
+        Some(meaning)
+    }
+
+    /// Whether a record has had a word that a person explained.
+    pub(crate) fn has_met(&self, word: &str) -> bool {
+        self.met.borrow().iter().any(|it| is_same_word(it, word))
+    }
+
     /// What a status or an error means, if a person said so or it is familiar.
     pub(crate) fn meaning(&mut self, word: &Arc<str>) -> Option<Meaning> {
         if let Some(meaning) = self.meanings.get(word) {
             return *meaning;
         }
-        let meaning = self.told.meaning(word);
+        let meaning = self.told_meaning(word);
         let meaning = meaning.or_else(|| Meaning::of_familiar(word));
         if self.meanings.len() < WORDS_MAX {
             self.meanings.insert(Arc::clone(word), meaning);
@@ -117,8 +142,8 @@ impl Ledger {
 
     /// How to read a word that is not familiar where it stands.
     pub(crate) fn unfamiliar(&self, word: Arc<str>) -> (Meaning, Why) {
-        let told = self.told.meaning(&word);
-        match told.or_else(|| self.told.meaning(UNFAMILIAR)) {
+        let told = self.told_meaning(&word);
+        match told.or_else(|| self.told_meaning(UNFAMILIAR)) {
             Some(meaning) => (meaning, Why::Word(word)),
             None => (Meaning::Unknown, Why::Unfamiliar(word)),
         }
@@ -134,8 +159,7 @@ impl Ledger {
         (*first, *records) = (line.min(*first), *records + 1);
     }
 
-    /// Notes an unfamiliar word on an update of this function, or else on a read with an answer.
-    pub(crate) fn note_use(&mut self, word: &Arc<str>, update: Option<&Function>, line: u32) {
+    fn uses(&mut self, word: &Arc<str>, line: u32) -> &mut Uses {
         let is_told_apart = self.unfamiliar.len() < WORDS_MAX || self.unfamiliar.contains_key(word);
         let word = if is_told_apart {
             word
@@ -143,13 +167,31 @@ impl Ledger {
             &UNFAMILIAR.into()
         };
         let uses = self.unfamiliar.entry(Arc::clone(word));
-        let uses = uses.or_insert_with(|| Uses {
+        uses.or_insert_with(|| Uses {
             line,
             ..Uses::default()
-        });
+        })
+    }
+
+    /// Notes an unfamiliar word on an update of this function, or else on a read with an answer.
+    pub(crate) fn note_use(
+        &mut self,
+        word: &Arc<str>,
+        update: Option<&Function>,
+        can_be_refused: bool,
+        line: u32,
+    ) {
+        let uses = self.uses(word, line);
         uses.functions.extend(update.cloned());
         uses.updates += u64::from(update.is_some());
         uses.is_answered |= update.is_none();
+        uses.may_refuse |= can_be_refused;
+        uses.is_of_others |= !can_be_refused;
+    }
+
+    /// Notes that an unfamiliar word is the answer of an update that succeeded.
+    pub(crate) fn note_answer(&mut self, word: &Arc<str>, line: u32) {
+        self.uses(word, line).is_beside_success = true;
     }
 
     /// Closes the account. `has_completed` says whether any call of a function did.
@@ -159,8 +201,16 @@ impl Ledger {
         let doubt = |(word, uses): &(Arc<str>, Uses), meaning| {
             let question = Why::Unfamiliar(Arc::clone(word)).reason();
             let entry = |meaning| Entry::Outcome(Arc::clone(word), meaning);
-            Doubt::new(Concern::Pass, uses.line, question, entry(meaning))
-                .confirmed_by(entry(Meaning::Unknown))
+            let further = [
+                (Meaning::Completed, !looks_like_failure(word)),
+                (Meaning::Refused, uses.may_refuse),
+            ];
+            let further = further.into_iter().filter(|it| it.1 && it.0 != meaning);
+            Doubt {
+                further: further.map(|it| entry(it.0)).collect(),
+                ..Doubt::new(Concern::Pass, uses.line, question, entry(meaning))
+                    .confirmed_by(entry(Meaning::Unknown))
+            }
         };
         // A history that passes with all of these updates failed passes with any of them failed.
         let of_updates = words.iter().filter(|(_, uses)| uses.updates > 0);
@@ -179,11 +229,24 @@ impl Ledger {
         // begins like a success.
         let may_complete = words.iter().filter(|(word, uses)| {
             let is_all = uses.updates > 1 && !uses.functions.iter().any(&has_completed);
-            (uses.is_answered || is_all || begins_as_success(word)) && !looks_like_failure(word)
+            let is_answer = uses.is_answered || uses.is_beside_success;
+            (is_answer || is_all || begins_as_success(word))
+                && !looks_like_failure(word)
+                && !(uses.may_refuse && looks_like_refusal(word))
         });
         let completed = may_complete.take(LISTED_MAX);
+        // A word may mean "no" if it looks so, or if only updates that can be refused are told it.
+        let may_refuse = words.iter().filter(|(word, uses)| {
+            let is_theirs = !uses.is_of_others && !begins_as_success(word) && !word.is_empty();
+            uses.may_refuse && !names_system(word) && (is_theirs || looks_like_refusal(word))
+        });
         let doubts = &mut self.account.doubts;
         doubts.extend(completed.map(|it| doubt(it, Meaning::Completed)));
+        doubts.extend(
+            may_refuse
+                .take(LISTED_MAX)
+                .map(|it| doubt(it, Meaning::Refused)),
+        );
         doubts.extend(failed);
         let groups = self.groups.into_iter();
         let groups =

@@ -3,12 +3,15 @@
 pub(crate) mod doubtful;
 pub(crate) mod ledger;
 pub(crate) mod order;
+mod series;
 pub(crate) mod unread;
 
 use std::sync::Arc;
 
+use crate::events::place::Place;
 use crate::events::recording::Warning;
 use crate::reading::definition::{Entry, Reading};
+use crate::reading::fields::Part;
 
 /// How a foreign file was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,8 +26,14 @@ pub struct Account {
     pub groups: Vec<Warning>,
     /// The fields that hold values and were not read.
     pub unread: Vec<Arc<str>>,
+    /// The fields that are read, but not on the updates that have a value in them too.
+    pub partly_read: Vec<Arc<str>>,
     /// The other ways to read the file that are plausible.
     pub doubts: Vec<Doubt>,
+    /// One operation of each function.
+    pub examples: Vec<Example>,
+    /// The entries that a person gave, and that apply to no record.
+    pub idle: Vec<Entry>,
 }
 
 impl Account {
@@ -34,13 +43,44 @@ impl Account {
         warnings.retain(|it| !matches!(it, Warning::NoSuccess { .. }));
         let unread = self.unread_warning().filter(|it| !warnings.contains(it));
         warnings.extend(self.groups.iter().cloned().chain(unread));
+        warnings.extend(
+            self.idle
+                .iter()
+                .map(|it| Warning::IdleEntry(it.to_string().into())),
+        );
     }
 
     /// The warning that names the first unread fields, if there are any.
     pub(crate) fn unread_warning(&self) -> Option<Warning> {
-        let names: Vec<_> = self.unread.iter().take(8).cloned().collect();
+        let partly = self
+            .partly_read
+            .iter()
+            .map(|name| format!("{name} of updates").into());
+        let names: Vec<_> = self.unread.iter().cloned().chain(partly).take(8).collect();
         (!names.is_empty()).then_some(Warning::NamesUnread { names })
     }
+}
+
+/// One operation of a file as it was understood.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Example {
+    /// Where its records begin: one, or a call and its completion.
+    pub places: Vec<Place>,
+    /// What they were taken to say, in words.
+    pub understood: String,
+}
+
+/// What the names of its fields say about a file that was refused.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DraftReading {
+    /// The fields that have a part.
+    pub reading: Reading,
+    /// The parts that every history needs, and that no field has.
+    pub lacking: Vec<Part>,
+    /// The other fields.
+    pub unread: Vec<Arc<str>>,
 }
 
 /// Something in a file that may mean another thing than it was taken for.
@@ -59,6 +99,8 @@ pub struct Doubt {
     pub as_read: Option<Entry>,
     /// Doubts that this one stands for, to be tried only if this one changes the verdict.
     pub narrower: Vec<Doubt>,
+    /// Further entries that settle it, and are too unlikely to be tried.
+    pub further: Vec<Entry>,
 }
 
 /// The verdicts that a [`Doubt`] may change.
@@ -86,6 +128,7 @@ impl Doubt {
             otherwise,
             as_read: None,
             narrower: Vec::new(),
+            further: Vec::new(),
         }
     }
 

@@ -6,11 +6,13 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::doubtful::{Doubtful, Look, Movement};
 use super::ledger::Ledger;
+use super::series::Series;
 use super::{Concern, Doubt};
-use crate::events::event::Process;
+use crate::events::event::{Event, Process};
 use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit, words};
 use crate::reading::outcomes::{Meaning, lists, looks_like_failure, word_of};
+use crate::reading::outcomes::{is_thanks, is_zero};
 use crate::value::Value;
 
 /// A field with more values than these does not mark outcomes.
@@ -27,7 +29,7 @@ const CALLS_TO_TELL: u64 = 20;
 /// a value. As a part of the key, such a field would explain stale reads away. Some of them
 /// are [`Doubtful`] where they stand alone.
 const NO_KEY: &str = "node server host hostname replica leader follower primary peer member \
-    coordinator endpoint address addr ip port target via by dc datacenter az zone region rack \
+    broker coordinator endpoint address addr ip port target via by dc datacenter az zone region rack \
     site pod instance machine backend role client process proc pid thread worker session conn \
     connection caller actor agent goroutine request req trace span correlation uuid seq sequence \
     attempt attempts try retry retries retried op opid msg message index idx line step round \
@@ -41,6 +43,13 @@ const OF_KEYS: &str = "key table bucket namespace ns collection db database sche
 
 /// Words in the names of fields that tell either a client or what it acts on.
 const OF_PEOPLE: &str = "user username account owner";
+
+/// Words in the names of fields that number the runs of a test.
+const OF_RUNS: &str = "run iteration iter trial repetition rep repeat round experiment test \
+    testcase case seed episode execution scenario";
+/// Words in the names of fields that tell a time.
+const OF_TIMES: &str = "time timestamp ts at date clock mono monotonic wall tick ticks nanotime \
+    nanos micros millis hlc";
 
 /// What kind of operation a record with some value is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,6 +79,7 @@ pub(crate) struct Profile {
     of_clients: FxHashMap<Process, Value>,
     varies_in_a_client: bool,
     movement: Movement,
+    series: Series,
 }
 
 /// What is known of the file that has an unread field.
@@ -81,6 +91,10 @@ pub(crate) struct Surroundings {
     pub(crate) has_clients: bool,
     /// Whether any read has an answer other than null.
     pub(crate) has_answers: bool,
+    /// Whether calls of one client overlap.
+    pub(crate) has_overlaps: bool,
+    /// Whether a write has no argument.
+    pub(crate) lacks_arguments: bool,
 }
 
 impl Profile {
@@ -100,6 +114,84 @@ impl Profile {
         }
         let first = self.of_clients.entry(client.clone());
         self.varies_in_a_client |= first.or_insert_with(|| value.clone()) != value;
+    }
+
+    /// Notes its value on any event, in the order of the file.
+    #[inline]
+    pub(crate) fn note_event(&mut self, value: &Value, event: &Event, is_call: bool) {
+        self.series.note(value, event, is_call);
+    }
+
+    /// Whether it has a value that is no default and no mere acknowledgement.
+    pub(crate) fn says_something(&self) -> bool {
+        self.has_many
+            || self
+                .seen
+                .iter()
+                .chain(self.values.iter().map(|it| &it.0))
+                .any(|it| !is_thanks(it) && !is_zero(it) && !matches!(it, Value::Bool(_)))
+    }
+
+    /// Doubts a field that may tell several runs apart, or that may hold the times of events.
+    fn doubt_series(&self, name: &Arc<str>, around: &Surroundings, ledger: &mut Ledger) {
+        let words = words(name);
+        let has = |list| words.iter().any(|word| lists(list, word));
+        let mut doubt = |concern, question: &str, otherwise: &Entry| {
+            let doubt = Doubt::new(
+                concern,
+                self.line,
+                format!("the unread field {name:?} {question}"),
+                otherwise.clone(),
+            );
+            ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
+        };
+        let is_everywhere =
+            self.calls == around.calls || (around.calls == u64::MAX && self.calls > 0);
+        // The files of clients that were joined have a block for each client.
+        let is_of_client = around.has_clients
+            && !self.varies_in_a_client
+            && self.of_clients.len() == self.seen.len();
+        let is_named = has(OF_RUNS)
+            && !is_of_client
+            && Unit::of_field(name).is_none()
+            && (self.seen.len() > 1 || self.series.has_blocks());
+        let restarts = self.series.has_blocks() && self.series.restarts();
+        let shows_runs = match is_named {
+            true => restarts || (around.has_overlaps && self.seen.len() as u64 * 2 <= self.calls),
+            false => restarts && around.has_overlaps && self.varies_in_a_client && !has(NO_KEY),
+        };
+        let key = [name]
+            .into_iter()
+            .chain(around.key.iter().flatten())
+            .cloned();
+        let key = Entry::Fields(Part::Key, key.collect(), None);
+        if is_everywhere
+            && around.calls < u64::MAX
+            && (shows_runs || (is_named && self.series.has_blocks()))
+        {
+            let concerns = [Concern::Violation]
+                .into_iter()
+                .chain(shows_runs.then_some(Concern::Pass));
+            concerns.for_each(|it| {
+                doubt(
+                    it,
+                    "may tell apart several runs, each with keys of its own",
+                    &key,
+                );
+            });
+        }
+        let names_time = Unit::of_field(name).is_some() || has(OF_TIMES);
+        if is_everywhere && self.series.orders_otherwise(names_time) && (names_time || !has(NO_KEY))
+        {
+            let time = Entry::Fields(Part::Time, vec![Arc::clone(name)], None);
+            for concern in [Concern::Violation, Concern::Pass] {
+                doubt(
+                    concern,
+                    "may hold times, which give another order than the lines",
+                    &time,
+                );
+            }
+        }
     }
 
     /// Notes its value on a completion.
@@ -194,6 +286,11 @@ impl Profile {
         self.is_on_unanswered_reads() && may_name_answer(name)
     }
 
+    /// Whether updates have nothing in it.
+    pub(crate) fn is_empty_on_updates(&self) -> bool {
+        self.written.iter().all(is_zero)
+    }
+
     fn is_on_unanswered_reads(&self) -> bool {
         let is_flag = |it: &(Value, u32, [u64; 4])| matches!(it.0, Value::Bool(_));
         self.bearers[Bearer::Unanswered as usize] > 0
@@ -259,6 +356,14 @@ pub(crate) fn may_name_answer(name: &str) -> bool {
     Unit::of_field(name).is_none() && !words(name).iter().any(|word| lists(NO_KEY, word))
 }
 
+/// Whether a name leaves it possible that its member names a lock, and not who holds it.
+pub(crate) fn may_name_object(name: &str) -> bool {
+    let is_of_hold = |word: &String| {
+        lists(OF_PEOPLE, word) || lists("holder token fence ttl lease timeout wait", word)
+    };
+    may_name_answer(name) && !words(name).iter().any(is_of_hold)
+}
+
 fn are_paths_of_one_host<'a>(values: impl Iterator<Item = &'a Value>) -> bool {
     let host = |value: &'a Value| match value {
         Value::Str(url) => Some(url.split_once("://")?.1.split_once('/')?.0),
@@ -283,7 +388,7 @@ pub(crate) fn may_hide_key(name: &str, values: &[&Value], has_key: bool) -> bool
 }
 
 /// Whether a value is a flag, a measure, or the name or address of a node.
-fn names_no_object(value: &Value) -> bool {
+pub(crate) fn names_no_object(value: &Value) -> bool {
     match value {
         Value::Bool(_) | Value::Number(_) | Value::List(_) | Value::Map(_) => true,
         Value::Str(text) => {
@@ -318,7 +423,18 @@ pub(crate) fn doubt_all(
         ledger.doubt(doubt.confirmed_by(Entry::Ignore(names)));
     }
     for (name, profile) in fields {
+        profile.doubt_series(name, around, ledger);
         profile.marks(name, around, ledger);
+        if around.lacks_arguments
+            && profile.updates > 0
+            && profile.bearers[Bearer::Answered as usize] == 0
+            && may_name_argument(name, profile)
+        {
+            let question = format!("a write has no argument, and {name:?} is not read");
+            let otherwise = Entry::Fields(Part::Value, vec![Arc::clone(name)], None);
+            let doubt = Doubt::new(Concern::Violation, profile.line, question, otherwise);
+            ledger.doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
+        }
         let is_of_a_part = Named::of(name).is_some_and(|it| it.part != Part::Output);
         let signs = [
             may_name_answer(name),
@@ -339,6 +455,14 @@ pub(crate) fn doubt_all(
             }
         }
     }
+}
+
+/// Whether a field may hold what is written: reads do not have it, and it tells no node or time.
+fn may_name_argument(name: &str, profile: &Profile) -> bool {
+    let is_body = words(name)
+        .iter()
+        .any(|it| lists("body payload data value content", it));
+    profile.updates == profile.calls && (is_body || may_name_answer(name))
 }
 
 fn quoted(names: &[Arc<str>]) -> String {

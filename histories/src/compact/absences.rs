@@ -4,6 +4,8 @@
 //! any value that does not match. If only one version can explain it, it is an ordinary step.
 //! Otherwise it is *open*, and a checker has to choose among its causes.
 
+mod queries;
+
 use rustc_hash::FxHashMap;
 
 use super::transactions::{Key, NONE, Span, Step, Transactions, Version};
@@ -11,6 +13,7 @@ use super::{Fate, ValueId};
 use crate::events::place::index32;
 use crate::models::micro::Predicate;
 use crate::value::Value;
+pub(crate) use queries::{Queries, Query};
 
 /// A read that found nothing, and that the initial state alone does not explain.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +46,7 @@ pub(crate) struct Absences {
     /// Each as it is spelt, and what it means.
     pub(crate) predicates: Vec<(Value, Predicate)>,
     has_open: bool,
+    pub(crate) queries: Queries,
 }
 
 impl Transactions {

@@ -57,8 +57,9 @@ pub struct Span {
 }
 
 /// A micro-operation in eight bytes. Only completed transactions have reads. A predicate read is
-/// one step for each row that it found or left out. A read that several versions could explain is
-/// no step, but an [`Absence`](super::absences::Absence).
+/// one step for each row that it found or left out, unless the latter are
+/// [deferred](Transactions::deferred_rows). A read that several versions could explain is no step,
+/// but an [`Absence`](super::absences::Absence).
 #[derive(Clone, Copy, Debug)]
 pub struct Step {
     /// The key, above a bit that changes from one query to the next and three bits for the verb.

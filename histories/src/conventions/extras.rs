@@ -5,12 +5,15 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
+use super::rules::roles::{Role, Usage};
+use super::rules::synonyms::is_read;
 use crate::account::ledger::Ledger;
 use crate::account::unread::{Bearer, Profile};
 use crate::events::event::Event;
+use crate::packed::Pair;
 use crate::reading::definition::{Entry, is_same_word};
-use crate::reading::fields::{Named, Part, words};
-use crate::reading::outcomes::{Meaning, lists, word_of};
+use crate::reading::fields::{Named, Part};
+use crate::reading::outcomes::{Meaning, familiar_mark, word_of};
 use crate::value::Value;
 
 /// More fields than these are names from the user's data.
@@ -24,6 +27,8 @@ struct ExtraField {
     is_kept: bool,
     /// What it is like, unless it is read or ignored.
     profile: Option<Profile>,
+    /// What updates have in it, unless it is ignored.
+    usage: Option<Usage>,
 }
 
 #[derive(Default)]
@@ -33,19 +38,10 @@ pub(super) struct Extras {
     /// The fields that form the key, unless the reader has taken them.
     pub(super) key: Vec<Arc<str>>,
     pub(super) transaction: Option<Arc<str>>,
-}
-
-/// The value with which a field of a familiar name marks an outcome.
-fn familiar_mark(name: &str) -> Option<(bool, Meaning)> {
-    let last = name.rsplit('.').next().unwrap_or(name);
-    let words = words(last).concat();
-    let word = words.strip_prefix("is").unwrap_or(&words);
-    let unknown = "unknown indeterminate ambiguous uncertain timeout timedout";
-    match () {
-        () if lists(unknown, word) => Some((true, Meaning::Unknown)),
-        () if lists("found exists present", word) => Some((false, Meaning::Absent)),
-        () => lists("notfound absent", word).then_some((true, Meaning::Absent)),
-    }
+    /// The field of answers. Those of writes count among the fields without a part.
+    pub(super) answer: Option<Arc<str>>,
+    /// Whether any field stays on updates until their rules are known.
+    carries: bool,
 }
 
 impl Extras {
@@ -68,7 +64,8 @@ impl Extras {
             });
             marks.collect()
         };
-        if self.fields.len() >= FIELDS_MAX && !self.key.contains(name) && marks(ledger).is_empty() {
+        let is_told = self.key.contains(name) || ledger.told.clause_of(name).is_some();
+        if self.fields.len() >= FIELDS_MAX && !is_told && marks(ledger).is_empty() {
             return None;
         }
         let is_of_transactions = Named::of(name).is_some_and(|it| it.part == Part::Transaction);
@@ -80,14 +77,38 @@ impl Extras {
             }
         }
         let is_kept = self.key.contains(name) || self.transaction.as_ref() == Some(name);
+        let usage = (!is_ignored && !is_kept)
+            .then(|| Usage::new(Role::of(name, *name == self.answer(), &ledger.told)));
+        self.carries |= usage.as_ref().is_some_and(Usage::is_carried);
         self.numbers.insert(Arc::clone(name), self.fields.len());
         self.fields.push(ExtraField {
             name: Arc::clone(name),
             marks: marks(ledger),
             is_kept,
             profile: (!is_ignored && !is_kept).then(|| Profile::at(line)),
+            usage,
         });
         self.fields.last_mut()
+    }
+
+    /// The field of answers.
+    pub(super) fn answer(&self) -> Arc<str> {
+        self.answer.clone().unwrap_or_else(|| "result".into())
+    }
+
+    /// The condition of an update, as the names of its fields suggest it: the value that it
+    /// expects, which is null for an absent key.
+    pub(super) fn condition(&mut self, pair: &Pair, ledger: &mut Ledger) -> Option<Value> {
+        pair.events().find_map(|placed| {
+            let mut extra = placed.event.extra.iter().flatten();
+            extra.find_map(|(name, value)| {
+                self.field(name, placed.line, ledger)?
+                    .usage
+                    .as_ref()?
+                    .role
+                    .condition(value)
+            })
+        })
     }
 
     /// The outcome that a field of an event marks, and the mark.
@@ -103,7 +124,11 @@ impl Extras {
             let is_marked = |(mark, _): &&(Arc<str>, Meaning)| {
                 is_same_word(&mark[name.len() + 1..], &word_of(value))
             };
-            field.marks.iter().find(is_marked).cloned()
+            let (mark, meaning) = field.marks.iter().find(is_marked).cloned()?;
+            Some((
+                Arc::clone(&mark),
+                ledger.told_meaning(&mark).unwrap_or(meaning),
+            ))
         })
     }
 
@@ -111,16 +136,22 @@ impl Extras {
     pub(super) fn see(
         &mut self,
         event: &Event,
-        line: u32,
+        (number, line): (u32, u32),
         (is_update, bearer): (Option<bool>, Option<Bearer>),
         ledger: &mut Ledger,
     ) {
         let extra = event.extra.iter().flatten();
         for (name, value) in extra.filter(|(_, value)| *value != Value::Null) {
-            let field = self.field(name, line, ledger);
-            let Some(profile) = field.and_then(|field| field.profile.as_mut()) else {
+            let Some(ExtraField {
+                profile: Some(profile),
+                usage: Some(usage),
+                ..
+            }) = self.field(name, line, ledger)
+            else {
                 continue;
             };
+            usage.note(number, &event.f, value);
+            profile.note_event(value, event, is_update.is_some());
             if let Some(is_update) = is_update {
                 profile.note_call(value, &event.process, is_update);
             }
@@ -135,18 +166,30 @@ impl Extras {
         let Some(extra) = event.extra.take() else {
             return;
         };
-        if self.key.is_empty() && self.transaction.is_none() {
+        let carries = self.carries && !is_read(&event.f);
+        if self.key.is_empty() && self.transaction.is_none() && !carries {
             return;
         }
         let is_kept = |name: &Arc<str>| {
             let number = self.numbers.get(name);
-            number.is_some_and(|number| self.fields[*number].is_kept)
+            let field = number.map(|number| &self.fields[*number]);
+            field.is_some_and(|it| {
+                it.is_kept || (carries && it.usage.as_ref().is_some_and(Usage::is_carried))
+            })
         };
-        event.extra = Some(extra.into_iter().filter(|it| is_kept(&it.0)).collect());
+        let kept: Box<[_]> = extra.into_iter().filter(|it| is_kept(&it.0)).collect();
+        event.extra = (!kept.is_empty()).then_some(kept);
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
         self.numbers.contains_key(name)
+    }
+
+    /// What updates have in each field that is not ignored.
+    pub(super) fn usages(&self) -> impl Iterator<Item = (&Arc<str>, &Usage)> {
+        self.fields
+            .iter()
+            .filter_map(|field| Some((&field.name, field.usage.as_ref()?)))
     }
 
     /// The fields that hold values, and of which no value is read.

@@ -1,20 +1,24 @@
 //! What a file shows while it is read, so that most rules need no further look at it.
 
+mod locks;
+
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 
 use super::outcomes::answer;
 use super::rules::keys::Signs;
-use super::rules::synonyms::finds;
+use super::rules::synonyms::{finds, removes};
 use super::rules::wrappers::Shapes;
 use super::transactions::{self, Audits};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::Place;
 use crate::models::function::Function;
 use crate::models::table::Model;
-use crate::packed::Pair;
+use crate::packed::{Pair, Placed};
+use crate::reading::outcomes::is_zero;
 use crate::value::Value;
+use locks::LockNames;
 
 /// How the clients call a function.
 #[derive(Clone, Copy, Debug)]
@@ -24,6 +28,8 @@ pub(super) struct Calls {
     pub(super) has_completed: bool,
     /// Whether a call has no argument, perhaps behind a key.
     pub(super) lacks_argument: bool,
+    /// The first pair that completed, or else the first.
+    pub(super) example: u32,
 }
 
 #[derive(Default)]
@@ -47,6 +53,11 @@ pub(super) struct Glance {
     pub(super) has_answers: bool,
     /// Whether a `get` is answered with anything but a text.
     pub(super) gets_no_text: bool,
+    pub(super) locks: LockNames,
+    /// The first read that is answered with its own argument and a list.
+    pub(super) asks_for_lists: Option<Place>,
+    /// The first read that asks for several keys, as `{1 nil, 2 nil}` does.
+    pub(super) asks_for_keys: Option<Place>,
 }
 
 fn lacks_argument(value: Option<&Value>) -> bool {
@@ -95,18 +106,51 @@ impl Glance {
                 place: placed.place(|columns| columns.f),
                 has_completed: false,
                 lacks_argument: false,
+                example: number,
             }),
         };
-        calls.has_completed |= end.is_some();
+        if end.is_some() && !std::mem::replace(&mut calls.has_completed, true) {
+            calls.example = number;
+        }
         calls.lacks_argument |= lacks_argument(call.value.as_ref());
         self.calls += 1;
         self.keyed_calls += u64::from(!matches!(call.key, None | Some(Value::Null)));
         self.completed += u64::from(end.is_some());
         self.keys.see(number, call, end.map(|end| &end.event));
+        if matches!(call.f, Function::Acquire | Function::Release) {
+            self.locks.see(pair);
+        }
+        if let (Function::Read, Some(asked), Some(end)) = (&call.f, &call.value, end) {
+            self.see_question(asked, end);
+        }
         match end {
+            // The value beside the key of a removal is a default of the recorder.
+            _ if removes(&call.f)
+                && call.key.is_some()
+                && call.value.as_ref().is_none_or(is_zero) => {}
             _ if !finds(&call.f) => self.see_update(call, end.map(|end| &end.event)),
             Some(end) => self.see_read(&end.event, end.line),
             None => {}
+        }
+    }
+
+    /// Looks at a read with an argument, which the reads of registers do not have.
+    fn see_question(&mut self, asked: &Value, end: &Placed) {
+        let place = || end.place(|columns| columns.value);
+        match (both_ways(asked)[1], &end.event.value) {
+            (Value::Null, _) => {}
+            (Value::Map(keys), _)
+                if !keys.is_empty() && keys.iter().all(|it| it.1 == Value::Null) =>
+            {
+                self.asks_for_keys.get_or_insert_with(place);
+            }
+            (_, Some(Value::List(told)))
+                if let [key, Value::List(_)] = &told[..]
+                    && key == asked =>
+            {
+                self.asks_for_lists.get_or_insert_with(place);
+            }
+            _ => {}
         }
     }
 
@@ -133,6 +177,10 @@ impl Glance {
         for (shapes, value) in self.shapes.iter_mut().zip(both_ways(value)) {
             shapes.see_answer(value, line);
         }
+    }
+
+    pub(super) fn has_removals(&self) -> bool {
+        self.functions.keys().any(removes)
     }
 
     pub(super) fn has_keyed_calls(&self) -> bool {

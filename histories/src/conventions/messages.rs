@@ -3,6 +3,8 @@
 //! Jepsen (`jepsen/tests/kafka.clj`) writes a send as `[[:send key value]]`, its completion as
 //! `[[:send key [offset value]]]`, and a poll's as `[[:poll {key [[offset value] ...]}]]`.
 
+use std::sync::Arc;
+
 use crate::account::ledger::{Ledger, Why};
 use crate::events::event::{Event, Kind};
 use crate::events::recording::Counted;
@@ -43,8 +45,15 @@ impl Messages {
                     return Err(ReadError { place, problem });
                 }
             },
-            Function::Assign if seeks(event) => event.value = None,
-            Function::Assign | Function::Subscribe => {}
+            // An assign without keys starts over. One of no keys only gives up every place.
+            Function::Assign => {
+                if take_seek(event, "seek-to-beginning") {
+                    event.value = None;
+                } else if take_seek(event, "seek") {
+                    event.value = Some(Value::list([]));
+                }
+            }
+            Function::Subscribe => {}
             // Half of Maelstrom's histories have a crash before their first send or poll.
             Function::Other(word)
                 if matches!(&**word, "crash" | "debug-topic-partitions")
@@ -95,10 +104,14 @@ fn unwrap_step(step: &[Value], event: &mut Event) {
     };
 }
 
-/// Whether an assign also moves the consumer, which then keeps none of its positions.
-fn seeks(event: &Event) -> bool {
-    let mut extra = event.extra.iter().flatten();
-    extra.any(|(name, value)| name.starts_with("seek") && *value == Value::Bool(true))
+/// Whether an assign also moves the consumer, by a flag whose name begins so. The flag is then
+/// taken off, since it has been read.
+fn take_seek(event: &mut Event, flag: &str) -> bool {
+    let is_set = |it: &(Arc<str>, Value)| it.0.starts_with(flag) && it.1 == Value::Bool(true);
+    let extra = event.extra.take_if(|extra| extra.iter().any(is_set));
+    let Some(extra) = extra else { return false };
+    event.extra = Some(extra.into_iter().filter(|it| !is_set(it)).collect());
+    true
 }
 
 /// Maelstrom records the whole body of the reply.

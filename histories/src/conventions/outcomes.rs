@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::rules::synonyms::{finds, is_read, looks_up};
+use super::rules::synonyms::{finds, is_read, looks_up, removes, writes};
 use crate::account::ledger::{Ledger, Why};
 use crate::account::{Concern, Doubt};
 use crate::events::event::{Event, Kind};
@@ -11,7 +11,8 @@ use crate::events::recording::Counted;
 use crate::models::function::Function;
 use crate::reading::definition::Entry;
 use crate::reading::outcomes::{
-    Meaning, denies_data, is_surely_absent, is_zero, may_be_answer, of_lock, word_of,
+    Meaning, denies_data, indeterminate_member, is_surely_absent, is_zero, looks_like_failure,
+    may_be_answer, of_lock, word_of,
 };
 use crate::value::Value;
 
@@ -35,6 +36,12 @@ pub(super) struct Outcomes {
     pub(super) open: Option<(u32, u64)>,
     /// Whether objects start with a value, so that a missing key need not read as null.
     pub(super) starts_filled: bool,
+    /// Whether operations may be steps of transactions, where a delete has no answer.
+    pub(super) may_be_steps: bool,
+    /// Whether the operation that is being concluded is a write with a condition.
+    pub(super) is_conditional: bool,
+    /// The first read that was left out for an outcome that may as well be its answer.
+    pub(super) misread: Option<(Arc<str>, u32)>,
     lock_words: FirstWords,
     /// The words that were read as "no such key", and may be about something else.
     absent_words: FirstWords,
@@ -82,6 +89,15 @@ fn answer_with(call: &Event, end: &mut Event, answer: Value) {
     });
 }
 
+/// Whether a function has the answer `false` for "no such key", or for a refusal.
+fn answers_no(f: &Function, meaning: Meaning) -> bool {
+    match f {
+        Function::Contains => meaning == Meaning::Absent,
+        Function::Add | Function::Renew => meaning == Meaning::Refused,
+        f => removes(f),
+    }
+}
+
 impl Outcomes {
     /// Gives a completion its kind. `mark` is what another field of its record says.
     pub(super) fn conclude(
@@ -99,6 +115,7 @@ impl Outcomes {
             Meaning::Absent => has_succeeded && finds(&end.f) && !is_answered(end),
             _ => true,
         });
+        let mark = mark.or_else(|| self.of_indeterminate(call, end, ledger));
         let is_marked = mark.is_some();
         let added = match mark {
             Some((mark, meaning)) => Some((meaning, Why::Word(mark))),
@@ -118,37 +135,64 @@ impl Outcomes {
         {
             self.absent_words.note(word, line);
         }
+        let Some(incomplete) = self.complete((call, end, line), (meaning, why), ledger) else {
+            return;
+        };
+        self.leave_incomplete(end, line, incomplete, ledger);
+        if is_record {
+            end.value = None;
+        }
+    }
+
+    /// Completes an operation if its outcome is an answer, or else says how it counts and why.
+    #[inline]
+    fn complete(
+        &mut self,
+        (call, end, line): (&Event, &mut Event, u32),
+        (meaning, why): (Meaning, Why),
+        ledger: &Ledger,
+    ) -> Option<(Counted, Why)> {
         let lacks_answer = (is_read(&end.f) || end.f == Function::Dequeue) && end.value.is_none();
-        let (counted, why) = match meaning {
+        match meaning {
             Meaning::Completed if lacks_answer && end.result.is_none() => {
                 match self.of_missing_answer(line, ledger) {
-                    true => return answer_with(call, end, Value::Null),
-                    false => (Counted::Unknown, Why::NoAnswer),
+                    true => answer_with(call, end, Value::Null),
+                    false => return Some((Counted::Unknown, Why::NoAnswer)),
                 }
             }
-            Meaning::Completed => return end.kind = Kind::Ok,
-            Meaning::Absent if finds(&end.f) => return answer_with(call, end, Value::Null),
+            Meaning::Completed => end.kind = Kind::Ok,
+            Meaning::Absent if finds(&end.f) => answer_with(call, end, Value::Null),
             // It found null. Whether that is a mismatch depends on what it expected.
             Meaning::Absent if end.f == Function::Cas && !self.starts_filled => {
                 end.actual = Some(Value::Null);
                 if let Why::Word(word) = &why {
                     self.cas_words.note(word, line);
                 }
-                (Counted::Failed, Why::Stated)
+                return Some((Counted::Failed, Why::Stated));
             }
             Meaning::Refused if end.f == Function::Acquire => {
-                return answer_with(call, end, Value::Bool(false));
+                answer_with(call, end, Value::Bool(false));
             }
             Meaning::Refused if end.f == Function::Cas => {
-                return (end.kind, end.swapped) = (Kind::Ok, Some(false));
+                (end.kind, end.swapped) = (Kind::Ok, Some(false));
             }
-            Meaning::Unknown => (Counted::Unknown, why),
-            Meaning::Failed | Meaning::Absent | Meaning::Refused => (Counted::Failed, why),
-        };
-        self.leave_incomplete(end, line, (counted, why), ledger);
-        if is_record {
-            end.value = None;
+            Meaning::Absent if removes(&end.f) && self.may_be_steps => {
+                return Some((Counted::Unknown, why));
+            }
+            Meaning::Absent | Meaning::Refused if answers_no(&end.f, meaning) => {
+                (end.kind, end.value, end.result) = (Kind::Ok, None, Some(Value::Bool(false)));
+            }
+            // Once its condition is known, it is a comparison that did not match.
+            Meaning::Refused if self.is_conditional => {
+                end.result = Some(Value::Bool(false));
+                return Some((Counted::Failed, Why::Stated));
+            }
+            Meaning::Unknown => return Some((Counted::Unknown, why)),
+            Meaning::Failed | Meaning::Absent | Meaning::Refused => {
+                return Some((Counted::Failed, why));
+            }
         }
+        None
     }
 
     fn leave_incomplete(
@@ -161,9 +205,22 @@ impl Outcomes {
         let reads = is_read(&end.f);
         match &why {
             Why::Unfamiliar(word) if !reads || is_answered(end) => {
-                ledger.note_use(word, (!reads).then_some(&end.f), line);
+                let can_be_refused = matches!(end.f, Function::Cas | Function::Acquire)
+                    || (self.is_conditional && writes(&end.f))
+                    || (answers_no(&end.f, Meaning::Refused) && !self.may_be_steps);
+                ledger.note_use(word, (!reads).then_some(&end.f), can_be_refused, line);
             }
-            Why::Unfamiliar(word) if finds(&end.f) => self.read_errors.note(word, line),
+            Why::Unfamiliar(word) if finds(&end.f) => {
+                if self.misread.is_none()
+                    && !word.is_empty()
+                    && end.error.is_none()
+                    && may_be_answer(word)
+                    && !looks_like_failure(word)
+                {
+                    self.misread = Some((Arc::clone(word), line));
+                }
+                self.read_errors.note(word, line);
+            }
             _ => {}
         }
         // Without its answer a read says nothing.
@@ -181,6 +238,24 @@ impl Outcomes {
             ledger.count(counted, why, line);
             self.open.get_or_insert((line, 0)).1 += 1;
         }
+    }
+
+    /// The mark of an answer or an error that is a record such as `{"indeterminate":true}`.
+    #[inline]
+    fn of_indeterminate(
+        &self,
+        call: &Event,
+        end: &Event,
+        ledger: &Ledger,
+    ) -> Option<(Arc<str>, Meaning)> {
+        let told = [answer(end), end.error.as_ref()].into_iter().flatten();
+        let mut records = told.filter(|it| {
+            matches!(it, Value::Map(_)) && !self.are_ours && Some(*it) != answer(call)
+        });
+        let name = records.find_map(indeterminate_member)?;
+        let mark: Arc<str> = format!("{}=true", name.trim_start_matches(':')).into();
+        let meaning = ledger.told_meaning(&mark).unwrap_or(Meaning::Unknown);
+        Some((mark, meaning))
     }
 
     /// Whether a read that succeeded without an answer found nothing.
@@ -203,11 +278,12 @@ impl Outcomes {
             .filter(|it| finds(&end.f) && matches!(it, Value::Str(_)));
         let error = end.error.as_ref().or(in_value)?;
         let word = word_of(error);
-        if let Some(meaning) = ledger.told.meaning(&word) {
+        if let Some(meaning) = ledger.told_meaning(&word) {
             let fits = meaning != Meaning::Absent || looks_up(&end.f);
             return fits.then_some((meaning, Why::Word(word)));
         }
-        if self.are_ours || end.kind != Kind::Fail || !looks_up(&end.f) {
+        let is_step = self.may_be_steps && removes(&end.f);
+        if self.are_ours || end.kind != Kind::Fail || !looks_up(&end.f) || is_step {
             return None;
         }
         match Meaning::of_familiar(&word) {
@@ -223,7 +299,7 @@ impl Outcomes {
         let word = word_of(end.error.as_ref().filter(|_| !self.are_ours)?);
         (Meaning::of_familiar(&word) == Some(Meaning::Unknown)).then_some(())?;
         let mark: Arc<str> = format!("ok {word}").into();
-        let told = ledger.told.meaning(&mark);
+        let told = ledger.told_meaning(&mark);
         if told.is_none() {
             self.troubled_oks.note(&mark, line);
         }
@@ -239,7 +315,7 @@ impl Outcomes {
             return None;
         }
         let word = word_of(answer(end).filter(|it| matches!(it, Value::Str(_)))?);
-        let Some(meaning) = ledger.told.meaning(&word).or_else(|| of_lock(&word)) else {
+        let Some(meaning) = ledger.told_meaning(&word).or_else(|| of_lock(&word)) else {
             self.lock_words.note(&word, line);
             return None;
         };

@@ -9,7 +9,8 @@ use super::messages::Messages;
 use super::outcomes::{Outcomes, Said, is_answered};
 use super::rules::clients::is_client;
 use super::rules::keys::Pairs;
-use super::rules::synonyms::{is_read, known};
+use super::rules::synonyms::{is_read, known, of_store, removes, writes};
+use super::updates::Updates;
 use crate::account::ledger::{Ledger, Why};
 use crate::account::unread::Bearer;
 use crate::events::event::{Event, Extra, Kind, Process};
@@ -20,7 +21,9 @@ use crate::packed::{Packed, Pair, PairEnd, Placed};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::options::{Format, ReadOptions};
+use crate::reading::outcomes::Meaning;
 use crate::reading::window::PART;
+use crate::value::Value;
 
 /// What an operation takes in columns, beside what it takes while it is packed.
 const COLUMNS_BYTES: u64 = 80;
@@ -54,6 +57,9 @@ pub(crate) struct Raw<'a> {
     pub(super) glance: Glance,
     pub(super) extras: Extras,
     pub(super) outcomes: Outcomes,
+    pub(super) updates: Updates,
+    /// Whether each key starts as the empty string, as in Porcupine's map.
+    pub(crate) starts_as_empty_text: bool,
     messages: Messages,
     /// By the code of its process: the call that waits for its completion, and its pair.
     open: Vec<Option<(u32, Box<Pair>)>>,
@@ -97,6 +103,8 @@ impl<'a> Raw<'a> {
             glance: Glance::default(),
             extras,
             outcomes: Outcomes::default(),
+            updates: Updates::default(),
+            starts_as_empty_text: false,
             messages: Messages::default(),
             open: Vec::new(),
             spare: Vec::new(),
@@ -126,6 +134,11 @@ impl<'a> Raw<'a> {
         self.extras.key.clear();
     }
 
+    /// The reader has found the answers of updates in this field.
+    pub(crate) fn name_answers(&mut self, field: Arc<str>) {
+        self.extras.answer = Some(field);
+    }
+
     pub(crate) fn clock_error(&self) -> u64 {
         self.conventions.clock_error
     }
@@ -141,7 +154,7 @@ impl<'a> Raw<'a> {
         self.packed.count_time_from(zero);
         let open = self.open.iter_mut().flatten().flat_map(|it| &mut it.1.call);
         for placed in open.chain(self.unsorted.iter_mut().map(|it| &mut it.0)) {
-            placed.event.time = placed.event.time.map(|time| time.saturating_sub(zero));
+            placed.event.time = placed.event.time.map(|time| time.wrapping_sub(zero));
         }
     }
 
@@ -224,14 +237,16 @@ impl<'a> Raw<'a> {
         if let Function::Other(word) = &event.f
             && self.shape == RecordShape::Jepsen
             && self.model() != Some(Model::Own)
-            && let Some(known) = known(word)
+            && !is_read(&event.f)
+            && !matches!(&**word, "put" | "set")
+            && let Some(known) = known(word).or_else(|| of_store(word))
         {
             event.f = known;
         }
         true
     }
 
-    pub(super) fn model(&self) -> Option<Model> {
+    pub(crate) fn model(&self) -> Option<Model> {
         self.conventions.model.or(self.header.model)
     }
 
@@ -282,7 +297,7 @@ impl<'a> Raw<'a> {
             (latest, it)
         });
         let mut sorted: Vec<_> = timed.collect();
-        sorted.sort_by_key(|(time, _)| *time);
+        sorted.sort_by_key(|(time, _)| time.cast_signed());
         for (_, (placed, said)) in sorted {
             self.pair(&mut Some(placed), said)?;
         }
@@ -293,6 +308,9 @@ impl<'a> Raw<'a> {
     }
 
     fn store(&mut self, number: u32, pair: &mut Pair, said: Said) -> Result<(), ReadError> {
+        if self.shape != RecordShape::Settled && self.model() != Some(Model::Own) {
+            Updates::spell_out(pair);
+        }
         let not_clients = &self.conventions.not_clients;
         let is_of_client = pair.events().next().is_some_and(|first| {
             let may_call = self.shape != RecordShape::Settled && first.event.kind == Kind::Invoke;
@@ -300,7 +318,7 @@ impl<'a> Raw<'a> {
             event.is_of_client() || (may_call && is_client(event, self.model(), not_clients))
         });
         if is_of_client || said.is_some() {
-            self.conclude(pair, said);
+            self.conclude(number, pair, said);
         }
         self.glance.see(number, pair, is_of_client);
         self.packed.store(number, pair);
@@ -310,8 +328,51 @@ impl<'a> Raw<'a> {
         Ok(())
     }
 
+    /// Sets aside the answer of a write or a removal, and returns its condition if it has one.
+    fn prepare_update(&mut self, pair: &mut Pair, said: &mut Said) -> Option<Value> {
+        let (is_whole, model) = (self.shape == RecordShape::Operations, self.model());
+        if let (Some(Model::Watch), Some(end)) = (model, &mut pair.end)
+            && is_whole
+        {
+            end.event.result = end.event.value.take_if(|it| matches!(it, Value::Int(_)));
+        }
+        // These models have answers to writes.
+        if is_whole || !matches!(model, Some(Model::Own | Model::Watch)) {
+            let is_judged =
+                model == Some(Model::Own) && pair.events().any(|it| removes(&it.event.f));
+            if !is_judged {
+                self.updates
+                    .set_answer_aside(pair, is_whole, || self.extras.answer());
+            }
+        }
+        let expected = self.extras.condition(pair, &mut self.ledger)?;
+        // Beside a condition, `applied=false` is its answer.
+        if let Some((Meaning::Unknown, Why::Unfamiliar(word))) = said
+            && word.ends_with("=false")
+        {
+            *said = Some((Meaning::Completed, Why::Stated));
+        }
+        Some(expected)
+    }
+
     /// Gives the completion its kind, and looks at the fields that have no part.
-    fn conclude(&mut self, pair: &mut Pair, said: Said) {
+    fn conclude(&mut self, number: u32, pair: &mut Pair, mut said: Said) {
+        let f = pair
+            .events()
+            .next()
+            .map(|it| &it.event.f)
+            .filter(|_| self.shape != RecordShape::Settled);
+        let (replaces, compares) = (
+            f.is_some_and(|f| writes(f) || removes(f)),
+            f == Some(&Function::Cas),
+        );
+        let expected = replaces
+            .then(|| self.prepare_update(pair, &mut said))
+            .flatten();
+        self.outcomes.is_conditional = expected.is_some();
+        self.outcomes.may_be_steps = self.extras.transaction.is_some()
+            || matches!(self.model(), Some(Model::Txn | Model::Own));
+
         let (ledger, is_whole) = (&mut self.ledger, self.shape == RecordShape::Operations);
         self.outcomes.starts_filled = self.conventions.starts_filled;
         self.outcomes.are_ours = self.shape == RecordShape::Settled;
@@ -327,6 +388,10 @@ impl<'a> Raw<'a> {
                 None => conclude(&end.event.clone(), end),
             }
         }
+        if replaces || compares {
+            let answers = self.extras.answer.as_deref().unwrap_or("result");
+            self.updates.see(pair, expected.as_ref(), answers);
+        }
         for placed in pair.events().filter(|it| it.event.extra.is_some()) {
             let event = &placed.event;
             let is_update = !is_read(&event.f);
@@ -339,7 +404,7 @@ impl<'a> Raw<'a> {
             };
             let as_call = (is_whole || bearer.is_none()).then_some(is_update);
             self.extras
-                .see(event, placed.line, (as_call, bearer), ledger);
+                .see(event, (number, placed.line), (as_call, bearer), ledger);
         }
         if is_whole && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.extra = end.event.extra.take();

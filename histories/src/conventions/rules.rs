@@ -3,9 +3,12 @@
 
 mod answers;
 mod arguments;
+pub(super) mod clauses;
 pub(super) mod clients;
 mod comparisons;
+mod expiry;
 pub(super) mod keys;
+pub(super) mod roles;
 pub(super) mod synonyms;
 mod threads;
 mod versions;
@@ -27,7 +30,9 @@ use crate::reading::options::{FailedCas, Keyed};
 use crate::value::Value;
 use answers::AnswerFacts;
 use arguments::{Chosen, Seen};
+use clauses::Clauses;
 use clients::ClientNumbers;
+use expiry::Lifetimes;
 use keys::{Signs, Split};
 use wrappers::Shapes;
 
@@ -48,6 +53,11 @@ pub(super) struct Rules {
     chosen: Option<Chosen>,
     answers: Option<AnswerFacts>,
     pub(super) failed_cas: Option<FailedCas>,
+    pub(super) clauses: Option<Clauses>,
+    /// The pairs whose answers may come from an expiry.
+    expired: FxHashSet<u32>,
+    /// The fields that stayed on events only for these rules.
+    pub(super) carried: Vec<Arc<str>>,
 }
 
 impl Rules {
@@ -120,13 +130,13 @@ impl Rules {
         let lacks = |(f, lacks): &(&Function, bool)| *lacks && arguments::needs_argument(f, taking);
         if functions.iter().any(lacks) {
             let mut chosen = Chosen::new(taking);
-            self.look(packed, |number, pair| chosen.see(number, pair))?;
+            self.look(packed, &mut |number, pair| chosen.see(number, pair))?;
             unlearnt = chosen.unlearnt();
             self.chosen = Some(chosen);
         }
         if !unlearnt.is_empty() {
             let mut seen = Seen::default();
-            self.look(packed, |_, pair| seen.see(pair))?;
+            self.look(packed, &mut |_, pair| seen.see(pair))?;
             if let Some(chosen) = &mut self.chosen {
                 chosen.guess(seen);
             }
@@ -136,11 +146,24 @@ impl Rules {
             .iter()
             .any(|(f, _)| AnswerFacts::depends_on(f, model))
         {
-            self.look(packed, |_, pair| told.see(pair, model))?;
+            self.look(packed, &mut |_, pair| told.see(pair, model))?;
             told.refuse_numbers_for_truth()?;
         }
         self.answers = Some(told);
         Ok(unlearnt)
+    }
+
+    /// Finds what may have met a key after the time to live that these fields give it.
+    pub(super) fn infer_expiry(
+        &mut self,
+        fields: &[Arc<str>],
+        has_unit: bool,
+        packed: &Packed,
+    ) -> Result<(), ReadError> {
+        let mut lifetimes = Lifetimes::new(fields, has_unit);
+        self.look(packed, &mut |number, pair| lifetimes.see(number, pair))?;
+        self.expired = lifetimes.excused();
+        Ok(())
     }
 
     /// Those of these lines on which an operation ends whose key no earlier one has updated.
@@ -176,7 +199,11 @@ impl Rules {
         })
     }
 
-    fn look(&self, packed: &Packed, mut see: impl FnMut(u32, &Pair)) -> Result<(), ReadError> {
+    pub(super) fn look(
+        &self,
+        packed: &Packed,
+        see: &mut dyn FnMut(u32, &Pair),
+    ) -> Result<(), ReadError> {
         let mut pairs = self.pairs(packed);
         pairs.try_for_each(|pair| pair.map(|(number, pair)| see(number, &pair)))
     }
@@ -184,6 +211,26 @@ impl Rules {
     /// Tells which part of a pair is what. Returns whether it is a failed comparison that was read
     /// as silent, and may be a mismatch.
     pub(super) fn apply(&self, number: u32, pair: &mut Pair) -> Result<bool, ReadError> {
+        let is_silent = self.interpret(number, pair)?;
+        if let (Some(call), Some(end), false) =
+            (&mut pair.call, &mut pair.end, self.expired.is_empty())
+            && self.expired.contains(&number)
+        {
+            expiry::excuse(&mut call.event, &mut end.event);
+        }
+        for event in pair
+            .events_mut()
+            .filter(|it| it.extra.is_some() && !self.carried.is_empty())
+        {
+            let extra = event.extra.take().into_iter().flatten();
+            let kept: Box<[_]> = extra.filter(|it| !self.carried.contains(&it.0)).collect();
+            event.extra = (!kept.is_empty()).then_some(kept);
+        }
+        Ok(is_silent)
+    }
+
+    #[inline]
+    fn interpret(&self, number: u32, pair: &mut Pair) -> Result<bool, ReadError> {
         for event in pair.events_mut() {
             if let Process::Named(_) = event.process {
                 self.numbers.apply(event, !self.drops_names);
@@ -210,6 +257,18 @@ impl Rules {
         }
         if let Some(chosen) = &self.chosen {
             chosen.complete(number, call, end.as_deref());
+        }
+        if let Some(clauses) = &self.clauses {
+            clauses.apply(call, end.as_deref_mut());
+        }
+        if let (Function::Cas, Some(Value::List(pair)), Some(absent)) =
+            (&call.f, &call.value, &self.absent)
+            && let [old, new] = &pair[..]
+            && old == absent
+        {
+            call.value = Some(Value::list([Value::Null, new.clone()]));
+            end.as_deref_mut()
+                .map(|end| end.value.take_if(|it| matches!(it, Value::List(_))));
         }
         let Some(end) = end else { return Ok(false) };
         if self.member.is_some() || self.absent.is_some() {

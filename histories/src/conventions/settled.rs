@@ -1,6 +1,8 @@
 //! A file that has been read to its end: its events get their order, its rules are inferred, and
 //! its account is closed.
 
+mod examples;
+
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
@@ -9,17 +11,17 @@ use super::raw::{Raw, RecordShape};
 use super::rules::clients::{ClientNumbers, is_known};
 use super::transactions::{self, rows, start};
 use super::unpacking::Events;
+use crate::account::Account;
 use crate::account::order::Disagreements;
-use crate::account::unread::{self, Surroundings};
-use crate::account::{Account, Concern, Doubt};
 use crate::events::event::{Kind, Process};
 use crate::events::place::Place;
 use crate::events::recording::{Header, Order, Recording, Warning};
 use crate::events::words::Words;
 use crate::models::function::Function;
+use crate::models::row::Contents;
 use crate::models::table::Model;
 use crate::packed::{Packed, Placed};
-use crate::reading::definition::Entry;
+use crate::reading::definition::{Entry, UNFAMILIAR};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
 use crate::reading::options::{FailedCas, Format, Keyed};
@@ -66,7 +68,7 @@ impl Settled {
     }
 }
 
-fn cannot_obey(why: &str) -> ReadError {
+pub(super) fn cannot_obey(why: &str) -> ReadError {
     ReadError::of_file(ReadProblem::CannotObey(why.into()))
 }
 
@@ -100,7 +102,12 @@ impl Raw<'_> {
             self.number_clients(&mut events);
         }
         self.doubt_fields(is_keyed, is_txn)?;
+        events.rules.carried = self.carried();
         self.infer_functions();
+        if is_foreign {
+            self.ledger.account.examples = examples::of(&self.glance, &events);
+        }
+        self.find_idle_entries();
         let functions = &self.glance.functions;
         let strangers = functions.iter().filter(|(f, _)| !is_known(None, f));
         let strangers = strangers.map(|(f, calls)| (f.clone(), calls.place));
@@ -214,10 +221,21 @@ impl Raw<'_> {
         if self.conventions.is_excerpt {
             header.set("excerpt", Value::Bool(true));
         }
-        if self.format == Format::PorcupineKv {
+        if self.format == Format::PorcupineKv || self.starts_as_empty_text {
             header.model.get_or_insert(Model::Kv);
+            let shapes = &self.glance.shapes[0];
             // Where an absent key reads as nil, it is some other system's history.
-            if !self.glance.gets_no_text && header.initial.is_none() {
+            if header.initial.is_some() || (self.glance.gets_no_text && !self.starts_as_empty_text)
+            {
+                return;
+            }
+            if shapes.reads_null() {
+                header.initial = Some(Value::Null);
+            } else if self.glance.has_removals() && !shapes.writes_empty_text() {
+                // A key that was removed reads as one that was never written.
+                header.initial = Some(Value::Null);
+                self.ledger.infer(Entry::Absent(Value::str("")));
+            } else {
                 header.initial = Some(Value::str(""));
                 self.warnings.push(Warning::StartsAsEmptyString);
             }
@@ -255,6 +273,35 @@ impl Raw<'_> {
             self.ledger
                 .infer(Entry::Operation(f.name().into(), Some(f.clone())));
         }
+    }
+
+    /// Finds what a person said about words that no record has.
+    fn find_idle_entries(&mut self) {
+        let has_words = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
+        let is_idle = |entry: &&Entry| match entry {
+            Entry::Outcome(word, _) if word.is_empty() || &**word == UNFAMILIAR => false,
+            Entry::Outcome(word, _) => {
+                (has_words || word.contains('=')) && !self.ledger.has_met(word)
+            }
+            Entry::Operation(_, Some(f)) => {
+                is_known(None, f)
+                    && !self.glance.functions.contains_key(f)
+                    && !self.glance.functions.is_empty()
+                    && has_words
+            }
+            Entry::Updates(_, names) => {
+                !names.is_empty() && !names.iter().any(|it| self.extras.has(it))
+            }
+            _ => false,
+        };
+        self.ledger.account.idle = self
+            .ledger
+            .told
+            .entries()
+            .iter()
+            .filter(is_idle)
+            .cloned()
+            .collect();
     }
 
     /// Evidence names events by their index, so no two may share one.
@@ -298,6 +345,9 @@ impl Raw<'_> {
             rules.infer_values(&self.glance.shapes, model, packed, &mut self.ledger)?;
         }
         rules.open_answers(&self.ledger);
+        if guesses && model.is_some_and(|it| it.contents() == Contents::Value) {
+            self.refuse_other_reads(is_keyed)?;
+        }
         let functions = self.glance.functions.iter();
         let functions: Vec<_> = functions.map(|(f, it)| (f, it.lacks_argument)).collect();
         let unlearnt = match guesses {
@@ -327,7 +377,21 @@ impl Raw<'_> {
                 calls: calls.map(|(_, (index, _))| index).collect(),
             });
         }
+        if guesses {
+            self.infer_clauses(events, model)?;
+        }
         Ok(is_keyed)
+    }
+
+    /// An error if reads ask for what no register has. As its values, their answers would be wrong.
+    fn refuse_other_reads(&self, is_keyed: bool) -> Result<(), ReadError> {
+        let may_be_values = is_keyed || self.glance.shapes[0].writes_lists();
+        let lists = self.glance.asks_for_lists.filter(|_| !may_be_values);
+        self.glance.asks_for_keys.or(lists).map_or(Ok(()), |place| {
+        let why = "this read asks for several values at once, and no bundled model has such reads; \
+                       judge them with a model of your own (--model-program)";
+        Err(ReadError { place, problem: ReadProblem::CannotObey(why.into()) })
+    })
     }
 
     fn number_clients(&mut self, Events { rules, packed, .. }: &mut Events) {
@@ -359,59 +423,4 @@ impl Raw<'_> {
         };
         processes.filter(of_client).cloned().collect()
     }
-
-    /// Doubts what was left unread, and refuses fields that a person named and the file lacks.
-    fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
-        let is_of_records = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
-        let mut named = self.extras.key.iter().chain(&self.extras.transaction);
-        let is_there = |name: &str| self.extras.has(name) || (name == "key" && !is_of_records);
-        if let Some(name) = named.find(|name| !is_there(name)) {
-            return Err(ReadError::of_file(ReadProblem::MissingColumn(
-                name.as_ref().into(),
-            )));
-        }
-        if self.shape == RecordShape::Settled {
-            return Ok(());
-        }
-        let has_keys = is_keyed || self.glance.has_keyed_calls() || !self.extras.key.is_empty();
-        let key = self.ledger.account.reading.fields(Part::Key);
-        let around = Surroundings {
-            calls: if is_txn { u64::MAX } else { self.glance.calls },
-            completed: self.glance.completed,
-            key: has_keys.then(|| key.map_or_else(|| vec!["key".into()], <[_]>::to_vec)),
-            has_clients: self.has_clients,
-            has_answers: self.glance.has_answers,
-        };
-        let fields = self.extras.unread();
-        unread::doubt_all(&fields, &around, &mut self.ledger);
-        self.outcomes.doubt_successes(&mut self.ledger);
-        if let Some(line) = self.outcomes.unanswered {
-            let field = fields.iter().find(|(name, it)| it.may_be_answer(name));
-            let doubt = missing_answers(line, field.map(|it| it.0), around.has_answers);
-            self.ledger.doubt(doubt);
-        }
-        let account = &mut self.ledger.account;
-        account
-            .unread
-            .extend(fields.iter().map(|it| Arc::clone(it.0)));
-        self.warnings
-            .extend(account.unread_warning().filter(|_| is_of_records));
-        Ok(())
-    }
-}
-
-/// The doubt about reads that succeeded without an answer. Where other reads have one and these
-/// have no unread field, their recorder may leave out what is null.
-fn missing_answers(line: u32, field: Option<&Arc<str>>, has_answers: bool) -> Doubt {
-    let mut question = "this read succeeded, but no field holds its answer".to_owned();
-    let (concern, otherwise) = match field {
-        Some(name) => {
-            question += &format!("; {name:?} is not read");
-            let entry = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
-            (Concern::Untested, entry)
-        }
-        None if has_answers => (Concern::Pass, Entry::MissingAnswerIsNull(true)),
-        None => (Concern::Untested, Entry::MissingAnswerIsNull(true)),
-    };
-    Doubt::new(concern, line, question, otherwise).confirmed_by(Entry::MissingAnswerIsNull(false))
 }

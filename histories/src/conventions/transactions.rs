@@ -29,7 +29,11 @@ pub(super) fn is_one(event: &Event) -> bool {
     // What a nemesis does is never judged, so it may be anything.
     let calls = event.kind != Kind::Info || event.is_of_client();
     let names_one = matches!(event.f, Function::Txn | Function::Transfer);
-    calls && (names_one || event.value.as_ref().is_some_and(is_transaction)) && !is_nemesis(event)
+    let has_steps = |value: &Value| match value {
+        Value::List(pair) if pair.len() == 2 && is_transaction(&pair[1]) => true,
+        whole => is_transaction(whole),
+    };
+    calls && (names_one || event.value.as_ref().is_some_and(has_steps)) && !is_nemesis(event)
 }
 
 /// Whether [`settle`] would change nothing in a pair but the number of its client.

@@ -240,6 +240,22 @@ pub enum Warning {
     NoUpdateCompleted,
     /// The header says that this part of a recording is not in the history.
     NotJudged(Arc<str>),
+    /// An entry of a reading, or an option, applies to no record.
+    IdleEntry(Arc<str>),
+    /// One operation of a foreign file.
+    Example {
+        /// Its records as they are written, each with its line.
+        written: Vec<(u32, Arc<str>)>,
+        /// What they were taken to say.
+        understood: Arc<str>,
+    },
+    /// Completions have an answer that the model does not give their function.
+    AnswersUnjudged {
+        /// The first such line.
+        line: u32,
+        /// How many there are.
+        times: u64,
+    },
 }
 
 /// How a record counts that did not complete.
@@ -438,6 +454,21 @@ impl Warning {
                 f.write_str("no update completed, so only reads were tested")
             }
             Warning::NotJudged(what) => write!(f, "not judged: {what}"),
+            Warning::IdleEntry(entry) => write!(f, "`{entry}` applies to no record"),
+            Warning::Example {
+                written,
+                understood,
+            } => {
+                written
+                    .iter()
+                    .try_for_each(|(line, text)| writeln!(f, "line {line}: {text}"))?;
+                write!(f, "  is {understood}")
+            }
+            Warning::AnswersUnjudged { line, times } => write!(
+                f,
+                "line {line}: the model gives this function no such answer, so the answer is not \
+                 judged ({times} such completions)"
+            ),
             Warning::Records {
                 counted,
                 reason,

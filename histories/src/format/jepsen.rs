@@ -34,9 +34,15 @@ pub(crate) fn is_log(text: &str) -> bool {
 pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> {
     let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
     let mut events = JepsenEvents { raw, count: 0 };
+    let mut is_in_error = false;
     for (number, line, whole) in lines(text) {
         match JepsenLine::of(line, 0) {
-            Some(words) => events.take(words, number, whole)?,
+            Some(words) => {
+                is_in_error = words.ends_in_free_text();
+                events.take(words, number, whole)?;
+            }
+            // Jepsen writes the text of an exception with its line breaks.
+            None if is_in_error && !begins_as_event(line) => {}
             None if !whole => events
                 .raw
                 .warnings
@@ -45,6 +51,41 @@ pub(crate) fn read_text(text: &str, raw: &mut Raw<'_>) -> Result<(), ReadError> 
         }
     }
     events.finish(text, expected)
+}
+
+/// Whether a line begins with a process and a keyword, as a damaged event does.
+fn begins_as_event(line: &str) -> bool {
+    let mut words = line.split_whitespace();
+    let is_process = |word: &str| word == ":nemesis" || word.parse::<u64>().is_ok();
+    words.next().is_some_and(is_process) && words.next().is_some_and(|it| it.starts_with(':'))
+}
+
+/// The `history.edn` of a run with the messages that its polls lack and its `history.txt` has, as
+/// Maelstrom's final polls do. `None` if it lacks none, or if the two files differ in their polls.
+/// Every event keeps its line. O(n).
+pub fn with_polled_messages(history: &str, text: &str) -> Option<String> {
+    const UNANSWERED: &str = "[[:poll]]";
+    let events = text
+        .lines()
+        .filter(|it| it.contains(":poll"))
+        .filter_map(|it| JepsenLine::of(it, 0));
+    let mut polls = events.filter(|it| it.kind == Kind::Ok && it.f.text == ":poll");
+    let mut whole = String::with_capacity(history.len());
+    for line in history.split_inclusive('\n') {
+        let event = line
+            .contains(":poll")
+            .then(|| edn::event_of_line(line.as_bytes()));
+        match event.flatten() {
+            Some((event, _)) if event.kind == Kind::Ok && event.f.name() == "poll" => {
+                let poll = polls.next()?;
+                let process = edn::process(poll.process.form().ok()?).ok()?;
+                (process == event.process && poll.value.form().is_ok()).then_some(())?;
+                whole += &line.replacen(UNANSWERED, poll.value.text.trim(), 1);
+            }
+            _ => whole += line,
+        }
+    }
+    (polls.next().is_none() && whole != history).then_some(whole)
 }
 
 /// Reads the events of `jepsen.log`; its other lines say nothing that is judged. O(n) in its
@@ -200,6 +241,14 @@ impl<'a> JepsenLine<'a> {
             value,
             error,
         })
+    }
+
+    /// Whether it ends in words, or in a form that is not closed, so that further lines may follow.
+    fn ends_in_free_text(&self) -> bool {
+        match self.error.text {
+            "" => matches!(self.kind, Kind::Fail | Kind::Info) && self.value.form().is_err(),
+            error => !error.starts_with([':', '[', '{']) || self.error.form().is_err(),
+        }
     }
 
     fn event(self) -> Result<(Event, Columns), SyntaxError> {

@@ -22,7 +22,7 @@ mod usual;
 use std::sync::Arc;
 
 use crate::account::ledger::Why;
-use crate::account::{Concern, Doubt};
+use crate::account::{Concern, Doubt, DraftReading};
 use crate::conventions::{Raw, RecordShape};
 use crate::events::place::Place;
 use crate::events::recording::{Counted, Order, Warning};
@@ -30,12 +30,14 @@ use crate::models::table::Model;
 use crate::reading::definition::Entry;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::{Part, Unit};
+use crate::reading::options::Format;
 use crate::reading::window::Window;
 use crate::value::Value;
 use clock::{Clock, Moment};
+use event::returns::Returns;
 use inference::{SAMPLE, Sample};
 use layout::Layout;
-use outcome::RecordOutcomes;
+use outcome::{EMPTY_ERROR, RecordOutcomes};
 use record::Record;
 
 pub(crate) use table::has_columns;
@@ -52,6 +54,23 @@ pub(crate) fn read_table(text: &mut Window<'_>, raw: &mut Raw<'_>) -> Result<(),
     let mut collector = RecordCollector::new(raw);
     let read = table::read(text, &mut collector);
     collector.finish(read)
+}
+
+/// The fields of the records that stand before the first error, and of the one that has it.
+pub(crate) fn draft(
+    format: Format,
+    text: &mut Window<'_>,
+    raw: &mut Raw<'_>,
+) -> Option<DraftReading> {
+    let mut collector = RecordCollector::new(raw);
+    // The error is why a draft is wanted.
+    let _ = match format {
+        Format::Table => table::read(text, &mut collector),
+        _ => json::read(text, &mut collector),
+    };
+    let _ = collector.take_sample();
+    Some(collector.layout.draft())
+        .filter(|it| !it.reading.entries().is_empty() || !it.unread.is_empty())
 }
 
 /// Takes the records of a file.
@@ -79,6 +98,10 @@ struct RecordCollector<'a, 'r> {
     has_ends: bool,
     /// An unread field that may hold ends.
     later: Option<Arc<str>>,
+    /// Whether any record is of a compare-and-set.
+    has_compared: bool,
+    /// How completions name their calls, if they do not repeat them.
+    returns: Option<Returns>,
 }
 
 impl<'a, 'r> RecordCollector<'a, 'r> {
@@ -87,7 +110,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         raw.order = Order::Time;
         let told = &raw.ledger.told;
         RecordCollector {
-            layout: Layout::new(told.clone()),
+            layout: Layout::new(told.clone()).for_model(raw.model()),
             sample: Some(Vec::new()),
             first: None,
             skipped: None,
@@ -99,6 +122,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             are_invoked: false,
             has_ends: false,
             later: None,
+            has_compared: false,
+            returns: None,
             raw,
         }
     }
@@ -125,20 +150,43 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             records
                 .iter_mut()
                 .for_each(|it| collector.layout.arrange(it));
+            if let Some(mut returns) = collector.returns.clone() {
+                // An error is found again when the record is read.
+                records.iter_mut().for_each(|it| drop(returns.link(it)));
+            }
             records
         };
         let mut records = arranged(self);
         let are_events = records.iter().find(|it| it.called().is_some());
         let are_events = are_events.is_some_and(event::is_event);
+        // A later record may show how an earlier one is taken apart.
+        records = arranged(self);
+        if are_events {
+            self.returns = Returns::of(&records);
+        }
+        if self.returns.is_some() {
+            records = arranged(self);
+        }
         if !self.outcomes.are_ours {
             let sample = Sample::of(&records);
             sample.correct(&mut self.layout, are_events);
             self.outcomes.writes_troubles = sample.writes_troubles();
+            self.outcomes.has_empty_errors =
+                sample.omits_errors() || self.raw.ledger.told_meaning(EMPTY_ERROR).is_some();
             records = arranged(self);
             if !are_events {
                 durations::settle(&records, &mut self.layout, &mut self.raw.ledger);
                 records = arranged(self);
             }
+        }
+        let answered = records
+            .iter()
+            .filter_map(|it| Some((it.reads(), it.cell(Part::Output)?)));
+        if let Some((_, cell)) =
+            answered.min_by_key(|(reads, cell)| (*reads, cell.value == Value::Null))
+        {
+            self.raw
+                .name_answers(Arc::clone(&self.layout.fields[cell.field as usize].name));
         }
         self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
         self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
@@ -157,7 +205,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         let Ok((start, end)) = self.layout.moments(record) else {
             return;
         };
-        if !start.is_negative() {
+        if self.clock.knows(start) {
             self.clock.see(start, record.place(Part::Start));
         }
         if let Some(end) = end.filter(|_| !are_events) {
@@ -240,19 +288,19 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             });
         }
         raw.count_time_from(self.clock.zero()?);
-        if self.are_numbered {
-            raw.header.model.get_or_insert(Model::Kv);
-            raw.header.initial.get_or_insert(Value::str(""));
-            raw.warnings.push(Warning::StartsAsEmptyString);
-        }
+        raw.starts_as_empty_text = self.are_numbered;
         let unit = self
             .clock
             .doubt(first, raw.clock_error(), &mut raw.ledger)?;
         let successes = self.outcomes.doubt(&mut raw.ledger);
         raw.warnings.extend(unit.into_iter().chain(successes));
         for entry in self.layout.entries().entries() {
-            raw.ledger.infer(entry.clone());
+            let is_of_cas = matches!(entry, Entry::Fields(Part::Old | Part::Actual, ..));
+            if self.has_compared || !is_of_cas {
+                raw.ledger.infer(entry.clone());
+            }
         }
+        raw.has_clients &= !self.returns.is_some_and(|it| it.lacks_clients);
         if !raw.has_clients {
             let question = "no field names the client".to_owned();
             let otherwise = Entry::Fields(Part::Process, Vec::new(), None);

@@ -390,6 +390,9 @@ impl ColumnPairing {
         if !self.repeats(row, batch, open) {
             self.oddities.value_differs(line);
         }
+        if self.is_unjudged(row, batch, open) {
+            self.oddities.answer_is_unjudged(line);
+        }
         if row.word != Word::Drain
             && let Some(certain) = self.certain_answer(row, batch, open)
         {

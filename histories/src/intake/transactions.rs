@@ -4,6 +4,7 @@ mod beginning;
 mod builder;
 mod lines;
 mod operations;
+mod retrofit;
 mod rows;
 mod stream;
 

@@ -81,7 +81,10 @@ models! {
         ],
         synonyms: STORE_WORDS,
         needs_key: true,
-        guess: Guess::OneOfEach(&[&["increment", "decrement"], &["write", "set", "put", "cas"]]),
+        guess: Guess::OneOfEach(&[
+            &["increment", "decrement"],
+            &["write", "set", "put", "cas", "remove", "delete"],
+        ]),
     }
     /// A number that is added to.
     Counter = "counter" {
@@ -92,6 +95,7 @@ models! {
             (Increment, Takes::Step(1), Tells::Result(Int)),
             (Decrement, Takes::Step(-1), Tells::Result(Int)),
         ],
+        synonyms: &[("get", Read)],
         guess: Guess::OneOfEach(&[&["increment", "decrement"]]),
     }
     /// A set of elements.

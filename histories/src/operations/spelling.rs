@@ -9,7 +9,8 @@ use crate::operations::history::{Operation, Outcome, RecordedHistory};
 use crate::value::Value;
 
 /// The history with every number as its text; `None` if no number is written as some text of it is,
-/// so that nothing would change.
+/// so that nothing would change. Where a map has additions, each such text becomes its number
+/// instead, since only numbers can be added to.
 ///
 /// ```
 /// use testimony_history::{Model, ReadOptions, read, spelled_alike};
@@ -32,6 +33,8 @@ pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
             Outcome::Completed(answer) => Some(answer),
             Outcome::Failed | Outcome::Unknown => None,
         };
+        spellings.has_read_lists |=
+            answer.is_some_and(|it| matches!(it.value, Some(Value::List(_))));
         let told = answer.map(|answer| [&answer.value, &answer.actual, &answer.result]);
         let told = told.into_iter().flatten().flatten();
         operation
@@ -48,13 +51,17 @@ pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
     if has_offsets || spellings.numbers.is_disjoint(&spellings.texts) {
         return None;
     }
+    let adds = |op: &Operation<Call, Answer>| op.input.f == Function::Add;
+    // The `add` of a set has an element, and its reads have lists.
+    let counts = history.operations().iter().any(adds) && !spellings.has_read_lists;
+    let respelt = if counts { number_of } else { text_of };
     let call = |call: Call| Call {
-        value: call.value.map(|value| text_of(&value)),
+        value: call.value.map(|value| respelt(&value)),
         ..call
     };
     let answer = |answer: Answer| Answer {
-        value: answer.value.map(|value| text_of(&value)),
-        actual: answer.actual.map(|value| text_of(&value)),
+        value: answer.value.map(|value| respelt(&value)),
+        actual: answer.actual.map(|value| respelt(&value)),
         ..answer
     };
     Some(history.clone().map(call, answer))
@@ -64,6 +71,7 @@ pub fn spelled_alike(history: &RecordedHistory) -> Option<RecordedHistory> {
 struct Spellings {
     numbers: HashSet<String>,
     texts: HashSet<String>,
+    has_read_lists: bool,
 }
 
 impl Spellings {
@@ -85,6 +93,17 @@ fn text_of(value: &Value) -> Value {
     match value {
         Value::Int(_) | Value::Number(_) => Value::str(&value.canonical().to_string()),
         Value::List(parts) => Value::list(parts.iter().map(text_of)),
+        other => other.clone(),
+    }
+}
+
+fn number_of(value: &Value) -> Value {
+    match value {
+        Value::Str(text) => match text.parse::<i64>() {
+            Ok(number) if number.to_string() == **text => Value::Int(number),
+            _ => value.clone(),
+        },
+        Value::List(parts) => Value::list(parts.iter().map(number_of)),
         other => other.clone(),
     }
 }

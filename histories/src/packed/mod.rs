@@ -213,11 +213,28 @@ impl Packed {
         })
     }
 
-    /// Takes `zero` off every time.
+    /// Takes `zero` off every time. Times below zero, and such a `zero`, have wrapped around.
     pub(crate) fn count_time_from(&mut self, zero: u64) {
-        for time in self.slots.iter_mut().flat_map(|slot| &mut slot.times) {
-            *time = time.saturating_sub(zero);
+        self.change_times(|time| time.wrapping_sub(zero));
+    }
+
+    pub(crate) fn change_times(&mut self, change: impl Fn(u64) -> u64) {
+        for slot in &mut self.slots {
+            for half in (0..2).filter(|half| slot.is_timed[*half]) {
+                slot.times[half] = change(slot.times[half]);
+            }
         }
+    }
+
+    /// The earliest and the latest time, where those that have wrapped around are below zero.
+    pub(crate) fn time_range(&self) -> Option<(i64, i64)> {
+        let times = self
+            .slots
+            .iter()
+            .flat_map(|it| [it.time(false), it.time(true)])
+            .flatten();
+        let spans = times.map(|time| (time.cast_signed(), time.cast_signed()));
+        spans.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))
     }
 
     /// Whether every event has a time and no process goes back in it, so that times can order the

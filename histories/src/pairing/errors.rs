@@ -92,6 +92,17 @@ pub enum HistoryProblem {
         /// What it found.
         found: Box<str>,
     },
+    /// An update that is `ok`, with an answer that says otherwise.
+    #[error(
+        "this {f} is of the type ok, but its answer is {found}; record it as fail if it did not \
+         happen, as info if it may have, or else without that answer"
+    )]
+    DeniedSuccess {
+        /// The function.
+        f: Function,
+        /// The answer.
+        found: Box<str>,
+    },
     /// A completion of nothing.
     #[error("process {process} returns without a call")]
     ReturnWithoutCall {

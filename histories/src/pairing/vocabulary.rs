@@ -14,7 +14,7 @@ use crate::models::table::Model;
 use crate::pairing::errors::HistoryProblem;
 use crate::value::Value;
 
-pub(crate) use misplaced::misplaced;
+pub(crate) use misplaced::{is_unjudged, misplaced};
 
 /// What is wrong, and with which part of the event.
 pub(crate) type Complaint = (fn(&Columns) -> u32, HistoryProblem);

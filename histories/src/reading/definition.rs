@@ -51,6 +51,39 @@ pub enum Entry {
     MissingAnswerIsNull(bool),
     /// Whether times or lines order the events.
     Order(Order),
+    /// The fields that say this about an update; none if no field does.
+    Updates(Clause, Vec<Arc<str>>),
+}
+
+/// What a field says about an update, beyond its key and its argument.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Clause {
+    /// The value that the key must have for the update to take effect.
+    Expected,
+    /// Whether a write takes effect only if the key is absent.
+    IfAbsent,
+    /// The value that the update replaced.
+    Previous,
+    /// The answer of an `acquire`, an addition or a `remove`.
+    Answer,
+    /// After what time the key or the lock may vanish. What may have found it so is not judged.
+    Expiry,
+}
+
+impl Clause {
+    const ALL: [Clause; 5] = [
+        Clause::Expected,
+        Clause::IfAbsent,
+        Clause::Previous,
+        Clause::Answer,
+        Clause::Expiry,
+    ];
+
+    /// Its name in a reading.
+    pub fn name(self) -> &'static str {
+        ["expected", "if-absent", "previous", "answer", "expiry"][self as usize]
+    }
 }
 
 /// The word that stands for all unfamiliar ones.
@@ -94,6 +127,22 @@ impl Reading {
     pub(crate) fn fields(&self, wanted: Part) -> Option<&[Arc<str>]> {
         self.find(|entry| match entry {
             Entry::Fields(part, names, _) if *part == wanted => Some(&names[..]),
+            _ => None,
+        })
+    }
+
+    /// The fields of a clause of updates, if it says which they are.
+    pub(crate) fn clause(&self, wanted: Clause) -> Option<&[Arc<str>]> {
+        self.find(|entry| match entry {
+            Entry::Updates(clause, names) if *clause == wanted => Some(&names[..]),
+            _ => None,
+        })
+    }
+
+    /// The clause of updates that it gives a field.
+    pub(crate) fn clause_of(&self, field: &str) -> Option<Clause> {
+        self.find(|entry| match entry {
+            Entry::Updates(clause, names) if names.iter().any(|it| **it == *field) => Some(*clause),
             _ => None,
         })
     }
@@ -181,6 +230,14 @@ impl Entry {
                 })?;
                 Entry::Fields(named.part, names()?, named.unit)
             }
+            (["updates", name], _) => {
+                let clause = Clause::ALL.into_iter().find(|it| it.name() == *name);
+                let choices = "expected, if-absent, previous, answer and expiry";
+                Entry::Updates(
+                    clause.ok_or_else(|| format!("updates has no key {name}; it has {choices}"))?,
+                    names()?,
+                )
+            }
             (["unit"], _) => {
                 Entry::Unit(Unit::from_name(word).ok_or_else(|| wrong("ns, us, ms or s"))?)
             }
@@ -211,7 +268,7 @@ impl Entry {
             _ => {
                 return Err(format!(
                     "a reading has no key {}; it has fields.PART, outcomes.WORD, operations.NAME, \
-                     unit, ignore, unwrap, absent, missing-answer and order",
+                     updates.CLAUSE, unit, ignore, unwrap, absent, missing-answer and order",
                     key.join(".")
                 ));
             }
@@ -221,6 +278,7 @@ impl Entry {
     fn is_about_same(&self, other: &Entry) -> bool {
         match (self, other) {
             (Entry::Fields(one, ..), Entry::Fields(other, ..)) => one == other,
+            (Entry::Updates(one, _), Entry::Updates(other, _)) => one == other,
             (Entry::Outcome(one, _), Entry::Outcome(other, _))
             | (Entry::Operation(one, _), Entry::Operation(other, _)) => is_same_word(one, other),
             _ => std::mem::discriminant(self) == std::mem::discriminant(other),
@@ -279,6 +337,10 @@ impl fmt::Display for Entry {
                 let meant = function.as_ref().map_or(SKIP, Function::name);
                 write!(f, "operations.{} = {}", key(word), quoted(meant))
             }
+            Entry::Updates(clause, names) => match &names[..] {
+                [name] => write!(f, "updates.{} = {}", clause.name(), quoted(name)),
+                names => write!(f, "updates.{} = {}", clause.name(), list(names)),
+            },
             Entry::Ignore(names) => write!(f, "ignore = {}", list(names)),
             Entry::Unwrap(member) => write!(f, "unwrap = {}", quoted(member)),
             Entry::Absent(value) => write!(f, "absent = {value}"),

@@ -125,6 +125,9 @@ pub enum ReadProblem {
          named with --columns start=t0,end=t1"
     )]
     NoColumns(Box<str>),
+    /// A table that has no column for some parts, which it names.
+    #[error("this table has no column with a usual name for {0}")]
+    LacksColumns(Box<str>),
     /// A row with more cells than there are columns.
     #[error("a row of {cells} cells under {columns} columns; one with a separator needs quotes")]
     RowTooLong {
@@ -205,6 +208,12 @@ impl ReadError {
     pub fn hint(&self) -> Option<&'static str> {
         match self.problem {
             ReadProblem::TimeBackwards { .. } => Some("testimony convert --sort-by-time IN OUT"),
+            ReadProblem::MissingPart("f") => {
+                Some("if it has a name of its own: --columns operation=FIELD")
+            }
+            ReadProblem::MissingPart("process") => {
+                Some("if it has a name of its own: --columns client=FIELD")
+            }
             ReadProblem::MissingPart(_) => {
                 Some("if it has a name of its own: --columns start=t0,end=t1")
             }

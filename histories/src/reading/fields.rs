@@ -107,6 +107,16 @@ impl Unit {
         [1, 1_000, 1_000_000, 1_000_000_000][self as usize]
     }
 
+    /// The unit in which a number is a date of our days; none if it is no date.
+    pub(crate) fn of_date(number: i128) -> Option<Self> {
+        // From 2015 to 2040, so that what counts from a machine's start is seldom taken for one.
+        let days = 1_420_070_400..2_208_988_800;
+        let seconds = |unit: &Unit| number.saturating_mul(unit.nanoseconds()) / 1_000_000_000;
+        Unit::ALL
+            .into_iter()
+            .find(|unit| days.contains(&seconds(unit)))
+    }
+
     /// The unit at the end of a field's name, as in `start_ms`.
     pub(crate) fn of_field(name: &str) -> Option<Self> {
         match &words(name)[..] {

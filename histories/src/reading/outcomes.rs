@@ -144,7 +144,8 @@ fn says_unknown(word: &str, letters: &str) -> bool {
     let parts = "timeout timedout deadline unavailable unreachable connection connreset \
                  connrefused disconnect network brokenpipe epipe cancel interrupt crash \
                  indeterminate ambiguous uncertain indoubt noresponse noreply noanswer";
-    let whole = "info maybe pending incomplete accepted reset eof unexpectedeof 202 408 499 504";
+    let whole = "info maybe errmaybe pending incomplete accepted reset eof unexpectedeof 202 408 \
+                 499 504";
     // An unknown key or leader says nothing of the kind.
     let is_thing = |word: &String| lists(DATA, word) || lists(SYSTEMS, word);
     let is_unknown = letters.contains("unknown") && !words(word).iter().any(is_thing);
@@ -161,8 +162,8 @@ fn says_absent(word: &str, letters: &str) -> bool {
     let parts = "notfound nosuchkey nokey redisnil doesnotexist nonode nosuchelement emptyqueue \
                  queueempty queueisempty";
     let whole = "404 absent missing miss enoent empty exhausted norows";
-    let names_system = || words(word).iter().any(|word| lists(SYSTEMS, word));
-    lists(whole, letters) || (has_any(letters, parts) && !names_system())
+    let is_of_system = || words(word).iter().any(|word| lists(SYSTEMS, word));
+    lists(whole, letters) || (has_any(letters, parts) && !is_of_system())
 }
 
 /// Whether an error mentions what a client stores.
@@ -195,8 +196,7 @@ pub(crate) fn is_surely_absent(word: &str, f: &Function) -> bool {
 
 /// Whether an unfamiliar error is no trouble of the system by its words, and so may be an answer.
 pub(crate) fn may_be_answer(word: &str) -> bool {
-    let is_of_system = |it: &String| lists(SYSTEMS, it) || lists("quorum cluster node", it);
-    !is_trouble(word) && !words(word).iter().any(is_of_system)
+    !is_trouble(word) && !names_system(word)
 }
 
 /// Whether an answer is an error's text in the place of a value.
@@ -211,6 +211,51 @@ pub(crate) fn looks_like_failure(word: &str) -> bool {
     let parts = "fail error abort reject denied conflict rollback rolledback invalid refuse";
     let negates = words(word).iter().any(|it| lists("no not false nack", it));
     negates || has_any(&letters(word), parts) || matches!(code(word), Some(400..=599))
+}
+
+/// Whether a word has the look of a condition that did not hold, or of a lock that was held.
+pub(crate) fn looks_like_refusal(word: &str) -> bool {
+    let parts = "mismatch nomatch notmatch notequal compar condition conflict notswap notapplied \
+                 notstored unchanged exist duplicate busy held taken contend casfail unexpected";
+    has_any(&letters(word), parts) || matches!(code(word), Some(409 | 412 | 423))
+}
+
+/// Whether a word names a part of the system, so that it tells of trouble and is no answer.
+pub(crate) fn names_system(word: &str) -> bool {
+    let is_of_system = |it: &String| lists(SYSTEMS, it) || lists("quorum cluster node", it);
+    words(word).iter().any(is_of_system)
+}
+
+/// Yes or no, as flags are written.
+pub(crate) fn truth(flag: &Value) -> Option<bool> {
+    match flag {
+        Value::Bool(truth) => Some(*truth),
+        Value::Int(bit @ (0 | 1)) => Some(*bit == 1),
+        Value::Str(word) => match &*letters(word) {
+            "true" | "t" | "yes" | "y" | "1" => Some(true),
+            "false" | "f" | "no" | "n" | "0" => Some(false),
+            _ => None,
+        },
+        _ => None,
+    }
+}
+
+/// Whether the answer of a comparison says in a word that it matched.
+pub(crate) fn says_swapped(word: &str) -> bool {
+    lists("swapped matched match replaced exchanged", &letters(word))
+}
+
+/// The value with which a field of a familiar name marks an outcome.
+pub(crate) fn familiar_mark(name: &str) -> Option<(bool, Meaning)> {
+    let last = name.rsplit('.').next().unwrap_or(name);
+    let words = words(last).concat();
+    let word = words.strip_prefix("is").unwrap_or(&words);
+    let unknown = "unknown indeterminate ambiguous uncertain timeout timedout";
+    match () {
+        () if lists(unknown, word) => Some((true, Meaning::Unknown)),
+        () if lists("found exists present", word) => Some((false, Meaning::Absent)),
+        () => lists("notfound absent", word).then_some((true, Meaning::Absent)),
+    }
 }
 
 /// Whether a word says that a transaction certainly did not commit.
@@ -245,6 +290,46 @@ pub(crate) fn is_no_error(error: &Value) -> bool {
         Value::Map(entries) => entries.is_empty(),
         _ => false,
     }
+}
+
+/// Whether an answer says no more than that all went well.
+pub(crate) fn is_thanks(answer: &Value) -> bool {
+    match answer {
+        Value::Null => true,
+        Value::Str(text) => {
+            let words = ["", "ok", "success"];
+            words
+                .iter()
+                .any(|word| word.eq_ignore_ascii_case(text.trim()))
+        }
+        _ => false,
+    }
+}
+
+/// Whether the answer of an update says that it did not happen, or may not have.
+pub(crate) fn denies(answer: &Value) -> bool {
+    match answer {
+        Value::Bool(truth) => !truth,
+        Value::Str(text) if !is_thanks(answer) => is_trouble(text) || looks_like_failure(text),
+        other => indeterminate_member(other).is_some(),
+    }
+}
+
+/// The member with which a record says that the outcome is unknown.
+pub(crate) fn indeterminate_member(answer: &Value) -> Option<&Arc<str>> {
+    let Value::Map(members) = answer else {
+        return None;
+    };
+    let says_so = |name: &str| {
+        lists(
+            "indeterminate isindeterminate ambiguous uncertain",
+            &letters(name),
+        )
+    };
+    let member = members
+        .iter()
+        .find(|it| it.1 == Value::Bool(true) && says_so(&it.0));
+    member.map(|it| &it.0)
 }
 
 /// Whether an answer is what programs write where they have none.

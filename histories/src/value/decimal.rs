@@ -82,6 +82,37 @@ impl fmt::Display for Decimal {
     }
 }
 
+/// A decimal number in billionths; more than nine digits behind the point are cut off.
+pub(crate) fn billionths(text: &str) -> Option<i128> {
+    if let Some(text) = text.strip_prefix('-') {
+        return billionths_from_0(text).map(|number| -number);
+    }
+    billionths_from_0(text)
+}
+
+fn billionths_from_0(text: &str) -> Option<i128> {
+    let (digits, exponent) = match text.split_once(['e', 'E']) {
+        None => (text, 0),
+        Some((digits, exponent)) => (digits, exponent.parse::<i32>().ok()?),
+    };
+    let (whole, part) = digits.split_once('.').unwrap_or((digits, ""));
+    if whole.is_empty()
+        || ![whole, part]
+            .iter()
+            .all(|it| it.bytes().all(|b| b.is_ascii_digit()))
+    {
+        return None;
+    }
+    let number: i128 = format!("{whole}{part}").parse().ok()?;
+    let shift = i64::from(exponent) - i64::try_from(part.len()).ok()? + 9;
+    let power = u32::try_from(shift.unsigned_abs()).ok();
+    let power = power.and_then(|shift| 10_i128.checked_pow(shift));
+    match shift {
+        0.. => number.checked_mul(power?),
+        _ => Some(power.map_or(0, |power| number / power)),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

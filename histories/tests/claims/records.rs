@@ -248,7 +248,7 @@ fn a_clock_error_widens_each_operation_at_both_ends() {
 #[test]
 fn a_person_can_name_the_columns() {
     let text = "t0,t1,who,what,read\n1,2,a,get,5\n";
-    assert!(refused(text).contains("text that begins with \"t0,t1,who,what,read\""));
+    assert!(refused(text).contains("no column with a usual name for the operation and the start"));
     let conventions = [
         ("start", "t0"),
         ("end", "t1"),

@@ -2,19 +2,14 @@
 //! greater.
 //!
 //! Such a counter has only one way to go. Without restriction it grows: one that shrinks is looked
-//! at with every sign changed. An answer shows a sum, not which adds are in it, so fewer questions
-//! can be decided than of a log.
+//! at with every sign changed. An answer shows a sum, not which adds are in it.
 
 use testimony_history::{Operation, Outcome, Value};
 
 use super::model::{Counter, CounterInput, CounterOutput};
-use crate::consistency::examination::{Answers, Counted, Doubt};
+use crate::consistency::examination::{Answers, Counted};
 use crate::consistency::findings::Findings;
 use crate::consistency::staleness::Stale;
-use crate::consistency::tally::{
-    MONOTONIC_READS, MONOTONIC_WRITES, READ_YOUR_WRITES, SEQUENTIAL, Tally, WRITES_FOLLOW_READS,
-    acts_of_sessions,
-};
 use crate::consistency::time::{Moment, Span};
 use crate::spec::decode::{Decode, Decoded};
 use crate::spec::keyed::KeyedInput;
@@ -25,7 +20,6 @@ type KeyedCounterOp = Operation<KeyedInput<CounterInput>, CounterOutput>;
 #[derive(Clone, Copy, Debug)]
 struct CounterAct {
     source: u32,
-    process: u64,
     start: Moment,
     end: Option<Moment>,
     /// How much it adds; 0 for a read.
@@ -62,7 +56,6 @@ impl CounterKey {
             let operation = operation(source);
             CounterAct {
                 source,
-                process: operation.process,
                 start,
                 end,
                 amount: sign * amount(operation),
@@ -153,97 +146,6 @@ impl CounterKey {
         }
         stale
     }
-
-    /// Notes what becomes of each promise; whether the counter is sequentially consistent is left
-    /// open if the answer is `true`.
-    ///
-    /// *Read your writes* is broken if an answer is below what its session had added; *monotonic
-    /// reads* if it is below what its session had found. If all adds are of one amount and tell
-    /// nothing, a sum is a number of adds: which ones may be chosen so that its session's own are
-    /// among them if there are enough, or those that were chosen before. Otherwise, and for the
-    /// other two promises, the history does not settle it.
-    pub(super) fn judge(&self, name: &Option<Value>, tally: &mut Tally) -> bool {
-        let mut adds = self.acts.iter().filter(|act| act.amount > 0);
-        let unit = adds.next().map_or(1, |act| act.amount);
-        let told = |act: &CounterAct| act.amount > 0 && act.found.is_some();
-        let plain = adds.all(|act| act.amount == unit) && !self.acts.iter().any(told);
-        let fits = |act: &CounterAct| act.found.is_none_or(|found| found % unit == 0);
-        if !plain || !self.acts.iter().all(fits) {
-            tally.doubt(READ_YOUR_WRITES, Doubt::SumsOnly);
-            tally.doubt(MONOTONIC_READS, Doubt::SumsOnly);
-        }
-        tally.doubt(MONOTONIC_WRITES, Doubt::SumsOnly);
-        tally.doubt(WRITES_FOLLOW_READS, Doubt::SumsOnly);
-        let answers = self.answers();
-        for promise in [READ_YOUR_WRITES, MONOTONIC_READS] {
-            tally.hide(promise, answers.ambiguous + answers.unexplained);
-        }
-        let mut broken = [false; 5];
-        for session in self.sessions() {
-            tally.test(SEQUENTIAL, session.len() as u64 - 1);
-            for (promise, acts) in self.went_back(&session, tally) {
-                for promise in [promise, SEQUENTIAL] {
-                    if !std::mem::replace(&mut broken[promise], true) {
-                        let sources = acts.iter().map(|&act| self.acts[act as usize].source);
-                        tally.found(promise, name, sources.collect(), acts.len() == 2);
-                    }
-                }
-            }
-        }
-        !broken[SEQUENTIAL]
-    }
-
-    /// The first answer of a session that is below what the session had added, with the adds; and
-    /// the first that is below what it had found, with the operation that found that.
-    fn went_back(&self, session: &[u32], tally: &mut Tally) -> Vec<(usize, Vec<u32>)> {
-        let (mut own, mut most) = (0, None);
-        let mut adds: Vec<u32> = Vec::new();
-        let mut broken: [Option<Vec<u32>>; 2] = [None, None];
-        for &number in session {
-            let act = &self.acts[number as usize];
-            if let Some(found) = self.asked(act) {
-                tally.test(READ_YOUR_WRITES, u64::from(!adds.is_empty()));
-                tally.test(MONOTONIC_READS, u64::from(most.is_some()));
-                if found < own && broken[0].is_none() {
-                    broken[0] = Some(self.more_than(found, &adds, number));
-                }
-                if let Some((before, by)) = most
-                    && found < before
-                    && broken[1].is_none()
-                {
-                    broken[1] = Some(vec![by, number]);
-                }
-                if most.is_none_or(|(before, _)| found > before) {
-                    most = Some((found, number));
-                }
-            }
-            if act.amount > 0 && !self.wavers {
-                own += act.amount;
-                adds.push(number);
-            }
-        }
-        let promises = [READ_YOUR_WRITES, MONOTONIC_READS];
-        let found = promises.into_iter().zip(broken);
-        found
-            .filter_map(|(promise, acts)| Some((promise, acts?)))
-            .collect()
-    }
-
-    /// The first adds that make more than was found, and the operation that found it.
-    fn more_than(&self, found: i128, adds: &[u32], number: u32) -> Vec<u32> {
-        let mut sum = 0;
-        let enough = adds.iter().take_while(|&&add| {
-            let short = sum <= found;
-            sum += self.acts[add as usize].amount;
-            short
-        });
-        enough.copied().chain([number]).collect()
-    }
-
-    fn sessions(&self) -> Vec<Vec<u32>> {
-        let acts = self.acts.iter();
-        acts_of_sessions(acts.map(|act| (act.process, act.end.is_some())))
-    }
 }
 
 fn amount(operation: &KeyedCounterOp) -> i128 {
@@ -270,9 +172,6 @@ pub(super) fn examine(
     found.each_key::<Counter>(|found, key, all, numbers| {
         let sum = CounterKey::of(&counter, all, numbers, found.spans);
         found.add_answers(key, &sum.answers(), sum.stale());
-        if sum.judge(key, &mut found.sessions) {
-            found.without_times(key, numbers);
-        }
     })?;
     Ok(Counted::Adds)
 }

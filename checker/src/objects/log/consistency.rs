@@ -49,7 +49,7 @@ impl Growing {
         let mut elements = LogIndex::of(log.initial());
         for &source in numbers {
             let operation = &history.operations()[source as usize];
-            let act = Act::new(source, operation.process, spans[source as usize]);
+            let act = Act::new(source, spans[source as usize]);
             growing.acts.push(act);
             if let LogInput::Append(element) = &operation.input.input {
                 growing.append(element, &mut elements);
@@ -62,7 +62,6 @@ impl Growing {
             if let Some(end) = act.end {
                 let list = narrow(number + 1);
                 let sight = elements.sight(operation, end, list, growing.log.unwrap_or(0));
-                growing.acts[number].place = place(act, operation, &sight);
                 growing.acts[number].sight = sight;
             }
         }
@@ -117,16 +116,15 @@ impl<'a> LogIndex<'a> {
             (LogInput::Read, LogOutput::Elements(all)) if all.len() as u64 <= called => {
                 self.all(all, list)
             }
-            (LogInput::Read, LogOutput::Elements(_)) => Observation::Wrong { ever: false },
+            (LogInput::Read, LogOutput::Elements(_)) => Observation::Wrong,
             // Its own append was called as well.
             (LogInput::Append(_), LogOutput::Offset(offset)) if *offset < called => {
                 Observation::Shown(Shown {
-                    least: *offset,
                     most: *offset,
                     ..Shown::default()
                 })
             }
-            (LogInput::Append(_), LogOutput::Offset(_)) => Observation::Wrong { ever: false },
+            (LogInput::Append(_), LogOutput::Offset(_)) => Observation::Wrong,
             (LogInput::ReadAt(offset), LogOutput::Element(element)) => {
                 self.at(*offset, element, called)
             }
@@ -141,20 +139,15 @@ impl<'a> LogIndex<'a> {
         let mut shown = Shown::nothing();
         match (start, element) {
             (Some(start), _) if start == element => return Observation::Shown(shown),
-            (Some(_), _) => return Observation::Wrong { ever: true },
+            (Some(_), _) => return Observation::Wrong,
             // An element that is null may be there.
             (None, Value::Null) if self.makers.contains_key(element) => return Observation::Hidden,
             (None, Value::Null) => shown.most = offset,
             (None, _) => match self.makers.get(element) {
-                None => return Observation::Wrong { ever: true },
-                Some(_) if offset >= called => return Observation::Wrong { ever: false },
-                Some(maker) => {
-                    shown.least = offset + 1;
-                    match maker {
-                        Appender::One(entry) => shown.one = Some((*entry, true)),
-                        Appender::Several => shown.hides = true,
-                    }
-                }
+                None => return Observation::Wrong,
+                Some(_) if offset >= called => return Observation::Wrong,
+                Some(Appender::One(entry)) => shown.one = Some((*entry, true)),
+                Some(Appender::Several) => {}
             },
         }
         Observation::Shown(shown)
@@ -162,18 +155,17 @@ impl<'a> LogIndex<'a> {
 
     fn all(&mut self, elements: &[Value], list: u32) -> Observation {
         let Some(grown) = elements.strip_prefix(self.initial) else {
-            return Observation::Wrong { ever: true };
+            return Observation::Wrong;
         };
-        let mut hides = false;
         let mut all = Vec::with_capacity(grown.len());
         for element in grown {
             match self.makers.get(element) {
-                None => return Observation::Wrong { ever: true },
-                Some(Appender::Several) => hides = true,
+                None => return Observation::Wrong,
+                Some(Appender::Several) => {}
                 Some(Appender::One(entry)) => {
                     let met = &mut self.met[*entry as usize];
                     if std::mem::replace(met, list) == list {
-                        return Observation::Wrong { ever: true };
+                        return Observation::Wrong;
                     }
                     all.push(*entry);
                 }
@@ -182,22 +174,8 @@ impl<'a> LogIndex<'a> {
         Observation::Shown(Shown {
             all: Some(all.into()),
             one: None,
-            least: elements.len() as u64,
             most: elements.len() as u64,
-            hides,
         })
-    }
-}
-
-/// The entry that an act says to be at an offset.
-fn place(act: &Act, operation: &KeyedLogOp, sight: &Observation) -> Option<(u32, u64)> {
-    let Observation::Shown(shown) = sight else {
-        return None;
-    };
-    match &operation.input.input {
-        LogInput::Append(_) => Some((act.entry?, shown.least)),
-        LogInput::ReadAt(offset) => shown.one.map(|(entry, _)| (entry, *offset)),
-        LogInput::Read => None,
     }
 }
 
@@ -209,7 +187,7 @@ pub(super) fn examine(
     let log = Log::starting_as(initial)?;
     found.each_key::<Log>(|found, key, all, numbers| {
         let grown = Growing::of_log(&log, all, numbers, found.spans);
-        found.add_growing(key, &grown, numbers);
+        found.add_growing(key, &grown);
     })?;
     Ok(Counted::Elements)
 }

@@ -1,12 +1,6 @@
-//! Staleness and session guarantees of a register, from the versions of its value.
+//! The staleness of a register, from the versions of its value.
 
-mod attribution;
-mod blocks;
 mod delta;
-mod order;
-mod ranges;
-mod sequence;
-mod sessions;
 mod staleness;
 mod versions;
 
@@ -16,7 +10,6 @@ use super::model::Cell;
 use crate::consistency::examination::Counted;
 use crate::consistency::findings::Findings;
 use crate::spec::decode::Decode;
-use attribution::Rule;
 use versions::KeyVersions;
 
 /// Examines every key.
@@ -41,11 +34,6 @@ pub(super) fn examine(
             found.add_stale(key, stale);
         }
         found.delta.add(versions, &here);
-        let open = here.ambiguous + here.partial > 0;
-        let rules = [Rule::Latest, Rule::Settled].into_iter().filter(|_| open);
-        let attributed = rules.filter_map(|rule| versions.attributed(history, rule));
-        let attributed: Vec<KeyVersions> = attributed.collect();
-        found.sessions.add(key, versions, &here, &attributed);
     })?;
     Ok(Counted::Versions)
 }

@@ -48,7 +48,7 @@ impl Growing {
         };
         for &source in numbers {
             let added = operation(source);
-            let act = Act::new(source, added.process, spans[source as usize]);
+            let act = Act::new(source, spans[source as usize]);
             growing.acts.push(act);
             if let SetInput::Add(element) = &added.input.input
                 && !says(added, false)
@@ -78,10 +78,7 @@ impl Growing {
                 let entry = self.new_entry(number);
                 elements.added.insert(element, entry);
             }
-            Some(&entry) => {
-                self.put(entry, number);
-                self.entries[entry as usize].maker = None;
-            }
+            Some(&entry) => self.put(entry, number),
         }
     }
 }
@@ -152,7 +149,7 @@ impl<'a> SetIndex<'a> {
         let always = self.constant.binary_search(&element).is_ok();
         let one = self.added.get(element).map(|&entry| (entry, there));
         if one.is_none() && always != there {
-            return Observation::Wrong { ever: true };
+            return Observation::Wrong;
         }
         Observation::Shown(Shown {
             one,
@@ -171,15 +168,14 @@ impl<'a> SetIndex<'a> {
             match self.added.get(element) {
                 Some(&entry) if !twice => all.push(entry),
                 None if !twice && self.constant.binary_search(&element).is_ok() => constant += 1,
-                _ => return Observation::Wrong { ever: true },
+                _ => return Observation::Wrong,
             }
         }
         if constant < self.constant.len() {
-            return Observation::Wrong { ever: true };
+            return Observation::Wrong;
         }
         Observation::Shown(Shown {
             all: Some(all.into()),
-            hides: !self.removed.is_empty(),
             ..Shown::nothing()
         })
     }
@@ -193,7 +189,7 @@ pub(super) fn examine(
     let set = Set::starting_as(initial)?;
     found.each_key::<Set>(|found, key, all, numbers| {
         let grown = Growing::of_set(&set, all, numbers, found.spans);
-        found.add_growing(key, &grown, numbers);
+        found.add_growing(key, &grown);
     })?;
     Ok(Counted::Elements)
 }

@@ -13,9 +13,9 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{Function, Model as Kind, RecordedHistory, Value};
 
-use crate::check::oracle::judge_recorded;
 use crate::decide::equal_timestamps;
 use crate::decide::hints::{Decided, Hints};
+use crate::entry::oracle::judge_recorded;
 use crate::objects::for_object;
 use crate::objects::mutex::decide::MutexHints;
 use crate::objects::mutex::model::{Mutex, MutexInput, MutexOutput};

@@ -5,7 +5,7 @@ use rand_chacha::ChaCha8Rng;
 
 use super::arbitrary::{KINDS, history, initial};
 use super::lines::{known, wording};
-use crate::check::oracle::judge_recorded;
+use crate::entry::oracle::judge_recorded;
 use crate::explain::words::Words;
 
 #[test]

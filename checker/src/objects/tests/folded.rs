@@ -4,7 +4,7 @@ use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_history::{Function, History, Model as Kind, Outcome, RecordedHistory, Value};
 
-use crate::check::oracle::judge_recorded;
+use crate::entry::oracle::judge_recorded;
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::simulated::{Fault, Schedule, simulate};

@@ -65,10 +65,16 @@ pub struct Losses {
     pub example: Option<[Operation<Call, Answer>; 2]>,
 }
 
-/// Counts the losses of a history; `None` if its model has no such count. O(n) in the number of
-/// operations and the length of the final reads.
+/// Counts the losses of a history; `None` if its model has no such count, or if its promise lets
+/// reads lag and it has no final reads. O(n) in the number of operations and the length of the
+/// final reads.
 pub fn losses(history: &CompactHistory, setting: Setting<'_>) -> Option<Losses> {
     let model = history.model();
+    // Under such a promise an old answer at the end is no sign of a loss: it may even be right.
+    let lets_lag = |promise: Promise| promise != Promise::Linearizable && !promise.is_of_delivery();
+    if setting.promise.is_some_and(lets_lag) && !setting.has_final_reads {
+        return None;
+    }
     let (updates, count): (_, fn(&KeyOperations<'_>) -> LossTally) = match model.contents() {
         _ if model.spans_keys() || model.needs_program() => return None,
         _ if Promise::AtLeastOnce.fitting(model).is_ok() => (Updates::Enqueues, queues::count),

@@ -26,6 +26,7 @@ pub(super) fn inspect_ids(inspection: &mut Inspection<'_>) -> Result<(), Reason>
     inspection.census.begin("ids", &[ANSWERED, REPEATED]);
     let mut given: FxHashMap<(ValueId, ValueId), u32> = FxHashMap::default();
     for (op, row) in (0..).zip(history.rows()).filter(|it| it.1.fate.happened()) {
+        inspection.go_on()?;
         inspection.census.count(ANSWERED, &|| None);
         let first = match given.entry((row.key, row.answer)) {
             Entry::Occupied(first) => *first.get(),
@@ -57,6 +58,7 @@ pub(super) fn inspect_echoes(inspection: &mut Inspection<'_>) -> Result<(), Reas
     inspection.census.begin("calls", &[ANSWERED, WRONG]);
     let rows = (0..).zip(history.rows());
     for (op, row) in rows.filter(|it| it.1.answer != ValueId::ABSENT) {
+        inspection.go_on()?;
         inspection.census.count(ANSWERED, &|| None);
         if row.answer == row.argument {
             continue;

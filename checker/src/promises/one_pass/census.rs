@@ -47,8 +47,9 @@ pub struct CensusCount {
     pub examples: Vec<Value>,
 }
 
-/// For each element, the time from its acknowledgement or its first sighting to the invocation of
-/// the last read that lacked it. Jepsen calls that its stable latency. All are nanoseconds.
+/// For each element that stayed, the time from its acknowledgement or its first sighting to the
+/// invocation of the last read that lacked it. Jepsen calls that its stable latency. All are
+/// nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Spread {

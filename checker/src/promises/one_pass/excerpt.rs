@@ -12,6 +12,16 @@ use crate::spec::verdict::{ConfirmedBy, Counterexample, Note};
 /// The most operations that get a sentence.
 const TOLD_MAX: usize = 12;
 
+/// Some operations, whose numbers rise, each under the name of its client. A process that took
+/// over after a time-out would seem to be a stranger where that time-out is left out.
+pub(super) fn by_client(history: &CompactHistory, numbers: &[u32]) -> RecordedHistory {
+    let mut operations = history.select(numbers).into_operations();
+    for (operation, &number) in operations.iter_mut().zip(numbers) {
+        operation.process = history.client(number);
+    }
+    History::from_operations(operations)
+}
+
 /// Its methods name operations by their numbers in the whole history.
 pub(super) struct Excerpt {
     /// How its sentences speak of operations.
@@ -26,7 +36,7 @@ impl Excerpt {
     /// `noun` is what sentences call the object.
     pub(super) fn of(history: &CompactHistory, noun: &'static str, operations: &[u32]) -> Self {
         let numbers = sorted_once(operations.iter().copied());
-        let recorded = history.select(&numbers);
+        let recorded = by_client(history, &numbers);
         Excerpt {
             wording: Wording::of(noun),
             numbers,
@@ -76,6 +86,13 @@ impl Excerpt {
                 true => answer.value = Some(told),
                 false => answer.result = Some(told),
             }
+        }
+    }
+
+    /// Leaves out the `result` of an operation, which may do without one.
+    pub(super) fn answer_without_result(&mut self, op: u32) {
+        if let Outcome::Completed(answer) = &mut self.kept(op).outcome {
+            answer.result = None;
         }
     }
 

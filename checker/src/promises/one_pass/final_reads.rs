@@ -3,51 +3,35 @@
 use std::time::Duration;
 
 use testimony_history::compact::{Action, Fate, NEVER, Row};
-use testimony_history::{CompactHistory, Header, Position, Promise, Value};
+use testimony_history::{CompactHistory, Position};
 
-use super::census::Census;
-use crate::spec::partition::narrow;
+use super::inspection::{Inspection, operations, row};
 
 /// A promise that names no quiet time allows at least this one, in nanoseconds.
 const QUIET_MIN: u64 = 1_000_000_000;
 
-/// What is known of a history beside its operations.
-#[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
-pub struct Circumstances<'a> {
-    /// What each object started as.
-    pub initial: Option<&'a Value>,
-    /// When the last fault was healed, in nanoseconds; `u64::MAX` if one never was.
-    pub healed_at: u64,
-    /// The `index` from which on reads are final, whatever their times.
-    pub final_from: Option<u64>,
-    /// The largest error of a client's clock, in nanoseconds.
-    pub clock_error: u64,
-}
-
-impl<'a> Circumstances<'a> {
-    /// What a header says. It knows no faults.
-    pub fn of(header: &'a Header) -> Self {
-        Circumstances {
-            initial: header.initial.as_ref(),
-            healed_at: 0,
-            final_from: header.final_from(),
-            clock_error: header.clock_error(),
-        }
-    }
+/// Where the updates of a history end: at a return, or at the call of one of unknown outcome.
+#[derive(Clone, Copy, Default)]
+struct LastUpdates {
+    end: Option<Position>,
+    /// The last update of the client whose updates end there.
+    own: u32,
+    /// Where those of all other clients end.
+    others: Option<Position>,
 }
 
 /// Where the final reads of a history begin.
 #[derive(Clone, Copy)]
 pub(super) struct FinalStretch {
-    /// The reads from this operation on are final.
-    pub(super) from: u32,
+    /// The reads from this operation on are final, if they follow all updates.
+    from: u32,
+    updates: LastUpdates,
     /// What a read showed before this position has had the quiet time to spread.
     pub(super) calm: Position,
 }
 
 fn is_read(row: &Row) -> bool {
-    matches!(row.action, Action::Read | Action::Poll)
+    matches!(row.action, Action::Read | Action::Poll | Action::Contains)
 }
 
 fn is_update(row: &Row) -> bool {
@@ -55,72 +39,112 @@ fn is_update(row: &Row) -> bool {
     matches!(row.action, Add | Remove | Write | Cas | Send) && row.fate != Fate::Failed
 }
 
-/// Where the last update returned, or was invoked if its outcome is unknown.
-fn last_update(history: &CompactHistory) -> Option<Position> {
-    let updates = history.rows().iter().filter(|row| is_update(row));
-    let end = |row: &Row| match row.returned {
-        NEVER => row.called,
-        returned => returned,
-    };
-    updates.map(end).max()
+impl LastUpdates {
+    fn of(history: &CompactHistory) -> Self {
+        let mut last = LastUpdates::default();
+        for (op, it) in operations(history).filter(|it| is_update(it.1)) {
+            let end = Some(if it.returned == NEVER {
+                it.called
+            } else {
+                it.returned
+            });
+            if last.end.is_some() && history.client(op) == history.client(last.own) {
+                (last.end, last.own) = (last.end.max(end), op);
+            } else if end > last.end {
+                (last.others, last.end, last.own) = (last.end, end, op);
+            } else {
+                last.others = last.others.max(end);
+            }
+        }
+        last
+    }
+
+    fn are_before(self, history: &CompactHistory, read: u32) -> bool {
+        let called = Some(row(history, read).called);
+        let is_own = || read > self.own && history.client(read) == history.client(self.own);
+        called > self.end || (called > self.others && is_own())
+    }
+
+    fn later_reads(self, history: &CompactHistory) -> Vec<u32> {
+        let reads = operations(history).filter(|it| is_read(it.1) && it.1.fate.happened());
+        let reads = reads.map(|it| it.0);
+        reads.filter(|&op| self.are_before(history, op)).collect()
+    }
 }
 
 /// The answered reads and polls that were invoked after the last update, by their numbers.
 pub fn last_reads(history: &CompactHistory) -> Vec<usize> {
-    let (rows, calm) = (history.rows(), last_update(history));
-    let late = rows.partition_point(|row| Some(row.called) <= calm)..rows.len();
-    late.filter(|&op| is_read(&rows[op]) && rows[op].fate.happened())
-        .collect()
+    let reads = LastUpdates::of(history).later_reads(history);
+    reads.into_iter().map(|op| op as usize).collect()
 }
 
 impl FinalStretch {
     /// No read is final.
-    pub(super) const NONE: FinalStretch = FinalStretch {
-        from: u32::MAX,
-        calm: 0,
-    };
+    pub(super) fn none() -> Self {
+        FinalStretch {
+            from: u32::MAX,
+            updates: LastUpdates::default(),
+            calm: 0,
+        }
+    }
 
     /// Finds them, and counts them in the census.
     ///
     /// # Errors
     /// Says why there are none, and what helps.
-    pub(super) fn of(
-        history: &CompactHistory,
-        promise: Promise,
-        circumstances: Circumstances<'_>,
-        census: &mut Census,
-    ) -> Result<Self, String> {
-        let (rows, late) = (history.rows(), last_reads(history));
+    pub(super) fn of(inspection: &mut Inspection<'_>) -> Result<Self, String> {
+        let (history, circumstances) = (inspection.history, inspection.circumstances);
+        let updates = LastUpdates::of(history);
+        let late = updates.later_reads(history);
         let advice = "End the test with a quiet time, and then read every key at every node";
         let none = || format!("no read completed after the last update. {advice}");
         late.first().ok_or_else(none)?;
         let (from, calm) = match circumstances.final_from {
             Some(index) => {
-                let first = late.into_iter().find(|&op| history.index(op) >= index);
-                let first = first.ok_or_else(none)?;
-                (first, rows[first].called)
+                let first = late.iter().find(|&&op| history.index(op as usize) >= index);
+                let first = *first.ok_or_else(none)?;
+                (first, row(history, first).called)
             }
-            None => (
-                after_quiet_time(history, &late, promise, circumstances)?,
-                last_update(history).unwrap_or(0),
-            ),
+            None => {
+                let is_marked = |op: &u32| {
+                    let index = history.index(*op as usize);
+                    circumstances.marked.binary_search(&index).is_ok()
+                };
+                let marked = Vec::from_iter(late.iter().copied().filter(is_marked));
+                let timed = after_quiet_time(inspection, &late, &marked);
+                let from = timed.or_else(|why| marked.first().copied().ok_or(why))?;
+                (
+                    from,
+                    updates.end.unwrap_or(0).min(row(history, from).called),
+                )
+            }
         };
-        let reads = rows[from..].iter().filter(|row| is_read(row));
-        let answered = reads.clone().filter(|row| row.fate.happened()).count() as u64;
-        census.final_reads = Some((answered, reads.count() as u64 - answered));
-        census.final_from = Some(history.index(from));
-        let from = narrow(from);
-        Ok(FinalStretch { from, calm })
+        let stretch = FinalStretch {
+            from,
+            updates,
+            calm,
+        };
+        let reads = (0..).zip(history.rows()).skip(from as usize);
+        let reads = reads.filter(|it| is_read(it.1) && stretch.has(history, it.0));
+        let answered = reads.clone().filter(|it| it.1.fate.happened()).count() as u64;
+        inspection.census.final_reads = Some((answered, reads.count() as u64 - answered));
+        inspection.census.final_from = Some(history.index(from as usize));
+        Ok(stretch)
+    }
+
+    pub(super) fn has(&self, history: &CompactHistory, read: u32) -> bool {
+        read >= self.from && self.updates.are_before(history, read)
     }
 }
 
-/// The first of the `late` reads that was invoked after the quiet time.
+/// The first of the `late` reads that was invoked after the quiet time. For a `marked` one that
+/// time is the least that the promise allows.
 fn after_quiet_time(
-    history: &CompactHistory,
-    late: &[usize],
-    promise: Promise,
-    circumstances: Circumstances<'_>,
-) -> Result<usize, String> {
+    inspection: &Inspection<'_>,
+    late: &[u32],
+    marked: &[u32],
+) -> Result<u32, String> {
+    let (history, circumstances) = (inspection.history, inspection.circumstances);
     if circumstances.healed_at == u64::MAX {
         return Err(
             "a fault was never healed, so no read is final. Heal every fault before the \
@@ -128,8 +152,13 @@ fn after_quiet_time(
                 .to_owned(),
         );
     }
-    let named = promise.quiet_time();
-    let Some(last) = late.last().and_then(|&op| history.times(op).0) else {
+    let (named, time) = (inspection.promise.quiet_time(), |op: u32| {
+        history.times(op as usize)
+    });
+    // A question about one element does not prolong the quiet time of the whole reads.
+    let is_whole = |op: &&u32| row(history, **op).action != Action::Contains;
+    let last = late.iter().rfind(is_whole).or(late.last());
+    let Some(last) = last.and_then(|&op| time(op).0) else {
         return match named {
             Some(Duration::ZERO) => Ok(late[0]),
             _ => Err(
@@ -139,17 +168,26 @@ fn after_quiet_time(
             ),
         };
     };
-    let updates = (0..history.len()).filter(|&op| is_update(&history.rows()[op]));
-    let ends = updates.filter_map(|op| history.times(op).1.or(history.times(op).0));
-    let calm = ends.fold(circumstances.healed_at, u64::max);
-    let calm = calm.saturating_add(circumstances.clock_error.saturating_mul(2));
+    // Without a quiet time, the order of the calls says all that the updates' times could say.
+    let updates = operations(history).filter(|it| is_update(it.1) && named != Some(Duration::ZERO));
+    let ends = updates.filter_map(|(op, _)| time(op).1.or(time(op).0));
+    let healed_at = Some(circumstances.healed_at).filter(|it| *it > 0);
+    let slack = circumstances.clock_error.saturating_mul(2);
+    let calm = ends.chain(healed_at).max();
+    let calm = calm.map_or(0, |it| it.saturating_add(slack));
     let longest = last.saturating_sub(calm);
+    let named = named.map(|it| u64::try_from(it.as_nanos()).unwrap_or(u64::MAX));
+    let first = |reads: &[u32], quiet: u64| {
+        let is_final = |op: &u32| time(*op).0 >= Some(calm.saturating_add(quiet));
+        reads.iter().copied().find(is_final)
+    };
     // A test that reads all through its quiet time is judged by the second half of it.
-    let quiet = named.map_or((longest / 2).max(QUIET_MIN), |it| {
-        u64::try_from(it.as_nanos()).unwrap_or(u64::MAX)
-    });
-    let is_final = |op: &usize| history.times(*op).0 >= Some(calm.saturating_add(quiet));
-    late.iter().copied().find(is_final).ok_or_else(|| {
+    let quiet = named.unwrap_or((longest / 2).max(QUIET_MIN));
+    let both = [
+        first(late, quiet),
+        first(marked, named.unwrap_or(QUIET_MIN)),
+    ];
+    both.into_iter().flatten().min().ok_or_else(|| {
         let [longest, quiet] = [longest, quiet].map(|it| it / 1_000_000);
         format!(
             "no read is final: the last one was invoked {longest} ms after the last update or \

@@ -1,13 +1,43 @@
 //! A history under inspection, and what has been found in it so far.
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Row, ValueId};
-use testimony_history::{CompactHistory, Promise, Value};
+use testimony_history::compact::{Fate, Row, ValueId};
+use testimony_history::{CompactHistory, Header, Promise, Value};
 
 use super::census::Census;
-use super::final_reads::Circumstances;
+use crate::spec::budget::Budget;
 use crate::spec::values::numbered;
-use crate::spec::verdict::Counterexample;
+use crate::spec::verdict::{Counterexample, Reason};
+
+/// What is known of a history beside its operations.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Circumstances<'a> {
+    /// What each object started as.
+    pub initial: Option<&'a Value>,
+    /// When the last fault was healed, in nanoseconds; `u64::MAX` if one never was.
+    pub healed_at: u64,
+    /// The `index` from which on reads are final, whatever their times.
+    pub final_from: Option<u64>,
+    /// The largest error of a client's clock, in nanoseconds.
+    pub clock_error: u64,
+    /// The `index` of each read whose invocation says that it is final, in rising order.
+    pub marked: &'a [u64],
+    /// The memory that the check may take, and the flag that stops it. It counts no steps.
+    pub budget: Option<&'a Budget>,
+}
+
+impl<'a> Circumstances<'a> {
+    /// What a header says. It knows no faults.
+    pub fn of(header: &'a Header) -> Self {
+        Circumstances {
+            initial: header.initial.as_ref(),
+            final_from: header.final_from(),
+            clock_error: header.clock_error(),
+            ..Circumstances::default()
+        }
+    }
+}
 
 pub(super) struct Inspection<'a> {
     pub(super) history: &'a CompactHistory,
@@ -47,11 +77,28 @@ impl<'a> Inspection<'a> {
         is_better
     }
 
-    /// The operations of each key, in the order of the keys' first calls.
+    /// Ends the check if its caller has raised the stop flag. A violation that is known stands.
+    pub(super) fn go_on(&self) -> Result<(), Reason> {
+        match self.circumstances.budget.is_some_and(Budget::stopped) {
+            true => Err(Reason::Stopped),
+            false => Ok(()),
+        }
+    }
+
+    /// Ends the check if it may not keep so many bytes for each of so many things.
+    pub(super) fn reserve(&self, things: usize, bytes: usize) -> Result<(), Reason> {
+        let needed = (things as u64).saturating_mul(bytes as u64);
+        match self.circumstances.budget {
+            Some(budget) if needed > budget.bytes => Err(Reason::Bytes),
+            _ => self.go_on(),
+        }
+    }
+
+    /// The [`operations`] of each key, in the order of the keys' first calls.
     pub(super) fn operations_by_key(&mut self) -> Vec<Vec<u32>> {
         let mut places: FxHashMap<ValueId, usize> = FxHashMap::default();
         let mut keys: Vec<Vec<u32>> = Vec::new();
-        for (op, row) in (0..).zip(self.history.rows()) {
+        for (op, row) in operations(self.history) {
             let place = *places.entry(row.key).or_insert(keys.len());
             keys.resize(places.len(), Vec::new());
             keys[place].push(op);
@@ -59,6 +106,13 @@ impl<'a> Inspection<'a> {
         self.keys = keys.len();
         keys
     }
+}
+
+/// The operations that may have happened, with their numbers. A failed call changes no verdict, so
+/// checks see no other ones.
+pub(super) fn operations(history: &CompactHistory) -> impl Iterator<Item = (u32, &Row)> + Clone {
+    let rows = (0..).zip(history.rows());
+    rows.filter(|it| it.1.fate != Fate::Failed)
 }
 
 #[inline]

@@ -2,6 +2,9 @@
 //!
 //! A process certainly holds from the return of its acquire to the invocation of its release. It
 //! may hold from the invocation of its acquire to the return of its release.
+//!
+//! With equal times or a clock error, the position of that invocation may lie before the position
+//! of that return. Such a hold is *brief*: it took place at some moment between the two.
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_history::compact::{Action, Fate, NEVER};
@@ -9,7 +12,7 @@ use testimony_history::{CompactHistory, Position, Promise, Value};
 
 use super::census::EXCUSED;
 use super::excerpt::Excerpt;
-use super::inspection::{Inspection, row};
+use super::inspection::{Inspection, operations, row};
 use crate::spec::verdict::{Counterexample, Reason};
 
 const GRANTED: &str = "granted";
@@ -22,6 +25,8 @@ struct HeldSpan {
     from: Position,
     until: Position,
     acquire: u32,
+    /// How many permits its process holds with it.
+    depth: usize,
     /// The first and the last operation of the process that the stretch rests on.
     first: u32,
     last: u32,
@@ -47,13 +52,13 @@ struct LockHolds<'a> {
     is_reentrant: bool,
     certain: Vec<HeldSpan>,
     possible: Vec<HeldSpan>,
-    /// Each refusal, and whether its own process may have held the lock.
-    refusals: Vec<(u32, bool)>,
+    /// Each refusal, how many permits its own process may have held, and how many it was granted.
+    refusals: Vec<(u32, [usize; 2])>,
 }
 
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     let history = inspection.history;
-    if history.calls(Action::Renew) {
+    if operations(history).any(|it| it.1.action == Action::Renew) {
         let why = "only a lease can be renewed: promise \"lease 10s\"";
         return Err(Reason::NotCovered(why.to_owned()));
     }
@@ -64,6 +69,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         _ => 1,
     };
     for operations in inspection.operations_by_key() {
+        inspection.go_on()?;
         let mut lock = LockHolds {
             history,
             operations: &operations,
@@ -73,8 +79,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
             refusals: Vec::new(),
         };
         lock.pair(inspection);
-        lock.count_holders(permits, inspection);
-        lock.explain_refusals(permits, inspection);
+        lock.count_holders(permits, inspection)?;
+        lock.explain_refusals(permits, inspection)?;
     }
     match inspection.census.number(GRANTED) {
         0 => Err(Reason::Untested("no acquire was granted".to_owned())),
@@ -82,7 +88,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     }
 }
 
-/// Where stretches begin and end, in order: the position, whether one ends there, and which.
+/// Where stretches begin and end, in order: the position, whether one ends there, and which. A
+/// brief hold ends before it begins.
 fn edges(spans: &[HeldSpan]) -> Vec<(Position, bool, usize)> {
     let both = |(at, it): (usize, &HeldSpan)| [(it.from, false, at), (it.until, true, at)];
     let mut edges: Vec<_> = spans.iter().enumerate().flat_map(both).collect();
@@ -106,14 +113,15 @@ impl LockHolds<'_> {
         let mut holders: FxHashMap<u64, HolderState> = FxHashMap::default();
         for &op in self.operations {
             let it = row(history, op);
-            let holder = holders.entry(history.process(op as usize)).or_default();
+            let holder = holders.entry(history.client(op)).or_default();
             if holder.possible.is_empty() && holder.unknown_releases == 0 {
                 holder.first = op;
             }
             match (it.action, it.fate) {
-                (_, Fate::Failed) => {}
                 (Action::Acquire, _) if Some(it.answer) == no => {
-                    self.refusals.push((op, !holder.possible.is_empty()));
+                    let own = [holder.possible.len(), holder.granted];
+                    let own = if self.is_reentrant { [0, 0] } else { own };
+                    self.refusals.push((op, own));
                 }
                 (Action::Acquire, Fate::Unknown) => holder.possible.push(op),
                 (Action::Acquire, _) => {
@@ -154,10 +162,11 @@ impl LockHolds<'_> {
             from: row(self.history, acquire).returned,
             until: release.map_or(NEVER, |it| row(self.history, it).called),
             acquire,
+            depth: holder.certain.len() + 1,
             first: holder.first,
             last: release.unwrap_or(acquire),
         });
-        self.certain.extend(span.filter(|it| it.from < it.until));
+        self.certain.extend(span);
     }
 
     fn end_possible(&mut self, holder: &mut HolderState, release: Option<u32>) {
@@ -167,64 +176,97 @@ impl LockHolds<'_> {
             from: row(self.history, acquire).called,
             until: release.map_or(NEVER, |it| row(self.history, it).returned),
             acquire,
+            depth: holder.possible.len() + 1,
             first: holder.first,
             last: release.unwrap_or(acquire),
         });
         self.possible.extend(span);
     }
 
-    fn count_holders(&self, permits: usize, inspection: &mut Inspection<'_>) {
+    fn count_holders(&self, permits: usize, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+        let client = |span: &HeldSpan| self.history.client(span.acquire);
         let mut held: FxHashSet<usize> = FxHashSet::default();
         for (_, ends, at) in edges(&self.certain) {
-            if ends {
-                held.remove(&at);
-                continue;
-            }
-            if held.len() >= permits {
+            inspection.go_on()?;
+            let new = self.certain[at];
+            let is_brief = new.until < new.from;
+            // A brief hold meets the holds of other processes that last through all its moments.
+            let meets =
+                |it: &HeldSpan| client(it) != client(&new) && (!is_brief || it.until > new.from);
+            let others = || held.iter().map(|&at| self.certain[at]).filter(meets);
+            let is_excess = match is_brief {
+                true => held.len() + new.depth > permits && others().count() + new.depth > permits,
+                false => held.len() >= permits,
+            };
+            if ends == is_brief && is_excess {
                 inspection.census.count(TOO_MANY, &|| None);
-                inspection.accuse(0, &|| self.too_many(self.certain[at], &held));
+                inspection.accuse(0, &|| self.too_many(new, others().collect(), permits));
             }
-            held.insert(at);
+            match (is_brief, ends) {
+                (true, _) => {}
+                (false, true) => drop(held.remove(&at)),
+                (false, false) => drop(held.insert(at)),
+            }
         }
+        Ok(())
     }
 
-    /// A refusal needs a moment at which other holds may have taken every permit.
-    fn explain_refusals(&self, permits: usize, inspection: &mut Inspection<'_>) {
-        let is_unknown = |span: &HeldSpan| row(self.history, span.acquire).fate == Fate::Unknown;
-        let mut refusals = self.refusals.clone();
-        refusals.sort_unstable_by_key(|it| row(self.history, it.0).returned);
-        let mut edges = edges(&self.possible).into_iter().peekable();
-        // The holds at present, and those of them that were granted. `full` has the last position
-        // at which there were enough holds, one more than that, and enough granted ones.
-        let (mut held, mut granted, mut full) = (0, 0, [None; 3]);
-        for (op, may_hold) in refusals {
-            let it = row(self.history, op);
-            loop {
-                let edge = edges.next_if(|edge| edge.0 <= it.returned);
-                let now = edge.map_or(it.returned, |edge| edge.0);
-                let are_full = [held >= permits, held > permits, granted >= permits];
-                for (last, _) in full.iter_mut().zip(are_full).filter(|it| it.1) {
-                    *last = Some(now);
-                }
-                let Some((_, ends, at)) = edge else { break };
-                let known = usize::from(!is_unknown(&self.possible[at]));
-                (held, granted) = match ends {
-                    true => (held - 1, granted - known),
-                    false => (held + 1, granted + known),
-                };
+    /// A refusal needs a moment at which other processes may hold all that its own does not.
+    fn explain_refusals(
+        &self,
+        permits: usize,
+        inspection: &mut Inspection<'_>,
+    ) -> Result<(), Reason> {
+        let history = self.history;
+        let edges = edges(&self.possible);
+        // The client of an edge, and how it changes the holds and the granted ones.
+        let change = |&(_, ends, at): &(Position, bool, usize)| {
+            let (acquire, sign) = (self.possible[at].acquire, if ends { -1 } else { 1 });
+            let is_granted = row(history, acquire).fate != Fate::Unknown;
+            (
+                history.client(acquire),
+                [sign, sign * isize::from(is_granted)],
+            )
+        };
+        let add =
+            |sums: &mut [isize; 2], by: [isize; 2]| *sums = [sums[0] + by[0], sums[1] + by[1]];
+        let (mut all, mut by_client, mut past) = ([0; 2], FxHashMap::default(), 0);
+        for &(op, own) in &self.refusals {
+            inspection.go_on()?;
+            let (it, client) = (row(history, op), history.client(op));
+            while let Some(edge) = edges.get(past).filter(|edge| edge.0 < it.called) {
+                let (holder, by) = change(edge);
+                add(&mut all, by);
+                add(by_client.entry(holder).or_default(), by);
+                past += 1;
+            }
+            let by_position = by_client.get(&client).copied().unwrap_or_default();
+            let mut held = [0, 1].map(|at| all[at] - by_position[at] + own[at].cast_signed());
+            let is_full = |held: isize| held.cast_unsigned() >= permits;
+            let mut was_full = held.map(is_full);
+            let meanwhile = edges[past..]
+                .iter()
+                .take_while(|edge| edge.0 <= it.returned);
+            let mut meanwhile = meanwhile.map(change).filter(|it| it.0 != client);
+            while !was_full[1]
+                && let Some((_, by)) = meanwhile.next()
+            {
+                add(&mut held, by);
+                was_full = [0, 1].map(|at| was_full[at] || is_full(held[at]));
             }
             inspection.census.count(REFUSED, &|| None);
-            if full[usize::from(self.is_reentrant && may_hold)] < Some(it.called) {
+            if !was_full[0] {
                 inspection.accuse(2, &|| self.needless_refusal(op));
-            } else if full[2] < Some(it.called) {
+            } else if !was_full[1] {
                 inspection.census.count(EXCUSED, &|| None);
             }
         }
+        Ok(())
     }
 
     /// The operations that some stretches rest on, and one more.
     fn excerpt(&self, spans: &[(u32, u32)], op: u32) -> Excerpt {
-        let process = |op: u32| self.history.process(op as usize);
+        let process = |op: u32| self.history.client(op);
         let mut shown = vec![op];
         for &(first, last) in spans {
             let later = &self.operations[self.operations.partition_point(|&it| it < first)..];
@@ -233,21 +275,20 @@ impl LockHolds<'_> {
         }
         let is_refusal = |op: u32| self.refusals.binary_search_by_key(&op, |it| it.0).is_ok();
         shown.retain(|&it| it == op || !is_refusal(it));
-        shown.retain(|&it| row(self.history, it).fate != Fate::Failed);
         Excerpt::of(self.history, self.noun(), &shown)
     }
 
-    fn too_many(&self, new: HeldSpan, held: &FxHashSet<usize>) -> Counterexample {
-        let mut others: Vec<HeldSpan> = held.iter().map(|&at| self.certain[at]).collect();
+    fn too_many(&self, new: HeldSpan, mut others: Vec<HeldSpan>, permits: usize) -> Counterexample {
         others.sort_unstable_by_key(|it| it.acquire);
         let spans = others.iter().chain([&new]).map(|it| (it.first, it.last));
         let it = self.excerpt(&spans.collect::<Vec<_>>(), new.acquire);
-        let names: Vec<String> = others
-            .iter()
-            .take(5)
-            .map(|at| it.process(at.acquire))
-            .collect();
-        let what = match others.len() {
+        let holders = others.iter().chain(std::iter::repeat(&new));
+        let names = Vec::from_iter(
+            holders
+                .take(permits.min(5))
+                .map(|at| it.process(at.acquire)),
+        );
+        let what = match permits {
             _ if self.is_reentrant => format!("{} still held it", names[0]),
             1 => format!("{} still held its only permit", names[0]),
             all @ ..=5 => format!(
@@ -267,10 +308,11 @@ impl LockHolds<'_> {
     fn stray_release(&self, first: u32, op: u32) -> Counterexample {
         let it = self.excerpt(&[(first, op)], op);
         let (process, lock, when) = (it.process(op), it.it(op), it.began(op));
-        it.told(format!(
-            "{process} released {lock} at {when}, but had already released it as often as it had \
-             acquired it"
-        ))
+        let why = match self.is_reentrant {
+            true => "did not hold it",
+            false => "held none of its permits",
+        };
+        it.told(format!("{process} released {lock} at {when}, but {why}"))
     }
 
     fn needless_refusal(&self, op: u32) -> Counterexample {

@@ -2,6 +2,8 @@
 //! holds, unique ids and echoes.
 //!
 //! They are judged on the columns of a history, in time that is linear in its size but for sorting.
+//! What holds for all of them stands once: `inspection` hides failed calls and keeps the limits,
+//! `order` keeps the calls of a client in order, and [`judge`] confirms every counterexample.
 
 mod answers;
 mod census;
@@ -9,18 +11,27 @@ mod eventual;
 mod excerpt;
 mod final_reads;
 mod inspection;
+mod leases;
 mod locks;
+mod order;
+mod shortcut;
 mod streams;
 mod watches;
 
-use testimony_history::compact::Fate;
 use testimony_history::{CompactHistory, Promise};
 
 use super::words::meaning;
-use crate::spec::verdict::{Algorithm, Exhausted, Judgement, Reason, Verdict, Witness};
+use crate::spec::verdict::{
+    Algorithm, Counterexample, Exhausted, Judgement, Reason, Verdict, Witness,
+};
 pub use census::{Census, CensusCount, Spread};
-pub use final_reads::{Circumstances, last_reads};
-use inspection::Inspection;
+pub use final_reads::last_reads;
+pub use inspection::Circumstances;
+use inspection::{Inspection, operations};
+pub use shortcut::{Shortcut, shortcut};
+
+/// No check keeps more bytes than these for an operation, but for the changes of a batch.
+const BYTES_PER_OPERATION: usize = 128;
 
 /// Whether [`judge`] decides this promise.
 pub fn covers(promise: Promise) -> bool {
@@ -40,21 +51,16 @@ pub fn judge(
     circumstances: Circumstances<'_>,
 ) -> (Judgement, Census) {
     let mut inspection = Inspection::of(history, promise, circumstances);
-    let decided = match promise.fitting(history.model()) {
-        Err(problem) => Err(Reason::NotCovered(problem)),
-        Ok(Promise::Eventual(_) | Promise::SetFull) => eventual::inspect(&mut inspection),
-        Ok(Promise::Stream(_)) => streams::inspect(&mut inspection),
-        Ok(Promise::Watch(_)) => watches::inspect(&mut inspection),
-        Ok(Promise::Semaphore(_) | Promise::Reentrant) => locks::inspect(&mut inspection),
-        Ok(Promise::Unique) => answers::inspect_ids(&mut inspection),
-        Ok(Promise::Echo) => answers::inspect_echoes(&mut inspection),
-        Ok(other) => Err(Reason::NotCovered(format!("`{other}` needs a search"))),
-    };
-    let verdict = match (inspection.breach, decided) {
+    let decided = inspect(&mut inspection);
+    let verdict = match (inspection.breach.take(), decided) {
         (Some((_, mut found)), _) => {
+            if !stands_alone(&found, &inspection) {
+                let all = Vec::from_iter(operations(history).map(|it| it.0));
+                (found.operations, found.key) = (excerpt::by_client(history, &all), None);
+                found.notes.clear();
+            }
             let key = found.key.as_ref().and_then(|it| history.values().find(it));
-            let rows = history.rows().iter().filter(|row| row.fate != Fate::Failed);
-            let of_key = rows.filter(|row| key.is_none_or(|key| row.key == key));
+            let of_key = operations(history).filter(|it| key.is_none_or(|key| it.1.key == key));
             found.original_operations = of_key.count();
             found.explanation.sentences.push(meaning(promise));
             Verdict::Illegal(Box::new(found))
@@ -71,4 +77,32 @@ pub fn judge(
         algorithms: vec![Algorithm::Promise],
     };
     (judgement, inspection.census)
+}
+
+fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
+    let history = inspection.history;
+    let promise = inspection.promise.fitting(history.model());
+    let promise = promise.map_err(Reason::NotCovered)?;
+    inspection.reserve(history.len(), BYTES_PER_OPERATION)?;
+    match promise {
+        Promise::Eventual(_) | Promise::SetFull => eventual::inspect(inspection),
+        Promise::Stream(_) => streams::inspect(inspection),
+        Promise::Watch(_) => watches::inspect(inspection),
+        Promise::Semaphore(_) | Promise::Reentrant => locks::inspect(inspection),
+        Promise::Unique => answers::inspect_ids(inspection),
+        Promise::Echo => answers::inspect_echoes(inspection),
+        other => Err(Reason::NotCovered(format!("`{other}` needs a search"))),
+    }
+}
+
+/// Whether a counterexample breaks the promise by itself. If it has left out too much for that, the
+/// whole history has to take its place.
+fn stands_alone(found: &Counterexample, whole: &Inspection<'_>) -> bool {
+    let history = CompactHistory::of(whole.history.model(), &found.operations);
+    let circumstances = Circumstances {
+        final_from: whole.census.final_from,
+        ..whole.circumstances
+    };
+    let mut again = Inspection::of(&history, whole.promise, circumstances);
+    inspect(&mut again) == Err(Reason::Stopped) || again.breach.is_some()
 }

@@ -30,6 +30,12 @@ pub(super) struct ViewGraph<'a> {
     incoming: Vec<Vec<(ViewEdge, EdgeReason)>>,
     order: Vec<u32>,
     places: Vec<u32>,
+    /// By key: its updates, in the order. A read then need not look through those of other keys.
+    updates: Vec<Vec<u32>>,
+    /// By node that is an update: its key, and its rank among that key's updates.
+    ranks: Vec<Option<(u32, u32)>>,
+    /// By key: the rank that [`ViewGraph::rank_again`] gives out next.
+    next_ranks: Vec<u32>,
     /// The nodes that the last walk reached, its start first.
     reached: Vec<u32>,
     /// For each of those, the next node on the way to the start.
@@ -39,10 +45,21 @@ pub(super) struct ViewGraph<'a> {
 }
 
 impl<'a> ViewGraph<'a> {
-    pub(super) fn new(attempt: &'a Attempt<'a>, order: Vec<u32>) -> Self {
-        let mut places = vec![0; order.len()];
+    /// `key_of` numbers the keys of the nodes that are updates.
+    pub(super) fn new(
+        attempt: &'a Attempt<'a>,
+        order: Vec<u32>,
+        key_of: &dyn Fn(u32) -> Option<u32>,
+    ) -> Self {
+        let (mut places, mut ranks) = (vec![0; order.len()], vec![None; order.len()]);
+        let mut updates: Vec<Vec<u32>> = Vec::new();
         for (place, &node) in (0..).zip(&order) {
             places[node as usize] = place;
+            if let Some(key) = key_of(node) {
+                updates.resize(updates.len().max(key as usize + 1), Vec::new());
+                ranks[node as usize] = Some((key, narrow(updates[key as usize].len())));
+                updates[key as usize].push(node);
+            }
         }
         let (incoming, onward) = (vec![Vec::new(); order.len()], vec![None; order.len()]);
         ViewGraph {
@@ -50,6 +67,9 @@ impl<'a> ViewGraph<'a> {
             incoming,
             order,
             places,
+            next_ranks: vec![0; updates.len()],
+            updates,
+            ranks,
             reached: Vec::new(),
             onward,
             waiting: Default::default(),
@@ -60,9 +80,14 @@ impl<'a> ViewGraph<'a> {
         self.places[node as usize]
     }
 
-    /// The nodes from one place up to another.
-    pub(super) fn stretch(&self, from: u32, to: u32) -> &[u32] {
-        &self.order[from as usize..to as usize]
+    /// The updates of a key from one place up to another.
+    pub(super) fn updates(&self, key: u32, from: u32, to: u32) -> &[u32] {
+        let all = self
+            .updates
+            .get(key as usize)
+            .map_or(&[][..], Vec::as_slice);
+        let before = |place: u32| all.partition_point(|&it| self.place(it) < place);
+        &all[before(from.min(to))..before(to)]
     }
 
     pub(super) fn has(&self, edge: ViewEdge) -> bool {
@@ -78,6 +103,7 @@ impl<'a> ViewGraph<'a> {
 
     /// Walks back from a node, down to a place. Proved edges wait for the promised ones and guessed
     /// edges for both, so that a path rests on few guesses and its proof names few operations.
+    /// The nodes that are shown to the start itself are reached wherever they are.
     pub(super) fn walk(&mut self, start: u32, floor: u32, only_shown: bool) {
         for node in self.reached.drain(..) {
             self.onward[node as usize] = None;
@@ -101,8 +127,8 @@ impl<'a> ViewGraph<'a> {
             }
             self.attempt.visit(1 + self.incoming[node as usize].len());
             for &(edge, ground) in &self.incoming[node as usize] {
-                let is_new = self.place(edge.from) >= floor && !self.has_reached(edge.from);
-                if is_new && (edge.shows || !only_shown) {
+                let is_near = self.place(edge.from) >= floor || (only_shown && node == start);
+                if is_near && !self.has_reached(edge.from) && (edge.shows || !only_shown) {
                     let line = match ground {
                         EdgeReason::Promised => 0,
                         EdgeReason::Proved(_) => 1,
@@ -150,9 +176,30 @@ impl<'a> ViewGraph<'a> {
             for (place, node) in (low..).zip(moved.into_iter().chain(rest)) {
                 (self.order[place], self.places[node as usize]) = (node, narrow(place));
             }
+            self.rank_again(low, high);
             self.attempt.visit(high - low);
         }
         self.incoming[edge.to as usize].push((edge, ground));
+    }
+
+    /// Sorts the updates of each key again, after the nodes between two places have moved.
+    fn rank_again(&mut self, low: usize, high: usize) {
+        let moved = &self.order[low..=high];
+        let rank_of = |node: &u32| self.ranks[*node as usize];
+        // They still have the same ranks among them, which follow each other.
+        for (key, rank) in moved.iter().filter_map(rank_of) {
+            self.next_ranks[key as usize] = rank;
+        }
+        for (key, rank) in moved.iter().filter_map(rank_of) {
+            self.next_ranks[key as usize] = rank.min(self.next_ranks[key as usize]);
+        }
+        for &node in moved {
+            if let Some((key, rank)) = &mut self.ranks[node as usize] {
+                *rank = self.next_ranks[*key as usize];
+                self.next_ranks[*key as usize] += 1;
+                self.updates[*key as usize][*rank as usize] = node;
+            }
+        }
     }
 
     pub(super) fn remove(&mut self, edge: ViewEdge) {

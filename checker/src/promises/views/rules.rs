@@ -88,7 +88,11 @@ impl PromiseRules<'_> {
                 .flat_map(|&op| [self.session(op), self.view(op), op])
                 .collect();
         }
-        let mut graph = ViewGraph::new(attempt, order);
+        let key_of = |node: u32| {
+            let facts = self.facts.get(node as usize)?;
+            self.is_update(node).then_some(facts.key)
+        };
+        let mut graph = ViewGraph::new(attempt, order, &key_of);
         let mut link =
             |from, to, shows| graph.insert(ViewEdge { from, to, shows }, EdgeReason::Promised);
         if let Some(pairs) = pairs {

@@ -1,10 +1,8 @@
 //! Compares what an operation sees with what its answer needs, and lists the ways to repair it.
 //!
-//! An answer that rests on a write says nothing of the updates before that write. Only the stretch
-//! of the order from there to the operation is looked at, so a fresh read costs little in a history
-//! of any length.
-
-use std::rc::Rc;
+//! An answer that rests on a write says nothing of the updates before that write. Only the updates
+//! of its key from there to the operation are looked at, so a fresh read costs little in a history
+//! of any length, and with any number of keys.
 
 use testimony_history::Promise;
 
@@ -59,9 +57,18 @@ impl<'a> Sight<'a> {
         let whole = if floor == 0 { &facts.updates[..] } else { &[] };
         graph.attempt.visit(16 + 2 * whole.len());
         if rules.promise != Promise::Sequential {
-            let first = whole.iter().map(|&it| graph.place(it)).min();
-            let first = if floor == 0 { first } else { Some(floor) };
-            graph.walk(rules.view(op), first.unwrap_or(u32::MAX), true);
+            // A write that the answer must show may be far back. If no edge shows it directly, it
+            // is taken for unseen and gets one, which costs less than the walk to it.
+            let is_certain = |update: &&u32| match &facts.needs[..] {
+                [only] if floor > 0 => only.as_ending().is_some_and(|it| {
+                    it.tail.is_empty() && !it.from_start && it.bases == [**update]
+                }),
+                _ => false,
+            };
+            let mut updates = graph.updates(facts.key, floor, u32::MAX).iter();
+            let first = updates.find(|it| !is_certain(it));
+            let first = first.map_or(u32::MAX, |&it| graph.place(it));
+            graph.walk(rules.view(op), first, true);
         }
         Sight {
             rules,
@@ -90,19 +97,14 @@ impl<'a> Sight<'a> {
     /// Those of some sorted updates of the key that it sees, from the floor on.
     fn seen(&self, among: &[u32]) -> Vec<u32> {
         let end = self.place(self.rules.view(self.op));
-        let stretch = self.graph.stretch(self.floor.min(end), end);
+        let stretch = self.graph.updates(self.facts.key, self.floor, end);
         let visits = stretch.len().min(among.len());
         self.graph.attempt.visit(visits);
         if among.len() <= stretch.len() {
             let recent = among.iter().filter(|&&it| self.place(it) >= self.floor);
             return recent.copied().filter(|&it| self.sees(it)).collect();
         }
-        let is_of_key = |it: &OperationFacts| Rc::ptr_eq(&it.updates, &self.facts.updates);
-        let is_seen = |&node: &u32| {
-            self.rules.facts.get(node as usize).is_some_and(is_of_key)
-                && self.sees(node)
-                && among.binary_search(&node).is_ok()
-        };
+        let is_seen = |&it: &u32| self.sees(it) && among.binary_search(&it).is_ok();
         stretch.iter().copied().filter(is_seen).collect()
     }
 

@@ -11,7 +11,7 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Operation, Origin, Outcome};
 
 use super::*;
-use crate::check::typed::TypedJudge;
+use crate::entry::typed::TypedJudge;
 use crate::search::automaton::Problem;
 use crate::search::limits::Prunings;
 use crate::spec::budget::Budget;

@@ -6,8 +6,8 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind, RecordedHistory, Value};
 
 use super::*;
-use crate::check::oracle::judge_recorded;
-use crate::check::typed::TypedJudge;
+use crate::entry::oracle::judge_recorded;
+use crate::entry::typed::TypedJudge;
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::objects::register::model::{Cell, CellInput, CellOutput};

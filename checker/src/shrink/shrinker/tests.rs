@@ -6,8 +6,8 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{Answer, Call, Model as Kind, RecordedHistory};
 
 use super::*;
-use crate::check::oracle::judge_recorded;
-use crate::check::recorded::RecordedJudge;
+use crate::entry::oracle::judge_recorded;
+use crate::entry::recorded::RecordedJudge;
 use crate::objects::for_object;
 use crate::objects::object::Object;
 use crate::objects::tests::arbitrary::{KINDS, history, initial};

@@ -62,8 +62,9 @@ impl SettledDatabase {
                     .split_at_checked(state.length as usize)
                     .ok_or(is_stale)?;
                 if old.iter().fold(0, chained) != state.hash {
+                    // One unread element suffices: an append in the window may precede it.
                     return Err(Mismatch {
-                        rests_on_a_guess: state.confirmed + 1 < state.length,
+                        rests_on_a_guess: state.confirmed < state.length,
                     });
                 }
                 read.value = Value::List(new.into());

@@ -1,4 +1,4 @@
-//! One key, told in the plainest way: loops over loops, and every order of its versions.
+//! One key, told in the plainest way: loops over loops.
 
 use std::collections::BTreeMap;
 
@@ -10,25 +10,13 @@ use crate::ranked::ranked;
 
 type Op = Operation<Call, Answer>;
 
-/// Which promises some order keeps.
-pub(crate) struct Kept {
-    pub(crate) read_your_writes: bool,
-    pub(crate) monotonic_reads: bool,
-    pub(crate) monotonic_writes: bool,
-    pub(crate) writes_follow_reads: bool,
-}
-
 /// An operation: its place, its times, the version it saw and the one it made.
 #[derive(Clone, Debug)]
 struct Act {
     index: u64,
-    process: u64,
     start: i64,
     end: Option<i64>,
     saw: Option<usize>,
-    /// It saw a value that cannot be attributed; the versions that have it.
-    saw_other: bool,
-    candidates: Vec<usize>,
     made: Option<usize>,
 }
 
@@ -42,14 +30,10 @@ struct Version {
 }
 
 /// The only key of a history.
-#[derive(Clone)]
 pub(crate) struct Key {
     acts: Vec<Act>,
     versions: Vec<Version>,
 }
-
-/// A version before or not after another, by number.
-type Pair = (usize, usize);
 
 fn completed(op: &Op) -> Option<&Answer> {
     match &op.outcome {
@@ -142,12 +126,9 @@ impl Key {
             });
             acts.push(Act {
                 index: op.call.index,
-                process: op.process,
                 start: time(op.call),
                 end,
                 saw: None,
-                saw_other: false,
-                candidates: Vec::new(),
                 made: number,
             });
         }
@@ -155,13 +136,8 @@ impl Key {
         let happened = happened.filter(|op| op.outcome != Outcome::Failed);
         for (act, op) in acts.iter_mut().zip(happened) {
             let Some(value) = saw(op) else { continue };
-            match makers.get(&value).map(Vec::as_slice) {
-                _ if is_absurd(op) => act.saw_other = true,
-                Some([only]) => act.saw = Some(*only),
-                several => {
-                    act.saw_other = act.end.is_some();
-                    act.candidates = several.unwrap_or_default().to_vec();
-                }
+            if let Some([only]) = makers.get(&value).map(Vec::as_slice) {
+                act.saw = Some(*only).filter(|_| !is_absurd(op));
             }
             if let Some(made) = act.made {
                 versions[made].before = act.saw;
@@ -253,149 +229,6 @@ impl Key {
         });
         swapped.map(|act| act.index).collect()
     }
-
-    pub(crate) fn versions(&self) -> usize {
-        self.versions.len()
-    }
-
-    /// The same key with every choice of a version for each completed act that left it open.
-    pub(crate) fn attributed(&self) -> Vec<Key> {
-        let mut keys = vec![self.clone()];
-        for number in 0..self.acts.len() {
-            if !self.acts[number].saw_other {
-                continue;
-            }
-            let mut chosen = Vec::new();
-            for key in &keys {
-                for &version in &self.acts[number].candidates {
-                    let mut key = key.clone();
-                    key.acts[number].saw = Some(version);
-                    if let Some(made) = key.acts[number].made {
-                        key.versions[made].before = Some(version);
-                    }
-                    chosen.push(key);
-                }
-            }
-            keys = chosen;
-        }
-        keys.iter_mut().for_each(Key::settle);
-        keys
-    }
-
-    /// Tries every order of the versions for every promise.
-    pub(crate) fn kept(&self) -> Kept {
-        let happened: Vec<usize> = (0..self.versions.len())
-            .filter(|&version| self.versions[version].happened)
-            .collect();
-        let base = self.base();
-        let timed: Vec<Pair> = [&base[..], &self.timed()].concat();
-        let sessions = self.sessions();
-        let [own, reads, writes, following] =
-            [(true, false), (false, false), (true, true), (false, true)]
-                .map(|(first_made, then_made)| pairs(&sessions, first_made, then_made));
-        let exists = |strict: &[Pair], lax: &[&[Pair]]| {
-            let lax = lax.concat();
-            some_order(&happened, &|place| {
-                strict.iter().all(|&(a, b)| place(a) < place(b))
-                    && lax.iter().all(|&(a, b)| place(a) <= place(b))
-            })
-        };
-        // Real time that contradicts the versions says nothing about what any process did.
-        let timed = if exists(&timed, &[]) {
-            timed
-        } else {
-            base.clone()
-        };
-        Kept {
-            read_your_writes: exists(&timed, &[&own]),
-            monotonic_reads: exists(&timed, &[&reads]),
-            monotonic_writes: writes.is_empty()
-                || exists(&[&base[..], &writes].concat(), &[&own, &reads]),
-            writes_follow_reads: following.is_empty()
-                || exists(&[&base[..], &following].concat(), &[&own, &reads]),
-        }
-    }
-
-    fn base(&self) -> Vec<Pair> {
-        let mut pairs = Vec::new();
-        for (number, version) in self.versions.iter().enumerate().skip(1) {
-            if version.happened {
-                pairs.push((0, number));
-                pairs.extend(version.before.map(|before| (before, number)));
-            }
-        }
-        pairs
-    }
-
-    fn timed(&self) -> Vec<Pair> {
-        let mut pairs = Vec::new();
-        for (a, first) in self.versions.iter().enumerate() {
-            for (b, then) in self.versions.iter().enumerate() {
-                if first.happened && then.happened && first.effect < then.start {
-                    pairs.push((a, b));
-                }
-            }
-        }
-        pairs
-    }
-
-    /// For each process, its steps: whether it made or saw a version, and which.
-    fn sessions(&self) -> Vec<Vec<(bool, usize)>> {
-        let mut sessions: BTreeMap<u64, Vec<(bool, usize)>> = BTreeMap::new();
-        for act in &self.acts {
-            let steps = sessions.entry(act.process).or_default();
-            let made = act.made.filter(|&made| self.versions[made].happened);
-            let saw = act.saw.filter(|_| act.end.is_some() || made.is_some());
-            steps.extend(saw.map(|version| (false, version)));
-            steps.extend(made.map(|version| (true, version)));
-        }
-        sessions.into_values().collect()
-    }
-}
-
-/// Every earlier and later step of one process of the given kinds.
-fn pairs(sessions: &[Vec<(bool, usize)>], first_made: bool, then_made: bool) -> Vec<Pair> {
-    let mut pairs = Vec::new();
-    for session in sessions {
-        for (at, first) in session.iter().enumerate() {
-            for then in &session[at + 1..] {
-                if first.0 == first_made && then.0 == then_made {
-                    pairs.push((first.1, then.1));
-                }
-            }
-        }
-    }
-    pairs
-}
-
-/// A condition on the places of versions.
-type Holds<'a> = dyn Fn(&dyn Fn(usize) -> usize) -> bool + 'a;
-
-/// Whether some order of the versions satisfies a condition on their places.
-fn some_order(versions: &[usize], holds: &Holds<'_>) -> bool {
-    fn go(order: &mut Vec<usize>, left: &mut Vec<usize>, holds: &Holds<'_>) -> bool {
-        if left.is_empty() {
-            let place = |version: usize| {
-                order
-                    .iter()
-                    .position(|&it| it == version)
-                    .expect("simulated histories are small and whole")
-            };
-            return holds(&place);
-        }
-        for at in 0..left.len() {
-            let version = left.remove(at);
-            order.push(version);
-            let found = go(order, left, holds);
-            order.pop();
-            left.insert(at, version);
-            if found {
-                return true;
-            }
-        }
-        false
-    }
-    go(&mut Vec::new(), &mut versions.to_vec(), holds)
 }
 
 /// The history with every read called `delta` earlier. A compare-and-set that matched becomes a
@@ -452,12 +285,14 @@ fn replaced(op: &Op, f: Function, value: Option<Value>, answer: Answer) -> Op {
     }
 }
 
-/// These operations, and for every value that one of them saw and none of them made an operation of
-/// unknown outcome that makes it.
-pub(crate) fn with_origins(initial: &Value, operations: &[Op]) -> RecordedHistory {
+/// These operations, and for every value that they saw and only others of `all` made an operation
+/// of unknown outcome that makes it.
+pub(crate) fn with_origins(initial: &Value, operations: &[Op], all: &[Op]) -> RecordedHistory {
+    // A comparison of unknown outcome may expect a value that has no origin at all.
+    let ever: Vec<Value> = all.iter().filter_map(made).collect();
     let made: Vec<Value> = operations.iter().filter_map(made).collect();
     let mut missing: Vec<Value> = operations.iter().filter_map(saw).collect();
-    missing.retain(|value| value != initial && !made.contains(value));
+    missing.retain(|value| value != initial && !made.contains(value) && ever.contains(value));
     missing.sort();
     missing.dedup();
     let mut all = operations.to_vec();

@@ -9,18 +9,15 @@ use super::{is_update, items, reply};
 type Op = Operation<Call, Answer>;
 
 /// Whether some of the operations of unknown outcome, with all completed ones, keep the promise.
+/// The operations are those of `history` or of its counterexample, and have its clients.
 pub(crate) fn keeps(
     model: Model,
     initial: &Value,
-    history: &RecordedHistory,
+    (history, operations): (&RecordedHistory, &[Op]),
     (promise, clock_error): (Promise, u64),
 ) -> bool {
     let mut choices: Vec<Vec<&Op>> = vec![Vec::new()];
-    for op in history
-        .operations()
-        .iter()
-        .filter(|op| op.outcome != Outcome::Failed)
-    {
+    for op in operations.iter().filter(|op| op.outcome != Outcome::Failed) {
         let without = choices.clone();
         choices.iter_mut().for_each(|it| it.push(op));
         choices.extend(

@@ -223,69 +223,30 @@ pub(crate) fn history(model: Model, seed: u64) -> (Value, RecordedHistory) {
     (initial, paired.expect("the events pair").0)
 }
 
-/// An initial value, and a history of one key in rounds: some clients update at once, each with a
-/// new value, or some read at once, each from a replica that has missed some earlier updates.
-pub(crate) fn rounds(model: Model, seed: u64) -> (Value, RecordedHistory) {
-    let random = &mut ChaCha8Rng::seed_from_u64(seed);
-    let (initial, update) = match model {
-        Model::Register => (Value::Null, F::Write),
-        Model::Counter => (Value::Int(0), F::Add),
-        Model::Set => (Value::list([]), F::Add),
-        _ => (Value::list([]), F::Append),
-    };
-    let (mut history, mut updates) = (RecordedHistory::builder(), Vec::new());
-    for _ in 0..random.random_range(3..7) {
-        let (reads, mut open) = (random.random_bool(0.5), Vec::new());
-        for process in 0..3 {
-            if random.random_bool(0.5) {
-                continue;
-            }
-            let (f, value) = match reads {
-                true => (F::Read, None),
-                false => (update.clone(), Some(Value::Int(1 << updates.len()))),
-            };
-            let (call, mut answer) = (
-                Call {
-                    f,
-                    key: None,
-                    value,
-                },
-                Answer::default(),
-            );
-            if reads {
-                let seen = Vec::from_iter(updates.iter().filter(|_| random.random_bool(0.75)));
-                answer = reply(model, &initial, &seen, &call);
-            } else {
-                updates.push(call.clone());
-            }
-            open.push((history.invoke(process, call), answer));
-        }
-        for (call, answer) in open {
-            history.complete(call, answer);
-        }
-    }
-    (initial, history.finish())
-}
-
-/// A long history of ten keys and unique values, in which some writes have unknown outcomes. Each
+/// A long history of unique values, in which some writes have unknown outcomes. Each
 /// client has a replica, which now and then takes the later writes of the first one (`Sequential`,
 /// where every write goes there first) or of any other (`Causal`).
-pub(crate) fn replicated(promise: Promise, operations: i64, has_bug: bool) -> RecordedHistory {
+pub(crate) fn replicated(
+    promise: Promise,
+    (operations, keys): (i64, usize),
+    has_bug: bool,
+) -> RecordedHistory {
     let random = &mut ChaCha8Rng::seed_from_u64(1);
     // By replica and key: the value, which also tells the later of two writes.
-    let (mut replicas, mut processes) = ([[None::<i64>; 10]; 5], [0, 1, 2, 3, 4]);
+    let (mut replicas, mut processes) = (vec![vec![None::<i64>; keys]; 5], [0, 1, 2, 3, 4]);
     let (mut history, is_central) = (RecordedHistory::builder(), promise == Promise::Sequential);
     for number in 0..operations {
-        let (client, mut key) = (random.random_range(0..5), random.random_range(0..10));
-        let other = replicas[if is_central {
+        let (client, mut key) = (random.random_range(0..5), random.random_range(0..keys));
+        let other = if is_central {
             0
         } else {
             random.random_range(0..5)
-        }];
+        };
         let is_wrong = has_bug && number == operations * 9 / 10;
         let writes = !is_wrong && random.random_bool(0.5);
         if (writes && is_central) || random.random_bool(0.2) {
-            replicas[client] = std::array::from_fn(|it| replicas[client][it].max(other[it]));
+            let both = replicas[client].iter().zip(&replicas[other]);
+            replicas[client] = both.map(|(own, other)| *own.max(other)).collect();
         }
         if is_wrong {
             (key, replicas[client][0]) = (0, None);

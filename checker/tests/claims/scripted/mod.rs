@@ -1,5 +1,6 @@
 //! Small histories with random answers, for the promises that are judged in one pass.
 
+pub(crate) mod broker;
 pub(crate) mod oracles;
 
 use rand::{RngExt, SeedableRng};
@@ -19,11 +20,28 @@ pub(crate) struct Step {
     pub(crate) answer: Value,
     pub(crate) called: usize,
     pub(crate) ended: usize,
+    /// So many positions in a row have the same time.
+    pub(crate) grain: usize,
+}
+
+impl Step {
+    /// Whether the clock shows that it ended before the other was called.
+    pub(crate) fn ends_before(&self, other: &Step) -> bool {
+        self.ended / self.grain < other.called / other.grain
+    }
+
+    /// The order of `docs/reference/promises.md`.
+    pub(crate) fn precedes(&self, other: &Step) -> bool {
+        let is_own = self.process == other.process && self.called < other.called;
+        self.ending == Kind::Ok && (is_own || self.ends_before(other))
+    }
 }
 
 fn call(model: Model, random: &mut ChaCha8Rng, is_last: bool) -> (F, Option<i64>) {
     let functions: &[F] = match (model, is_last) {
         (Model::Mutex, _) => &[F::Acquire, F::Acquire, F::Release],
+        (Model::Queue, false) => &[F::Enqueue, F::Enqueue, F::Dequeue],
+        (Model::Queue, true) => &[F::Dequeue],
         (Model::UniqueIds, _) => &[F::Generate],
         (Model::Stream, true) => &[F::Poll],
         (Model::Stream, false) => &[F::Send, F::Send, F::Poll],
@@ -34,7 +52,7 @@ fn call(model: Model, random: &mut ChaCha8Rng, is_last: bool) -> (F, Option<i64>
     };
     let f = functions[random.random_range(0..functions.len())].clone();
     let argument = match f {
-        F::Read | F::Acquire | F::Release | F::Generate => None,
+        F::Read | F::Acquire | F::Release | F::Generate | F::Dequeue => None,
         F::Add if model == Model::Counter => Some(random.random_range(-1..4)),
         F::Add | F::Remove => Some(random.random_range(0..2)),
         _ => Some(random.random_range(0..3)),
@@ -44,7 +62,7 @@ fn call(model: Model, random: &mut ChaCha8Rng, is_last: bool) -> (F, Option<i64>
 
 /// Mostly what a replica says that has seen most of the steps.
 fn answer(model: Model, step: &Step, steps: &[Step], random: &mut ChaCha8Rng) -> Value {
-    let is_update = |it: &&Step| matches!(it.f, F::Add | F::Write | F::Send);
+    let is_update = |it: &&Step| matches!(it.f, F::Add | F::Write | F::Send | F::Enqueue);
     let seen = steps.iter().filter(is_update);
     let seen = Vec::from_iter(seen.filter(|_| random.random_bool(0.85)));
     let mut values = Vec::from_iter(seen.iter().filter_map(|it| it.argument));
@@ -60,6 +78,7 @@ fn answer(model: Model, step: &Step, steps: &[Step], random: &mut ChaCha8Rng) ->
         (_, F::Acquire) => random.random_bool(0.8).into(),
         (_, F::Remove) => random.random_bool(0.5).into(),
         (_, F::Generate) => Value::Int(random.random_range(0..20)),
+        (_, F::Send) if random.random_bool(0.25) => Value::Null,
         (_, F::Send) => Value::Int(offset(step).expect("it was sent") as i64 + slip),
         (_, F::Poll) => {
             let pairs = seen
@@ -74,13 +93,14 @@ fn answer(model: Model, step: &Step, steps: &[Step], random: &mut ChaCha8Rng) ->
             Value::list((0..8).filter(|it| values.contains(it)).map(Value::Int))
         }
         (Model::Counter, F::Read) => Value::Int(values.iter().sum()),
-        (_, F::Read) => values.last().map_or(Value::Null, |it| Value::Int(*it)),
+        (_, F::Dequeue) if random.random_bool(0.5) => Value::Null,
+        (_, F::Read | F::Dequeue) => values.last().map_or(Value::Null, |it| Value::Int(*it)),
         _ => Value::Null,
     }
 }
 
 /// Four overlapping operations of three processes, and then two more, which only read if the model
-/// has reads.
+/// has reads. Every other history has a coarse clock.
 pub(crate) fn steps(model: Model, seed: u64) -> Vec<Step> {
     let random = &mut ChaCha8Rng::seed_from_u64(seed);
     let (mut steps, mut open, mut now) = (Vec::<Step>::new(), [None::<usize>; 3], 0);
@@ -110,6 +130,7 @@ pub(crate) fn steps(model: Model, seed: u64) -> Vec<Step> {
                     answer: Value::Null,
                     called: now,
                     ended: now,
+                    grain: [1, 3, 1, 12][(seed % 4) as usize],
                 });
             } else {
                 continue;
@@ -120,16 +141,19 @@ pub(crate) fn steps(model: Model, seed: u64) -> Vec<Step> {
     steps
 }
 
-/// The steps as a history without times.
+/// The steps as a history.
 pub(crate) fn recorded(model: Model, steps: &[Step]) -> RecordedHistory {
     let mut events = Vec::new();
     for step in steps {
         for (index, kind) in [(step.called, Kind::Invoke), (step.ended, step.ending)] {
             let mut event = Event::new(Process::Client(step.process), kind, step.f.clone());
             (event.index, event.value) = (index as u64, step.argument.map(Value::Int));
+            event.time = Some((index / step.grain) as u64);
             event.key = (model == Model::Stream).then(|| Value::str("k"));
             match (kind, &step.f) {
-                (Kind::Ok, F::Read | F::Generate) => event.value = Some(step.answer.clone()),
+                (Kind::Ok, F::Read | F::Generate | F::Dequeue) => {
+                    event.value = Some(step.answer.clone());
+                }
                 (Kind::Ok, _) if step.answer != Value::Null => {
                     event.result = Some(step.answer.clone());
                 }

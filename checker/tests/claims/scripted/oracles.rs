@@ -22,7 +22,7 @@ fn some_order<'a>(order: &[&'a Step], rest: &[&'a Step], fits: &dyn Fn(&[&Step])
     (rest.is_empty() && fits(order)) || (0..rest.len()).any(next)
 }
 
-fn items(value: &Value) -> &[Value] {
+pub(crate) fn items(value: &Value) -> &[Value] {
     match value {
         Value::List(items) => items,
         _ => &[],
@@ -42,16 +42,33 @@ fn updates(steps: &[Step]) -> Vec<&Step> {
     Vec::from_iter(steps.iter().filter(is_update))
 }
 
-/// Where the last update ended, or began if its outcome is unknown.
-fn calm(steps: &[Step]) -> Option<usize> {
-    let end = |it: &Step| {
-        if it.ending == Kind::Ok {
-            it.ended
-        } else {
-            it.called
-        }
+/// Whether a read was invoked after every update had returned, or was invoked if its outcome is
+/// unknown.
+fn is_final(steps: &[Step], read: &Step) -> bool {
+    let is_over = |it: &&Step| match it.ending {
+        Kind::Ok => it.precedes(read),
+        _ => it.called < read.called,
     };
-    updates(steps).into_iter().map(end).max()
+    updates(steps).iter().all(is_over)
+}
+
+/// Whether a read ended while the updates were still under way, and before every final read.
+fn is_early(steps: &[Step], read: &Step) -> bool {
+    let ends_later = |it: &&Step| match it.ending {
+        Kind::Ok => read.ended < it.ended,
+        _ => read.ends_before(it),
+    };
+    let finals = answered(steps, &F::Read).into_iter();
+    let mut finals = finals.filter(|it| is_final(steps, it));
+    updates(steps).iter().any(ends_later) && finals.all(|it| read.ends_before(it))
+}
+
+/// Whether a counter's read lies between the sums of the additions that it does not precede.
+fn is_within_reach(read: &Step, additions: &[&Step]) -> bool {
+    let invoked = additions.iter().filter(|it| !read.precedes(it));
+    let amounts = invoked.filter_map(|it| it.argument);
+    let (down, up): (Vec<i64>, Vec<i64>) = amounts.partition(|it| *it < 0);
+    (Value::Int(down.iter().sum())..=Value::Int(up.iter().sum())).contains(&read.answer)
 }
 
 fn state(model: Model, order: &[&Step]) -> Value {
@@ -68,30 +85,42 @@ fn state(model: Model, order: &[&Step]) -> Value {
     }
 }
 
-/// Whether a read shows this value.
+/// Whether a read shows this value, or a remove has found it.
 fn shows(read: &Step, value: Option<i64>) -> bool {
     let value = value.map_or(Value::Null, Value::Int);
-    read.answer == value || items(&read.answer).contains(&value)
+    let has_removed =
+        read.answer == Value::Bool(true) && read.argument.map(Value::Int) == Some(value.clone());
+    has_removed || read.answer == value || items(&read.answer).contains(&value)
 }
 
 pub(crate) fn converges(model: Model, steps: &[Step]) -> bool {
-    let (reads, updates, calm) = (answered(steps, &F::Read), updates(steps), calm(steps));
+    let (reads, updates) = (answered(steps, &F::Read), updates(steps));
+    let answers = [&reads[..], &answered(steps, &F::Remove)].concat();
     let writers = |value| {
         updates
             .iter()
             .filter(move |it| it.f != F::Remove && it.argument == value)
     };
-    let is_invented =
-        |value| writers(value).count() == 0 && reads.iter().any(|it| shows(it, value));
-    if model != Model::Counter && (0..8).map(Some).any(is_invented) {
+    let is_possible = |it: &&Step| match model {
+        Model::Counter => is_within_reach(it, &updates),
+        _ => (0..8)
+            .map(Some)
+            .all(|value| !shows(it, value) || writers(value).any(|update| !it.precedes(update))),
+    };
+    if !answers.iter().all(is_possible) {
         return false;
     }
     let was_seen = |update: &Step| {
-        let is_early = |read: &&Step| Some(read.ended) < calm && shows(read, update.argument);
+        let mut others = updates.clone();
+        others.retain(|it| it.called != update.called);
         let is_alone = update.f != F::Remove && writers(update.argument).count() == 1;
-        model != Model::Counter && is_alone && reads.iter().any(is_early)
+        let needs_it = |it: &&Step| match model {
+            Model::Counter => !is_within_reach(it, &others),
+            _ => is_alone && shows(it, update.argument),
+        };
+        answers.iter().any(|it| is_early(steps, it) && needs_it(it))
     };
-    let finals = Vec::from_iter(reads.iter().filter(|it| Some(it.called) > calm));
+    let finals = Vec::from_iter(reads.iter().filter(|it| is_final(steps, it)));
     // An update took effect in time (0), while the final reads were under way (1), or never (2).
     some_choice(updates.len(), 3, &|fates| {
         let with = |fate| {
@@ -131,18 +160,14 @@ fn finds_what_was_added(order: &[&Step], updates: &[&Step]) -> bool {
     })
 }
 
-/// No element is absent from a read that began after it was known, and from all later ones.
+/// The last read has every element that an add or a read before it had.
 pub(crate) fn is_full(steps: &[Step]) -> bool {
-    let reads = answered(steps, &F::Read);
-    steps.iter().filter(|it| it.f == F::Add).all(|add| {
-        let proofs = answered(steps, &F::Add)
-            .into_iter()
-            .filter(|it| it.argument == add.argument);
-        let (with, without): (Vec<&Step>, Vec<&Step>) =
-            reads.iter().partition(|it| shows(it, add.argument));
-        let known = proofs.chain(with.iter().copied()).map(|it| it.ended).min();
-        let [present, absent] = [with, without].map(|all| all.iter().map(|it| it.called).max());
-        known.is_none() || absent < known || absent < present
+    answered(steps, &F::Read).last().is_none_or(|last| {
+        let has = |it: &Step, value| it.argument == value || shows(it, value);
+        let is_known = |value| steps.iter().any(|it| it.precedes(last) && has(it, value));
+        (0..8)
+            .map(Some)
+            .all(|value| shows(last, value) || !is_known(value))
     })
 }
 
@@ -152,7 +177,7 @@ pub(crate) fn locks(promise: Promise, steps: &[Step]) -> bool {
     let is_legal = |order: &[&Step]| {
         let mut holds: Vec<u64> = Vec::new();
         order.iter().enumerate().all(|(at, step)| {
-            let is_overtaken = |it: &&Step| it.ending == Kind::Ok && it.ended < step.called;
+            let is_overtaken = |it: &&Step| it.precedes(step);
             let is_free = match promise {
                 Promise::Semaphore(permits) => holds.len() < permits as usize,
                 _ => holds.iter().all(|it| *it == step.process),
@@ -188,36 +213,34 @@ pub(crate) fn are_unique(steps: &[Step]) -> bool {
 
 /// Whether the sends can stand at offsets so that every poll returns the next messages.
 pub(crate) fn streams(steps: &[Step]) -> bool {
-    const NOWHERE: usize = 5;
-    let (sends, polls, calm) = (updates(steps), answered(steps, &F::Poll), calm(steps));
-    let acknowledged = answered(steps, &F::Send);
-    let goes_back = |one: &Step, later: &Step| {
-        one.process == later.process && one.called < later.called && one.answer > later.answer
-    };
-    let ends_early = |poll: &Step, send: &Step| {
-        let is_behind = Some(&send.answer) >= poll.argument.map(Value::Int).as_ref();
-        Some(poll.called) > calm && items(&poll.answer).is_empty() && is_behind
-    };
-    let is_broken = |send: &&Step| {
-        acknowledged.iter().any(|it| goes_back(send, it))
-            || polls.iter().any(|it| ends_early(it, send))
-    };
-    !acknowledged.iter().any(is_broken)
-        && some_choice(sends.len(), NOWHERE + 1, &|offsets| {
-            let placed = || offsets.iter().map(|it| *it as i64).zip(&sends);
-            let is_told =
-                |(at, it): (i64, &&Step)| it.ending != Kind::Ok || it.answer == Value::Int(at);
-            let mut log = Vec::from_iter(placed().filter(|it| it.0 != NOWHERE as i64));
-            log.sort_by_key(|it| it.0);
-            let returns_the_next = |poll: &&Step| {
-                let next = log.iter().filter(|it| Some(it.0) >= poll.argument);
-                let sent = |step: &Step| step.argument.expect("a send has a message");
-                let pair = |it: &(i64, &&Step)| [it.0, sent(it.1)].map(Value::Int);
-                Vec::from_iter(next.map(|it| Value::list(pair(it))))
-                    .starts_with(items(&poll.answer))
-            };
-            placed().all(is_told)
-                && log.windows(2).all(|it| it[0].0 < it[1].0)
-                && polls.iter().all(returns_the_next)
-        })
+    const NOWHERE: usize = 7;
+    let (sends, polls) = (updates(steps), answered(steps, &F::Poll));
+    some_choice(sends.len(), NOWHERE + 1, &|offsets| {
+        let placed = || offsets.iter().map(|it| *it as i64).zip(&sends);
+        let is_told = |(at, it): (i64, &&Step)| match (it.ending, &it.answer) {
+            (Kind::Ok, Value::Null) => at != NOWHERE as i64,
+            (ending, told) => ending != Kind::Ok || *told == Value::Int(at),
+        };
+        let mut log = Vec::from_iter(placed().filter(|it| it.0 != NOWHERE as i64));
+        log.sort_by_key(|it| it.0);
+        let is_in_order = |at: usize| {
+            let overtook =
+                |it: &(i64, &&Step)| it.1.process == log[at].1.process && log[at].1.precedes(it.1);
+            !log[..at].iter().any(overtook)
+        };
+        let returns_the_next = |poll: &&Step| {
+            let next = log.iter().filter(|it| Some(it.0) >= poll.argument);
+            let sent = |step: &Step| step.argument.expect("a send has a message");
+            let pair = |it: &(i64, &&Step)| Value::list([it.0, sent(it.1)].map(Value::Int));
+            let ends_early = is_final(steps, poll)
+                && items(&poll.answer).is_empty()
+                && next.clone().any(|it| it.1.ending == Kind::Ok);
+            let next = next.take_while(|it| !poll.precedes(it.1));
+            !ends_early && Vec::from_iter(next.map(pair)).starts_with(items(&poll.answer))
+        };
+        placed().all(is_told)
+            && log.windows(2).all(|it| it[0].0 < it[1].0)
+            && (0..log.len()).all(is_in_order)
+            && polls.iter().all(returns_the_next)
+    })
 }

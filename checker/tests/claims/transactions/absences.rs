@@ -8,14 +8,15 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::transactions::{Follower, Standing, check, oracle};
 use testimony_checker::{Budget, ConfirmedBy, Reason, StreamVerdict, Verdict};
+use testimony_history::intake::scan_transactions;
 use testimony_history::{
-    Conventions, FirstValues, Format, Header, Kind, Level, Micro, Model, Precedence, ReadOptions,
-    Recording, Transactions, Value, Verb, read, read_by,
+    CompactOptions, Conventions, FirstValues, Format, Header, Kind, Level, Micro, Model,
+    Precedence, ReadOptions, Recording, Transactions, Value, Verb, read, read_by,
 };
 
 use super::database::Workload;
 use super::reading::followed;
-use super::{asking, plain, survey, text, tiny};
+use super::{HEADER, asking, line, plain, survey, text, tiny};
 
 /// The key of the only list.
 const LIST: i64 = 9;
@@ -113,7 +114,7 @@ fn execute(all: &mut [Vec<Micro>], kinds: &[Kind], first: &FirstValues, rng: &mu
 
 #[test]
 fn every_level_agrees_with_brute_force_on_absent_keys() {
-    let (mut open, mut names) = (0, HashSet::new());
+    let (mut open, mut deferred, mut names) = (0, 0, HashSet::new());
     for seed in history_seeds(120, Level::all().len() as u64) {
         let recording = recording(seed);
         let shown = || format!("seed {seed}\n{}", text(&recording, Format::JsonLines));
@@ -126,6 +127,11 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
             let holds = oracle::holds_from(&first, &transactions, level).unwrap();
             let expected = [Standing::Broken, Standing::Holds][usize::from(holds)];
             assert_eq!(standing, expected, "{level}, {}", shown());
+        }
+        if history.has_predicates() {
+            let short = history.deferring_rows(true);
+            assert_eq!(survey(&short).levels, assessment.levels, "{}", shown());
+            deferred += usize::from(short.deferred_rows() > 0);
         }
         // Asked for alone, a level is not settled by a stronger one of another rule.
         let (level, standing) =
@@ -157,6 +163,74 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
         open += usize::from(history.has_open_reads());
     }
     assert!(open >= 40 && names.len() >= 8, "too tame: {open} {names:?}");
+    assert!(deferred >= 20, "too tame: {deferred}");
+}
+
+#[test]
+fn the_scanner_reads_first_values_deletes_and_excerpts_as_the_general_reader_does() {
+    let told = |history: &Transactions| {
+        let all = Vec::from_iter(history.numbers().map(|it| history.transaction(it)));
+        let absences = history.absences().iter().map(|it| {
+            let causes = Vec::from_iter(history.causes(it).map(|it| history.writer(it)));
+            (it.transaction, it.place, causes)
+        });
+        let first = history.first_values().clone();
+        (all, Vec::from_iter(absences), first, history.stand_ins())
+    };
+    let (mut scanned, mut completed, seeds) = (0, 0, history_seeds(200, 1));
+    for seed in seeds.clone() {
+        let mut recording = recording(2 * seed);
+        if seed % 4 == 3 {
+            recording.header.extra.truncate(usize::from(seed % 8 == 3));
+            recording.header.set("excerpt", true.into());
+        }
+        let text = text(&recording, Format::JsonLines);
+        let text = match seed % 5 {
+            0 => text.replace(r#"["delete",0,null]"#, r#"["delete",0]"#),
+            1 => text.replace(r#"["delete","#, r#"["w","#),
+            _ => text,
+        };
+        let options = CompactOptions::default();
+        let Some((history, _)) = scan_transactions(&mut text.as_bytes(), &options) else {
+            continue;
+        };
+        let recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();
+        let expected = Transactions::of_recording(&recording).unwrap();
+        assert_eq!(told(&history), told(&expected), "{text}");
+        scanned += 1;
+        completed += usize::from(history.stand_ins() > 0);
+    }
+    let is_bold = 2 * scanned > seeds.count() && completed >= 3;
+    assert!(is_bold, "too tame: {scanned} {completed}");
+}
+
+/// One client updates 300 rows, and reads by a predicate that each of them matched at first.
+#[test]
+fn queries_of_a_large_table_are_verified_without_a_step_for_each_row() {
+    let verdict = |forgets: bool| {
+        let first = FirstValues::from_iter((0..300_i64).map(|key| (key.into(), 0.into())));
+        let update = |key: i64| vec![Micro::new(Verb::Write, key.into(), 1.into())];
+        let query = Micro::new(
+            Verb::Select,
+            Value::list(["=".into(), 0.into()]),
+            Value::Null,
+        );
+        let found = |is_last: bool| (!is_last || !forgets).then(|| (0.into(), 0.into()));
+        let queries = (0..50).map(|it| vec![query.with_rows(found(it == 49))]);
+        let lines = (1..300).map(update).chain(queries).map(|micros| {
+            line(0, "invoke", &Micro::encode_call(&micros).to_string())
+                + &line(0, "ok", &Micro::encode(&micros).to_string())
+        });
+        let text = HEADER.to_owned() + &String::from_iter(lines);
+        let mut recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();
+        recording.header.set_first_values(first);
+        let history = Transactions::of_recording(&recording).unwrap();
+        assert!(history.all_steps().len() < 400 && history.deferred_rows() > 14_000);
+        let question = asking(&[Level::StrictSerializable]);
+        check(&history, &question, &Budget::for_tests()).verdict
+    };
+    assert!(matches!(verdict(false), Verdict::Linearizable(_)));
+    assert!(matches!(verdict(true), Verdict::Illegal(_)));
 }
 
 #[test]

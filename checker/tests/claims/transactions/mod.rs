@@ -22,6 +22,13 @@ use testimony_history::{
 use database::Workload;
 use reading::{followed, scanned};
 
+const HEADER: &str = "{\"testimony\":1,\"model\":\"txn\"}\n";
+
+/// An event in JSON lines.
+fn line(process: u64, kind: &str, micros: &str) -> String {
+    format!("{{\"process\":{process},\"type\":\"{kind}\",\"f\":\"txn\",\"value\":{micros}}}\n")
+}
+
 fn text(recording: &Recording, format: Format) -> String {
     let mut bytes = Vec::new();
     write(recording, format, &mut bytes).expect("memory takes it");
@@ -161,6 +168,29 @@ fn a_follower_never_contradicts_the_full_check() {
     assert!(decided > 2 * seeds.count(), "{decided}");
 }
 
+/// A transaction of unknown outcome turns out to have come before one that has left the window.
+#[test]
+fn a_follower_does_not_blame_the_order_that_it_guessed() {
+    let whole = |micros: &str| line(9, "invoke", micros) + &line(9, "ok", micros);
+    let lost = |by, micros: &str| line(by, "invoke", micros) + &line(by, "info", micros);
+    let lists = lost(0, r#"[["append","x",1]]"#) + &whole(r#"[["append","x",2]]"#);
+    let registers = lost(
+        0,
+        r#"[["r","x",null],["w","x",1],["r","y",null],["w","y",1]]"#,
+    ) + &lost(1, r#"[["r","x",null],["w","x",2]]"#)
+        + &whole(r#"[["r","x",2]]"#);
+    for (start, read) in [
+        (lists, r#"[["r","x",[1,2]]]"#),
+        (registers, r#"[["r","x",2],["r","y",1]]"#),
+    ] {
+        let pause = whole(r#"[["r","z",null]]"#).repeat(5);
+        let text = HEADER.to_owned() + &start + &pause + &whole(read);
+        let follower = Follower::new(Level::StrictSerializable).keeping(0);
+        let verdict = followed(text.as_bytes(), follower).0;
+        assert!(!matches!(verdict, StreamVerdict::Illegal(_)), "{text}");
+    }
+}
+
 #[test]
 fn long_histories_keep_the_level_of_their_database() {
     let registers = [0.0, 0.5, 1.0].map(|blind| Workload::registers(3_000, blind));
@@ -204,7 +234,7 @@ fn blind_writes_without_real_time_are_ordered_whatever_the_order_of_the_lines() 
     };
     for _ in ["in the order of time", "grouped by process"] {
         let events = lines.iter().map(|it| format!("{{\"process\":{it}\n"));
-        let text = "{\"testimony\":1,\"model\":\"txn\"}\n".to_owned() + &String::from_iter(events);
+        let text = HEADER.to_owned() + &String::from_iter(events);
         let verdict = check(&scanned(text.as_bytes(), 1), &question, &budget).verdict;
         assert!(matches!(verdict, Verdict::Linearizable(_)), "{verdict:?}");
         lines.sort_by_key(|it| it.split(',').next());

@@ -26,22 +26,30 @@ impl ErringStore {
         self.random.random_bool(0.04)
     }
 
+    fn has(&self, key: &str) -> bool {
+        let last = self.events.iter().rfind(|it| it.1 == key);
+        last.is_some_and(|it| it.2 != Value::Null)
+    }
+
     fn call(&mut self, number: i64) -> Call {
-        let key = Value::str(KEYS[self.random.random_range(0..3)]);
+        let key = Value::str(KEYS[[0, 0, 0, 1, 2][self.random.random_range(0..5)]]);
         let keys = self.random.random_bool(0.5).then(|| Value::str("a"));
         let from = Some(self.random.random_range(0..4)).filter(|it| *it > 0);
         let (f, key, value) = match self.random.random_range(0..10 + number) {
             0..3 => (F::Write, Some(key), Some(Value::Int(number))),
             3..5 => (F::Remove, Some(key), None),
             5..8 => {
-                let other = self.random.random_bool(0.7).then_some(Value::Int(number));
+                let stays = self
+                    .random
+                    .random_bool(if self.has("a2") { 0.5 } else { 0.95 });
+                let other = stays.then_some(Value::Int(number));
                 let changes = [
                     ("a1".into(), Value::Int(number)),
                     ("a2".into(), other.unwrap_or_default()),
                 ];
                 (F::Batch, None, Some(Value::Map(changes.into())))
             }
-            8..10 => (
+            8..11 => (
                 F::Read,
                 keys,
                 from.filter(|it| *it == 2 && self.revision > 1)
@@ -55,7 +63,7 @@ impl ErringStore {
     fn update(&mut self, call: &Call) -> (Kind, Option<Value>) {
         let kind = match self.random.random_range(0..10) {
             0 => Kind::Fail,
-            1 | 2 if self.unknowns < 2 => Kind::Info,
+            1..4 if self.unknowns < 2 => Kind::Info,
             _ => Kind::Ok,
         };
         self.unknowns += u32::from(kind == Kind::Info);
@@ -65,10 +73,14 @@ impl ErringStore {
             _ => 1,
         };
         for _ in 0..times {
+            let (mut changes, errs) = (oracle::changes(call), self.errs() || self.errs());
+            changes.retain(|key, value| *value != Value::Null || self.has(key) != errs);
+            if changes.is_empty() {
+                return (kind, (kind == Kind::Ok).then_some(false.into()));
+            }
             self.revision = (self.revision + i64::from(!self.errs())).min(8);
-            let changes = oracle::changes(call).into_iter();
             self.events
-                .extend(changes.map(|it| (self.revision, it.0, it.1)));
+                .extend(changes.into_iter().map(|it| (self.revision, it.0, it.1)));
         }
         let told = self.revision + i64::from(self.errs());
         (kind, (kind == Kind::Ok).then_some(Value::Int(told)))
@@ -103,6 +115,7 @@ impl ErringStore {
             4 => events[at].0 += 1,
             5 => events[at].2 = Value::Int(1),
             6 => events[at].1 = "b".to_owned(),
+            7 => events[at].2 = Value::Null,
             _ => {}
         }
         let event = |it: (i64, String, Value)| Value::list([it.0.into(), Value::str(&it.1), it.2]);
@@ -118,7 +131,7 @@ impl ErringStore {
     }
 }
 
-/// Seven operations, of which three may overlap.
+/// Seven operations of three clients. Every other history has a coarse clock.
 fn history(seed: u64) -> RecordedHistory {
     let mut store = ErringStore {
         random: ChaCha8Rng::seed_from_u64(seed),
@@ -131,9 +144,12 @@ fn history(seed: u64) -> RecordedHistory {
         let begins = calls < 7 && open.len() < 3 && store.random.random_bool(0.4);
         let (process, call, kind, told) = if begins || open.is_empty() {
             let call = store.call(calls);
-            open.push((calls, call.clone()));
+            let mut idle = (calls..).map(|it| it % 3);
+            let process = idle.find(|it| open.iter().all(|open| open.0 != *it));
+            let process = process.expect("a client is idle");
+            open.push((process, call.clone()));
             calls += 1;
-            (calls - 1, call, Kind::Invoke, None)
+            (process, call, Kind::Invoke, None)
         } else {
             let (process, call) = open.remove(store.random.random_range(0..open.len()));
             let (kind, told) = match call.f {
@@ -144,6 +160,7 @@ fn history(seed: u64) -> RecordedHistory {
         };
         let mut event = Event::new(Process::Client(process.cast_unsigned()), kind, call.f);
         (event.index, event.key, event.value) = (events.len() as u64, call.key, call.value);
+        event.time = Some(event.index / [1, 4, 1, 20][(seed % 4) as usize]);
         match event.f == F::Read && event.value.is_none() {
             true => event.value = told,
             false => event.result = told,
@@ -161,20 +178,29 @@ fn verdict(history: &RecordedHistory) -> Verdict {
         .verdict
 }
 
-/// A removal of unknown outcome excuses each answer by itself, so it may excuse more than any one
-/// revision does.
+/// The changes that no operation shows are placed key by key. So a batch of unknown outcome, or two
+/// updates, may excuse more than any one choice of revisions does.
 #[test]
 fn watches_are_judged_as_defined() {
     let mut counts = [0, 0];
     for seed in history_seeds(600, 1) {
         let history = history(seed);
-        let (all, verdict) = (history.operations(), verdict(&history));
-        let mut open = all.iter().filter(|op| op.outcome == Outcome::Unknown);
-        let may_remove = open.any(|op| {
+        let (mut all, verdict) = (history.operations().to_vec(), verdict(&history));
+        for op in &mut all {
+            op.process = history.client(op.process);
+        }
+        let all = &all[..];
+        let open = all.iter().filter(|op| op.outcome == Outcome::Unknown);
+        let may_remove = |op: &oracle::Op| {
             oracle::changes(&op.input)
                 .values()
                 .any(|it| *it == Value::Null)
-        });
+        };
+        let is_loose = all.iter().any(may_remove)
+            && open
+                .map(|op| oracle::changes(&op.input).len())
+                .sum::<usize>()
+                > 1;
         let agrees = match &verdict {
             Verdict::Illegal(found) => {
                 counts[1] += 1;
@@ -184,7 +210,7 @@ fn watches_are_judged_as_defined() {
             Verdict::Undecided(why) if !matches!(why.reason, Reason::Untested(_)) => false,
             verdict => {
                 counts[0] += u32::from(matches!(verdict, Verdict::Linearizable(_)));
-                may_remove || oracle::keeps(all)
+                is_loose || oracle::keeps(all)
             }
         };
         let told = |op: &oracle::Op| {

@@ -11,8 +11,8 @@ type Log<'a> = BTreeMap<i64, (&'a Op, Changes)>;
 /// A revision, and the change unless it is a bookmark.
 type Entry = (i64, Option<(String, Value)>);
 
-/// No answer names a higher one.
-const REVISION_MAX: i64 = 9;
+/// No answer names a higher one, or the one before.
+const REVISION_MAX: i64 = 11;
 
 fn text(value: &Value) -> String {
     match value {
@@ -109,15 +109,39 @@ fn read_fits(op: &Op, log: &Log<'_>) -> bool {
     state.retain(|key, it| {
         covers(&op.input, key) && it.1.as_ref().is_some_and(|it| it.1 != Value::Null)
     });
-    BTreeSet::from_iter(state.into_values())
-        == entries.into_iter().filter(|it| it.1.is_some()).collect()
+    let mut found = Vec::from_iter(entries.into_iter().filter(|it| it.1.is_some()));
+    found.sort();
+    found
+        .into_iter()
+        .eq(BTreeSet::from_iter(state.into_values()))
+}
+
+fn exists(key: &str, revision: i64, log: &Log<'_>) -> bool {
+    let last = log.range(..=revision).rev().find_map(|it| it.1.1.get(key));
+    last.is_some_and(|it| *it != Value::Null)
+}
+
+/// The order of `docs/reference/promises.md`. Processes are clients here.
+fn precedes(first: &Op, then: &Op) -> bool {
+    let is_own = first.process == then.process && first.called < then.called;
+    matches!(first.outcome, Outcome::Completed(_)) && (is_own || first.returned < Some(then.called))
+}
+
+/// A remove finds nothing at some revision at which the store was during the call.
+fn finds_nothing(op: &Op, from: i64, all: &[Op], log: &Log<'_>) -> bool {
+    let reads = all
+        .iter()
+        .filter(|it| it.input.f == F::Read && it.input.value.is_none());
+    let found = reads.filter_map(|it| Some((seen(it)?, it)));
+    let later = found.chain(log.iter().map(|it| (it.0 - 1, it.1.0)));
+    let until = later.filter(|it| precedes(op, it.1)).map(|it| it.0).min();
+    let is_absent = |at| changes(&op.input).keys().all(|key| !exists(key, at, log));
+    (from..=until.unwrap_or(REVISION_MAX)).any(is_absent)
 }
 
 fn fits(all: &[Op], log: &Log<'_>) -> bool {
     let past = |op: &Op| {
-        let earlier = all
-            .iter()
-            .filter(|it| it.returned.is_some_and(|it| it < op.called));
+        let earlier = all.iter().filter(|it| precedes(it, op));
         earlier.filter_map(seen).max()
     };
     let mut answered = all.iter().filter(|op| told(op).is_some());
@@ -125,10 +149,14 @@ fn fits(all: &[Op], log: &Log<'_>) -> bool {
         (F::Watch, _) => watch_fits(op, log),
         (F::Read, None) => read_fits(op, log) && past(op) <= entries(op).last().map(|it| it.0),
         (F::Read, _) => read_fits(op, log),
+        _ if told(op) == Some(&Value::Bool(false)) => {
+            finds_nothing(op, past(op).unwrap_or(-1), all, log)
+        }
         _ => true,
-    }) && log
-        .iter()
-        .all(|(revision, it)| past(it.0) < Some(*revision))
+    }) && log.iter().all(|(revision, (op, changes))| {
+        let mut removed = changes.iter().filter(|it| *it.1 == Value::Null);
+        past(op) < Some(*revision) && removed.all(|it| exists(it.0, revision - 1, log))
+    })
 }
 
 fn extends<'a>(all: &'a [Op], rest: &'a [Op], log: &mut Log<'a>) -> bool {

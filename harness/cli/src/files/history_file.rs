@@ -1,5 +1,6 @@
 //! A history as it is loaded from a path: a file in any format, or a run's folder.
 
+mod hints;
 pub(crate) mod misspelt;
 mod promise;
 mod reader;
@@ -13,18 +14,19 @@ use anyhow::{Context, anyhow};
 use testimony_history::account::Account;
 use testimony_history::format::read_accounted;
 use testimony_history::{
-    Answer, Call, CompactHistory, Event, Format, Model, Operation, Process, RecordedHistory,
+    Answer, Call, CompactHistory, Entry, Event, Format, Model, Operation, Process, RecordedHistory,
     Recording, Value, Warning, spelled_alike,
 };
 
 use crate::files::keys;
+use crate::files::reading::examples::examples;
 use crate::files::reading::{Beginning, Understood, initial};
 use crate::files::source::{Source, cobra_logs, etcd_clients};
 use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::terminal;
-pub(crate) use reader::{refused, unread};
+pub(crate) use hints::{draft, refused, unread};
 pub(crate) use transactions::Database;
 
 /// A first event later than this, in nanoseconds, is by a clock that did not start with the test.
@@ -80,10 +82,40 @@ impl HistoryFile {
         let name = path.display().to_string();
         let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
         let source = source.map_err(Failure::usage)?;
-        let file = HistoryFile::of(name, source, &reading.with_its_file()?, &watch)?;
+        let mut told = reading.with_its_file()?;
+        let mut file = HistoryFile::of(name.clone(), source.clone(), &told, &watch);
+        // Maelstrom's folders name the workloads whose functions do not.
+        if let (Err(_), None, None) = (&file, &told.model, &told.model_program)
+            && let Some(workload) = reader::workload_of(&path)
+        {
+            told.model = Some(workload);
+            file = HistoryFile::of(name, source, &told, &watch).or(file);
+        }
+        let file = file?;
         file.warn();
         let typed = reading.as_typed();
         Ok(HistoryFile { typed, ..file })
+    }
+
+    /// Reads a source that is open already. It warns of nothing.
+    pub(crate) fn of_source(
+        name: &str,
+        source: &Source,
+        reading: &Reading,
+    ) -> Result<Self, Failure> {
+        HistoryFile::of(
+            name.to_owned(),
+            source.clone(),
+            reading,
+            &Stopwatch::start(),
+        )
+    }
+
+    /// Adds one record of each function to the warnings, as written and as understood.
+    pub(crate) fn show_examples(&mut self) {
+        self.recording
+            .warnings
+            .extend(examples(&self.source, &self.account));
     }
 
     /// Reads JSON lines that have no path: those that were followed, or those of a simulation.
@@ -123,11 +155,16 @@ impl HistoryFile {
             None => read.history,
         };
         let (lines, events) = read.nemesis.into_iter().unzip();
+        // An object that starts as the answer for "nothing" starts empty.
+        let is_absent = |value: &Value| {
+            let mut entries = intake.account.iter().flat_map(|it| it.reading.entries());
+            entries.any(|it| matches!(it, Entry::Absent(absent) if absent == value))
+        };
         let mut file = HistoryFile {
             key: None,
             zero: 0,
             model_program: reading.model_program.clone(),
-            initial: initial(&read.header, reading)?,
+            initial: initial(&read.header, reading)?.filter(|it| !is_absent(it)),
             beginning: Beginning::of(reading, intake.tells_initial),
             typed: Vec::new(),
             compares_text: reading.as_text,
@@ -335,7 +372,8 @@ impl Unpaired {
         let told = Understood::of(reading, sort_by_time)?;
         let (bytes, source) = read.map_err(Failure::usage)?;
         let read = read_accounted(&bytes, &told.options, &told.conventions);
-        let (recording, account) = read.map_err(|error| refused(&name, error))?;
+        let (recording, account) =
+            read.map_err(|error| hints::explained(&name, error.into(), &source, &told))?;
         Ok(Unpaired {
             name,
             recording,
@@ -346,8 +384,7 @@ impl Unpaired {
 
     /// The same file as `check` has it. It warns of nothing.
     pub(crate) fn paired(&self, reading: &Reading) -> Result<HistoryFile, Failure> {
-        let (name, source) = (self.name.clone(), self.source.clone());
-        HistoryFile::of(name, source, reading, &Stopwatch::start())
+        HistoryFile::of_source(&self.name, &self.source, reading)
     }
 }
 

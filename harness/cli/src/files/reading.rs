@@ -1,5 +1,6 @@
 //! How a file is to be read, from what a person typed.
 
+pub(crate) mod examples;
 pub(crate) mod toml_file;
 
 use anyhow::{Context, anyhow};

@@ -8,7 +8,7 @@ use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use testimony_history::format::{join_cobra_logs, read_etcd_report};
+use testimony_history::format::{join_cobra_logs, read_etcd_report, with_polled_messages};
 use testimony_history::intake::read_events;
 use testimony_history::{Event, Format, Order, Origin, ReadOptions, Recording, read};
 
@@ -129,6 +129,22 @@ fn etcd_report(folder: &Path, names: BTreeSet<String>) -> io::Result<Vec<u8>> {
     Ok(lines)
 }
 
+/// The `history.edn` of a `kafka` run, with the answers that only `history.txt` beside it has.
+fn with_final_polls(path: &Path) -> Option<String> {
+    let beside = path.with_file_name("history.txt");
+    (path.file_name()? == "history.edn" && path.is_file()).then_some(())?;
+    let mut start = Vec::new();
+    File::open(&beside)
+        .ok()?
+        .take(CHUNK as u64)
+        .read_to_end(&mut start)
+        .ok()?;
+    memchr::memmem::find(&start, b"[[:poll")
+        .or_else(|| memchr::memmem::find(&start, b"[[:send"))?;
+    let [history, text] = [path, &beside].map(std::fs::read_to_string);
+    with_polled_messages(&history.ok()?, &text.ok()?)
+}
+
 impl Source {
     /// The source of that name; `-` is standard input, which is read to its end.
     pub(crate) fn of(path: &Path) -> io::Result<Self> {
@@ -138,6 +154,9 @@ impl Source {
         }
         if let Some(names) = Some(etcd_clients(path)).filter(|it| !it.is_empty()) {
             return etcd_report(path, names).map(Source::of_bytes);
+        }
+        if let Some(history) = with_final_polls(path) {
+            return Ok(Source::of_bytes(history.into_bytes()));
         }
         let mut bytes = Vec::new();
         match path.as_os_str() == "-" {

@@ -7,6 +7,7 @@
 mod balances;
 mod callers;
 mod clocks;
+mod combinations;
 pub(crate) mod converted;
 mod promises;
 mod readings;
@@ -15,8 +16,11 @@ mod unlearnt;
 use std::iter;
 
 use testimony_checker::beginning::{AnyBeginning, check_from_any, check_from_plausible};
-use testimony_checker::{Budget, Counterexample, Exhausted, Reason, Verdict, decide_recorded};
-use testimony_history::{Property, RecordedHistory, Value, spelled_alike};
+use testimony_checker::{
+    Budget, Counterexample, Exhausted, Reason, Standing, Verdict, decide_recorded,
+};
+use testimony_history::account::Doubt;
+use testimony_history::{Entry, Property, RecordedHistory, Value, spelled_alike};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys;
@@ -28,6 +32,7 @@ use crate::judge::simplest_key::Certainty;
 use crate::shell::args::Limits;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
+use readings::{Rereading, Weighed};
 
 /// Judges a history, and doubts a verdict that rests on how its file was read.
 ///
@@ -40,8 +45,56 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
     }
     let judged = judge_as_read(file, limits)?;
     Ok(match readings::weigh(file, &judged, limits) {
-        Some(reason) => with(judged, Exhausted::because(reason)),
-        None => judged,
+        Weighed::Stands => judged,
+        Weighed::StandsBetter(entries) => {
+            judge_closest(file, &entries, &judged, limits).unwrap_or(judged)
+        }
+        Weighed::Doubted(reason) => with(judged, Exhausted::because(reason)),
+    })
+}
+
+/// Proves a violation under the reading that leaves the fewest contradictions, and makes that the
+/// file's. Under the first reading, the proof might blame an answer that was only misread.
+fn judge_closest(
+    file: &mut HistoryFile,
+    entries: &[Entry],
+    first: &Judged,
+    limits: &Limits,
+) -> Option<Judged> {
+    let mut other =
+        Rereading::of(file, first, limits).reread(|it| it.entries.extend_from_slice(entries))?;
+    let mut judged = judge_as_read(&mut other, limits).ok()?;
+    let Verdict::Illegal(found) = &mut judged.judgement.verdict else {
+        return None;
+    };
+    let entries: Vec<String> = entries.iter().map(|it| format!("`{it}`")).collect();
+    found.explanation.sentences.push(format!(
+        "The file is read with {} here. It is a violation under every plausible reading, and this \
+         one leaves the fewest contradictions.",
+        entries.join(" and ")
+    ));
+    (other.typed, other.key) = (std::mem::take(&mut file.typed), file.key.take());
+    *file = other;
+    Some(judged)
+}
+
+/// The doubts about a file that change its verdict, alone or together; `None` if it has no verdict.
+pub(crate) fn decisive(file: &mut HistoryFile, limits: &Limits) -> Option<Vec<Doubt>> {
+    let judged = (!file.is_too_large).then(|| judge_as_read(file, limits).ok())??;
+    let trial = Some(Rereading::of(file, &judged, limits))
+        .filter(|it| it.standing != Standing::Undecided)?;
+    let alone = file
+        .account
+        .doubts
+        .iter()
+        .filter(|it| trial.doubt(it).is_some());
+    let alone: Vec<Doubt> = alone.cloned().collect();
+    Some(match alone.is_empty() {
+        true => combinations::search(&trial, 0)
+            .err()
+            .map(|it| it.doubts)
+            .unwrap_or_default(),
+        false => alone,
     })
 }
 

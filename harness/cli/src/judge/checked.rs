@@ -65,6 +65,9 @@ impl Checked {
             Some(_) => tally,
         };
         let judged = ambiguity::judge(&mut file, limits)?;
+        if let Verdict::Undecided(_) = judged.judgement.verdict {
+            file.show_examples();
+        }
         let is_illegal = judged.judgement.verdict.counterexample().is_some();
         let mut checked = Checked::new(file, judged, Some(tally), limits);
         if is_illegal && evidence::is_counterexample(&checked.file.recording.header) {

@@ -17,7 +17,7 @@ pub(crate) struct Deadline {
 impl Deadline {
     /// Starts the clock.
     pub(crate) fn after(limit: Duration) -> Self {
-        let flag = Arc::new(AtomicBool::new(false));
+        let flag = Arc::new(AtomicBool::new(limit.is_zero()));
         let (limits, changed) = channel();
         let raised = Arc::clone(&flag);
         let watcher = thread::spawn(move || raise_after(limit, &changed, &raised));

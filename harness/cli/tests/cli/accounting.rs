@@ -1,6 +1,7 @@
 //! No verdict rests on what was dropped or guessed while a foreign file was read.
 
 use crate::program::{file, testimony, typed};
+use crate::updating::records;
 
 /// Checks a text with these options, and expects an exit code and some words.
 #[track_caller]
@@ -23,7 +24,7 @@ pub(crate) fn check(text: &str, options: &str, code: i32, said: &[&str]) {
 }
 
 /// A table of rows, one after the other in time, under these columns.
-fn table(columns: &str, rows: &[&str]) -> String {
+pub(crate) fn table(columns: &str, rows: &[&str]) -> String {
     let row = |(at, row): (usize, &&str)| format!("{},{},{row}\n", 10 * at + 10, 10 * at + 15);
     format!("start_ms,end_ms,{columns}\n") + &rows.iter().enumerate().map(row).collect::<String>()
 }
@@ -637,4 +638,255 @@ fn a_time_beside_a_duration_may_be_the_end_or_have_another_unit() {
         1,
         &[],
     );
+}
+
+#[test]
+fn doubts_combine_and_the_proof_blames_no_misread_answer() {
+    let history = |last: &str| {
+        let rows = [
+            "0,put,a,5,ok,top",
+            "0,put,a,6,ok,low",
+            "1,get,a,Just(5),ok,top",
+            "0,put,a,7,ok,low",
+            last,
+        ];
+        table(&format!("{USUAL},shelf"), &rows)
+    };
+    check(
+        &history("1,get,a,Just(7),ok,low"),
+        "",
+        3,
+        &["unwrap", "shelf", "together"],
+    );
+    check(
+        &history("2,get,a,Just(6),ok,low"),
+        "",
+        1,
+        &["p2 read", "fewest contradictions"],
+    );
+}
+
+#[test]
+fn several_runs_in_one_file_are_not_judged_as_one() {
+    let columns = "trial,client,op,value,start_ms,end_ms,ok\n";
+    let hidden = "1,0,put,1,10,20,1\n1,0,put,2,30,40,1\n1,1,get,1,50,60,1\n\
+                  2,0,put,2,11,21,1\n2,0,put,1,31,41,1\n";
+    check(&format!("{columns}{hidden}"), "", 3, &["key=trial"]);
+    let rounds = |read: &str| {
+        let rows = [
+            "0,put,a,5,ok,1",
+            "1,get,a,5,ok,1",
+            &format!("1,get,a,{read},ok,2"),
+            "0,put,a,6,ok,2",
+        ];
+        table(&format!("{USUAL},round"), &rows)
+    };
+    check(&rounds(""), "", 3, &["key=round,key=key"]);
+    check(&rounds("5"), "", 0, &[]);
+    check(&rounds("6"), "", 1, &[]);
+}
+
+#[test]
+fn shifting_all_times_changes_no_verdict() {
+    for shift in [0_i64, -35, -1_000_000_000_000] {
+        let [mut rows, mut events, mut maps] =
+            ["client,op,value,start_us,end_us,ok\n", "", ""].map(String::from);
+        for (client, f, value, start) in [
+            (0, "write", 5, 10),
+            (0, "write", 6, 30),
+            (1, "read", 5, 50_000),
+        ] {
+            let (start, end) = (start + shift, start + shift + 4);
+            rows += &format!("{client},{f},{value},{start},{end},1\n");
+            for (kind, time) in [("invoke", start * 1_000), ("ok", end * 1_000)] {
+                let call = format!(r#""process":{client},"f":"{f}","value":{value}"#);
+                events += &format!(r#"{{{call},"type":"{kind}","time":{time}}}"#);
+                maps += &edn(&[&format!("{client} {kind} {f} {value} :time {time}")]);
+            }
+        }
+        for history in [rows, events, maps] {
+            check(&history, "--promise stale~40ms", 1, &[]);
+            check(&history, "--promise stale~60ms", 0, &[]);
+        }
+    }
+}
+
+#[test]
+fn times_under_another_name_or_in_another_unit_are_doubted() {
+    let late = |name: &str| {
+        let events = [
+            ("1 invoke read nil", 50),
+            ("1 ok read 3", 60),
+            ("0 invoke write 3", 10),
+            ("0 ok write 3", 20),
+        ];
+        let events = events.map(|(event, time)| format!("{event} :{name} {time}"));
+        edn(&events.each_ref().map(String::as_str))
+    };
+    check(&late("wall-us"), "--initial null", 3, &["wall-us"]);
+    check(&late("seq"), "--initial null", 1, &[]);
+    let events = [
+        "0 invoke write 1",
+        "0 ok write 1",
+        "0 invoke write 2",
+        "0 ok write 2",
+        "1 invoke read nil",
+        "1 ok read 1",
+    ];
+    let timed = |(at, event): (u64, &str)| {
+        edn(&[&format!("{event} :time {}", 1_770_000_000_000 + 900 * at)])
+    };
+    let dated: String = (0..).zip(events).map(timed).collect();
+    check(
+        &dated,
+        "--promise stale~100ms",
+        3,
+        &["since 1970", "--time-unit ms"],
+    );
+    check(&dated, "--promise stale~100ms --time-unit ms", 1, &[]);
+}
+
+#[test]
+fn the_value_of_a_lock_may_be_its_name() {
+    let locks = |[one, other]: [&str; 2]| {
+        let events = [
+            (0, "invoke", one),
+            (0, "ok", one),
+            (1, "invoke", other),
+            (1, "ok", other),
+        ];
+        events
+            .map(|(client, kind, name)| edn(&[&format!("{client} {kind} acquire {name}")]))
+            .concat()
+    };
+    check(&locks([":door", ":gate"]), "", 3, &["key=value"]);
+    check(
+        &locks([":door", ":gate"]),
+        "--columns key=value",
+        0,
+        &["2 keys"],
+    );
+    check(&locks([":door", ":door"]), "", 1, &[]);
+    check(&locks(["0", "1"]), "", 1, &[]);
+}
+
+#[test]
+fn answers_are_taken_out_of_results_and_completions_find_their_calls() {
+    let wrapped = |read: &str| {
+        records(&[
+            r#""op":"put","value":5,"out":{"Ok":null}"#,
+            &format!(r#""op":"get","out":{read}"#),
+        ])
+    };
+    check(&wrapped(r#"{"Ok":5}"#), "", 0, &["2 completed"]);
+    check(&wrapped(r#"{"Ok":null}"#), "", 1, &[]);
+    check(&wrapped(r#"{"Err":"timeout"}"#), "", 0, &["1 left out"]);
+    let missing = records(&[r#""op":"get","out":{"exists":false},"ok":true"#]);
+    check(&missing, "", 0, &["1 completed"]);
+    let by_id = |read: u8| {
+        format!(
+            "event,call_id,op,value,result,ts\ncall,7,put,5,,1\ncall,8,get,,,2\nreturn,8,,,,3\n\
+         return,7,,,ok,4\ncall,9,get,,,5\nreturn,9,,,{read},6\n"
+        )
+    };
+    check(&by_id(5), "--all-succeeded", 0, &["3 completed"]);
+    check(&by_id(6), "--all-succeeded", 1, &[]);
+    let one_client = by_id(5)
+        .replace("event,", "client,event,")
+        .replace("\ncall", "\n4,call")
+        .replace("\nreturn", "\n,return");
+    check(&one_client, "--all-succeeded", 0, &["3 completed"]);
+}
+
+#[test]
+fn a_person_sees_what_was_understood_and_gets_a_draft_of_what_was_not() {
+    let history = table(
+        USUAL,
+        &["0,put,a,5,ok", "0,put,a,6,bounced", "1,get,a,6,ok"],
+    );
+    let shown = [
+        "line 4: 30,35,1,get,a,6,ok",
+        "is get by p1, key \"a\"",
+        "answer 6",
+    ];
+    check(&history, "", 3, &shown);
+    check(&history, "--print-reading", 0, &shown);
+    check(
+        &history,
+        "--outcomes bounce=failed",
+        3,
+        &["applies to no record"],
+    );
+    let unnamed = "who,op,value,sent,back\n0,put,5,1,2\n";
+    check(
+        unnamed,
+        "",
+        2,
+        &[
+            "the start and the end",
+            "start=FIELD,end=FIELD",
+            "sent, back",
+        ],
+    );
+    check(
+        unnamed,
+        "--print-reading",
+        0,
+        &["fields.operation = \"op\"", "# fields.start ="],
+    );
+    check(
+        r#"{"verb":"put","start":1,"end":2}"#,
+        "",
+        2,
+        &["operation=FIELD", "verb"],
+    );
+    check("op=put took=3ms\n", "", 2, &["manual recording"]);
+}
+
+#[test]
+fn jepsens_files_are_read_as_real_runs_leave_them() {
+    let text = "0\t:invoke\t:write\t1\n0\t:info\t:write\t1\tindeterminate: it said\n  {:a 1}\n\
+                1\t:invoke\t:read\tnil\n1\t:ok\t:read\t1\n";
+    check(text, "", 0, &["1 unknown"]);
+    check(
+        &text.replace("  {:a 1}", "2\t:invok\t:read"),
+        "",
+        2,
+        &["line 3"],
+    );
+    let steps = |read: u8| {
+        edn(&[
+            "0 invoke write [:db [[:w 1 5] [:w 2 6]]]",
+            "0 ok write [:db [[:w 1 5] [:w 2 6]]]",
+            "1 invoke read [:db [[:r 2 nil]]]",
+            &format!("1 ok read [:db [[:r 2 {read}]]]"),
+        ])
+    };
+    check(&steps(6), "", 0, &["transactions"]);
+    let several = edn(&["1 invoke read {1 nil}", "1 ok read {1 5}"]);
+    check(&several, "", 2, &["--model-program"]);
+    check(&steps(5), "--level serializable --initial null", 1, &[]);
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    file(folder.path(), "history.edn", "");
+    typed(folder.path(), "check .")
+        .exits_with(2)
+        .complains(&["no operations"]);
+    let events = [
+        ("invoke", "send", "[[:send 4 8]]"),
+        ("ok", "send", "[[:send 4 [0 8]]]"),
+        ("invoke", "assign", "[4]"),
+        ("ok", "assign", "[4]"),
+        ("invoke", "poll", "[[:poll]]"),
+        ("ok", "poll", "[[:poll {4 [[0 8]]}]]"),
+    ];
+    let maps = events.map(|(kind, f, value)| edn(&[&format!("0 {kind} {f} {value}")]));
+    file(
+        folder.path(),
+        "history.edn",
+        maps.concat().replace(" {4 [[0 8]]}", ""),
+    );
+    let lines = events.map(|(kind, f, value)| format!("0\t:{kind}\t:{f}\t{value}\n"));
+    assert_ne!(typed(folder.path(), "check .").code, 0);
+    file(folder.path(), "history.txt", lines.concat());
+    typed(folder.path(), "check .").exits_with(0);
 }

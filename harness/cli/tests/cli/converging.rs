@@ -3,17 +3,23 @@
 use crate::accounting::{check, edn};
 use crate::program::{file, testimony};
 
-/// Calls such as `0 add 1`, or `0 read nil -> [1]`, that complete one after the other.
+/// Calls such as `0 add 1`, or `0 read nil -> [1]`, that end one after the other. The answer `?` is
+/// an unknown outcome, and `!` a failure.
 fn calls(calls: &[&str]) -> String {
     let both = |call: &&str| {
         let (call, answer) = call.split_once(" -> ").unwrap_or((call, ""));
         let [process, f, value] = Vec::from_iter(call.splitn(3, ' '))[..] else {
             panic!("{call}");
         };
-        let answer = if answer.is_empty() { value } else { answer };
+        let (kind, answer) = match answer {
+            "?" => ("info", value),
+            "!" => ("fail", value),
+            "" => ("ok", value),
+            answer => ("ok", answer),
+        };
         edn(&[
             &format!("{process} invoke {f} {value}"),
-            &format!("{process} ok {f} {answer}"),
+            &format!("{process} {kind} {f} {answer}"),
         ])
     };
     calls.iter().map(both).collect()
@@ -67,8 +73,8 @@ fn maelstroms_folder_suggests_the_model() {
     std::fs::create_dir_all(folder.path().join("g-counter/1")).unwrap();
     let name = "g-counter/1/history.edn";
     file(folder.path(), name, calls(&["0 add 2", "1 read nil -> 2"]));
-    let answer = testimony(folder.path(), &["check", name]).exits_with(2);
-    answer.complains(&["--model g-counter"]);
+    let answer = testimony(folder.path(), &["check", name]).exits_with(3);
+    answer.says(&["counter", "eventual"]);
 }
 
 #[test]
@@ -141,4 +147,116 @@ fn ids_echoes_and_permits_are_counted() {
     check(&three, "--model semaphore~2", 1, &["all its 2 permits"]);
     check(&three, "--model semaphore", 2, &["number of its permits"]);
     check(&three, "--promise reentrant", 1, &["p0 still held it"]);
+}
+
+#[test]
+fn a_marked_read_is_final_after_the_least_quiet_time() {
+    let history = |second: u64| {
+        let read = |second: u64, told: &str| {
+            let time = format!(":time {second}00000000");
+            format!("1 read nil :final? true {time} -> {told} {time}")
+        };
+        calls(&["0 add 4 :time 0", &read(second, "0"), &read(300, "4")])
+    };
+    check(&history(5), "--model g-counter", 0, &[]);
+    check(&history(20), "--model g-counter", 1, &["returned 0"]);
+}
+
+#[test]
+fn every_answer_about_a_converging_object_is_judged() {
+    let judged = |model: &str, history: &[&str], code, said| {
+        let options = format!("--model {model} --promise eventual~0s --initial null");
+        check(&calls(history), &options, code, &[said]);
+    };
+    let asks = |question| ["0 add 3", "1 read nil -> [3]", question];
+    judged(
+        "set",
+        &asks("2 contains 3 -> 3 :result true"),
+        0,
+        "2 final reads",
+    );
+    judged(
+        "set",
+        &asks("2 contains 3 -> 3 :result false"),
+        1,
+        "3 is missing",
+    );
+    judged(
+        "set",
+        &asks("2 contains 8 -> 8 :result true"),
+        1,
+        "no process added it",
+    );
+    judged(
+        "set",
+        &["1 read nil -> [3]", "0 add 3", "1 read nil -> [3]"],
+        1,
+        "first add",
+    );
+    let sums = |early| {
+        [
+            "0 add 7 -> ?",
+            early,
+            "1 add 2",
+            "1 read nil -> 9",
+            "2 read nil -> 2",
+        ]
+    };
+    let counter = "--model counter --promise eventual~0s --initial 0";
+    check(&calls(&sums("1 read nil -> 0")), counter, 0, &["1 excused"]);
+    check(&calls(&sums("1 read nil -> 7")), counter, 1, &["disagree"]);
+    check(&calls(&sums("1 read nil -> 8")), counter, 1, &["at most 7"]);
+    let full = calls(&asks("2 contains 3 -> 3 :result false"));
+    check(&full, "--model set-full", 3, &["`contains`"]);
+}
+
+/// The messages 5 to 8 are sent to the offsets 0 to 3 of the stream 9, and then these calls follow.
+fn consumed(later: &[&str]) -> String {
+    let send = |at: u8| format!("0 send [[:send 9 {0}]] -> [[:send 9 [{at} {0}]]]", at + 5);
+    let call = |call: &&str| match call.split_once(" gets ") {
+        Some((process, pairs)) => format!("{process} poll [[:poll]] -> [[:poll {{9 [{pairs}]}}]]"),
+        None => (*call).to_owned(),
+    };
+    let all = Vec::from_iter((0..4).map(send).chain(later.iter().map(call)));
+    calls(&Vec::from_iter(all.iter().map(String::as_str)))
+}
+
+#[test]
+fn a_consumer_keeps_its_places_and_its_subscription_after_a_timeout() {
+    let all = "1 gets [0 5] [1 6] [2 7] [3 8]";
+    for lost in ["1 send [[:send 4 1]] -> ?", "1 poll [[:poll]] -> ?"] {
+        let again = [all, lost, "1 gets [3 8]"];
+        check(&consumed(&again), "", 1, &["went backwards"]);
+        let subscribed = [&["1 subscribe [9]"], &again[..]].concat();
+        check(&consumed(&subscribed), "", 0, &[]);
+    }
+}
+
+#[test]
+fn an_unknown_poll_excuses_one_run_of_messages_after_its_call() {
+    let (unknown, failed) = ("3 poll [[:poll]] -> ?", "3 poll [[:poll]] -> !");
+    let [second, last, rest] = ["1 gets [1 6]", "2 gets [3 8]", "2 gets [2 7] [3 8]"];
+    check(&consumed(&[unknown, rest]), "", 0, &["2 excused"]);
+    check(&consumed(&[failed, rest]), "", 1, &["2 lost"]);
+    check(&consumed(&[rest, unknown]), "", 1, &["2 lost"]);
+    check(&consumed(&[unknown, second, last]), "", 1, &["1 lost"]);
+    check(&consumed(&[unknown, second, unknown, last]), "", 0, &[]);
+    let rewind = "2 assign [9] :seek-to-beginning? true";
+    check(
+        &consumed(&[unknown, rewind, rest]),
+        "",
+        1,
+        &["to the beginning"],
+    );
+}
+
+#[test]
+fn a_consumer_has_not_passed_the_messages_before_the_offset_that_it_asked_for() {
+    let history = calls(&[
+        "0 send 7 :key 1 -> 7 :key 1 :result 0",
+        "0 send 8 :key 1 -> 8 :key 1 :result 1",
+        "1 poll 1 :key 1 -> 1 :key 1 :result []",
+        "1 poll nil :key 1 -> nil :key 1 :result [[1 8]]",
+    ]);
+    check(&history, "", 3, &["1 never polled"]);
 }

@@ -19,6 +19,8 @@ mod isolation;
 #[cfg(feature = "slow-tests")]
 mod journeys;
 mod keeping;
+#[cfg(feature = "slow-tests")]
+mod laws;
 mod levels;
 mod maelstrom;
 mod manual;
@@ -44,4 +46,5 @@ mod simulating;
 mod systems;
 mod telling;
 mod tutorial;
+mod updating;
 mod watching;

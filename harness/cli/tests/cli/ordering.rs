@@ -216,3 +216,32 @@ fn an_order_across_keys_that_stays_open_is_noted_in_text_and_json() {
     checks(&text, "", 0, &["each key is linearizable"]);
     checks(&text, "--json", 0, &[r#""across_keys":"undecided""#]);
 }
+
+#[test]
+fn a_renewal_after_a_takeover_is_blamed_and_not_the_takeover() {
+    let calls = [
+        (1, 2, 3, "ok", "'f':'acquire'"),
+        (2, 70, 71, "ok", "'f':'acquire'"),
+        (1, 80, 81, "ok", "'f':'renew' -> 'result':true"),
+    ];
+    let text = history(r#""model":"mutex","promise":"lease 20ms""#, &calls);
+    checks(&text, "", 1, &["renewed its lease"]);
+}
+
+#[test]
+fn a_loss_beside_unknown_dequeues_counts_every_missing_element() {
+    let calls = [
+        (1, 1, 2, "ok", "'f':'enqueue','value':30"),
+        (1, 3, 4, "ok", "'f':'enqueue','value':31"),
+        (1, 5, 6, "ok", "'f':'enqueue','value':32"),
+        (2, 7, 8, "info", "'f':'dequeue'"),
+        (3, 9, 10, "ok", "'f':'dequeue' -> 'value':null"),
+    ];
+    let text = history(r#""model":"queue""#, &calls);
+    checks(
+        &text,
+        "--promise at-least-once",
+        1,
+        &["3 elements such as 30"],
+    );
+}

@@ -60,7 +60,7 @@ fn two_keys_break_a_promise_that_each_keeps() {
         .says(&["\"sequential\""]);
     typed(at, "check h --promise linearizable")
         .exits_with(1)
-        .says(&["not linearizable"]);
+        .says(&["not linearizable", "broken sequential consistency"]);
     typed(at, "check h --promise read-your-writes")
         .exits_with(3)
         .says(&["nothing tests"]);
@@ -74,6 +74,40 @@ fn two_keys_break_a_promise_that_each_keeps() {
             .exits_with(2)
             .complains(&[complaint]);
     }
+}
+
+#[test]
+fn reads_that_may_lag_show_no_loss() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let lagging = [
+        (1, "write", "a", "1"),
+        (1, "read", "a", "null"),
+        (1, "read", "a", "1"),
+        (2, "write", "b", "2"),
+        (3, "read", "b", "null"),
+        (4, "read", "b", "null"),
+    ];
+    file(folder.path(), "h", history(r#""model":"kv""#, &lagging));
+    let strict = typed(folder.path(), "check h").exits_with(1);
+    strict.says(&["1 of 2 acknowledged writes was lost"]);
+    let causal = typed(folder.path(), "check h --promise causal").exits_with(1);
+    assert!(!causal.stdout.contains("lost"), "{}", causal.stdout);
+}
+
+#[test]
+fn stale_reads_are_counted_among_those_that_could_be_checked() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let repeating = [
+        (1, "write", "a", "1"),
+        (1, "write", "a", "1"),
+        (2, "read", "a", "1"),
+        (1, "write", "a", "2"),
+        (2, "read", "a", "null"),
+        (2, "read", "a", "2"),
+    ];
+    file(folder.path(), "h", history(r#""model":"kv""#, &repeating));
+    let answer = typed(folder.path(), "check h").exits_with(1);
+    answer.says(&["1 of the 2 reads that could be checked was stale"]);
 }
 
 #[test]

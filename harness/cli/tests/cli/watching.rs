@@ -53,6 +53,40 @@ fn each_broken_guarantee_of_a_watch_is_told_in_words() {
     check(&watched(a.to_owned()), "--key a", 2, &["span keys"]);
 }
 
+#[test]
+fn reads_and_removes_are_held_against_the_keys_that_exist() {
+    let judged = |calls: &[&str], code, said| {
+        let first = [
+            r#"write "key":"x","value":7 -> 3"#,
+            r#"watch "value":1 -> [[3,"x",7]]"#,
+        ];
+        check(&history(&[&first, calls].concat()), "", code, &[said]);
+    };
+    let (unknown, lacks) = (r#"remove "key":"x" -> ?"#, r#"read "value":5 -> []"#);
+    judged(&[unknown, lacks], 0, "1 excused");
+    judged(&[lacks, unknown], 1, "found no x");
+    judged(
+        &[unknown, lacks, r#"watch "value":4 -> [[6]]"#],
+        1,
+        "unknown outcome",
+    );
+    judged(&[r#"remove "key":"x" -> false"#], 1, "found no x to remove");
+    judged(&[unknown, r#"remove "key":"x" -> false"#], 0, "1 excused");
+    judged(&[r#"remove "key":"y" -> 4"#], 1, "had not been written");
+    judged(
+        &[r#"read "key":"y","value":3 -> [[3,"x",7]]"#],
+        1,
+        "other keys",
+    );
+    let [removed, null] = [
+        r#"remove "key":"x" -> 4"#,
+        r#"read "value":4 -> [[4,"x",null]]"#,
+    ];
+    judged(&[removed, null], 1, "only the keys that exist");
+    let compacted = r#"watch "key":"x","value":4 -> {"compacted":5}"#;
+    judged(&[removed, compacted], 0, "1 never watched");
+}
+
 /// Checks a report in which a client puts k=1 and k=2, and then makes this request. Another one
 /// watches these revisions, of which the fourth removes k.
 fn report(request: (Json, Json), revisions: &[u8]) -> Answer {

@@ -23,9 +23,7 @@ const EXAMPLE_MAX: usize = 4;
 pub(crate) fn promises(guarantees: &Guarantees) -> [(String, Standing, String); 5] {
     guarantees.by_promise().map(|(promise, answer)| {
         let name = match promise {
-            Promise::Sequential => {
-                "sequential consistency per key (real time left aside)".to_owned()
-            }
+            Promise::Sequential => "sequential consistency (real time left aside)".to_owned(),
             other => other.to_string().replace('-', " "),
         };
         (name, answer.standing(), because(answer))
@@ -72,7 +70,7 @@ fn doubt(why: Doubt) -> String {
             "swaps contradict each other, so the order of values is unknown".to_owned()
         }
         Doubt::SumsOnly => "a sum does not say which adds are in it".to_owned(),
-        Doubt::TooLong => "the check would take too long".to_owned(),
+        Doubt::TooLong => "not settled at a glance; `--promise` searches longer".to_owned(),
     }
 }
 
@@ -105,7 +103,7 @@ fn example_in_words(example: &Example) -> String {
     let fit = if example.operations.len() == 1 {
         "nothing explains this"
     } else {
-        "no order of all operations on the key explains these"
+        "no order of all operations explains these"
     };
     format!("{}: {fit}", words.join("; "))
 }

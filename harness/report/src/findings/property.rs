@@ -119,10 +119,11 @@ fn census_rows(census: &Census) -> Vec<(&'static str, String)> {
         rows.push((
             "spread",
             match spread.percentiles[4].1 {
-                0 => "no read missed an element that was known when it was invoked".to_owned(),
+                0 => "of the elements that stayed, no read missed one that was known by then"
+                    .to_owned(),
                 _ => format!(
-                    "half of the elements were everywhere within {half}, 95% within {most}, and \
-                     all within {all}"
+                    "of the elements that stayed, half were everywhere within {half}, 95% within \
+                     {most}, and all within {all}"
                 ),
             },
         ));

@@ -123,6 +123,17 @@ pub(crate) fn groups(recording: &Recording) -> impl Iterator<Item = &Warning> {
     warnings.filter(|warning| matches!(warning, Warning::Records { .. }))
 }
 
+/// One record of each function as written and as understood, line by line.
+pub(crate) fn examples(recording: &Recording) -> Vec<String> {
+    let examples = recording
+        .warnings
+        .iter()
+        .filter(|it| matches!(it, Warning::Example { .. }));
+    examples
+        .flat_map(|it| Vec::from_iter(it.to_string().lines().map(str::to_owned)))
+        .collect()
+}
+
 fn keys(report: &Report<'_>) -> usize {
     report.judgement.map_or(0, |judgement| judgement.partitions)
 }
@@ -241,6 +252,7 @@ pub fn is_said(warning: &Warning) -> bool {
             | Warning::NoUpdateCompleted
             | Warning::Records { .. }
             | Warning::TimesCountedFrom { .. }
+            | Warning::Example { .. }
     )
 }
 
@@ -255,6 +267,8 @@ pub(crate) struct Understood<'a> {
     tally: &'a Tally,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     records: Vec<Json>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    examples: Vec<String>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     no_update_completed: bool,
 }
@@ -282,6 +296,7 @@ impl<'a> Understood<'a> {
             initial: report.initial.map(phrase::json),
             tally,
             records: groups(report.recording).filter_map(group).collect(),
+            examples: examples(report.recording),
             no_update_completed: lacks_updates(report),
         }
     }

@@ -59,6 +59,7 @@ impl Report<'_> {
             page.entry("read as", &understanding::line(self, tally));
             let groups = understanding::groups(self.recording);
             page.entries("records", &Vec::from_iter(groups.map(ToString::to_string)));
+            page.entries("examples", &understanding::examples(self.recording));
         }
         if let Some(judgement) = self.judgement {
             page.entry("judged", &judged(judgement, self.model));

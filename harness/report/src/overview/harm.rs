@@ -127,15 +127,15 @@ impl Harm {
             1 => ("was", "by"),
             _ => ("were", "by up to"),
         };
+        let of = match asked < examination.answers.all {
+            true => format!("the {} that could be checked", counted(asked, "read")),
+            false => counted(asked, "read"),
+        };
         Some(Harm {
             kind: HarmKind::Stale,
             count: stale,
             of: asked,
-            headline: format!(
-                "{} of {} {verb} stale, {by} {worst}",
-                count(stale),
-                counted(asked, "read")
-            ),
+            headline: format!("{} of {of} {verb} stale, {by} {worst}", count(stale)),
         })
     }
 }

@@ -33,6 +33,6 @@ pub(crate) fn spread(frame: &Frame, spread: &Spread) -> Option<Markup> {
         }
         path class="point completed s1" d=(String::from_iter(spread.points.iter().map(point))) {}
     };
-    let label = "How long elements took to be everywhere, over time";
+    let label = "How long the elements that stayed took to be everywhere, over time";
     Some(frame.sheet.drawing(label, BOTTOM + 26.0, &content))
 }

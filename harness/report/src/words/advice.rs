@@ -79,7 +79,8 @@ pub(crate) fn after_undecided(reason: &Reason) -> &'static str {
         }
         Reason::NotUnderstood(_) => {
             "`check --print-reading` writes how the file was read; correct that, and give it to \
-             `check --reading FILE`."
+             `check --reading FILE`. If no reading fits, convert the file as `testimony manual \
+             recording` shows, or judge it with a model of your own (--model-program)."
         }
         Reason::Untested(_) => "A promise passes only if the history shows that it was kept.",
         Reason::NoLevel(_) => "Without a level, only a strictly serializable history passes.",

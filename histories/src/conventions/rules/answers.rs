@@ -73,6 +73,16 @@ impl AnswerFacts {
 pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: &AnswerFacts) {
     let f = model.unwrap_or(Model::Set).function(&event.f);
     let f = f.unwrap_or_else(|| event.f.clone());
+    // These functions have no `result`, so a truth value there is what others have in `value`.
+    if matches!(
+        f,
+        Function::Cas | Function::Release | Function::Enqueue | Function::Append
+    ) && let Some(truth) = event
+        .result
+        .take_if(|it| *it == Value::Bool(false) || (f == Function::Cas && *it == Value::Bool(true)))
+    {
+        event.value = Some(truth);
+    }
     match (&f, &event.value) {
         (Function::Cas, Some(Value::Bool(matched))) => {
             event.swapped.get_or_insert(*matched);
@@ -94,7 +104,7 @@ pub(super) fn tell(event: &mut Event, call: &Event, model: Option<Model>, told: 
         // To be told that it was not the holder's to release is to have done nothing.
         (Function::Release, Some(Value::Bool(false))) => event.kind = Kind::Fail,
         // Nothing was written or put into the queue, or so one should think.
-        (Function::Write | Function::Enqueue, Some(Value::Bool(false)))
+        (Function::Write | Function::Enqueue | Function::Append, Some(Value::Bool(false)))
             if call.value != Some(Value::Bool(false)) =>
         {
             event.kind = Kind::Info;

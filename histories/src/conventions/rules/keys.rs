@@ -145,7 +145,12 @@ pub(super) fn compose(fields: &[Arc<str>], call: &mut Event, end: Option<&mut Ev
         match extra.find(|(name, _)| name == field) {
             Some((_, value)) => value.clone(),
             None if &**field == "key" => call.key.clone().unwrap_or_default(),
-            None => Value::Null,
+            None if &**field == "value" => call.value.clone().unwrap_or_default(),
+            None => {
+                let member = field.strip_prefix("value.").zip(call.value.as_ref());
+                let member = member.and_then(|(name, value)| value.member(name));
+                member.cloned().unwrap_or_default()
+            }
         }
     };
     call.key = Some(match fields {

@@ -16,6 +16,57 @@ pub(crate) fn known(word: &str) -> Option<Function> {
     })
 }
 
+/// A write that takes effect only if its key is absent.
+pub(crate) const PUT_IF_ABSENT: &str = "put-if-absent";
+/// A write that answers with the value that it replaced.
+pub(crate) const GET_AND_SET: &str = "get-and-set";
+
+/// What the bundled models call the commands of stores. A model of one's own gets them as they are.
+pub(crate) fn of_store(word: &str) -> Option<Function> {
+    const COMMANDS: [(&str, &str); 13] = [
+        ("del", "delete"),
+        ("erase", "delete"),
+        ("unlink", "delete"),
+        ("incrby", "increment"),
+        ("decrby", "decrement"),
+        ("setnx", PUT_IF_ABSENT),
+        ("putnx", PUT_IF_ABSENT),
+        ("putifabsent", PUT_IF_ABSENT),
+        ("setifabsent", PUT_IF_ABSENT),
+        ("putifnotexists", PUT_IF_ABSENT),
+        ("getset", GET_AND_SET),
+        ("getandset", GET_AND_SET),
+        ("getandput", GET_AND_SET),
+    ];
+    let letters = word
+        .bytes()
+        .filter(u8::is_ascii_alphanumeric)
+        .map(|it| it.to_ascii_lowercase());
+    let command = COMMANDS.iter().find(|it| letters.clone().eq(it.0.bytes()));
+    command.map(|it| Function::from_name(it.1))
+}
+
+/// Whether a function gives a key a value.
+#[inline]
+pub(crate) fn writes(f: &Function) -> bool {
+    match f {
+        Function::Write => true,
+        Function::Other(word) => matches!(&**word, "put" | "set" | PUT_IF_ABSENT | GET_AND_SET),
+        _ => false,
+    }
+}
+
+/// Whether a function takes a key or an element away.
+#[inline]
+pub(crate) fn removes(f: &Function) -> bool {
+    matches!(f, Function::Remove) || matches!(f, Function::Other(word) if &**word == "delete")
+}
+
+/// Whether a function adds to a number, or to a set.
+pub(crate) fn adds(f: &Function) -> bool {
+    matches!(f, Function::Add | Function::Increment | Function::Decrement)
+}
+
 /// An increment by 5 adds 5.
 pub(super) fn add_steps(call: &mut Event, end: Option<&mut Event>) {
     let sum = match (&call.f, &call.value) {
@@ -73,5 +124,5 @@ pub(crate) fn finds(f: &Function) -> bool {
 
 /// Whether "no such key" tells what a function found.
 pub(crate) fn looks_up(f: &Function) -> bool {
-    finds(f) || *f == Function::Cas
+    finds(f) || removes(f) || matches!(f, Function::Cas | Function::Contains)
 }

@@ -79,6 +79,14 @@ impl Shapes {
         }
     }
 
+    pub(crate) fn writes_lists(&self) -> bool {
+        self.writes_lists
+    }
+
+    pub(crate) fn writes_empty_text(&self) -> bool {
+        self.written.contains(&Value::str(""))
+    }
+
     pub(crate) fn reads_null(&self) -> bool {
         self.reads_null
     }

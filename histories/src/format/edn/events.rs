@@ -196,7 +196,7 @@ impl<'a> EdnParts<'a> {
         let at = form.at;
         match key {
             "index" => self.index = natural("index", form)?,
-            "time" => self.time = natural("time", form)?,
+            "time" => self.time = time(form)?,
             "process" => {
                 self.process = Some(process(form)?);
                 self.offsets.process = at;
@@ -363,6 +363,14 @@ pub(crate) fn process(form: Form<'_>) -> Parsed<Process> {
     };
     let expected = "a whole number (a client) or a keyword";
     process.ok_or_else(|| wrong_type(form, "process", expected))
+}
+
+/// A time. One below zero wraps around, until the file has ended and its earliest time is known.
+fn time(form: Form<'_>) -> Parsed<Option<u64>> {
+    match form.what {
+        What::Number(Value::Int(time @ ..-1)) => Ok(Some(time.cast_unsigned())),
+        _ => natural("time", form),
+    }
 }
 
 /// A number from 0 on; nil is none, and so is a negative one, which Jepsen writes for "absent".

@@ -59,6 +59,7 @@ pub(crate) fn read(
             _ => maps.event(raw)?,
         }
     }
+    raw.settle_times()?;
     match maps.keys.missing() {
         Some(name) => Err(ReadError::of_file(ReadProblem::MissingColumn(name.into()))),
         None => Ok(()),
@@ -311,5 +312,7 @@ pub(crate) fn event_of_line(line: &[u8]) -> Option<(Event, bool)> {
     let mut syntax = EdnSyntax::new(str::from_utf8(line).ok()?);
     let draft = events::event(&mut syntax, &mut Keys::default()).ok()?;
     let is_alone = syntax.next().ok()?.is_none();
-    is_alone.then_some((draft.event, draft.indexed))
+    // A time below zero means something only beside the other times of its file.
+    let is_whole = is_alone && draft.event.time.is_none_or(|it| it.cast_signed() >= 0);
+    is_whole.then_some((draft.event, draft.indexed))
 }

@@ -345,7 +345,8 @@ fn natural(key: &'static str, value: &Value) -> Result<Option<u64>, ReadProblem>
         other => {
             let expected = match key {
                 "time" => {
-                    "a whole number from 0 to 2^64 - 1 (nanoseconds, as of `time.monotonic_ns()`)"
+                    "a whole number from 0 to 2^64 - 1 (nanoseconds, as of `time.monotonic_ns()`; \
+                     shift a clock that goes below zero)"
                 }
                 _ => "a whole number from 0 to 2^64 - 1",
             };

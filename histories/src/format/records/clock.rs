@@ -9,18 +9,7 @@ use crate::reading::definition::Entry;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Unit;
 use crate::value::Value;
-
-impl Unit {
-    /// The unit in which a number is a date of our days; none if it is no date.
-    fn of_date(number: Fine) -> Option<Self> {
-        // From 2015 to 2040, so that what counts from a machine's start is seldom taken for one.
-        let days = 1_420_070_400..2_208_988_800;
-        let seconds = |unit: &Unit| number / FINE * unit.nanoseconds() / 1_000_000_000;
-        Unit::ALL
-            .into_iter()
-            .find(|unit| days.contains(&seconds(unit)))
-    }
-}
+use crate::value::decimal::billionths;
 
 /// A number in steps of a billionth.
 type Fine = i128;
@@ -54,9 +43,9 @@ impl Moment {
     fn of_other(value: &Value, unit: Option<Unit>) -> Result<Option<Self>, ReadProblem> {
         let number = match value {
             Value::Null => return Ok(None),
-            Value::Number(digits) => fine(digits),
+            Value::Number(digits) => billionths(digits),
             Value::Str(text) if text.trim().is_empty() => return Ok(None),
-            Value::Str(text) => match fine(text.trim()) {
+            Value::Str(text) => match billionths(text.trim()) {
                 // Go's year 1 is no time.
                 None if text.starts_with("0001-01-01") => return Ok(None),
                 None => {
@@ -83,7 +72,7 @@ impl Moment {
     pub(super) fn is_date(self) -> bool {
         match self {
             Moment::Known(_) => true,
-            Moment::Counted(number) => Unit::of_date(number).is_some(),
+            Moment::Counted(number) => Unit::of_date(number / FINE).is_some(),
         }
     }
 
@@ -97,7 +86,7 @@ impl Moment {
                 Some(Moment::Counted(start.saturating_add(took)))
             }
             (Moment::Counted(start), Moment::Known(took)) => {
-                let took = took.saturating_mul(FINE) / Unit::of_date(start)?.nanoseconds();
+                let took = took.saturating_mul(FINE) / Unit::of_date(start / FINE)?.nanoseconds();
                 Some(Moment::Counted(start.saturating_add(took)))
             }
             _ => None,
@@ -118,19 +107,19 @@ impl Moment {
         number
     }
 
-    /// Whether it lies before the clock began: Jepsen's word for "unknown" is -1.
-    pub(super) fn is_negative(self) -> bool {
-        matches!(self, Moment::Known(..0) | Moment::Counted(..0))
+    /// Whether it is -1, in any unit.
+    fn is_minus_one(self) -> bool {
+        match self {
+            Moment::Known(time) => time < 0 && Unit::ALL.iter().any(|it| time == -it.nanoseconds()),
+            Moment::Counted(number) => number == -FINE,
+        }
     }
 
     /// Whether an operation that starts then has not ended at this time: 0 and -1 stand for
     /// "never".
     pub(super) fn is_never(self, start: Moment) -> bool {
-        match (self, start) {
-            (Moment::Known(end), Moment::Known(start)) => end <= 0 && end < start,
-            (Moment::Counted(end), Moment::Counted(start)) => end <= 0 && end < start,
-            _ => false,
-        }
+        let (end, is_alike) = (self.number(), self.is_counted() == start.is_counted());
+        end <= 0 && end < start.number() && is_alike && (start.number() >= 0 || self.is_minus_one())
     }
 }
 
@@ -138,37 +127,6 @@ fn no_time(found: &str) -> ReadProblem {
     ReadProblem::Expected {
         expected: "a time: a number, or a date such as 2026-01-31T12:00:00.000Z",
         found: excerpt(found),
-    }
-}
-
-/// A decimal number; more than nine digits behind the point are cut off.
-fn fine(text: &str) -> Option<Fine> {
-    if let Some(text) = text.strip_prefix('-') {
-        return fine_from_0(text).map(|number| -number);
-    }
-    fine_from_0(text)
-}
-
-fn fine_from_0(text: &str) -> Option<Fine> {
-    let (digits, exponent) = match text.split_once(['e', 'E']) {
-        None => (text, 0),
-        Some((digits, exponent)) => (digits, exponent.parse::<i32>().ok()?),
-    };
-    let (whole, part) = digits.split_once('.').unwrap_or((digits, ""));
-    if whole.is_empty()
-        || ![whole, part]
-            .iter()
-            .all(|it| it.bytes().all(|b| b.is_ascii_digit()))
-    {
-        return None;
-    }
-    let number: Fine = format!("{whole}{part}").parse().ok()?;
-    let shift = i64::from(exponent) - i64::try_from(part.len()).ok()? + 9;
-    let power = u32::try_from(shift.unsigned_abs()).ok();
-    let power = power.and_then(|shift| 10_i128.checked_pow(shift));
-    match shift {
-        0.. => number.checked_mul(power?),
-        _ => Some(power.map_or(0, |power| number / power)),
     }
 }
 
@@ -180,6 +138,8 @@ pub(super) struct Clock {
     /// The earliest time whose unit is known.
     known: Option<(i128, Place)>,
     has_fractions: bool,
+    /// Whether times go below zero, as Java's `nanoTime` may.
+    is_below_zero: bool,
     /// What numbers count that are no dates, where the format suggests it.
     pub(super) usual: Option<Unit>,
     /// The unit of numbers, once the first records have shown it.
@@ -189,6 +149,7 @@ pub(super) struct Clock {
 impl Clock {
     /// Takes note of a time.
     pub(super) fn see(&mut self, moment: Moment, place: Place) {
+        self.is_below_zero |= moment.number() < 0;
         match moment {
             Moment::Known(time) => {
                 let earliest = self.known.get_or_insert((time, place));
@@ -207,9 +168,17 @@ impl Clock {
         }
     }
 
+    /// Whether the time of an event is one. Jepsen writes -1 for "unknown", unless other times
+    /// have shown that the clock goes below zero.
+    pub(super) fn knows(&self, moment: Moment) -> bool {
+        self.is_below_zero || !moment.is_minus_one()
+    }
+
     /// The unit that the numbers so far suggest.
     fn suggested(&self) -> Unit {
-        let date = self.counted.and_then(|[least, _]| Unit::of_date(least.0));
+        let date = self
+            .counted
+            .and_then(|[least, _]| Unit::of_date(least.0 / FINE));
         date.or(self.usual).unwrap_or(match self.has_fractions {
             true => Unit::Seconds,
             false => Unit::Nanoseconds,
@@ -218,28 +187,46 @@ impl Clock {
 
     /// Takes note of a time, and returns it in nanoseconds. The times seen before the first call
     /// decide the unit.
-    pub(super) fn nanoseconds(&mut self, moment: Moment, place: Place) -> u64 {
+    pub(super) fn nanoseconds(&mut self, moment: Moment, place: Place) -> i128 {
         self.see(moment, place);
-        let time = match moment {
+        match moment {
             Moment::Known(time) => time,
             Moment::Counted(number) => {
                 let unit = self.unit.unwrap_or_else(|| self.suggested());
                 self.unit = Some(unit);
                 number.saturating_mul(unit.nanoseconds()) / FINE
             }
-        };
-        u64::try_from(time.max(0)).unwrap_or(u64::MAX)
+        }
     }
 
-    /// Checks that all times have one unit, and returns the first if they are dates, else 0.
+    /// A time in 64 bits. One below zero wraps around, until [`Clock::zero`] is taken off.
+    pub(super) fn wrapped(&self, time: i128) -> u64 {
+        let signed = || time.clamp(i64::MIN.into(), i64::MAX.into());
+        match self.is_below_zero {
+            true => i64::try_from(signed()).unwrap_or(0).cast_unsigned(),
+            false => u64::try_from(time).unwrap_or(u64::MAX),
+        }
+    }
+
+    /// Takes note of the time of an event, and returns it if it is one.
+    #[inline]
+    pub(super) fn of_event(&mut self, moment: Moment, place: Place) -> Option<u64> {
+        let time = self
+            .knows(moment)
+            .then(|| self.nanoseconds(moment, place))?;
+        Some(self.wrapped(time))
+    }
+
+    /// Checks that all times have one unit, and returns the first if they are dates or go below
+    /// zero, else 0.
     pub(super) fn zero(&self) -> Result<u64, ReadError> {
         let start = match self.counted {
             None => {
                 let start = self.known.map_or(0, |(earliest, _)| earliest);
-                Unit::of_date(start.saturating_mul(FINE)).map_or(0, |_| start)
+                Unit::of_date(start).map_or(start.min(0), |_| start)
             }
             Some([least, most]) => {
-                let units = [least, most].map(|(number, _)| Unit::of_date(number));
+                let units = [least, most].map(|(number, _)| Unit::of_date(number / FINE));
                 // Nanoseconds since a start pass through the range of dates in seconds.
                 let are_counted = units[0].is_none() && self.usual.is_some();
                 if (units[0] != units[1] && !are_counted) || self.known.is_some() {
@@ -251,10 +238,22 @@ impl Clock {
                     let (place, problem) = (most.1, ReadProblem::TimesWithoutUnit);
                     return Err(ReadError { place, problem });
                 }
-                units[0].map_or(0, |unit| least.0.saturating_mul(unit.nanoseconds()) / FINE)
+                let start = least.0.saturating_mul(self.suggested().nanoseconds()) / FINE;
+                units[0].map_or(start.min(0), |_| start)
             }
         };
-        Ok(u64::try_from(start).unwrap_or(0))
+        // All such times would become one instant.
+        if let Some((earliest, place)) = self.known
+            && !(i64::MIN.into()..u64::MAX.into()).contains(&earliest)
+        {
+            let expected = "times within 292 years of zero (is their unit right?)";
+            let found = format!("{earliest} ns").into();
+            return Err(ReadError {
+                place,
+                problem: ReadProblem::Expected { expected, found },
+            });
+        }
+        Ok(self.wrapped(start))
     }
 
     /// Doubts a unit that nothing tells, and returns the warning about it. Only a promise that
@@ -272,7 +271,7 @@ impl Clock {
         let span = most.0.saturating_sub(least.0) / FINE;
         // Our own events count nanoseconds, but no test is over within a millisecond.
         let is_usual = self.usual.is_some() && span >= 1_000_000;
-        if Unit::of_date(least.0).is_some() || is_usual {
+        if Unit::of_date(least.0 / FINE).is_some() || is_usual {
             return Ok(None);
         }
         if clock_error > 0 && self.usual.is_none() {
@@ -336,7 +335,10 @@ mod tests {
             .iter()
             .for_each(|moment| clock.see(*moment, Place::default()));
         let zero = clock.zero().map_err(|_| ())?;
-        let time = |moment| clock.nanoseconds(moment, Place::default()) - zero;
+        let time = |moment| {
+            let time = clock.nanoseconds(moment, Place::default());
+            clock.wrapped(time).wrapping_sub(zero)
+        };
         Ok(moments.into_iter().map(time).collect())
     }
 
@@ -353,6 +355,7 @@ mod tests {
         assert_eq!(scaled(&["1.7698608e9", "17698608005e-1"]), half);
         assert_eq!(scaled(&["1769860800", "1769860800500"]), Err(()));
         assert_eq!(scaled(&["10", "20"]), Ok(vec![10, 20]));
+        assert_eq!(scaled(&["-30", "-1", "20"]), Ok(vec![0, 29, 50]));
         assert_eq!(scaled(&["0.5", "1"]), Ok(vec![500_000_000, 1_000_000_000]));
     }
 }

@@ -1,9 +1,12 @@
 //! Records of events: calls, and what became of them.
 
+use crate::models::table::Model;
+pub(super) mod returns;
+
 use super::RecordCollector;
 use super::record::Record;
 use crate::account::ledger::Why;
-use crate::conventions::{Said, is_read, unnamed_process};
+use crate::conventions::{Said, is_read, removes, unnamed_process, writes};
 use crate::events::event::{Event, Kind};
 use crate::events::place::excerpt;
 use crate::models::function::Function;
@@ -11,7 +14,7 @@ use crate::packed::Placed;
 use crate::reading::definition::is_same_word;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
-use crate::reading::outcomes::{Meaning, word_of};
+use crate::reading::outcomes::{Meaning, is_zero, says_swapped, truth, word_of};
 use crate::value::Value;
 
 /// What the word for the type of an event says.
@@ -88,20 +91,23 @@ pub(super) fn returns(record: &Record) -> bool {
 
 impl RecordCollector<'_, '_> {
     pub(super) fn take_event(&mut self, record: &mut Record) -> Result<(), ReadError> {
+        if let Some(returns) = &mut self.returns {
+            returns.link(record)?;
+        }
         let is_txn = record.has_micros();
         let time = match record.span {
             Some((time, _)) => Some(time),
             None => self.layout.time(record)?,
         };
-        // Jepsen's word for "unknown" is -1.
-        let time = time.filter(|time| !time.is_negative());
-        let time = time.map(|time| self.clock.nanoseconds(time, record.place(Part::Time)));
+        let time = time.and_then(|time| self.clock.of_event(time, record.place(Part::Time)));
         let columns = record.columns();
         let f = match record.cell(Part::F) {
             None if is_txn => Function::Txn,
+            None if let Some(f) = record.f.clone().filter(|_| self.returns.is_some()) => f,
             None => return Err(record.error(Part::F, ReadProblem::MissingPart("f"))),
             Some(_) => record.function()?,
         };
+        self.has_compared |= f == Function::Cas;
         let (kind, mut said) = self.kind(record, &f)?;
         record.spread(&f, &self.layout);
         let process = record.process().or_else(|| is_txn.then(unnamed_process));
@@ -119,13 +125,17 @@ impl RecordCollector<'_, '_> {
             self.compare(record, &mut event, answer.as_ref(), &mut said);
         } else {
             self.answer(&mut event, answer);
-            match (record.told(Part::Swapped), &event.f) {
+            match (record.flag(), &event.f) {
                 (Some(Value::Bool(got)), Function::Acquire)
                     if kind != Kind::Invoke && (!got || event.value.is_none()) =>
                 {
                     event.value = Some(Value::Bool(got));
                 }
-                (Some(Value::Bool(swapped)), _) if said.is_none() => event.swapped = Some(swapped),
+                (Some(Value::Bool(swapped)), f)
+                    if kind != Kind::Invoke && (*f == Function::Cas || writes(f)) =>
+                {
+                    event.swapped = Some(swapped);
+                }
                 _ => {}
             }
         }
@@ -143,7 +153,7 @@ impl RecordCollector<'_, '_> {
     fn kind(&mut self, record: &Record, f: &Function) -> Result<(Kind, Said), ReadError> {
         let value = record.cell(Part::Type).map(|cell| &cell.value);
         let ledger = &mut self.raw.ledger;
-        let is_told = |value: &Value| ledger.told.meaning(&word_of(value)).is_some();
+        let is_told = |value: &Value| ledger.told_meaning(&word_of(value)).is_some();
         let otherwise = |value| is_told(value).then_some(EventWord::Otherwise);
         let word = value.and_then(|it| EventWord::of(it).or_else(|| otherwise(it)));
         let (Some(word), Some(value)) = (word, value) else {
@@ -182,17 +192,33 @@ impl RecordCollector<'_, '_> {
         answer: Option<&Value>,
         said: &mut Said,
     ) {
-        end.swapped = record.swapped(answer);
+        self.has_compared = true;
+        let (flag, is_empty) = (record.flag(), |it: &Value| {
+            is_zero(it) && *it != Value::Int(0) && *it != Value::Int(-1)
+        });
+        let answer = flag.as_ref().or(answer).filter(|it| !is_empty(it));
+        end.swapped = match answer {
+            Some(Value::Bool(swapped)) => Some(*swapped),
+            // The whole file shows what it means that a comparison has no answer.
+            None => (self.raw.model() == Some(Model::Own)).then_some(true),
+            Some(_) => None,
+        };
         let (None, Some((Meaning::Completed, _)), Some(answer)) = (end.swapped, &said, answer)
         else {
             return;
         };
         let (word, ledger) = (word_of(answer), &mut self.raw.ledger);
-        let familiar = Meaning::of_familiar(&word).filter(|_| matches!(answer, Value::Str(_)));
-        let meant = match familiar.filter(|_| ledger.told.meaning(&word).is_none()) {
+        let familiar =
+            Meaning::of_familiar(&word).or(says_swapped(&word).then_some(Meaning::Completed));
+        let familiar = familiar.filter(|_| matches!(answer, Value::Str(_)));
+        let meant = match familiar.filter(|_| ledger.told_meaning(&word).is_none()) {
             Some(meaning) => (meaning, Why::Word(word)),
             None => ledger.unfamiliar(word),
         };
+        // A number may be the value that was found.
+        if let (Why::Unfamiliar(word), Value::Str(_) | Value::Int(1)) = (&meant.1, answer) {
+            ledger.note_answer(word, record.line);
+        }
         end.swapped = (meant.0 == Meaning::Completed).then_some(true);
         *said = Some(meant);
     }
@@ -207,7 +233,12 @@ impl RecordCollector<'_, '_> {
             .value
             .as_ref()
             .is_some_and(|value| *value != Value::Null);
-        match has_value || (self.are_invoked && !is_read(&event.f)) {
+        let has_no_place = match &event.f {
+            f if writes(f) => answer != Value::Bool(false),
+            f => removes(f) && event.key.is_some() && truth(&answer).is_none(),
+        };
+        let is_aside = has_no_place && self.raw.model() != Some(Model::Own);
+        match has_value || is_aside || (self.are_invoked && !is_read(&event.f)) {
             true => event.result = Some(answer),
             false => event.value = Some(answer),
         }

@@ -7,7 +7,9 @@ use super::layout::Layout;
 use super::record::Record;
 use crate::account::unread::{may_hide_key, may_name_answer};
 use crate::reading::fields::{Named, Part};
-use crate::reading::outcomes::{Meaning, is_trouble, looks_like_failure, names_success};
+use crate::reading::outcomes::{
+    Meaning, is_no_error, is_trouble, looks_like_failure, names_success,
+};
 use crate::value::Value;
 
 /// So many records are looked at.
@@ -41,6 +43,18 @@ impl<'a> Sample<'a> {
         written.any(|value| matches!(value, Value::Str(text) if is_trouble(text)))
     }
 
+    /// Whether a record has no error at all. Go writes that as null, and most errors as `{}`.
+    pub(super) fn omits_errors(&self) -> bool {
+        let mut ends = self
+            .records
+            .iter()
+            .filter(|it| it.f.is_some() && invokes(it).is_none());
+        ends.any(|it| {
+            it.value(Part::Error)
+                .is_none_or(|it| !matches!(it, Value::Map(_)) && is_no_error(it))
+        })
+    }
+
     /// The values of a field, but for null, in the records that `keeps` asks for.
     fn values(&self, field: usize, keeps: impl Fn(&Record) -> bool) -> Vec<&'a Value> {
         let cells = self
@@ -48,7 +62,9 @@ impl<'a> Sample<'a> {
             .iter()
             .filter(|it| keeps(it))
             .flat_map(|it| &it.cells);
-        let cells = cells.filter(|cell| cell.field as usize == field && cell.value != Value::Null);
+        let cells = cells.filter(|cell| {
+            cell.field as usize == field && cell.value != Value::Null && !cell.is_supplied()
+        });
         cells.map(|cell| &cell.value).collect()
     }
 

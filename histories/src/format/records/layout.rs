@@ -5,10 +5,14 @@ use std::sync::Arc;
 use rustc_hash::FxHashMap;
 
 use super::record::{self, Cell, Record};
+use crate::account::DraftReading;
+use crate::conventions::of_store;
 use crate::events::place::index32;
 use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::{Named, Part, Unit};
+use crate::reading::outcomes::familiar_mark;
 use crate::value::Value;
 
 /// A field of a file. `a.b` is the member `b` of the field `a`.
@@ -37,6 +41,11 @@ pub(super) struct Layout {
     writes_maps: bool,
     /// Whether one of them has the look of an answer.
     writes_answers: bool,
+    /// Whether answers have been taken apart, and whether they are wrapped in `Ok`.
+    opens_answers: bool,
+    has_tags: bool,
+    /// Whether operations keep the names that stores give them.
+    keeps_names: bool,
     /// The function that each name of an operation means.
     functions: FxHashMap<Arc<str>, Function>,
     /// Whether a person said what the numbers of operations mean.
@@ -66,6 +75,24 @@ fn in_answer(named: Named) -> Option<Named> {
     Some(Named { part, ..named })
 }
 
+/// The parts that records with only these lack for a history: what was called, and when.
+pub(super) fn lacking(parts: &[Part]) -> Vec<Part> {
+    let has = |part| parts.contains(&part);
+    let are_events = has(Part::F) && has(Part::Type) && has(Part::Process);
+    let has_end = has(Part::End) || has(Part::Duration);
+    let has_start = has(Part::Start) || has(Part::Time) || (has(Part::End) && has(Part::Duration));
+    let needed = [
+        (Part::F, has(Part::F) || has(Part::Type)),
+        (Part::Start, has_start || are_events),
+        (Part::End, has_end || has_start || are_events),
+    ];
+    needed
+        .into_iter()
+        .filter(|it| !it.1)
+        .map(|it| it.0)
+        .collect()
+}
+
 impl Field {
     /// Whether the last part of its name is one of these, in any case.
     pub(super) fn is_called(&self, names: &[&str]) -> bool {
@@ -90,6 +117,16 @@ impl Layout {
             members: FxHashMap::default(),
             writes_maps: false,
             writes_answers: false,
+            opens_answers: false,
+            has_tags: false,
+            keeps_names: false,
+        }
+    }
+
+    pub(super) fn for_model(self, model: Option<Model>) -> Self {
+        Layout {
+            keeps_names: model == Some(Model::Own),
+            ..self
         }
     }
 
@@ -111,7 +148,13 @@ impl Layout {
 
     /// A number that grows whenever a record shows something that later records are read by.
     pub(super) fn version(&self) -> usize {
-        self.fields.len() + usize::from(self.writes_maps) + usize::from(self.writes_answers)
+        let learnt = [
+            self.writes_maps,
+            self.writes_answers,
+            self.opens_answers,
+            self.has_tags,
+        ];
+        self.fields.len() + learnt.iter().filter(|it| **it).count()
     }
 
     /// The part of a field: what a person said, or else what `usual` says unless a person ruled
@@ -199,7 +242,9 @@ impl Layout {
             Some(Some(f)) => f.clone(),
             // It keeps its name, by which it is then skipped.
             Some(None) => Function::Other(Arc::clone(word)),
-            None => record::function(word),
+            None => of_store(word)
+                .filter(|_| !self.keeps_names)
+                .unwrap_or_else(|| record::function(word)),
         };
         self.functions.insert(Arc::clone(word), f.clone());
         f
@@ -218,8 +263,31 @@ impl Layout {
         // Members are appended, and may be opened in their turn.
         let mut at = 0;
         while at < record.cells.len() {
+            self.untag(record, at);
             self.open(record, at);
             at += 1;
+        }
+    }
+
+    /// Takes an answer out of `{"Ok":7}`, which is how serde writes a `Result`. In `{"ok":true}`
+    /// the member is the outcome itself, unless other answers are wrapped so.
+    fn untag(&mut self, record: &mut Record, at: usize) {
+        let (cell, field) = (
+            &record.cells[at],
+            &self.fields[record.cells[at].field as usize],
+        );
+        let Value::Map(entries) = &cell.value else {
+            return;
+        };
+        let [(tag, inner)] = &entries[..] else { return };
+        let is_flag = matches!(inner, Value::Bool(_))
+            || (&**tag == "ok" && matches!(inner, Value::Int(0 | 1)));
+        let is_answer = field.part() == Some(Part::Output) && !field.is_opened;
+        if is_answer && tag.eq_ignore_ascii_case("ok") && (self.has_tags || !is_flag) {
+            self.has_tags = true;
+            let (inner, field) = (inner.clone(), cell.field);
+            record.cells[at].value = inner;
+            record.supply(Part::Status, field, Value::str("ok"));
         }
     }
 
@@ -238,6 +306,12 @@ impl Layout {
                 .filter(|named| named.and_then(inside).is_some())
                 .count()
         };
+        let marks = || {
+            entries
+                .iter()
+                .filter(|it| matches!(it.1, Value::Bool(_)) && familiar_mark(&it.0).is_some())
+                .count()
+        };
         let is_nested = field.name.contains('.');
         let opens = match field.part() {
             _ if field.is_opened => true,
@@ -246,9 +320,14 @@ impl Layout {
             Some(Part::Value) => !is_nested && !field.is_called(&["value"]) && known(in_call) > 0,
             Some(Part::Output) if is_nested => false,
             Some(Part::Output) if self.writes_maps => {
-                !self.writes_answers && !entries.is_empty() && known(in_answer) == entries.len()
+                !self.writes_answers
+                    && !entries.is_empty()
+                    && known(in_answer) + marks() == entries.len()
             }
-            Some(Part::Output) => known(in_answer) > 0,
+            // Go leaves out the members that are empty, and that may be all of them.
+            Some(Part::Output) => {
+                known(in_answer) + marks() > 0 || (self.opens_answers && entries.is_empty())
+            }
             _ => false,
         };
         if !opens {
@@ -258,6 +337,7 @@ impl Layout {
             }
             return;
         }
+        self.opens_answers |= is_answer;
         let inside = if field.named.is_some() {
             inside
         } else {
@@ -295,7 +375,29 @@ impl Layout {
 
     /// The fields that parts were read from, as entries of a reading.
     pub(super) fn entries(&self) -> Reading {
-        let read = self.fields.iter().filter(|field| field.is_read);
+        self.entries_of(|field| field.is_read)
+    }
+
+    /// What the names of the fields say, before any record is read.
+    pub(super) fn draft(&self) -> DraftReading {
+        let is_parent = |field: &Field| {
+            self.fields.iter().any(|it| {
+                it.name
+                    .strip_prefix(&*field.name)
+                    .is_some_and(|it| it.starts_with('.'))
+            })
+        };
+        let met = || self.fields.iter().filter(|it| it.is_met);
+        let unread = met().filter(|it| it.named.is_none() && !is_parent(it));
+        DraftReading {
+            reading: self.entries_of(|it| it.is_met && !is_parent(it)),
+            lacking: lacking(&met().filter_map(Field::part).collect::<Vec<_>>()),
+            unread: unread.map(|it| Arc::clone(&it.name)).collect(),
+        }
+    }
+
+    fn entries_of(&self, keeps: impl Fn(&Field) -> bool) -> Reading {
+        let read = self.fields.iter().filter(|field| keeps(field));
         let mut read: Vec<_> = read.filter_map(|it| Some((it.named?, &it.name))).collect();
         read.sort_by_key(|(named, _)| (named.part, named.rank));
         let parts = read.chunk_by(|one, other| one.0.part == other.0.part);

@@ -5,15 +5,16 @@ use super::clock::Moment;
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::ledger::Why;
-use crate::conventions::Said;
+use crate::conventions::{Said, removes, writes};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::Place;
 use crate::events::recording::Columns;
 use crate::models::function::Function;
+use crate::models::table::Model;
 use crate::packed::{NAMELESS, Pair, Placed};
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::Part;
-use crate::reading::outcomes::Meaning;
+use crate::reading::outcomes::{Meaning, is_thanks};
 use crate::value::Value;
 
 impl RecordCollector<'_, '_> {
@@ -79,10 +80,17 @@ impl RecordCollector<'_, '_> {
         if call.f == Function::Cas {
             let answer = end.value.take();
             self.compare(record, end, answer.as_ref(), said);
-        } else if let (Some(Value::Bool(got)), Function::Acquire) =
-            (record.told(Part::Swapped), &call.f)
-        {
-            end.value = Some(Value::Bool(got));
+        } else if let Some(Value::Bool(got)) = record.flag() {
+            match &call.f {
+                // A lock that was granted keeps its token.
+                Function::Acquire if !got || !matches!(end.value, Some(Value::Int(2..))) => {
+                    end.value = Some(Value::Bool(got));
+                }
+                f if (writes(f) || removes(f)) && self.raw.model() != Some(Model::Own) => {
+                    end.swapped = Some(got);
+                }
+                _ => {}
+            }
         }
         end.extra = record.rest(&self.layout, false);
     }
@@ -116,7 +124,10 @@ impl RecordCollector<'_, '_> {
             let problem = ReadProblem::EndsBeforeItStarts;
             return Err(ReadError { place, problem });
         }
-        Ok((start, end))
+        Ok((
+            self.clock.wrapped(start),
+            end.map(|it| self.clock.wrapped(it)),
+        ))
     }
 }
 
@@ -133,7 +144,12 @@ impl Layout {
     pub(super) fn time(&self, record: &Record) -> Result<Option<Moment>, ReadError> {
         match record.cell(Part::Time) {
             Some(_) => self.moment(record, Part::Time),
-            None => self.moment(record, Part::Start),
+            None if record.cell(Part::Start).is_some() => self.moment(record, Part::Start),
+            // Calls that have a start are completed by events that have an end.
+            None if self.fields.iter().any(|it| it.part() == Some(Part::Start)) => {
+                self.moment(record, Part::End)
+            }
+            None => Ok(None),
         }
     }
 
@@ -183,30 +199,8 @@ pub(super) fn argument_and_answer(
         (true, None) => (None, argument),
         // What a program writes where it has no argument to give.
         (true, answer) => (argument.filter(|it| !is_thanks(it)), answer),
-        // A write is told nothing but that it happened, in whatever words.
-        (false, _) if writes(f) => (argument, None),
+        // Beside a condition, `OK` says that it held.
+        (false, answer) if writes(f) || *f == Function::Cas => (argument, answer),
         (false, answer) => (argument, answer.filter(|answer| !is_thanks(answer))),
-    }
-}
-
-fn writes(f: &Function) -> bool {
-    match f {
-        Function::Write => true,
-        Function::Other(word) => matches!(&**word, "put" | "set"),
-        _ => false,
-    }
-}
-
-/// Whether an answer says no more than that all went well.
-fn is_thanks(answer: &Value) -> bool {
-    match answer {
-        Value::Null => true,
-        Value::Str(text) => {
-            let words = ["", "ok", "success"];
-            words
-                .iter()
-                .any(|word| word.eq_ignore_ascii_case(text.trim()))
-        }
-        _ => false,
     }
 }

@@ -17,6 +17,9 @@ use crate::reading::outcomes::{
 };
 use crate::value::Value;
 
+/// The word of an error that is an empty record.
+pub(super) const EMPTY_ERROR: &str = "{}";
+
 /// What the records of a file say of outcomes.
 #[derive(Default)]
 pub(super) struct RecordOutcomes {
@@ -24,6 +27,8 @@ pub(super) struct RecordOutcomes {
     pub(super) are_ours: bool,
     /// Whether an answer that looks like an error may be a value.
     pub(super) writes_troubles: bool,
+    /// Whether an empty record is an error, since no error is written otherwise.
+    pub(super) has_empty_errors: bool,
     /// Whether any record says that its operation succeeded. Many programs write errors only.
     has_successes: bool,
     /// Whether any says that it did not.
@@ -79,6 +84,10 @@ impl RecordOutcomes {
         }
     }
 
+    fn is_no_error(&self, error: &Value) -> bool {
+        is_no_error(error) && !(self.has_empty_errors && matches!(error, Value::Map(_)))
+    }
+
     /// A status that is known to mean success.
     pub(super) fn success(&self) -> Option<Value> {
         match self.are_ours {
@@ -89,7 +98,7 @@ impl RecordOutcomes {
 
     /// Whether a further record without an outcome completes, and raises no new doubt.
     pub(super) fn trusts_silence(&self, ledger: &Ledger) -> bool {
-        self.ended_update.is_some() && !self.has_successes && ledger.told.meaning("").is_none()
+        self.ended_update.is_some() && !self.has_successes && ledger.told_meaning("").is_none()
     }
 
     /// Nearly all records have the same status of success and nothing beside it.
@@ -100,7 +109,9 @@ impl RecordOutcomes {
         f: &Function,
         ledger: &mut Ledger,
     ) -> Option<(Meaning, Why)> {
-        let is_alone = record.value(Part::Error).is_none_or(is_no_error)
+        let is_alone = record
+            .value(Part::Error)
+            .is_none_or(|it| self.is_no_error(it))
             && record.outranked(Part::Status).next().is_none();
         let status = record.value(Part::Status).filter(|_| is_alone);
         if status.is_some() && status == self.success.as_ref() {
@@ -121,7 +132,7 @@ impl RecordOutcomes {
         // Where no record speaks of success, an answer does.
         let has_answer = record.value(Part::Swapped).is_some()
             || (record.asks() && *f != Function::Acquire && record.value(Part::Value).is_some());
-        match ledger.told.meaning("") {
+        match ledger.told_meaning("") {
             Some(_) if has_answer && !self.has_successes => {
                 return (Meaning::Completed, Why::Stated);
             }
@@ -148,7 +159,7 @@ impl RecordOutcomes {
     /// What its status, its error or else its answer says, if any of them says something.
     fn words(&self, record: &Record, f: &Function, ledger: &mut Ledger) -> Option<(Meaning, Why)> {
         let error = record.cell(Part::Error).map(|cell| &cell.value);
-        let trouble = error.filter(|error| !is_no_error(error)).map(word_of);
+        let trouble = error.filter(|error| !self.is_no_error(error)).map(word_of);
         let status = record.value(Part::Status).map(word_of);
         let status = status.filter(|word| !word.is_empty());
         if trouble.is_none() && status.is_none() {
@@ -177,7 +188,9 @@ impl RecordOutcomes {
             Some(first) => first == Meaning::Completed && *meaning == Some(Meaning::Unknown),
         });
         Some(match second.unwrap_or(first) {
-            (Some(Meaning::Absent), word) if !looks_up(f) => {
+            (Some(Meaning::Absent), word)
+                if !looks_up(f) || ledger.told_meaning(&format!("{f} {word}")).is_some() =>
+            {
                 ledger.unfamiliar(format!("{f} {word}").into())
             }
             (Some(meaning), word) => (meaning, Why::Word(word)),
@@ -244,7 +257,9 @@ impl RecordOutcomes {
 }
 
 fn meaning(word: &Arc<str>, f: &Function, record: &Record, ledger: &mut Ledger) -> Option<Meaning> {
-    let meaning = ledger.meaning(word);
+    let meaning = ledger
+        .meaning(word)
+        .or((&**word == EMPTY_ERROR).then_some(Meaning::Unknown));
     let is_txn = || *f == Function::Txn || record.has_micros();
     meaning.or_else(|| (is_txn() && says_aborted(word)).then_some(Meaning::Failed))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::clock::Moment;
 use super::layout::Layout;
-use crate::conventions::{is_read, is_transaction, known};
+use crate::conventions::{is_read, is_transaction, known, writes};
 use crate::events::event::{Extra, Process};
 use crate::events::place::{Place, excerpt};
 use crate::events::recording::Columns;
@@ -12,6 +12,7 @@ use crate::format::jsonl::is_field;
 use crate::models::function::Function;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::fields::{Named, PARTS, Part};
+use crate::reading::outcomes::{is_zero, truth};
 use crate::value::Value;
 
 /// What stands in one field.
@@ -26,6 +27,11 @@ pub(super) struct Cell {
 }
 
 impl Cell {
+    /// Whether its value stands nowhere in the file.
+    pub(super) fn is_supplied(&self) -> bool {
+        self.named.is_some_and(|it| it.rank == usize::MAX)
+    }
+
     pub(super) fn new(field: u32, value: Value, column: u32) -> Self {
         Cell {
             value,
@@ -76,6 +82,13 @@ impl Record {
     pub(super) fn state(&mut self, status: Value) {
         let (part, rank, unit) = (Part::Status, 0, None);
         self.cells.push(Cell::new(u32::MAX, status, 0));
+        self.place_cell(self.cells.len() - 1, Some(Named { part, rank, unit }));
+    }
+
+    /// Gives it a value for a part that it has none for, as if that stood in this field.
+    pub(super) fn supply(&mut self, part: Part, field: u32, value: Value) {
+        let (rank, unit) = (usize::MAX, None);
+        self.cells.push(Cell::new(field, value, 0));
         self.place_cell(self.cells.len() - 1, Some(Named { part, rank, unit }));
     }
 
@@ -142,13 +155,22 @@ impl Record {
 
     /// The fields that no part was read from, and the one that names a transaction.
     pub(super) fn rest(&mut self, layout: &Layout, are_events: bool) -> Option<Extra> {
-        let places = &self.places;
+        let (places, f) = (&self.places, self.f.as_ref());
         let cells = (0..)
             .zip(&mut self.cells)
             .filter(|(at, cell)| match cell.named {
                 _ if cell.is_taken => false,
                 None => true,
                 Some(named) if named.part == Part::Transaction => true,
+                // Only a `cas` reads these. A write may expect 0; elsewhere that is a default.
+                Some(Named {
+                    part: part @ (Part::Old | Part::New),
+                    ..
+                }) => {
+                    let may_expect =
+                        part == Part::Old && f.is_some_and(writes) && cell.value != Value::Null;
+                    f != Some(&Function::Cas) && (may_expect || !is_zero(&cell.value))
+                }
                 Some(named) => {
                     let may_matter = matches!(named.part, Part::Key | Part::Value | Part::Output);
                     may_matter
@@ -299,15 +321,10 @@ impl Record {
         }
     }
 
-    /// Whether a compare-and-set matched, as far as its answer says it: `None` if that says
-    /// something else. One that succeeded and says no more has matched.
-    pub(super) fn swapped(&mut self, answer: Option<&Value>) -> Option<bool> {
-        let told = self.told(Part::Swapped);
-        match told.as_ref().or(answer) {
-            Some(Value::Bool(swapped)) => Some(*swapped),
-            Some(_) => None,
-            None => Some(true),
-        }
+    /// Takes the flag that says whether a comparison matched or a lock was granted.
+    pub(super) fn flag(&mut self) -> Option<Value> {
+        let flag = self.told(Part::Swapped)?;
+        Some(truth(&flag).map_or(flag, Value::Bool))
     }
 
     /// The client that called.
@@ -323,6 +340,9 @@ impl Record {
     /// The argument of a call: `old` and `new` are those of a compare-and-set.
     pub(super) fn argument(&mut self, f: &Function) -> Option<Value> {
         let value = self.take(Part::Value);
+        if writes(f) && matches!(value, None | Some(Value::Null)) {
+            return self.told(Part::New).or(value);
+        }
         if *f != Function::Cas || matches!(value, Some(Value::List(_))) {
             return value;
         }

@@ -9,7 +9,7 @@ pub(crate) mod writer;
 use std::borrow::Cow;
 
 use super::RecordCollector;
-use super::layout::Layout;
+use super::layout::{Layout, lacking};
 use super::part::Parser;
 use super::record::{self, Record};
 use super::usual::{Found, UsualReader, UsualRecord};
@@ -55,6 +55,16 @@ pub(super) fn read(
     };
     collector.outcomes.are_ours = heading.is_ours;
     let fields = heading.fields(&mut collector.layout);
+    if !heading.lacking.is_empty() {
+        let parts: Vec<String> = heading
+            .lacking
+            .iter()
+            .map(|it| format!("the {}", it.name()))
+            .collect();
+        return Err(ReadError::of_file(ReadProblem::LacksColumns(
+            parts.join(" and ").into(),
+        )));
+    }
     let rows = || Rows {
         heading: &heading,
         fields: &fields,
@@ -226,6 +236,8 @@ struct Heading {
     titles: Vec<String>,
     /// How many of them have a part.
     known: usize,
+    /// The parts that a history needs, and none of them has.
+    lacking: Vec<Part>,
     separator: u8,
     /// Where the rows begin.
     end: usize,
@@ -233,10 +245,33 @@ struct Heading {
 }
 
 impl Heading {
-    /// The first line that names the parts of an event or an operation.
+    /// The first line that names the parts of an event or an operation, or else the very first if
+    /// it heads a table.
     fn find(text: &str, layout: &Layout) -> Option<Self> {
+        Heading::first(text, layout, TITLES_MAX, |it| it.lacking.is_empty())
+            .or_else(|| Heading::first(text, layout, 1, |it| it.heads_rows(text)))
+    }
+
+    /// Whether it has names, and the next row as many cells.
+    fn heads_rows(&self, text: &str) -> bool {
+        let is_name = |it: &String| it.starts_with(char::is_alphabetic) && it.len() <= 40;
+        let mut cells = 0;
+        let row = Cells::of(text, self.separator, self.end, 1).row(|_| cells += 1);
+        self.titles.len() >= 3
+            && self.titles.iter().all(is_name)
+            && row.is_ok()
+            && cells == self.titles.len()
+    }
+
+    /// The first of so many lines that fits.
+    fn first(
+        text: &str,
+        layout: &Layout,
+        lines: usize,
+        fits: impl Fn(&Heading) -> bool,
+    ) -> Option<Self> {
         let mut end = 0;
-        for line in text.split_inclusive('\n').take(TITLES_MAX) {
+        for line in text.split_inclusive('\n').take(lines) {
             end += line.len();
             let headings = SEPARATORS.map(|separator| {
                 let mut cells = Vec::new();
@@ -245,16 +280,21 @@ impl Heading {
                     .ok()?;
                 let titles = cells.iter().map(|cell| cell.text.trim());
                 let named = titles.clone().map(|it| layout.part_of(it, Named::of(it)));
-                let columns: Vec<Option<Named>> = named.collect();
-                is_heading(&columns).then(|| Heading {
+                let parts: Vec<Part> = named.flatten().map(|it| it.part).collect();
+                Some(Heading {
+                    lacking: lacking(&parts),
                     titles: titles.map(str::to_owned).collect(),
-                    known: columns.iter().flatten().count(),
+                    known: parts.len(),
                     separator,
                     end,
                     is_ours: line.trim_end() == COLUMNS.trim_end(),
                 })
             });
-            let best = headings.into_iter().flatten().max_by_key(|it| it.known);
+            let best = headings
+                .into_iter()
+                .flatten()
+                .filter(&fits)
+                .max_by_key(|it| it.known);
             if best.is_some() {
                 return best;
             }
@@ -296,14 +336,6 @@ impl Heading {
             (false, _) => value(cell.text.trim_matches(is_blank), self.separator == b';'),
         }
     }
-}
-
-/// Whether so named columns make a history: what was called, and when or by which client.
-fn is_heading(columns: &[Option<Named>]) -> bool {
-    let has = |part| columns.iter().flatten().any(|named| named.part == part);
-    let is_timed = has(Part::Start) || has(Part::Time) || (has(Part::End) && has(Part::Duration));
-    let is_event = has(Part::F) && has(Part::Type) && has(Part::Process);
-    ((has(Part::F) || has(Part::Type)) && is_timed) || is_event
 }
 
 /// What a cell says: a number, a truth value, nothing, JSON, or else a text.

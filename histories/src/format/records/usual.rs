@@ -13,7 +13,7 @@ use super::layout::Layout;
 use super::operation::argument_and_answer;
 use super::record::{node_named, process_named};
 use crate::account::ledger::Why;
-use crate::conventions::{RecordShape, is_read};
+use crate::conventions::{RecordShape, is_read, writes};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::Place;
 use crate::events::recording::Columns;
@@ -22,7 +22,7 @@ use crate::models::function::Function;
 use crate::packed::{Pair, Placed};
 use crate::reading::errors::ReadError;
 use crate::reading::fields::{Part, Unit};
-use crate::reading::outcomes::{Meaning, is_no_error, is_trouble, looks_like_failure};
+use crate::reading::outcomes::{Meaning, is_no_error, is_trouble, is_zero, looks_like_failure};
 use crate::reading::strings::Strings;
 use crate::value::Value;
 
@@ -82,6 +82,8 @@ pub(super) struct UsualReader {
     /// Whether its status is the known one of success; `None` if it has no status.
     has_succeeded: Option<bool>,
     duration: Option<Moment>,
+    /// Where a 0 that only a write may expect stands among the fields without a part.
+    expected: Option<usize>,
 }
 
 /// Words, each with its meaning unless it is unusual.
@@ -118,7 +120,9 @@ impl UsualReader {
             .fields
             .iter()
             .map(|field| match field.named {
-                _ if !field.is_met || collector.key_fields > 1 => FieldUse::Unusual,
+                _ if !field.is_met || collector.key_fields > 1 || collector.returns.is_some() => {
+                    FieldUse::Unusual
+                }
                 Some(named) if field.is_read => FieldUse::Part(named.part, named.unit),
                 None if !(self.are_events && is_field(&field.name)) => FieldUse::Unread,
                 _ => FieldUse::Unusual,
@@ -131,6 +135,7 @@ impl UsualReader {
     pub(super) fn begin(&mut self, record: &mut UsualRecord, place: Place) {
         (self.parts, self.has_succeeded, self.duration) = (0, None, None);
         record.line = place.line;
+        self.expected = None;
         record.columns = Columns {
             event: place.column,
             ..Columns::default()
@@ -196,8 +201,17 @@ impl UsualReader {
                     _ => record.times[usize::from(part == Part::End)] = Some((moment, column)),
                 }
             }
-            (Part::Old | Part::New | Part::Index, _)
-            | (Part::Swapped, Found::Other(Value::Null)) => {}
+            (Part::Index, _)
+            | (Part::Old | Part::New | Part::Swapped, Found::Other(Value::Null)) => {}
+            (Part::Old | Part::New, token) => {
+                let zero = Some(self.value(token)).filter(is_zero)?;
+                if part == Part::Old {
+                    self.expected = Some(record.extra.len());
+                    record
+                        .extra
+                        .push((Arc::clone(&layout.fields[field as usize].name), zero));
+                }
+            }
             (Part::Actual, Found::Other(Value::Null)) if !self.are_events => {}
             _ => return None,
         }
@@ -217,6 +231,13 @@ impl UsualReader {
     pub(super) fn end(&self, record: &mut UsualRecord) -> Option<()> {
         let has_two_starts = self.has(Part::Start) && self.has(Part::Time);
         (self.has(Part::Process) && self.has(Part::F) && !has_two_starts).then_some(())?;
+        if self.has(Part::Old) || self.has(Part::New) {
+            match (record.f.as_ref().is_some_and(writes), self.expected) {
+                (true, _) if matches!(record.value, None | Some(Value::Null)) => return None,
+                (false, Some(at)) => drop(record.extra.remove(at)),
+                _ => {}
+            }
+        }
         // An error about a time points at the record, unless the field has the expected part.
         let expected = if self.are_events {
             Part::Time
@@ -228,6 +249,7 @@ impl UsualReader {
         }
         if self.are_events {
             let (_, is_return) = record.kind.filter(|_| self.has(Part::Type))?;
+            (record.times[0].is_some() || !self.has(Part::End)).then_some(())?;
             return (!is_return || self.has_completed(record)).then_some(());
         }
         let (start, _) = record.times[0]?;
@@ -350,8 +372,7 @@ impl RecordCollector<'_, '_> {
     ) -> Result<(), ReadError> {
         let mut slot = record.placed(kind);
         if let Some(Placed { event, .. }) = &mut slot {
-            let time = time.filter(|it| !it.0.is_negative());
-            event.time = time.map(|(time, place)| self.clock.nanoseconds(time, place));
+            event.time = time.and_then(|(time, place)| self.clock.of_event(time, place));
             (event.key, event.value) = (record.key.take(), record.value.take());
             event.node = record.node.take();
             self.answer(event, record.answer.take());

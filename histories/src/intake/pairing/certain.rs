@@ -7,6 +7,8 @@ use crate::intake::batch::NumberedBatch;
 use crate::intake::row::{Datum, EventRow};
 use crate::models::row::{Shape, Takes, Tells};
 use crate::models::word::Word;
+use crate::pairing::vocabulary;
+use crate::reading::outcomes::denies;
 
 impl ColumnPairing {
     /// The call that a row makes, if it certainly makes one.
@@ -110,6 +112,29 @@ impl ColumnPairing {
         batch.find(told, values) == Some(argument)
     }
 
+    /// Whether a completion has an answer that the model does not judge.
+    #[inline]
+    pub(super) fn is_unjudged(
+        &self,
+        row: &EventRow,
+        batch: &NumberedBatch<'_>,
+        open: usize,
+    ) -> bool {
+        if row.result == Datum::Absent && row.swapped != Some(false) {
+            return false;
+        }
+        let call = &self.history.rows[open];
+        let tells = self.rules.tells[call.action as usize][with(call.argument)];
+        let is_compared = matches!(tells, Tells::Nothing | Tells::Value(_));
+        let told = |it: Datum| {
+            it.present()
+                .filter(|_| is_compared)
+                .map(|it| batch.scanned.value(it))
+        };
+        let (value, result) = (told(row.value), told(row.result));
+        vocabulary::is_unjudged(tells, [value.as_ref(), result.as_ref()], row.swapped)
+    }
+
     /// What a completion answers, if it certainly gives an answer.
     pub(super) fn certain_answer(
         &mut self,
@@ -121,7 +146,15 @@ impl ColumnPairing {
         let compact::Row {
             action, argument, ..
         } = history.rows[open];
+        let may_deny = || {
+            row.value == Datum::Truth(false)
+                || row
+                    .result
+                    .told()
+                    .is_some_and(|it| denies(&batch.scanned.value(it)))
+        };
         let told = match self.rules.tells[action as usize][with(argument)] {
+            Tells::Nothing if may_deny() => return None,
             Tells::Nothing => None,
             Tells::Value(shape) => {
                 let value = row.value.present();
@@ -142,7 +175,7 @@ impl ColumnPairing {
             },
             // What it found besides is compared by the code that reads the event whole.
             Tells::Comparison if row.swapped? => {
-                let alone = row.actual.told().is_none();
+                let alone = row.actual.told().is_none() && !may_deny();
                 return alone.then_some((Fate::Swapped, ValueId::ABSENT));
             }
             Tells::Comparison => {

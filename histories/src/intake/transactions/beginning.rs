@@ -3,6 +3,7 @@
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::builder::Mistake;
+use super::operations::in_columns;
 use super::rows::overwrites;
 use crate::compact::ValueId;
 use crate::compact::transactions::{NONE, Transaction, Transactions};
@@ -30,7 +31,7 @@ impl Transactions {
         let mut first_values = self.first_values.clone();
         first_values.extend(suggested.iter().cloned());
         let all: Vec<Transaction> = self.numbers().map(|it| self.transaction(it)).collect();
-        match Transactions::starting_as(&first_values, &all) {
+        match in_columns(&all, &first_values, None) {
             Ok(seeded) => *self = seeded,
             Err(_) => return Vec::new(),
         }
@@ -93,10 +94,10 @@ fn respell(stated: FirstValues, transactions: &mut [Transaction]) -> FirstValues
 
 /// The keys of a history, under each way in which a map may spell them.
 #[derive(Default)]
-struct KeySpellings(FxHashMap<Value, Value>);
+pub(super) struct KeySpellings(FxHashMap<Value, Value>);
 
 impl KeySpellings {
-    fn add(&mut self, key: &Value) {
+    pub(super) fn add(&mut self, key: &Value) {
         if self.0.get(key) != Some(key) {
             for text in texts(key) {
                 self.0.entry(text).or_insert_with(|| key.clone());
@@ -105,14 +106,14 @@ impl KeySpellings {
         }
     }
 
-    fn of(&self, key: Value) -> Value {
+    pub(super) fn of(&self, key: Value) -> Value {
         let other = || texts(&key).find_map(|text| self.0.get(&text));
         self.0.get(&key).or_else(other).cloned().unwrap_or(key)
     }
 }
 
 /// A key as a text without the colon of a keyword, and `[database, key]` with such a text.
-fn texts(key: &Value) -> impl Iterator<Item = Value> + use<> {
+pub(super) fn texts(key: &Value) -> impl Iterator<Item = Value> + use<> {
     let text = |key: &Value| match key {
         Value::Str(text) => Value::str(text.trim_start_matches(':')),
         other => Value::str(&other.to_string()),
@@ -170,11 +171,7 @@ pub(super) fn add_earlier_writers(transactions: &mut Vec<Transaction>, first_val
     let Some(first) = transactions.first() else {
         return;
     };
-    let taken: FxHashSet<u64> = transactions.iter().map(|it| it.process).collect();
-    let origins = transactions.iter().flat_map(|it| [Some(it.call), it.end]);
-    let used: FxHashSet<u64> = origins.flatten().map(|it| it.index).collect();
-    let processes = (0..).filter(|it| !taken.contains(it));
-    let names = processes.zip((0..).filter(|it| !used.contains(it)));
+    let names = unused_names(&mut transactions.iter().map(|it| (it.process, it.call, it.end)));
     let writer = |(write, (process, index))| Transaction {
         process,
         input: vec![write],
@@ -191,6 +188,19 @@ pub(super) fn add_earlier_writers(transactions: &mut Vec<Transaction>, first_val
     };
     let writers: Vec<Transaction> = writes.into_iter().zip(names).map(writer).collect();
     transactions.splice(0..0, writers);
+}
+
+/// Pairs of a process and an event's index that none of these transactions has.
+pub(super) fn unused_names(
+    transactions: &mut dyn Iterator<Item = (u64, Origin, Option<Origin>)>,
+) -> impl Iterator<Item = (u64, u64)> + use<> {
+    let (mut taken, mut used) = (FxHashSet::default(), FxHashSet::default());
+    for (process, call, end) in transactions {
+        taken.insert(process);
+        used.extend([Some(call), end].into_iter().flatten().map(|it| it.index));
+    }
+    let processes = (0..).filter(move |it| !taken.contains(it));
+    processes.zip((0..).filter(move |it| !used.contains(it)))
 }
 
 fn earlier_writes(transactions: &[Transaction], first_values: &FirstValues) -> Vec<Micro> {

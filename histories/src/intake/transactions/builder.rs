@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
+use crate::compact::absences::Query;
 use crate::compact::transactions::{Key, NONE, Span, Step, Transactions, Version};
 use crate::compact::{Fate, NEVER, ValueId};
 use crate::events::place::{excerpt, index32};
@@ -33,7 +34,7 @@ pub(super) struct ColumnBuilder {
     /// The transaction that takes steps now.
     current: u32,
     /// The steps that found nothing and may have several causes, each with its predicate.
-    absent: Vec<(usize, u32)>,
+    pub(super) absent: Vec<(usize, u32)>,
     predicates: FxHashMap<Value, u32>,
     is_odd_query: bool,
     /// By key: a transaction that writes null to it.
@@ -139,6 +140,26 @@ impl ColumnBuilder {
         (self.history.steps.len(), *number)
     }
 
+    /// Notes a predicate read without a step for each of the matching keys that it left out.
+    pub(super) fn defer(&mut self, predicate: u32, matching: &[&Value], found: &FxHashSet<&Value>) {
+        if self.history.absences.queries.keys.len() == predicate as usize {
+            let mut keys: Vec<u32> = matching.iter().map(|name| self.key(name)).collect();
+            keys.sort_unstable();
+            self.history.absences.queries.keys.push(keys);
+        }
+        let keys = &self.history.absences.queries.keys[predicate as usize];
+        let is_among = |key: &u32| keys.binary_search(key).is_ok();
+        let found = found.iter().filter_map(|name| self.known_key(name));
+        let own = self.history.steps(self.current).iter();
+        let query = Query {
+            transaction: self.current,
+            writes: index32(own.filter(|it| !it.reads()).count()),
+            predicate,
+            found: index32(found.filter(is_among).count()),
+        };
+        self.history.absences.queries.all.push(query);
+    }
+
     /// The steps from `start` on are one predicate read; those before `found` were left out.
     pub(super) fn end_query(&mut self, start: usize, found: usize) {
         self.is_odd_query ^= start < self.history.steps.len();
@@ -206,6 +227,15 @@ impl ColumnBuilder {
         self.history.spans[self.current as usize].steps += 1;
     }
 
+    /// The number of a key that has been used.
+    pub(super) fn known_key(&self, name: &Value) -> Option<u32> {
+        let name = self.history.values.find(name)?;
+        self.numbers
+            .get(name.at())
+            .copied()
+            .filter(|it| *it != NONE)
+    }
+
     fn key(&mut self, name: &Value) -> u32 {
         let name = self.history.values.intern(name);
         if self.numbers.len() <= name.at() {
@@ -251,7 +281,7 @@ impl ColumnBuilder {
         ))
     }
 
-    fn find(&self, key: u32, value: ValueId) -> Option<u32> {
+    pub(super) fn find(&self, key: u32, value: ValueId) -> Option<u32> {
         let open = &self.keys[key as usize];
         if open.versions > FEW {
             return self.many.get(&(key, value)).copied();
@@ -318,10 +348,8 @@ impl ColumnBuilder {
             return Err(mistake);
         }
         for (name, value) in first_values {
-            let name = self.history.values.find(name);
-            let key =
-                name.and_then(|it| self.history.keys.get(*self.numbers.get(it.at())? as usize));
-            if let Some(initial) = key.map(|it| it.initial as usize) {
+            if let Some(key) = self.known_key(name) {
+                let initial = self.history.keys[key as usize].initial as usize;
                 self.history.versions[initial].value = self.history.values.intern(value);
             }
         }

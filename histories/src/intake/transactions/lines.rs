@@ -105,6 +105,10 @@ impl Scanned {
         if is_edn && event.kind == Kind::Ok && event.extra.iter().flatten().any(is_mark) {
             return None;
         }
+        // The general reader refuses a success whose answer denies it.
+        if event.result == Some(Value::Bool(false)) {
+            return None;
+        }
         self.line(&event, is_indexed.then_some(event.index))
     }
 
@@ -123,7 +127,7 @@ impl Scanned {
                 self.values.push(key);
                 let is_list = verb == Verb::Read && matches!(value, Value::List(_));
                 match value {
-                    _ if matches!(verb, Verb::Select | Verb::Delete) => return None,
+                    _ if verb == Verb::Select => return None,
                     Value::List(elements) if is_list => self.values.extend_from_slice(&elements),
                     value => self.values.push(value),
                 }
@@ -215,14 +219,19 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
                 b"r" => Verb::Read,
                 b"append" => Verb::Append,
                 b"w" => Verb::Write,
+                b"delete" => Verb::Delete,
                 _ => return None,
             };
             let start = into.values.len();
             self.separator()?;
             self.atom(into)?;
-            self.separator()?;
+            if verb != Verb::Delete {
+                self.separator()?;
+            }
             let is_list = verb == Verb::Read && self.expect(b'[').is_some();
-            if !is_list || self.expect(b']').is_none() {
+            if verb == Verb::Delete {
+                into.values.push(Value::Null);
+            } else if !is_list || self.expect(b']').is_none() {
                 self.atom(into)?;
                 while is_list && !self.closes(b']')? {
                     self.atom(into)?;
@@ -330,6 +339,10 @@ impl<'a, const EDN: bool> TransactionCursor<'a, EDN> {
         let mut text = |text| Some(Value::Str(into.strings.shared(str::from_utf8(text).ok()?)));
         let value = match self.peek()? {
             b'0'..=b'9' => Value::Int(i64::try_from(self.natural()?).ok()?),
+            b'-' if matches!(self.0.get(1), Some(b'1'..=b'9')) => {
+                self.0 = &self.0[1..];
+                Value::Int(-i64::try_from(self.natural()?).ok()?)
+            }
             b'"' => text(self.string()?)?,
             b':' if EDN => text(self.keyword()?)?,
             _ => (self.token(null.len())? == null).then_some(Value::Null)?,

@@ -5,6 +5,7 @@ use rustc_hash::FxHashMap;
 use super::beginning;
 use super::builder::{ColumnBuilder, Mistake, shown};
 use super::rows::RowVersions;
+use crate::compact::origins::Origins;
 use crate::compact::transactions::{Transaction, Transactions};
 use crate::compact::{Fate, NEVER};
 use crate::events::event::{Answer, Call};
@@ -13,7 +14,7 @@ use crate::events::recording::{Header, Recording};
 use crate::models::function::Function;
 use crate::models::micro::{FirstValues, Micro, Verb};
 use crate::models::table::Model;
-use crate::operations::history::{Operation, Outcome, RecordedHistory};
+use crate::operations::history::{Operation, Origin, Outcome, RecordedHistory};
 use crate::pairing::errors::{HistoryError, HistoryProblem};
 use crate::value::Value;
 
@@ -76,7 +77,30 @@ impl Transactions {
         first_values: &FirstValues,
         transactions: &[Transaction],
     ) -> Result<Self, HistoryError> {
-        in_columns(transactions, first_values).map_err(on_its_line)
+        in_columns(transactions, first_values, Some(false)).map_err(on_its_line)
+    }
+
+    /// The same history without [deferred rows](Transactions::deferred_rows).
+    pub fn with_deferred_rows(&self) -> &Self {
+        match self.deferred_rows() {
+            0 => self,
+            _ => (self.absences.queries.whole).get_or_init(|| Box::new(self.deferring_rows(false))),
+        }
+    }
+
+    /// The same history, in which the rows that predicate reads left out are deferred or not. A
+    /// history that is read from a file defers them if they are many.
+    #[must_use]
+    pub fn deferring_rows(&self, defers: bool) -> Self {
+        if !self.has_predicates {
+            return self.clone();
+        }
+        let all: Vec<Transaction> = self.numbers().map(|it| self.transaction(it)).collect();
+        let again = in_columns(&all, &self.first_values, Some(defers));
+        Transactions {
+            stand_ins: self.stand_ins,
+            ..again.expect("these transactions were put into columns before")
+        }
     }
 }
 
@@ -122,7 +146,7 @@ fn of_history(history: &RecordedHistory, header: &Header) -> Result<Transactions
     if header.is_excerpt() {
         beginning::add_earlier_writers(&mut transactions, &first_values);
     }
-    let mut columns = in_columns(&transactions, &first_values)?;
+    let mut columns = in_columns(&transactions, &first_values, None)?;
     columns.stand_ins = transactions.len() - operations.len();
     columns.audits = is_bank.then_some(audits);
     Ok(columns)
@@ -221,9 +245,11 @@ fn answered(
     Ok(told)
 }
 
-fn in_columns(
+/// Without `defers`, left-out rows are deferred if they are many.
+pub(super) fn in_columns(
     transactions: &[Transaction],
     first_values: &FirstValues,
+    defers: Option<bool>,
 ) -> Result<Transactions, Mistake> {
     let mut builder = ColumnBuilder::default();
     let mut sessions = FxHashMap::default();
@@ -238,24 +264,33 @@ fn in_columns(
         }
         let span = builder.call(session);
         (span.called, span.returned) = (transaction.called, transaction.returned.unwrap_or(NEVER));
-        let origins = &mut builder.history.origins;
-        origins.event(2 * number, transaction.call);
-        origins.call(2 * number, transaction.call.time);
-        if let Some(end) = transaction.end {
-            origins.event(2 * number + 1, end);
-            origins.end(number as usize, 2 * number + 1, end.time);
-        }
+        note_origins(
+            &mut builder.history.origins,
+            number,
+            transaction.call,
+            transaction.end,
+        );
         for micro in &transaction.input {
             if let (Verb::Write | Verb::Insert, Value::List(_)) = (micro.verb, &micro.value) {
                 builder.declare_register(&micro.key, number);
             }
         }
     }
-    let rows = RowVersions::of(transactions, first_values);
+    let rows = RowVersions::of(transactions, first_values, defers);
     for (number, transaction) in (0..).zip(transactions) {
         add_steps(&mut builder, number, transaction, &rows)?;
     }
     builder.finish(first_values)
+}
+
+/// Notes where the next transaction was called and where it ended.
+pub(super) fn note_origins(origins: &mut Origins, number: u32, call: Origin, end: Option<Origin>) {
+    origins.event(2 * number, call);
+    origins.call(2 * number, call.time);
+    if let Some(end) = end {
+        origins.event(2 * number + 1, end);
+        origins.end(number as usize, 2 * number + 1, end.time);
+    }
 }
 
 fn add_steps(

@@ -11,6 +11,9 @@ use crate::models::micro::{FirstValues, Micro, Predicate, Verb, database_of};
 use crate::operations::history::Outcome;
 use crate::value::Value;
 
+/// Left-out rows are deferred if there may be so many, and so many more for each micro-operation.
+const MANY: (usize, usize) = (10_000, 4);
+
 type KeyAndValue<'a> = (&'a Value, &'a Value);
 
 /// What a history does to its registers.
@@ -18,10 +21,10 @@ pub(super) struct RowVersions<'a> {
     first_values: &'a FirstValues,
     /// The keys that are written or deleted, each with whether it is deleted.
     registers: FxHashMap<&'a Value, bool>,
-    /// The values that rows may have had, if there is a predicate read.
-    all: Vec<KeyAndValue<'a>>,
-    by_value: FxHashMap<&'a Value, Vec<KeyAndValue<'a>>>,
-    by_database: FxHashMap<&'a Value, Vec<KeyAndValue<'a>>>,
+    /// By predicate as it is spelt: the keys that have a version which matches.
+    matching: FxHashMap<&'a Value, Vec<&'a Value>>,
+    /// Whether the rows that are left out get no steps.
+    defers: bool,
 }
 
 /// Whether a micro-operation replaces the value of its key.
@@ -29,14 +32,51 @@ pub(super) fn overwrites(micro: &Micro) -> bool {
     matches!(micro.verb, Verb::Write | Verb::Insert | Verb::Delete)
 }
 
+/// For the predicate of each read, the keys that match it with one of these values.
+fn matching<'a>(
+    all: &[KeyAndValue<'a>],
+    selects: &mut dyn Iterator<Item = &'a Micro>,
+) -> FxHashMap<&'a Value, Vec<&'a Value>> {
+    let mut by_value: FxHashMap<&Value, Vec<KeyAndValue<'a>>> = FxHashMap::default();
+    let mut by_database = by_value.clone();
+    for &(key, value) in all {
+        by_value.entry(value).or_default().push((key, value));
+        if let Some(database) = database_of(key) {
+            by_database.entry(database).or_default().push((key, value));
+        }
+    }
+    let mut matching = FxHashMap::default();
+    for select in selects {
+        let Some((predicate, database)) = select.query() else {
+            continue;
+        };
+        matching.entry(&select.key).or_insert_with(|| {
+            let candidates = match (&predicate, database) {
+                (Predicate::Unstated, _) => None,
+                (_, Some(database)) => by_database.get(database).map(Vec::as_slice),
+                (Predicate::Equals(value), _) => by_value.get(value).map(Vec::as_slice),
+                _ => Some(all),
+            };
+            let mut keys = FxHashSet::default();
+            let rows = candidates.into_iter().flatten();
+            let rows = rows.filter(|row| predicate.admits(row.1) && keys.insert(row.0));
+            rows.map(|row| row.0).collect()
+        });
+    }
+    matching
+}
+
 impl<'a> RowVersions<'a> {
-    pub(super) fn of(transactions: &'a [Transaction], first_values: &'a FirstValues) -> Self {
+    pub(super) fn of(
+        transactions: &'a [Transaction],
+        first_values: &'a FirstValues,
+        defers: Option<bool>,
+    ) -> Self {
         let mut rows = RowVersions {
             first_values,
             registers: FxHashMap::default(),
-            all: Vec::new(),
-            by_value: FxHashMap::default(),
-            by_database: FxHashMap::default(),
+            matching: FxHashMap::default(),
+            defers: false,
         };
         let micros = || transactions.iter().flat_map(|it| &it.input);
         let has_queries = micros().any(|micro| micro.verb == Verb::Select);
@@ -54,16 +94,12 @@ impl<'a> RowVersions<'a> {
                 .filter(|it| overwrites(it));
             let first = first_values.iter();
             let first = first.filter(|it| rows.first_elements(it.0).is_none());
-            rows.all = first.chain(writes.map(|it| (&it.key, &it.value))).collect();
-        }
-        for &(key, value) in &rows.all {
-            rows.by_value.entry(value).or_default().push((key, value));
-            if let Some(database) = database_of(key) {
-                rows.by_database
-                    .entry(database)
-                    .or_default()
-                    .push((key, value));
-            }
+            let all: Vec<_> = first.chain(writes.map(|it| (&it.key, &it.value))).collect();
+            let selects = || micros().filter(|it| it.verb == Verb::Select);
+            rows.matching = matching(&all, &mut selects());
+            let asked = selects().filter_map(|it| rows.matching.get(&it.key));
+            let most: usize = asked.map(Vec::len).sum();
+            rows.defers = defers.unwrap_or(most > MANY.0 + MANY.1 * micros().count());
         }
         rows
     }
@@ -128,7 +164,7 @@ impl<'a> RowVersions<'a> {
 
     /// Adds a predicate read.
     pub(super) fn select(&self, select: &Micro, to: &mut ColumnBuilder) -> Result<(), String> {
-        let (predicate, database) = select.query().ok_or_else(|| {
+        let (predicate, _) = select.query().ok_or_else(|| {
             let found = shown(&select.key);
             format!("a predicate is true, [\"=\", value], [\"mod\", m, r] or null, found {found}")
         })?;
@@ -146,19 +182,16 @@ impl<'a> RowVersions<'a> {
                 shown(key)
             ));
         }
-        let candidates = match (&predicate, database) {
-            (Predicate::Unstated, _) => None,
-            (_, Some(database)) => self.by_database.get(database),
-            (Predicate::Equals(value), _) => self.by_value.get(value),
-            _ => Some(&self.all),
-        };
-        let mut keys: FxHashSet<&Value> = found.iter().map(|row| &row.0).collect();
+        let keys: FxHashSet<&Value> = found.iter().map(|row| &row.0).collect();
         if keys.len() < found.len() {
             return Err("a predicate read lists a row twice".to_owned());
         }
         let (start, number) = to.begin_query(&select.key, &predicate);
-        for &(key, value) in candidates.into_iter().flatten() {
-            if predicate.admits(value) && keys.insert(key) {
+        let matching = &self.matching[&select.key];
+        if self.defers {
+            to.defer(number, matching, &keys);
+        } else {
+            for key in matching.iter().filter(|it| !keys.contains(**it)) {
                 to.absent(Verb::Select, key, number)?;
             }
         }

@@ -4,6 +4,7 @@ use std::io::{self, Read};
 
 use super::builder::ColumnBuilder;
 use super::lines::{ClientLine, Line, Scanned};
+use super::retrofit;
 use crate::account::Account;
 use crate::account::order::{Called, Disagreements};
 use crate::compact::transactions::{Span, Transactions};
@@ -14,7 +15,7 @@ use crate::events::recording::{Header, Order, Warning};
 use crate::format::{edn, jsonl};
 use crate::intake::blocks::Blocks;
 use crate::intake::{CompactOptions, CompactRecording, Intake, ModelFrom, told_model};
-use crate::models::micro::{FirstValues, Micro};
+use crate::models::micro::{Micro, Verb};
 use crate::models::table::Model;
 use crate::operations::history::{Origin, Position};
 use crate::operations::processes::Processes;
@@ -37,6 +38,9 @@ pub fn scan_transactions(
     Some((intake.transactions?, intake.recording))
 }
 
+/// A longer first line is left to the general readers.
+const HEADER_MAX: usize = 1 << 28;
+
 /// The same, with what the format leaves open.
 pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> Option<Intake> {
     let mut start = Vec::new();
@@ -45,6 +49,11 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
         .read
         .format
         .unwrap_or_else(|| Format::detect(&start));
+    // First values can make a header long.
+    while format == Format::JsonLines && !start.contains(&b'\n') && start.len() < HEADER_MAX {
+        let more = source.take(start.len() as u64).read_to_end(&mut start);
+        more.ok().filter(|&bytes| bytes > 0)?;
+    }
     let (own, rest) = match format {
         Format::Edn => (edn::own_header(&String::from_utf8_lossy(&start)).ok()?, 0),
         Format::JsonLines => {
@@ -140,15 +149,13 @@ struct TransactionPairing {
 }
 
 impl TransactionPairing {
-    /// `None` if the keys do not start empty.
+    /// `None` if all keys have one first value, which an option may still overrule.
     fn new(header: &Header, order: Order) -> Option<Self> {
-        (matches!(header.initial, None | Some(Value::Null)) && !header.starts_by_key()).then(|| {
-            TransactionPairing {
-                is_timed: order == Order::Time,
-                processes: Processes::of(Model::Txn),
-                ranks: Ranks::with_clock_error(header.clock_error()),
-                ..TransactionPairing::default()
-            }
+        matches!(header.initial, None | Some(Value::Null)).then(|| TransactionPairing {
+            is_timed: order == Order::Time,
+            processes: Processes::of(Model::Txn),
+            ranks: Ranks::with_clock_error(header.clock_error()),
+            ..TransactionPairing::default()
         })
     }
 
@@ -270,6 +277,7 @@ impl TransactionPairing {
             }
             match part.is_list {
                 true => self.builder.list(key, values).ok()?,
+                false if asked.deletes() => self.builder.delete(key, part.verb).ok()?,
                 false => self.builder.single(part.verb, key, &values[0]).ok()?,
             }
         }
@@ -283,7 +291,12 @@ impl TransactionPairing {
         };
         self.builder.begin(transaction, fate);
         let mut writes = asked.iter().filter(|micro| !micro.verb.reads());
-        writes.try_for_each(|micro| self.builder.micro(micro).ok())
+        writes.try_for_each(|micro| match micro.verb {
+            // It may have failed before its client had chosen the value.
+            Verb::Write if fate == Fate::Failed && micro.deletes() => None,
+            verb if micro.deletes() => self.builder.delete(&micro.key, verb).ok(),
+            _ => self.builder.micro(micro).ok(),
+        })
     }
 
     fn finish(
@@ -298,7 +311,7 @@ impl TransactionPairing {
         }
         self.ranks.finish(&mut self.builder.history.spans);
         self.builder.history.processes = self.processes.numbers();
-        let transactions = self.builder.finish(&FirstValues::new()).ok()?;
+        let transactions = retrofit::finish(self.builder, &header)?;
         let recording = CompactRecording {
             header,
             history: CompactHistory::new(Model::Txn),

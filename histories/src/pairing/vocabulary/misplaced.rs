@@ -13,6 +13,7 @@ use crate::models::row::{Shape, Tells};
 use crate::models::table::Model;
 use crate::pairing::errors::HistoryProblem;
 use crate::pairing::vocabulary::Invocation;
+use crate::reading::outcomes::{denies, is_thanks};
 use crate::value::Value;
 
 /// What an `ok` completion tells in the wrong place, if it does.
@@ -22,6 +23,9 @@ pub(crate) fn misplaced(
     event: &Event,
 ) -> Option<Complaint> {
     let call = invocation.call;
+    if let Some(denial) = denial(model, invocation, event) {
+        return Some(denial);
+    }
     let result = || told(event.result.as_ref());
     let unasked = || {
         let value = told(event.value.as_ref());
@@ -50,6 +54,38 @@ pub(crate) fn misplaced(
         right: right(invocation, event, field, &shape.like(answer)),
     };
     Some((place, problem))
+}
+
+/// An update that is `ok`, and whose answer says otherwise where the model would not look.
+fn denial(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Complaint> {
+    let call = invocation.call;
+    let is_passed_over = match model.tells(&call.f, call.value.is_some()) {
+        // A `remove` that found nothing has happened all the same.
+        Tells::Nothing => call.f != Function::Remove,
+        Tells::Comparison => event.swapped == Some(true),
+        _ => call.f == Function::Txn,
+    };
+    let is_denial =
+        |it: &&Value| is_passed_over && denies(it) && !repeats(invocation, event, &it.canonical());
+    let in_value = event.value.as_ref().filter(|it| **it == Value::Bool(false));
+    let (place, found) = match event.result.as_ref().filter(is_denial) {
+        Some(found) => (AT_RESULT, found),
+        None => (AT_VALUE, in_value.filter(is_denial)?),
+    };
+    let (f, found) = (call.f.clone(), excerpt(found));
+    Some((place, HistoryProblem::DeniedSuccess { f, found }))
+}
+
+/// Whether a completion has an answer that says something, and that the model does not judge.
+/// `parts` are its `value` and its `result`.
+pub(crate) fn is_unjudged(tells: Tells, parts: [Option<&Value>; 2], swapped: Option<bool>) -> bool {
+    let [value, result] = parts;
+    let says_more = |it: &Value| !is_thanks(it) && *it != Value::Bool(true) && Some(it) != value;
+    match tells {
+        Tells::Comparison => false,
+        Tells::Element | Tells::Result(_) => swapped == Some(false),
+        Tells::Nothing | Tells::Value(_) => swapped == Some(false) || result.is_some_and(says_more),
+    }
 }
 
 fn is_untold(value: Option<&Value>) -> bool {

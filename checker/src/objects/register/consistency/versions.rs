@@ -14,7 +14,7 @@ use crate::spec::keyed::KeyedInput;
 use crate::spec::partition::narrow;
 
 /// The version that was there from the start.
-pub(super) const INITIAL: u32 = 0;
+const INITIAL: u32 = 0;
 
 /// What an answer shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +37,6 @@ pub(super) enum VersionObservation {
 pub(super) struct RegisterEffect {
     /// Its number in the history.
     pub(super) source: u32,
-    pub(super) process: u64,
     pub(super) start: Moment,
     /// `None` for an unknown outcome.
     pub(super) end: Option<Moment>,
@@ -46,24 +45,9 @@ pub(super) struct RegisterEffect {
     pub(super) made: Option<u32>,
 }
 
-impl RegisterEffect {
-    /// The version that it saw, or sees if it takes effect.
-    pub(super) fn saw(&self) -> Option<u32> {
-        match self.sight {
-            VersionObservation::Version(version) => Some(version),
-            VersionObservation::Nothing
-            | VersionObservation::Part
-            | VersionObservation::Several
-            | VersionObservation::Unmade => None,
-        }
-    }
-}
-
 /// What one update makes, or the start.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Version {
-    /// The deed that makes it; the initial version has none.
-    pub(super) maker: Option<u32>,
     /// When its maker was called.
     pub(super) start: Moment,
     /// When it was surely there: its update, or an operation that saw it, had ended. [`NEVER`] if
@@ -85,11 +69,8 @@ pub(crate) struct KeyVersions {
     /// In the order of their calls.
     pub(super) deeds: Vec<RegisterEffect>,
     pub(super) versions: Vec<Version>,
-    /// Whether there are appends, and whether what one of them made, or found, is not known.
+    /// Whether there are appends.
     pub(super) grows: bool,
-    pub(super) unnamed: bool,
-    /// What each version is, unless there are appends.
-    pub(super) values: Vec<Value>,
 }
 
 type KeyedCellOp = Operation<KeyedInput<CellInput>, CellOutput>;
@@ -110,7 +91,6 @@ impl KeyVersions {
             let deed = narrow(deeds.len());
             deeds.push(RegisterEffect {
                 source,
-                process: operation.process,
                 start,
                 end,
                 sight: VersionObservation::Nothing,
@@ -127,13 +107,10 @@ impl KeyVersions {
                 }
             }
         }
-        let (grows, unnamed) = (makers.appends > 0, makers.appended_in_vain());
         let mut versions = KeyVersions {
             deeds,
             versions: makers.versions,
-            grows,
-            unnamed,
-            values: makers.values,
+            grows: !makers.appended.is_empty(),
         };
         versions.find_effects();
         versions
@@ -189,7 +166,7 @@ impl KeyVersions {
 
     /// When each version was surely there. A version that the maker of another saw was there when
     /// that other one was.
-    pub(super) fn find_effects(&mut self) {
+    fn find_effects(&mut self) {
         for (number, deed) in (0..).zip(&self.deeds) {
             if let (Some(end), VersionObservation::Version(version)) = (deed.end, deed.sight) {
                 let seen = self.seen(deed).is_some();
@@ -239,7 +216,6 @@ enum Maker {
 /// The updates of a key, by what they make.
 struct Makers {
     versions: Vec<Version>,
-    values: Vec<Value>,
     direct: FxHashMap<Value, Maker>,
     /// Appends by their text.
     appended: FxHashMap<Arc<str>, Maker>,
@@ -247,9 +223,6 @@ struct Makers {
     lengths: Vec<usize>,
     /// The whole text that an append made, once an operation has seen it.
     grown: FxHashMap<u32, Arc<str>>,
-    appends: u32,
-    /// Whether an append found something that cannot be attributed.
-    rootless: bool,
 }
 
 /// What an update makes.
@@ -261,7 +234,6 @@ enum Made<'a> {
 impl Makers {
     fn new(initial: &Value) -> Self {
         let start = Version {
-            maker: None,
             start: DAWN,
             effect: DAWN,
             effect_by: 0,
@@ -271,13 +243,10 @@ impl Makers {
         };
         let mut makers = Makers {
             versions: vec![start],
-            values: vec![initial.clone()],
             direct: FxHashMap::default(),
             appended: FxHashMap::default(),
             lengths: Vec::new(),
             grown: FxHashMap::default(),
-            appends: 0,
-            rootless: false,
         };
         makers.direct.insert(initial.clone(), Maker::One(INITIAL));
         makers
@@ -300,21 +269,17 @@ impl Makers {
             Made::Value(value) => {
                 let entry = self.direct.entry(value.clone());
                 entry.and_modify(several).or_insert(one);
-                self.values.push(value.clone());
             }
             Made::Longer(text) => {
-                self.values.push(Value::Null);
                 let entry = self.appended.entry(text.clone());
                 entry.and_modify(several).or_insert(one);
                 if let Err(at) = self.lengths.binary_search(&text.len()) {
                     self.lengths.insert(at, text.len());
                 }
                 changes = !text.is_empty();
-                self.appends += 1;
             }
         }
         self.versions.push(Version {
-            maker: Some(deed),
             start,
             effect: end.unwrap_or(NEVER),
             effect_by: deed,
@@ -395,11 +360,9 @@ impl Makers {
             };
             let known = |maker| self.grown.get(&maker).is_none_or(|it| *it == earlier);
             let Maker::One(maker) = maker else {
-                self.rootless = true;
                 return sight;
             };
             if shorter.is_some() && !known(maker) {
-                self.rootless = true;
                 return sight;
             }
             self.versions[version as usize].before = Some(maker);
@@ -458,11 +421,6 @@ impl Makers {
         (text.is_empty() && self.direct.contains_key(&Value::Null))
             || self.appenders(text).next().is_some()
             || self.direct.contains_key(&Value::str(text))
-    }
-
-    /// Whether some append made, or found, a text that is not known.
-    fn appended_in_vain(&self) -> bool {
-        self.rootless || usize::try_from(self.appends).is_ok_and(|all| self.grown.len() < all)
     }
 }
 

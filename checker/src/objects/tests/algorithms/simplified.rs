@@ -2,7 +2,7 @@
 //! can, by a search without prunings against brute force.
 
 use super::*;
-use crate::check::oracle::judge_recorded;
+use crate::entry::oracle::judge_recorded;
 use crate::spec::decode::Decode;
 
 const FEW_VALUES: Wish = |_, die| {

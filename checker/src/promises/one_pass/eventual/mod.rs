@@ -10,42 +10,53 @@ use testimony_history::{CompactHistory, Contents, Promise};
 use super::census::{ACKNOWLEDGED, DIVERGED, EXCUSED, LOST, NEVER_SENT, Spread};
 use super::final_reads::FinalStretch;
 use super::inspection::{Inspection, key, row};
+use super::order::in_time_for;
 use crate::explain::words::values::plain;
 use crate::spec::verdict::Reason;
 
 const NEVER_READ: &str = "never read";
 
-/// The operations on one key that did not fail, and the failed updates too.
+/// The operations on one key that have an answer or may have an effect.
 struct KeyHistory<'a> {
     history: &'a CompactHistory,
     updates: Vec<u32>,
-    /// The answered reads.
+    /// The answered reads, and the final ones among them.
     reads: Vec<u32>,
-    finals: FinalStretch,
+    finals: Vec<u32>,
+    /// The other answered calls that changed nothing: a `contains`, or a `cas` that did not match.
+    probes: Vec<u32>,
+    stretch: FinalStretch,
 }
 
 impl<'a> KeyHistory<'a> {
-    fn of(history: &'a CompactHistory, mut operations: Vec<u32>, finals: FinalStretch) -> Self {
-        let is_answered_read = |op: &u32| {
-            let it = row(history, *op);
-            it.action == Action::Read && it.fate.happened()
-        };
-        let reads = operations.iter().copied().filter(is_answered_read);
-        let reads = reads.collect();
-        operations.retain(|&op| {
-            let it = row(history, op);
-            !matches!(it.action, Action::Read | Action::Contains) && it.fate != Fate::NotSwapped
+    fn of(history: &'a CompactHistory, mut updates: Vec<u32>, stretch: FinalStretch) -> Self {
+        let (mut reads, mut probes) = (Vec::new(), Vec::new());
+        updates.retain(|&op| {
+            match (row(history, op).action, row(history, op).fate) {
+                (Action::Read | Action::Contains, Fate::Unknown) => {}
+                (Action::Read, _) => reads.push(op),
+                (Action::Contains, _) | (_, Fate::NotSwapped) => probes.push(op),
+                _ => return true,
+            }
+            false
         });
+        let finals = reads.iter().copied().filter(|&op| stretch.has(history, op));
         KeyHistory {
             history,
-            updates: operations,
+            updates,
+            finals: finals.collect(),
             reads,
-            finals,
+            probes,
+            stretch,
         }
     }
 
-    fn final_reads(&self) -> &[u32] {
-        &self.reads[self.reads.partition_point(|&op| op < self.finals.from)..]
+    /// Whether one of the updates from `first` on fits, and can have caused the answer of `op`.
+    fn has_cause(&self, op: u32, first: u32, fits: &dyn Fn(u32) -> bool) -> bool {
+        first < op || {
+            let later = &self.updates[self.updates.partition_point(|&it| it < first)..];
+            in_time_for(self.history, op, later).any(fits)
+        }
     }
 
     fn with_fate(&self, fits: fn(Fate) -> bool) -> impl Iterator<Item = u32> + Clone {
@@ -73,20 +84,16 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         }
     }
     let finals = match promise {
-        Promise::SetFull => Ok(FinalStretch::NONE),
-        _ => FinalStretch::of(
-            history,
-            promise,
-            inspection.circumstances,
-            &mut inspection.census,
-        ),
+        Promise::SetFull => Ok(FinalStretch::none()),
+        _ => FinalStretch::of(inspection),
     };
-    let found = finals.clone().unwrap_or(FinalStretch::NONE);
+    let found = finals.clone().unwrap_or_else(|_| FinalStretch::none());
     let (mut sets, mut unread) = (sets::SetInspector::default(), None);
     for operations in inspection.operations_by_key() {
+        inspection.go_on()?;
         let it = KeyHistory::of(history, operations, found);
         let acknowledged = it.acknowledged().next();
-        let missed = acknowledged.filter(|_| it.final_reads().is_empty());
+        let missed = acknowledged.filter(|_| it.finals.is_empty());
         unread = unread.or(missed);
         if let Some(op) = acknowledged.filter(|_| contents != Contents::Set) {
             inspection.census.count("updated", &|| None);
@@ -94,16 +101,25 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         }
         let inspected = match contents {
             Contents::Set => sets.inspect(&it, inspection),
-            Contents::Number => counters::inspect(&it, inspection),
-            _ => registers::inspect(&it, inspection),
+            Contents::Number => counters::inspect(&it, inspection).map_err(Reason::NotCovered),
+            _ => {
+                registers::inspect(&it, inspection);
+                Ok(())
+            }
         };
-        inspected.map_err(Reason::NotCovered)?;
+        inspected?;
     }
     let is_any_stable = sets.stable > 0;
     inspection.census.spread = Spread::of(sets.latencies);
     finals.map_err(Reason::Untested)?;
     let census = &inspection.census;
     let lack = match unread {
+        // Jepsen's rule has no name for this, and yet no set can answer so.
+        _ if promise == Promise::SetFull && census.number(NEVER_SENT) > 0 => {
+            let why = "a read has an element that no process added, which `set-full` does not \
+                       judge. Promise \"eventual\", or give the first elements with --initial";
+            why.to_owned()
+        }
         _ if promise == Promise::SetFull && is_any_stable => return Ok(()),
         _ if promise == Promise::SetFull => "the last read shows no element".to_owned(),
         Some(op) => format!(

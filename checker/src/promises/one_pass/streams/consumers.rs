@@ -1,30 +1,36 @@
-//! Follows each process through its polls and sends, which may neither skip nor go back.
+//! Follows each client through its polls and sends, which may neither skip nor go back.
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::{Action, Fate};
+use testimony_history::compact::{Action, Fate, ValueId};
 
 use super::contents::{Shown, StreamContents};
+use super::moves::ConsumerMoves;
 use super::polls::{batches, message, name};
 use super::{BACKWARDS, SKIPPED, StreamRule};
-use crate::promises::one_pass::inspection::{Inspection, row};
+use crate::promises::one_pass::inspection::{Inspection, operations, row};
+use crate::promises::one_pass::order::{HighestInvoked, Numbered};
+use crate::sorting::sorted_once;
 use crate::spec::values::{items, numbered};
-use crate::spec::verdict::Counterexample;
+use crate::spec::verdict::{Counterexample, Reason};
 
-/// How far the polls of one stream came.
-#[derive(Clone, Copy, Default)]
+/// How the consumers went through one stream.
+#[derive(Clone, Default)]
 pub(super) struct PollProgress {
-    /// The highest offset that a poll returned.
-    pub(super) highest: Option<i64>,
-    /// The same of the polls that named no offset, and that poll.
-    pub(super) consumed: Option<(i64, u32)>,
-    pub(super) has_skips: bool,
+    /// The highest offset of each poll that named none.
+    pub(super) consumed: Vec<Numbered>,
+    /// The offsets at which such a poll may begin because a client chose them: by a commit, or by
+    /// asking for an offset and then going on from there.
+    pub(super) chosen: HighestInvoked,
+    /// The offsets that polls passed over: from the first on, and below the second.
+    pub(super) skipped: Vec<(i64, i64)>,
 }
 
 /// Where a consumer has to go on in a stream.
 #[derive(Clone, Copy)]
 struct Cursor {
     next: i64,
-    /// The poll that returned the offset before; `None` if the present poll asked for `next`.
+    /// The poll that returned the offset before, or the assign that went back to the beginning;
+    /// `None` if the present poll asked for `next`.
     after: Option<u32>,
 }
 
@@ -32,54 +38,76 @@ struct Cursor {
 struct Consumer {
     /// Whether the system may move it between any two polls, as a rebalance does.
     is_subscribed: bool,
-    cursors: FxHashMap<u32, Cursor>,
+    /// Its place in each stream that it has polled, if that is known.
+    cursors: FxHashMap<u32, Option<Cursor>>,
+    /// Its place in all other streams.
+    beginning: Option<Cursor>,
+    moves: ConsumerMoves,
 }
 
 /// Returns the progress in each stream.
 pub(super) fn follow(
     streams: &StreamContents<'_>,
     inspection: &mut Inspection<'_>,
-) -> Vec<PollProgress> {
+) -> Result<Vec<PollProgress>, Reason> {
     let history = streams.history;
     let mut progress = vec![PollProgress::default(); streams.names.len()];
     let mut consumers: FxHashMap<u64, Consumer> = FxHashMap::default();
-    let mut last_sends: FxHashMap<(u64, Option<u32>), u32> = FxHashMap::default();
-    for (op, it) in (0..).zip(history.rows()) {
-        let process = history.process(op as usize);
-        let consumer = consumers.entry(process).or_default();
-        let offset = |send: u32| history.values().integer(row(history, send).answer);
-        match (it.action, it.fate) {
-            (Action::Send, Fate::Completed) if offset(op).is_some() => {
-                let earlier = last_sends.insert((process, streams.of_operation(op)), op);
-                if let Some(earlier) = earlier.filter(|&it| offset(it) > offset(op)) {
+    // For each client and stream: the least offset of its last acknowledged send.
+    let mut last_sends: FxHashMap<(u64, Option<u32>), Numbered> = FxHashMap::default();
+    for (op, it) in operations(history) {
+        inspection.go_on()?;
+        let (client, stream) = (history.client(op), streams.of_operation(op));
+        match it.action {
+            Action::Send if let Some([least, most]) = streams.offsets(op) => {
+                let earlier = match it.fate {
+                    Fate::Unknown => last_sends.get(&(client, stream)).copied(),
+                    _ => last_sends.insert((client, stream), (least, op)),
+                };
+                if let Some(earlier) = earlier.filter(|it| it.0 > most) {
                     inspection.census.count(BACKWARDS, &|| None);
                     let rank = StreamRule::InOrder as u8;
-                    inspection.accuse(rank, &|| sent_backwards(streams, earlier, op));
+                    inspection.accuse(rank, &|| sent_backwards(streams, earlier, (most, op)));
                 }
             }
-            (Action::Poll, Fate::Completed) => {
+            Action::CommitOffset
+                if let Some((stream, at)) = stream.zip(history.values().integer(it.argument)) =>
+            {
+                let chosen = &mut progress[stream as usize].chosen;
+                chosen.push(history, (at.saturating_add(1), op));
+            }
+            Action::Poll => {
+                let consumer = consumers.entry(client).or_default();
                 consumer.poll(op, streams, &mut progress, inspection);
             }
-            (Action::Assign, Fate::Completed) => {
-                let keys = numbered(history.values(), it.argument).unwrap_or_default();
-                let kept = items(&keys)
-                    .iter()
-                    .filter_map(|key| streams.number(&name(key)));
-                let kept = kept.filter_map(|it| Some((it, *consumer.cursors.get(&it)?)));
-                (consumer.cursors, consumer.is_subscribed) = (kept.collect(), false);
-            }
-            // A call without an answer may have moved the consumer all the same.
-            (Action::Poll | Action::Assign | Action::Subscribe, _) => {
-                consumer.is_subscribed |= it.action == Action::Subscribe;
-                consumer.cursors = FxHashMap::default();
+            Action::Assign => consumers.entry(client).or_default().assign(op, streams),
+            Action::Subscribe => {
+                let consumer = consumers.entry(client).or_default();
+                consumer.is_subscribed = true;
+                consumer.moves.may_subscribe |= it.fate == Fate::Unknown;
             }
             _ => {}
         }
     }
-    progress
+    Ok(progress)
 }
 
 impl Consumer {
+    fn assign(&mut self, op: u32, streams: &StreamContents<'_>) {
+        let it = row(streams.history, op);
+        let keys = numbered(streams.history.values(), it.argument);
+        let kept = keys.iter().flat_map(items);
+        let kept = sorted_once(kept.filter_map(|key| streams.number(&name(key))));
+        if it.fate == Fate::Unknown {
+            return self.moves.may_assign(&kept);
+        }
+        let kept = kept.iter().filter(|_| !self.is_subscribed);
+        let kept = kept.filter_map(|it| Some((*it, *self.cursors.get(it)?)));
+        (self.cursors, self.is_subscribed) = (kept.collect(), self.moves.may_subscribe);
+        let after = Some(op);
+        self.beginning = keys.is_none().then_some(Cursor { next: 0, after });
+    }
+
     fn poll(
         &mut self,
         op: u32,
@@ -88,41 +116,55 @@ impl Consumer {
         inspection: &mut Inspection<'_>,
     ) {
         let (history, rank) = (streams.history, StreamRule::InOrder as u8);
-        let asked = history.values().integer(row(history, op).argument);
+        let it = row(history, op);
+        let asked = history.values().integer(it.argument);
+        let named = streams
+            .of_operation(op)
+            .filter(|_| it.key != ValueId::ABSENT);
+        self.moves.poll(named, asked, it.fate);
+        if it.fate == Fate::Unknown {
+            return;
+        }
+        if asked.is_some() && named.is_none() {
+            (self.cursors, self.beginning) = Default::default();
+        }
         for (name, pairs) in batches(history, op).unwrap_or_default() {
             let stream = streams
                 .number(&name)
                 .expect("every polled stream has a number");
             let progress = &mut progress[stream as usize];
-            let mut cursor = asked.map(|next| Cursor { next, after: None });
-            cursor = cursor.or(self.cursors.remove(&stream));
+            let place = self.cursors.entry(stream).or_insert(self.beginning);
+            let known = place.filter(|_| !self.is_subscribed);
+            let mut cursor = asked.map(|next| Cursor { next, after: None }).or(known);
+            let mut highest = None;
             for (offset, _) in items(&pairs).iter().filter_map(message) {
-                let after = Some(op);
-                let before = cursor.replace(Cursor {
-                    next: offset + 1,
-                    after,
-                });
-                progress.highest = progress.highest.max(Some(offset));
-                if asked.is_none() {
-                    progress.consumed = progress.consumed.max(Some((offset, op)));
-                }
+                let is_first = highest.is_none() && asked.is_none();
+                let (next, after) = (offset + 1, Some(op));
+                highest = highest.max(Some(offset));
+                let before = cursor.replace(Cursor { next, after });
                 let Some(before) = before.filter(|it| it.next != offset) else {
                     continue;
                 };
                 let skipped = streams.first_between((stream, before.next), offset);
-                if skipped.is_some() || offset < before.next {
-                    progress.has_skips |= skipped.is_some();
-                    inspection
-                        .census
-                        .count(skipped.map_or(BACKWARDS, |_| SKIPPED), &|| None);
-                    inspection.accuse(rank, &|| {
-                        jump(streams, op, before, (stream, offset), skipped)
-                    });
+                if (skipped.is_none() && offset > before.next)
+                    || (is_first && self.moves.explain(stream, before.next, offset))
+                {
+                    continue;
+                }
+                progress.skipped.extend(skipped.map(|from| (from, offset)));
+                let name = skipped.map_or(BACKWARDS, |_| SKIPPED);
+                inspection.census.count(name, &|| None);
+                inspection.accuse(rank, &|| {
+                    jump(streams, op, before, (stream, offset), skipped)
+                });
+            }
+            *place = cursor.filter(|it| it.after.is_some());
+            if let Some(highest) = highest.filter(|_| asked.is_none()) {
+                progress.consumed.push((highest, op));
+                if let Some(sought) = self.moves.sought(stream) {
+                    progress.chosen.push(history, (sought, op));
                 }
             }
-            let is_known = |it: &Cursor| it.after.is_some() && !self.is_subscribed;
-            let kept = cursor.filter(is_known).map(|it| (stream, it));
-            self.cursors.extend(kept);
         }
     }
 }
@@ -142,6 +184,9 @@ fn jump(
     shown.extend(proof.as_ref().map(|it| (it.0, &it.1[..])));
     let it = streams.excerpt(stream, &shown, cursor.after.is_none().then_some(poll));
     let from = match cursor.after {
+        Some(op) if row(streams.history, op).action == Action::Assign => {
+            "after it had gone back to the beginning".to_owned()
+        }
         Some(_) => format!("right after offset {}", last[0]),
         None => format!(
             "when it asked for the messages from offset {} on",
@@ -161,20 +206,22 @@ fn jump(
     ))
 }
 
-fn sent_backwards(streams: &StreamContents<'_>, earlier: u32, later: u32) -> Counterexample {
-    let history = streams.history;
+fn sent_backwards(
+    streams: &StreamContents<'_>,
+    (higher, earlier): Numbered,
+    (lower, later): Numbered,
+) -> Counterexample {
     let stream = streams
         .of_operation(later)
         .expect("every send has a stream");
-    let it = streams.excerpt(stream, &[(earlier, &[]), (later, &[])], None);
-    let offset = |op: u32| history.values().get(row(history, op).answer);
+    let mut shown = [earlier, later].map(|it| streams.sightings(it)).concat();
+    shown.extend([(earlier, &[][..]), (later, &[])]);
+    let it = streams.excerpt(stream, &shown, None);
     let headline = format!(
-        "{}'s send to {} at {} got offset {}, but its earlier send had got offset {} {}",
+        "{}'s send to {} at {} got offset {lower}, but its earlier send had got offset {higher} {}",
         it.process(later),
         streams.called(stream),
         it.began(later),
-        offset(later),
-        offset(earlier),
         it.returned(earlier)
     );
     it.told(headline)

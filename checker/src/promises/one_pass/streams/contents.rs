@@ -1,18 +1,21 @@
 //! Which message stands at which offset, by the acknowledged sends and by all polls.
 
+use std::cell::OnceCell;
 use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use testimony_history::compact::{Action, Fate, ValueId};
-use testimony_history::{CompactHistory, Value};
+use testimony_history::{CompactHistory, Function, Value};
 
 use super::polls::{batches, message, name};
 use super::{ABORTED, CONFLICTING, DUPLICATED, StreamRule};
 use crate::explain::words::values::short;
 use crate::promises::one_pass::census::{ACKNOWLEDGED, NEVER_SENT};
 use crate::promises::one_pass::excerpt::Excerpt;
-use crate::promises::one_pass::inspection::{Inspection, key, row};
+use crate::promises::one_pass::inspection::{Inspection, key, operations, row};
+use crate::promises::one_pass::order::in_time_for;
+use crate::sorting::Sorting;
 use crate::spec::partition::narrow;
 use crate::spec::values::items;
 use crate::spec::verdict::{Counterexample, Reason};
@@ -26,16 +29,18 @@ pub(super) struct Stored {
     message: ValueId,
     /// The send or the poll that showed it there first.
     pub(super) shown_by: u32,
+    /// The poll with it that returned first.
+    pub(super) polled_by: Option<u32>,
 }
 
-/// The sends of one message to one stream.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Sent {
-    /// How many did not fail.
-    sends: u32,
-    /// At how many offsets the message stands.
-    copies: u32,
-    pub(super) is_polled: bool,
+/// The sends of one message to one stream that reported no offset.
+#[derive(Default)]
+pub(super) struct OpenSends {
+    sends: Vec<u32>,
+    /// How many of them have an unknown outcome.
+    pub(super) unknown: usize,
+    /// The offsets at which polls show the message, and which no send reported; rising in the end.
+    pub(super) copies: Vec<i64>,
 }
 
 /// An operation of a counterexample, and the offsets that its answer keeps if it is a poll.
@@ -48,8 +53,11 @@ pub(super) struct StreamContents<'a> {
     of_keys: FxHashMap<ValueId, u32>,
     /// Trees, since messages and offsets come nearly in order. In hash tables every look missed the
     /// cache.
-    pub(super) sent: BTreeMap<(u32, ValueId), Sent>,
+    open: BTreeMap<(u32, ValueId), OpenSends>,
     pub(super) stored: BTreeMap<Address, Stored>,
+    /// For each message that was sent to a stream, whether all those sends failed. Only a violation
+    /// needs it.
+    failures: OnceCell<FxHashMap<(Arc<str>, ValueId), bool>>,
 }
 
 impl<'a> StreamContents<'a> {
@@ -61,32 +69,31 @@ impl<'a> StreamContents<'a> {
             names: Vec::new(),
             numbers: FxHashMap::default(),
             of_keys: FxHashMap::default(),
-            sent: BTreeMap::new(),
+            open: BTreeMap::new(),
             stored: BTreeMap::new(),
+            failures: OnceCell::new(),
         };
-        let rows = || (0..).zip(history.rows());
-        for (op, it) in rows().filter(|it| it.1.action == Action::Send) {
-            if !streams.of_keys.contains_key(&it.key) {
+        for (op, it) in operations(history) {
+            inspection.go_on()?;
+            let names_stream = it.action == Action::Send || it.key != ValueId::ABSENT;
+            if names_stream && !streams.of_keys.contains_key(&it.key) {
                 let stream = streams.intern(&name(&key(history, op).unwrap_or_default()));
                 streams.of_keys.insert(it.key, stream);
             }
-            let sent = streams.sent.entry((streams.of_keys[&it.key], it.argument));
-            sent.or_default().sends += u32::from(it.fate != Fate::Failed);
-        }
-        for (op, it) in rows().filter(|it| it.1.action == Action::Send && it.1.fate.happened()) {
-            inspection.census.count(ACKNOWLEDGED, &|| None);
-            if let Some(offset) = history.values().integer(it.answer) {
-                streams.place(
-                    (streams.of_keys[&it.key], offset),
-                    it.argument,
-                    op,
-                    inspection,
-                );
+            if it.action == Action::Send {
+                streams.take_send(op, inspection);
             }
         }
-        for (op, _) in rows().filter(|it| it.1.action == Action::Poll && it.1.fate.happened()) {
-            streams.take_poll(op, inspection)?;
+        for (op, it) in operations(history) {
+            inspection.go_on()?;
+            if it.action == Action::Poll && it.fate.happened() {
+                streams.take_poll(op, inspection)?;
+            }
         }
+        for open in streams.open.values_mut() {
+            open.copies.sort_unstable();
+        }
+        streams.count_early_copies(inspection);
         Ok(streams)
     }
 
@@ -103,7 +110,7 @@ impl<'a> StreamContents<'a> {
         self.numbers.get(name).copied()
     }
 
-    /// The stream that an operation's key names, if anything was sent to it.
+    /// The stream that an operation's key names.
     pub(super) fn of_operation(&self, op: u32) -> Option<u32> {
         self.of_keys.get(&row(self.history, op).key).copied()
     }
@@ -112,6 +119,36 @@ impl<'a> StreamContents<'a> {
     pub(super) fn first_between(&self, address: Address, end: i64) -> Option<i64> {
         let (next, _) = self.stored.range(address..).next()?;
         (next.0 == address.0 && next.1 < end).then_some(next.1)
+    }
+
+    /// The sends without an offset that this send is one of.
+    pub(super) fn open_sends(&self, send: u32) -> Option<&OpenSends> {
+        let it = row(self.history, send);
+        let has_offset = self.history.values().integer(it.answer).is_some();
+        let stream = self.of_operation(send).filter(|_| !has_offset)?;
+        self.open.get(&(stream, it.argument))
+    }
+
+    /// The lowest and the highest offset at which a send can stand, if it is known to stand at one.
+    /// Polls show that of a send that reported none, if they show every send of its message.
+    pub(super) fn offsets(&self, send: u32) -> Option<[i64; 2]> {
+        let reported = self
+            .history
+            .values()
+            .integer(row(self.history, send).answer);
+        reported.map(|at| [at, at]).or_else(|| {
+            let open = self.open_sends(send)?;
+            let copies = Some(&open.copies).filter(|it| it.len() == open.sends.len())?;
+            Some([*copies.first()?, *copies.last()?])
+        })
+    }
+
+    /// The polls that show where a send without an offset stands.
+    pub(super) fn sightings(&self, send: u32) -> Vec<Shown<'_>> {
+        let copies = self.open_sends(send).map_or(&[][..], |it| &it.copies);
+        let stream = self.of_operation(send).expect("every send has a stream");
+        let shown_by = |at: &[i64]| self.stored[&(stream, at[0])].shown_by;
+        copies.chunks(1).map(|at| (shown_by(at), at)).collect()
     }
 
     /// "5 at offset 3".
@@ -131,8 +168,8 @@ impl<'a> StreamContents<'a> {
     fn take_poll(&mut self, op: u32, inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         let batches = batches(self.history, op).ok_or_else(|| {
             Reason::NotUnderstood(format!(
-                "line {}: the `result` of a poll is a list of pairs [offset, message], or a map \
-                 from keys to such lists if the poll has no key",
+                "line {}: the `result` of a poll is a list of pairs [offset, message] with \
+                 offsets from 0 on, or a map from keys to such lists if the poll has no key",
                 self.history
                     .operation(op as usize)
                     .end
@@ -143,53 +180,137 @@ impl<'a> StreamContents<'a> {
         for (name, pairs) in batches {
             let stream = self.intern(&name);
             for (offset, message) in items(&pairs).iter().filter_map(message) {
-                let id = self
-                    .history
-                    .values()
-                    .find(message)
-                    .unwrap_or(ValueId::ABSENT);
-                match self.sent.get_mut(&(stream, id)) {
-                    Some(sent) if sent.sends > 0 => {
-                        sent.is_polled = true;
-                        self.place((stream, offset), id, op, inspection);
-                    }
-                    sent => {
-                        let has_failed = sent.is_some();
-                        let name = if has_failed { ABORTED } else { NEVER_SENT };
-                        inspection.census.count(name, &|| Some(message.clone()));
-                        inspection.accuse(StreamRule::Sent as u8, &|| {
-                            self.unsent(op, (stream, offset), message, has_failed)
-                        });
-                    }
-                }
+                self.take_message(op, (stream, offset), message, inspection);
             }
         }
         Ok(())
     }
 
-    fn place(&mut self, at: Address, message: ValueId, op: u32, inspection: &mut Inspection<'_>) {
-        let values = self.history.values();
-        let example = || Some(values.get(message));
-        match self.stored.entry(at) {
-            Entry::Occupied(there) => {
-                let there = *there.get();
-                let is_second_send = row(self.history, op).action == Action::Send;
-                if there.message != message || is_second_send {
-                    inspection.census.count(CONFLICTING, &example);
-                    inspection.accuse(StreamRule::OneValue as u8, &|| self.clash(at, op, message));
-                }
+    fn take_send(&mut self, op: u32, inspection: &mut Inspection<'_>) {
+        let (it, values) = (row(self.history, op), self.history.values());
+        let (stream, message) = (self.of_keys[&it.key], it.argument);
+        if it.fate.happened() {
+            inspection.census.count(ACKNOWLEDGED, &|| None);
+        }
+        let Some(offset) = values.integer(it.answer) else {
+            let open = self.open.entry((stream, message)).or_default();
+            open.unknown += usize::from(it.fate == Fate::Unknown);
+            return open.sends.push(op);
+        };
+        match self.stored.entry((stream, offset)) {
+            Entry::Occupied(_) => self.conflict((stream, offset), op, message, inspection),
+            Entry::Vacant(free) => drop(free.insert(Stored {
+                message,
+                shown_by: op,
+                polled_by: None,
+            })),
+        }
+    }
+
+    fn take_message(
+        &mut self,
+        op: u32,
+        at: Address,
+        value: &Value,
+        inspection: &mut Inspection<'_>,
+    ) {
+        let history = self.history;
+        let message = history.values().find(value).unwrap_or(ValueId::ABSENT);
+        let returned = |op: u32| row(history, op).returned;
+        let stored = Stored {
+            message,
+            shown_by: op,
+            polled_by: Some(op),
+        };
+        let (shown_by, is_free) = match self.stored.get_mut(&at) {
+            Some(there) if there.message == message => {
+                let earlier = there.polled_by.filter(|it| returned(*it) < returned(op));
+                there.polled_by = earlier.or(Some(op));
+                (Some(there.shown_by), false)
             }
-            Entry::Vacant(free) => {
-                free.insert(Stored {
-                    message,
-                    shown_by: op,
+            None if let Some(open) = self.open.get_mut(&(at.0, message))
+                && open.copies.len() < open.sends.len() =>
+            {
+                open.copies.push(at.1);
+                self.stored.insert(at, stored);
+                (Some(op), false)
+            }
+            there => (None, there.is_none()),
+        };
+        let example = || Some(value.clone());
+        if let Some(shown_by) = shown_by {
+            let is_early = match row(history, shown_by).action {
+                Action::Send => history.precedes(op, shown_by),
+                _ => self
+                    .open
+                    .get(&(at.0, message))
+                    .is_some_and(|open| in_time_for(history, op, &open.sends).next().is_none()),
+            };
+            if is_early {
+                inspection.census.count(NEVER_SENT, &example);
+                inspection.accuse(StreamRule::Sent as u8, &|| {
+                    self.early(at.0, &[(op, [at.1])])
                 });
-                let sent = self.sent.entry((at.0, message)).or_default();
-                sent.copies += 1;
-                if sent.copies > sent.sends {
-                    inspection.census.count(DUPLICATED, &example);
-                    inspection.accuse(StreamRule::Once as u8, &|| self.duplicate(at.0, message));
-                }
+            }
+            return;
+        }
+        match self.has_failed(at.0, message) {
+            Some(false) if is_free => {
+                self.stored.insert(at, stored);
+                inspection.census.count(DUPLICATED, &example);
+                inspection.accuse(StreamRule::Once as u8, &|| self.duplicate(at.0, message));
+            }
+            Some(false) => self.conflict(at, op, message, inspection),
+            sent => {
+                let name = sent.map_or(NEVER_SENT, |_| ABORTED);
+                inspection.census.count(name, &example);
+                inspection.accuse(StreamRule::Sent as u8, &|| {
+                    self.unsent(op, at, value, sent.is_some())
+                });
+            }
+        }
+    }
+
+    /// Whether all sends of a message to a stream have failed; `None` if it has none.
+    fn has_failed(&self, stream: u32, message: ValueId) -> Option<bool> {
+        let failures = self.failures.get_or_init(|| {
+            let mut failures = FxHashMap::default();
+            for (op, it) in (0..)
+                .zip(self.history.rows())
+                .filter(|it| it.1.action == Action::Send)
+            {
+                let stream = name(&key(self.history, op).unwrap_or_default());
+                *failures.entry((stream, it.argument)).or_insert(true) &= it.fate == Fate::Failed;
+            }
+            failures
+        });
+        failures
+            .get(&(Arc::clone(&self.names[stream as usize]), message))
+            .copied()
+    }
+
+    fn conflict(&self, at: Address, op: u32, message: ValueId, inspection: &mut Inspection<'_>) {
+        let example = || Some(self.history.values().get(message));
+        inspection.census.count(CONFLICTING, &example);
+        inspection.accuse(StreamRule::OneValue as u8, &|| self.clash(at, op, message));
+    }
+
+    /// Each copy of a message needs a send of its own that was invoked before a poll returned it.
+    fn count_early_copies(&self, inspection: &mut Inspection<'_>) {
+        let history = self.history;
+        for (&(stream, message), open) in self.open.iter().filter(|it| it.1.copies.len() > 1) {
+            let polled = |&at: &i64| Some((self.stored[&(stream, at)].polled_by?, [at]));
+            let mut polls = Vec::from_iter(open.copies.iter().filter_map(polled));
+            polls.order_by(|it| row(history, it.0).returned);
+            let is_early = |at: &usize| {
+                row(history, polls[*at].0).returned < row(history, open.sends[*at]).called
+            };
+            if let Some(at) = (1..polls.len()).find(is_early) {
+                let example = || Some(history.values().get(message));
+                inspection.census.count(DUPLICATED, &example);
+                inspection.accuse(StreamRule::Once as u8, &|| {
+                    self.early(stream, &polls[..=at])
+                });
             }
         }
     }
@@ -220,14 +341,17 @@ impl<'a> StreamContents<'a> {
             messages.extend(kept.filter_map(|it| history.values().find(it.1)));
             answers.push((poll, pairs));
         }
-        let sends = (0..).zip(history.rows()).filter(|(op, it)| {
-            let may_have_happened = it.action == Action::Send && it.fate != Fate::Failed;
-            may_have_happened
+        let sends = operations(history).filter(|(op, it)| {
+            it.action == Action::Send
                 && messages.contains(&it.argument)
                 && self.of_operation(*op) == Some(stream)
         });
         let operations = sends.map(|it| it.0).chain(shown.iter().map(|it| it.0));
         let mut excerpt = Excerpt::of(history, "stream", &operations.collect::<Vec<_>>());
+        excerpt.wording.predicate = |words, op| {
+            let is_assign = words.recorded(op).input.f == Function::Assign;
+            is_assign.then(|| "went back to the beginning of its streams".to_owned())
+        };
         for (poll, pairs) in answers {
             let told = match key(history, poll) {
                 None if &**name != "null" => Value::Map(Arc::from([(Arc::clone(name), pairs)])),
@@ -261,6 +385,24 @@ impl<'a> StreamContents<'a> {
             short(message),
             at.1
         ))
+    }
+
+    /// The last of these polls returned a copy of a message for which no send had been invoked.
+    fn early(&self, stream: u32, polls: &[(u32, [i64; 1])]) -> Counterexample {
+        let shown = Vec::from_iter(polls.iter().map(|it| (it.0, &it.1[..])));
+        let (it, (poll, [at])) = (self.excerpt(stream, &shown, None), polls[polls.len() - 1]);
+        let why = match polls.len() {
+            1 => "the send that stored it".to_owned(),
+            copies => format!("the last of the sends that stored its {copies} copies"),
+        };
+        let headline = format!(
+            "{} polled {} of {} {}, before {why} was invoked",
+            it.process(poll),
+            self.message_at((stream, at)),
+            self.called(stream),
+            it.returned(poll)
+        );
+        it.told(headline)
     }
 
     fn clash(&self, at: Address, op: u32, message: ValueId) -> Counterexample {

@@ -1,7 +1,7 @@
 //! What the streams hold in the end: which messages are lost, and what was committed.
 
-use testimony_history::Position;
-use testimony_history::compact::{Action, Fate};
+use rustc_hash::FxHashMap;
+use testimony_history::compact::{Action, Fate, ValueId};
 
 use super::consumers::PollProgress;
 use super::contents::{Shown, StreamContents};
@@ -9,26 +9,23 @@ use super::polls::batches;
 use super::{NEVER_POLLED, StreamRule};
 use crate::promises::one_pass::census::{EXCUSED, LOST};
 use crate::promises::one_pass::final_reads::FinalStretch;
-use crate::promises::one_pass::inspection::{Inspection, row};
+use crate::promises::one_pass::inspection::{Inspection, operations, row};
+use crate::promises::one_pass::order::{HighestInvoked, Numbered, in_time_for};
+use crate::sorting::Sorting;
 use crate::spec::values::items;
-use crate::spec::verdict::Counterexample;
+use crate::spec::verdict::{Counterexample, Reason};
 
 /// For each stream, the lowest offset from which a final poll found nothing, and that poll.
 fn final_ends(
     streams: &StreamContents<'_>,
     inspection: &mut Inspection<'_>,
 ) -> Vec<Option<(i64, u32)>> {
-    let (history, census) = (streams.history, &mut inspection.census);
-    let finals = FinalStretch::of(
-        history,
-        inspection.promise,
-        inspection.circumstances,
-        census,
-    );
-    let from = finals.unwrap_or(FinalStretch::NONE).from;
+    let history = streams.history;
+    let finals = FinalStretch::of(inspection).unwrap_or_else(|_| FinalStretch::none());
     let mut ends: Vec<Option<(i64, u32)>> = vec![None; streams.names.len()];
-    for (op, it) in (0..).zip(history.rows()).skip(from as usize) {
+    for (op, it) in operations(history) {
         if (it.action, it.fate) == (Action::Poll, Fate::Completed)
+            && finals.has(history, op)
             && let Some(asked) = history.values().integer(it.argument)
             && let Some(stream) = streams.of_operation(op)
             && batches(history, op)
@@ -46,68 +43,162 @@ fn final_ends(
 /// Decides for each acknowledged send whether it is lost.
 pub(super) fn find_losses(
     streams: &StreamContents<'_>,
-    progress: &[PollProgress],
+    progress: &mut [PollProgress],
+    inspection: &mut Inspection<'_>,
+) -> Result<(), Reason> {
+    let history = streams.history;
+    let ends = final_ends(streams, inspection);
+    let mut unpolled = vec![Vec::new(); streams.names.len()];
+    // Sends without an offset cannot be told apart, so those of one message take its copies in
+    // turn.
+    let mut turns: FxHashMap<(u32, ValueId), usize> = FxHashMap::default();
+    for (send, it) in operations(history).filter(|it| it.1.action == Action::Send) {
+        inspection.go_on()?;
+        let (Some(stream), Fate::Completed) = (streams.of_operation(send), it.fate) else {
+            continue;
+        };
+        let offset = history.values().integer(it.answer);
+        let (least, is_polled) = match (offset, streams.open_sends(send)) {
+            (Some(at), _) => (Some(at), streams.stored[&(stream, at)].polled_by.is_some()),
+            (None, open) => {
+                let open = open.expect("a send without an offset is open");
+                let turn = turns.entry((stream, it.argument)).or_default();
+                let copy = open.copies.iter().nth_back(open.unknown + *turn);
+                *turn += 1;
+                (copy.copied(), *turn <= open.copies.len())
+            }
+        };
+        let example = || Some(history.values().get(it.argument));
+        if let Some(end) = ends[stream as usize].filter(|end| end.0 <= least.unwrap_or(0)) {
+            let rank = StreamRule::Kept as u8;
+            inspection.accuse(rank, &|| cut_off(streams, stream, (send, least), end));
+            inspection.census.count(LOST, &example);
+        } else if let Some(at) = offset.filter(|_| !is_polled) {
+            unpolled[stream as usize].push((at, send));
+        } else if !is_polled {
+            inspection.census.count(NEVER_POLLED, &example);
+        }
+    }
+    let unknown = unknown_polls(streams);
+    for ((stream, sends), progress) in (0..).zip(unpolled).zip(progress) {
+        inspection.go_on()?;
+        let unknown =
+            [None, Some(stream)].map(|it| unknown.get(&it).map_or(&[][..], Vec::as_slice));
+        if !sends.is_empty() {
+            judge_unpolled(streams, (stream, sends), progress, unknown, inspection);
+        }
+    }
+    Ok(())
+}
+
+/// The polls of unknown outcome that may have consumed messages, by the stream that they name. One
+/// that names an offset moves only its own consumer, which matters if that goes on from there.
+fn unknown_polls(streams: &StreamContents<'_>) -> FxHashMap<Option<u32>, Vec<u32>> {
+    let history = streams.history;
+    let polls = operations(history).filter(|it| it.1.action == Action::Poll);
+    let going_on = polls.clone().filter(|it| it.1.argument == ValueId::ABSENT);
+    let last_going_on = FxHashMap::from_iter(going_on.map(|it| (history.client(it.0), it.0)));
+    let mut unknown: FxHashMap<Option<u32>, Vec<u32>> = FxHashMap::default();
+    for (op, it) in polls.filter(|it| it.1.fate == Fate::Unknown) {
+        if last_going_on.get(&history.client(op)) >= Some(&op) {
+            let stream = streams
+                .of_operation(op)
+                .filter(|_| it.key != ValueId::ABSENT);
+            unknown.entry(stream).or_default().push(op);
+        }
+    }
+    unknown
+}
+
+/// A message that no poll returned is lost if the consumers came past it. Each of the `unknown`
+/// polls may have consumed one run of messages, and committed them.
+fn judge_unpolled(
+    streams: &StreamContents<'_>,
+    (stream, mut sends): (u32, Vec<Numbered>),
+    progress: &mut PollProgress,
+    unknown: [&[u32]; 2],
     inspection: &mut Inspection<'_>,
 ) {
-    let (history, rank) = (streams.history, StreamRule::Kept as u8);
-    let ends = final_ends(streams, inspection);
-    // Such a poll may have consumed and committed any number of messages.
-    let has_unanswered_poll = history.rows().iter().any(|it| {
-        let names_offset = history.values().integer(it.argument).is_some();
-        it.action == Action::Poll && !it.fate.happened() && !names_offset
-    });
-    let rows = (0..).zip(history.rows());
-    for (send, it) in rows.filter(|it| it.1.action == Action::Send && it.1.fate.happened()) {
-        let stream = streams.of_operation(send).expect("every send has a stream");
-        let (offset, progress) = (
-            history.values().integer(it.answer),
-            progress[stream as usize],
-        );
-        let end = ends[stream as usize].filter(|end| Some(end.0) <= offset);
-        let passed = progress
-            .consumed
-            .filter(|it| offset.is_some_and(|at| at < it.0));
-        let name = match (end, passed) {
-            (Some(end), _) => {
-                inspection.accuse(rank, &|| cut_off(streams, stream, send, end));
-                LOST
-            }
-            _ if streams.sent[&(stream, it.argument)].is_polled => continue,
-            (_, Some(passed)) if !has_unanswered_poll => {
-                inspection.accuse(rank, &|| passed_over(streams, stream, send, passed));
-                LOST
-            }
-            _ if progress.has_skips && offset < progress.highest => LOST,
-            (_, Some(_)) => EXCUSED,
-            (_, None) => NEVER_POLLED,
+    let history = streams.history;
+    sends.sort_unstable();
+    let PollProgress {
+        consumed,
+        chosen,
+        skipped,
+    } = progress;
+    consumed.order_by(|it| row(history, it.1).returned);
+    consumed.dedup_by(|later, kept| later.0 <= kept.0);
+    skipped.sort_unstable();
+    let (mut skipped, mut skipped_until) = (skipped.iter().peekable(), 0);
+    // How many unknown polls are used up, and the poll that came past the run of the last one.
+    let (mut used, mut excused) = (0, None);
+    for (offset, send) in sends {
+        while let Some(skip) = skipped.next_if(|it| it.0 <= offset) {
+            skipped_until = skip.1.max(skipped_until);
+        }
+        let passed = consumed.get(consumed.partition_point(|it| it.0 <= offset));
+        let had_to_see_it = |it: &&Numbered| {
+            let start = chosen.by_the_end_of(history, it.1);
+            start.is_none_or(|start| start.0 <= offset)
         };
-        inspection
-            .census
-            .count(name, &|| Some(history.values().get(it.argument)));
+        let in_time = |poll: u32, polls: &[u32]| {
+            let earlier = polls.partition_point(|&it| it < poll);
+            let wanted = (used + 1_usize).saturating_sub(earlier);
+            earlier
+                + in_time_for(history, poll, &polls[earlier..])
+                    .take(wanted)
+                    .count()
+        };
+        let name = match passed.filter(had_to_see_it) {
+            Some(&(_, poll)) if excused == Some(poll) => EXCUSED,
+            Some(&(_, poll)) if in_time(poll, unknown[0]) + in_time(poll, unknown[1]) > used => {
+                (used, excused) = (used + 1, Some(poll));
+                EXCUSED
+            }
+            Some(&passed) => {
+                let rank = StreamRule::Kept as u8;
+                inspection.accuse(rank, &|| {
+                    passed_over(streams, stream, (send, offset), passed)
+                });
+                LOST
+            }
+            None => NEVER_POLLED,
+        };
+        let name = if offset < skipped_until { LOST } else { name };
+        let example = || Some(history.values().get(row(history, send).argument));
+        inspection.census.count(name, &example);
     }
 }
 
 /// "5 at offset 3", of an acknowledged send.
-fn sent(streams: &StreamContents<'_>, send: u32) -> String {
-    let (values, it) = (streams.history.values(), row(streams.history, send));
-    let message = crate::explain::words::values::short(&values.get(it.argument));
-    format!("{message} at offset {}", values.get(it.answer))
+fn sent(streams: &StreamContents<'_>, send: u32, offset: Option<i64>) -> String {
+    let message = streams
+        .history
+        .values()
+        .get(row(streams.history, send).argument);
+    let message = crate::explain::words::values::short(&message);
+    match offset {
+        Some(offset) => format!("{message} at offset {offset}"),
+        None => message,
+    }
 }
 
 fn cut_off(
     streams: &StreamContents<'_>,
     stream: u32,
-    send: u32,
-    (from, poll): (i64, u32),
+    (send, offset): (u32, Option<i64>),
+    (from, poll): Numbered,
 ) -> Counterexample {
-    let it = streams.excerpt(stream, &[(send, &[]), (poll, &[])], Some(poll));
+    let mut shown = streams.sightings(send);
+    shown.extend([(send, &[][..]), (poll, &[])]);
+    let it = streams.excerpt(stream, &shown, Some(poll));
     let headline = format!(
         "{}'s final poll of {} found nothing from offset {from} on at {}, but {} had sent {} {}",
         it.process(poll),
         streams.called(stream),
         it.began(poll),
         it.process(send),
-        sent(streams, send),
+        sent(streams, send, offset),
         it.returned(send)
     );
     it.told(headline)
@@ -116,14 +207,14 @@ fn cut_off(
 fn passed_over(
     streams: &StreamContents<'_>,
     stream: u32,
-    send: u32,
-    (offset, poll): (i64, u32),
+    (send, at): (u32, i64),
+    (offset, poll): Numbered,
 ) -> Counterexample {
     let it = streams.excerpt(stream, &[(send, &[]), (poll, &[offset])], None);
     let headline = format!(
         "{} sent {} of {} {}, but no poll ever returned it, although {} polled offset {offset}",
         it.process(send),
-        sent(streams, send),
+        sent(streams, send, Some(at)),
         streams.called(stream),
         it.returned(send),
         it.process(poll)
@@ -134,28 +225,20 @@ fn passed_over(
 /// A consumer that resumes at a committed offset must not pass a message that no commit covers.
 pub(super) fn check_commits(streams: &StreamContents<'_>, inspection: &mut Inspection<'_>) {
     let (history, values) = (streams.history, streams.history.values());
-    // For each stream: the commits that are higher than all before them.
-    let mut commits: Vec<Vec<(Position, i64, u32)>> = vec![Vec::new(); streams.names.len()];
-    let rows = || (0..).zip(history.rows());
-    for (op, it) in rows().filter(|it| it.1.action == Action::CommitOffset) {
-        if let Some((stream, offset)) = streams.of_operation(op).zip(values.integer(it.argument))
-            && it.fate != Fate::Failed
-            && commits[stream as usize]
-                .last()
-                .is_none_or(|last| last.1 < offset)
-        {
-            commits[stream as usize].push((it.called, offset, op));
+    let mut commits = vec![HighestInvoked::default(); streams.names.len()];
+    for (op, it) in operations(history).filter(|it| it.1.action == Action::CommitOffset) {
+        if let Some((stream, offset)) = streams.of_operation(op).zip(values.integer(it.argument)) {
+            commits[stream as usize].push(history, (offset, op));
         }
     }
-    for (op, it) in rows().filter(|it| it.1.action == Action::CommittedOffset) {
+    for (op, it) in operations(history).filter(|it| it.1.action == Action::CommittedOffset) {
         let Some((stream, told)) = streams.of_operation(op).zip(values.integer(it.answer)) else {
             continue;
         };
-        let commits = &commits[stream as usize];
-        let highest = commits[..commits.partition_point(|at| at.0 <= it.returned)].last();
-        let uncovered = highest.map_or(0, |it| it.1.saturating_add(1));
+        let highest = commits[stream as usize].by_the_end_of(history, op);
+        let uncovered = highest.map_or(0, |it| it.0.saturating_add(1));
         if let Some(offset) = streams.first_between((stream, uncovered), told) {
-            let commit = highest.map(|it| it.2);
+            let commit = highest.map(|it| it.1);
             inspection.accuse(StreamRule::Committed as u8, &|| {
                 overcommitted(streams, (op, told), commit, (stream, offset))
             });

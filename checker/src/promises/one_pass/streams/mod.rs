@@ -6,6 +6,7 @@
 mod consumers;
 mod contents;
 mod ends;
+mod moves;
 mod polls;
 
 use super::census::{ACKNOWLEDGED, EXCUSED, LOST, NEVER_SENT};
@@ -47,8 +48,8 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     inspection.census.begin("messages", &names);
     let streams = StreamContents::of(inspection)?;
     inspection.keys = streams.names.len();
-    let progress = consumers::follow(&streams, inspection);
-    ends::find_losses(&streams, &progress, inspection);
+    let mut progress = consumers::follow(&streams, inspection)?;
+    ends::find_losses(&streams, &mut progress, inspection)?;
     ends::check_commits(&streams, inspection);
     let lack = match inspection.census.number(NEVER_POLLED) {
         _ if inspection.census.number(ACKNOWLEDGED) == 0 => "no send was acknowledged".to_owned(),

@@ -19,7 +19,7 @@ pub(super) fn name(key: &Value) -> Arc<str> {
 /// The offset and the message in a pair.
 pub(super) fn message(pair: &Value) -> Option<(i64, &Value)> {
     match items(pair) {
-        [Value::Int(offset), message] if *offset < i64::MAX => Some((*offset, message)),
+        [Value::Int(offset), message] if (0..i64::MAX).contains(offset) => Some((*offset, message)),
         _ => None,
     }
 }

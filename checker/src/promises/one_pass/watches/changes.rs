@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use testimony_history::compact::Fate;
+use testimony_history::compact::{Action, Fate};
 use testimony_history::{CompactHistory, Value};
 
 use super::evidence::{deed, excerpt};
@@ -12,9 +12,9 @@ use super::progress::RevisionProgress;
 use super::shapes::{KeyChange, Placing, changes_of, named, placing};
 use super::{DUPLICATED, UNEXPLAINED, UNTIMELY, WatchRule};
 use crate::promises::one_pass::census::{ACKNOWLEDGED, DIVERGED, EXCUSED};
-use crate::promises::one_pass::inspection::{Inspection, row};
+use crate::promises::one_pass::inspection::{Inspection, operations, row};
 use crate::sorting::Sorting;
-use crate::spec::verdict::Counterexample;
+use crate::spec::verdict::{Counterexample, Reason};
 
 const NO_WATCH: u32 = u32::MAX;
 /// A change is first looked for within so many places of the one before.
@@ -41,37 +41,53 @@ impl Revised {
         }
     }
 
+    pub(super) fn is_acknowledged(&self, history: &CompactHistory) -> bool {
+        !matches!(
+            row(history, self.shown_by).action,
+            Action::Watch | Action::Read
+        )
+    }
+
     pub(super) fn is_watched(&self) -> bool {
         self.watched_by != NO_WATCH
     }
 }
 
 pub(super) struct StoreChanges<'a> {
-    history: &'a CompactHistory,
+    pub(super) history: &'a CompactHistory,
     /// By revision, update and key. [`explain`](Self::explain) adds the unacknowledged ones.
     pub(super) all: Vec<Revised>,
     /// The place of the change that was last shown.
     recent: usize,
     unacknowledged: BTreeMap<i64, BTreeMap<Arc<str>, Revised>>,
-    /// The updates without a known revision that may have made a change, in the order of calls.
-    open: FxHashMap<KeyChange, Vec<u32>>,
+    /// The updates without a known revision that may have made a change. Each has the first
+    /// revision at which it can stand, and they are in the order of those revisions.
+    pub(super) open: FxHashMap<KeyChange, Vec<(i64, u32)>>,
 }
 
 impl<'a> StoreChanges<'a> {
     /// Places the acknowledged changes, and accuses updates that share a revision.
-    pub(super) fn acknowledged(inspection: &mut Inspection<'a>) -> Self {
+    pub(super) fn acknowledged(
+        progress: &RevisionProgress,
+        inspection: &mut Inspection<'a>,
+    ) -> Result<Self, Reason> {
         let history = inspection.history;
-        let (mut all, mut open) = (Vec::new(), FxHashMap::<_, Vec<u32>>::default());
-        for (op, _) in (0..).zip(history.rows()) {
+        let (mut all, mut open) = (Vec::new(), FxHashMap::<_, Vec<_>>::default());
+        for (op, _) in operations(history) {
+            inspection.reserve(all.len() + open.len(), 2 * size_of::<Revised>())?;
             let placing = placing(history, op);
             let changes = (placing != Placing::Never).then(|| changes_of(history, op));
             for change in changes.flatten().iter().flat_map(|it| it.iter().cloned()) {
                 match placing {
                     Placing::At(revision) => all.push(Revised::new(revision, change, op)),
-                    _ => open.entry(change).or_default().push(op),
+                    _ => open
+                        .entry(change)
+                        .or_default()
+                        .push((progress.first_for(history, op), op)),
                 }
             }
         }
+        open.values_mut().for_each(|it| it.sort_unstable());
         sort(&mut all);
         for _ in &all {
             inspection.census.count(ACKNOWLEDGED, &|| None);
@@ -83,13 +99,13 @@ impl<'a> StoreChanges<'a> {
             }
             is_second
         });
-        StoreChanges {
+        Ok(StoreChanges {
             history,
             all,
             recent: 0,
             unacknowledged: BTreeMap::new(),
             open,
-        }
+        })
     }
 
     /// Notes a change that a watch or a read shows. Returns whether that watch had it before.
@@ -132,15 +148,20 @@ impl<'a> StoreChanges<'a> {
     }
 
     /// The updates without a known revision that may have made this change.
-    pub(super) fn makers(&self, change: &KeyChange) -> &[u32] {
+    pub(super) fn makers(&self, change: &KeyChange) -> &[(i64, u32)] {
         self.open.get(change).map_or(&[], Vec::as_slice)
     }
 
     /// Finds an update for each change that was shown and not acknowledged. An update that was
     /// invoked earlier can stand at more revisions, so the earliest change takes the earliest one.
-    pub(super) fn explain(&mut self, progress: &RevisionProgress, inspection: &mut Inspection<'_>) {
+    pub(super) fn explain(
+        &mut self,
+        progress: &RevisionProgress,
+        inspection: &mut Inspection<'_>,
+    ) -> Result<(), Reason> {
         let mut found = Vec::new();
         for (_, mut keys) in std::mem::take(&mut self.unacknowledged) {
+            inspection.go_on()?;
             self.complete(&mut keys, inspection);
             found.extend(keys.into_values());
         }
@@ -149,7 +170,7 @@ impl<'a> StoreChanges<'a> {
             let copies = copies.entry(&it.change).or_default();
             copies.push(it);
             let maker = self.makers(&it.change).get(copies.len() - 1);
-            let past = maker.map(|&op| progress.past(self.history, op, it.revision - 1));
+            let past = maker.map(|maker| progress.past(self.history, maker.1, it.revision - 1));
             let (name, rule) = match past {
                 Some(None) => (EXCUSED, None),
                 Some(Some(_)) => (UNTIMELY, Some(WatchRule::RealTime)),
@@ -171,6 +192,7 @@ impl<'a> StoreChanges<'a> {
         }
         self.all.append(&mut found);
         sort(&mut self.all);
+        Ok(())
     }
 
     /// If only one update can have made a change of a revision, that revision is all its own.
@@ -183,7 +205,7 @@ impl<'a> StoreChanges<'a> {
         if let Some(foreign) = keys.values().find(is_foreign) {
             clash(&telling, foreign, inspection);
         }
-        let changes = changes_of(self.history, maker).unwrap_or_default();
+        let changes = changes_of(self.history, maker.1).unwrap_or_default();
         for change in changes.iter().filter(|it| it.1 != Value::Null) {
             let implied = || Revised::new(telling.revision, change.clone(), telling.shown_by);
             keys.entry(Arc::clone(&change.0)).or_insert_with(implied);

@@ -5,10 +5,14 @@
 //! Revisions may have gaps: a watch has missed a change only if another operation shows it.
 
 mod changes;
+mod coverage;
 mod evidence;
+mod keys;
 mod progress;
 mod readers;
 mod shapes;
+mod states;
+mod unseen;
 
 use super::census::{ACKNOWLEDGED, DIVERGED, EXCUSED};
 use super::inspection::Inspection;
@@ -23,6 +27,7 @@ const DISORDERED: &str = "repeated or out of order";
 const UNWANTED: &str = "not asked for";
 const GAPS: &str = "watches with a gap";
 const MISREAD: &str = "wrong reads";
+const MISREMOVED: &str = "wrong removals";
 const COMPACTED: &str = "watches refused after a compaction";
 const NEVER_WATCHED: &str = "never watched";
 
@@ -35,6 +40,7 @@ enum WatchRule {
     InOrder,
     Complete,
     Read,
+    Removal,
 }
 
 pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
@@ -49,6 +55,7 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
         UNWANTED,
         GAPS,
         MISREAD,
+        MISREMOVED,
         COMPACTED,
         NEVER_WATCHED,
         EXCUSED,
@@ -56,10 +63,16 @@ pub(super) fn inspect(inspection: &mut Inspection<'_>) -> Result<(), Reason> {
     inspection.census.begin("changes", &names);
     shapes::check(inspection.history)?;
     let progress = progress::RevisionProgress::of(inspection);
-    let mut store = StoreChanges::acknowledged(inspection);
-    let watches = readers::follow(&mut store, inspection);
-    store.explain(&progress, inspection);
-    let awaited = readers::compare(&store, &watches, &progress, inspection);
+    let mut store = StoreChanges::acknowledged(&progress, inspection)?;
+    let mut watches = readers::follow(&mut store, inspection)?;
+    store.explain(&progress, inspection)?;
+    let keys = keys::KeyOrder::of(&store.all);
+    inspection.keys = keys.names.len();
+    coverage::number_keys(inspection.history, &keys, &mut watches);
+    coverage::find_gaps(&store.all, &keys, &watches, inspection)?;
+    let awaited = coverage::awaited(&store.all, &keys, &watches, inspection);
+    let unseen = unseen::UnseenChanges::of(&store, &keys, &watches, &progress);
+    states::replay(&unseen, inspection)?;
     let lack = match (inspection.census.number(DELIVERED), awaited) {
         _ if inspection.census.number(ACKNOWLEDGED) == 0 => {
             "no update was acknowledged with its revision".to_owned()

@@ -6,7 +6,7 @@ use testimony_history::compact::{Action, Fate, Row, ValueId};
 use testimony_history::{CompactHistory, Value};
 
 use crate::explain::words::values::short;
-use crate::promises::one_pass::inspection::row;
+use crate::promises::one_pass::inspection::{operations, row};
 use crate::spec::values::items;
 use crate::spec::verdict::Reason;
 
@@ -161,7 +161,7 @@ impl KeyRange {
 /// Refuses a history in which a call or an answer has another shape. Passing over it would accuse
 /// the system of the recorder's mistake.
 pub(super) fn check(history: &CompactHistory) -> Result<(), Reason> {
-    for (op, it) in (0..).zip(history.rows()) {
+    for (op, it) in operations(history) {
         let answer = told(history, op);
         let is_list =
             || matches!(answer, Value::List(_)) && listed(&answer).count() == items(&answer).len();

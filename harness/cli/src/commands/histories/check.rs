@@ -5,6 +5,7 @@ use std::io::Write;
 use std::path::Path;
 
 use anyhow::{Context, anyhow};
+use testimony_history::Place;
 use testimony_history::intake::read_account;
 use testimony_report::junit::Case;
 use testimony_report::{Report, RunOutcome, junit};
@@ -12,10 +13,13 @@ use testimony_report::{Report, RunOutcome, junit};
 use crate::commands::histories::elle;
 use crate::files::browser;
 use crate::files::disk::write_to;
-use crate::files::history_file::{self, history_in};
+use crate::files::history_file::{self, HistoryFile, history_in};
+use crate::files::reading::examples::{examples, written};
+use crate::files::reading::toml_file::Inferred;
 use crate::files::reading::{Understood, toml_file};
 use crate::files::run_folder::RunFolder;
 use crate::files::source::Source;
+use crate::judge::ambiguity;
 use crate::judge::checked::Checked;
 use crate::judge::judged_run::JudgedRun;
 use crate::shell::args::CheckArguments;
@@ -66,8 +70,38 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         Understood::of(&reading, false)?,
     );
     let read = read_account(|| source.open(), &told.options, &told.conventions);
-    let read = read.map_err(|error| history_file::unread(&name, error))?;
-    terminal::verdict(&toml_file::write(&name, &reading, read));
+    let read = match read {
+        Ok(read) => read,
+        Err(error) => {
+            let Some(draft) = history_file::draft(&source, &told) else {
+                return Err(history_file::unread(&name, error));
+            };
+            let start = [1, 2].map(|line| written(&source, Place { line, column: 1 }));
+            let start: Vec<String> = start.into_iter().flatten().collect();
+            terminal::verdict(&toml_file::write_draft(
+                &name,
+                &error.to_string(),
+                &draft,
+                &start,
+            ));
+            return Ok(RunOutcome::Pass);
+        }
+    };
+    let inferred = read.as_ref().map(|(account, model)| {
+        // Printing a reading runs no program.
+        let is_judged = !account.doubts.is_empty() && reading.model_program.is_none();
+        let file = is_judged.then(|| HistoryFile::of_source(&name, &source, &reading).ok());
+        let decisive = file
+            .flatten()
+            .and_then(|mut it| ambiguity::decisive(&mut it, &arguments.limits));
+        Inferred {
+            account,
+            model: *model,
+            examples: examples(&source, account),
+            decisive,
+        }
+    });
+    terminal::verdict(&toml_file::write(&name, &reading, inferred));
     Ok(RunOutcome::Pass)
 }
 

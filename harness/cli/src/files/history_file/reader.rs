@@ -1,15 +1,15 @@
 //! Reads a history within the memory limit.
 
 use std::io;
+use std::path::Path;
 
-use anyhow::anyhow;
 use testimony_history::intake::Intake;
 use testimony_history::{
-    CompactError, CompactHistory, CompactOptions, CompactRecording, Header, HistoryProblem, Model,
-    ModelFrom, ReadError, ReadProblem, RecordedHistory, Warning, read_compact_by,
+    CompactError, CompactHistory, CompactOptions, CompactRecording, Header, Model, ModelFrom,
+    ReadProblem, RecordedHistory, Warning, read_compact_by,
 };
 
-use super::misspelt;
+use super::{hints, misspelt};
 use crate::files::reading::{Understood, promising_model};
 use crate::files::source::Source;
 use crate::shell::args::Reading;
@@ -68,7 +68,7 @@ pub(super) fn read(
     let mut intake = match read_compact_by(open, &options, &understood.conventions) {
         Ok(intake) => intake,
         Err(error) if is_out_of_memory(&error) => return Ok(None),
-        Err(error) => return Err(unread(name, error)),
+        Err(error) => return Err(hints::explained(name, error, source, understood)),
     };
     let CompactRecording {
         header, warnings, ..
@@ -104,46 +104,12 @@ fn is_out_of_memory(error: &CompactError) -> bool {
     }
 }
 
-/// Why a file makes no history, and what helps.
-pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
-    let operation = match &error {
-        CompactError::UnknownOperation { name, .. } => Some(name),
-        CompactError::History(error) => match &error.problem {
-            HistoryProblem::UnknownFunction { f, .. } => Some(f),
-            _ => None,
-        },
-        _ => None,
-    };
-    let hint = operation.map(|operation| {
-        let option = |meant| testimony_lab::quoted(&format!("{operation}={meant}"));
-        format!(
-            "leave it out with --operations {}, rename it as in --operations {}, or judge it \
-                 with a model of your own (--model-program)",
-            option("skip"),
-            option("write")
-        )
-    });
-    match error {
-        CompactError::Io(error) => {
-            Failure::usage(anyhow!(error).context(format!("{name} cannot be read")))
-        }
-        CompactError::Read(error) => refused(name, error),
-        CompactError::NoModel => Failure::usage_with_hint(
-            anyhow!("{name}: {error}; give --model"),
-            workload_of(name).as_deref(),
-        ),
-        error => Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint.as_deref()),
-    }
-}
-
-/// Maelstrom stores a history as `WORKLOAD/TIME/history.edn`. With `--model counter`, that of a
-/// `g-counter` would have to be linearizable.
-fn workload_of(name: &str) -> Option<String> {
-    let folder = name.rsplit('/').nth(2)?;
-    promising_model(folder).map(|_| format!("its folder suggests --model {folder}"))
-}
-
-pub(crate) fn refused(name: &str, error: ReadError) -> Failure {
-    let hint = error.hint();
-    Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint)
+/// The workload of a history that Maelstrom has stored as `WORKLOAD/TIME/history.edn`.
+pub(super) fn workload_of(path: &Path) -> Option<String> {
+    let path = path
+        .canonicalize()
+        .ok()
+        .filter(|it| it.file_stem().is_some_and(|it| it == "history"))?;
+    let folder = path.parent()?.parent()?.file_name()?.to_str()?;
+    promising_model(folder).map(|_| folder.to_owned())
 }

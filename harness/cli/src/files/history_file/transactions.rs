@@ -2,9 +2,13 @@
 
 use anyhow::anyhow;
 use testimony_checker::transactions::Question;
-use testimony_history::{CompactHistory, Header, Level, Model, Transactions, Value, Warning};
+use testimony_history::{
+    Answer, Call, CompactHistory, Function, Header, Level, Micro, Model, RecordedHistory,
+    Transactions, Value, Verb, Warning,
+};
 
 use super::HistoryFile;
+use crate::files::reading::Beginning;
 use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
 use crate::shell::terminal;
@@ -61,7 +65,11 @@ impl HistoryFile {
     }
 
     fn transactions(&self) -> Result<Transactions, String> {
-        Transactions::under(&self.recording.header, &self.history.expand()).map_err(|error| {
+        let mut history = self.history.expand();
+        if self.beginning == Beginning::Any {
+            history = with_deletes(history);
+        }
+        Transactions::under(&self.recording.header, &history).map_err(|error| {
             // Only the events know their columns.
             let recording = self
                 .source
@@ -75,6 +83,34 @@ impl HistoryFile {
                 .to_string()
         })
     }
+}
+
+/// Spells each write of null as a delete. Beside a value that nothing wrote, such a write is
+/// otherwise taken for one whose value was not recorded; here that value may be the first one.
+fn with_deletes(history: RecordedHistory) -> RecordedHistory {
+    let steps = |value: Value| {
+        let Some(mut micros) = Micro::decode(&value) else {
+            return value;
+        };
+        for micro in micros.iter_mut().filter(|it| it.deletes()) {
+            micro.verb = Verb::Delete;
+        }
+        Micro::encode(&micros)
+    };
+    let has_steps = |call: &Call| call.f == Function::Txn;
+    if !history.operations().iter().all(|it| has_steps(&it.input)) {
+        return history;
+    }
+    history.map(
+        |call| Call {
+            value: call.value.map(steps),
+            ..call
+        },
+        |answer| Answer {
+            value: answer.value.map(steps),
+            ..answer
+        },
+    )
 }
 
 impl Reading {

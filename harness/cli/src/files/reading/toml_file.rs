@@ -4,8 +4,8 @@ use std::fmt::Write;
 
 use anyhow::{Context, anyhow};
 use clap::ValueEnum;
-use testimony_history::account::{Account, Doubt};
-use testimony_history::{Entry, Model, Value};
+use testimony_history::account::{Account, Doubt, DraftReading};
+use testimony_history::{Entry, Model, Value, Warning};
 
 use crate::shell::args::{FailedCas, Reading, YesOrNo};
 use crate::shell::failure::Failure;
@@ -74,7 +74,7 @@ impl Reading {
                     |it: &toml::Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
                 self.not_client.extend(names.iter().map(name));
             }
-            "fields" | "outcomes" | "operations" => {
+            "fields" | "outcomes" | "operations" | "updates" => {
                 for (name, value) in told.as_table().ok_or_else(|| wrong("a table"))? {
                     let entry = Entry::parse(&[key, name], &value_of(value)?);
                     self.entries.push(entry.map_err(anyhow::Error::msg)?);
@@ -97,17 +97,72 @@ fn comment(text: &str) -> String {
     format!("# {}\n", text.replace(char::is_control, " "))
 }
 
+/// What was found out about a foreign file.
+pub(crate) struct Inferred<'a> {
+    pub(crate) account: &'a Account,
+    pub(crate) model: Option<Model>,
+    pub(crate) examples: Vec<Warning>,
+    /// The doubts that change the verdict, if the file has one.
+    pub(crate) decisive: Option<Vec<Doubt>>,
+}
+
+/// The beginning of a reading for a file that was refused, with the parts that a person has to
+/// fill in. `start` are its first lines.
+pub(crate) fn write_draft(
+    name: &str,
+    error: &str,
+    draft: &DraftReading,
+    start: &[String],
+) -> String {
+    let mut text = comment(&format!(
+        "A draft of a reading for {name}, which is refused: {error}"
+    ));
+    text += "# Complete it, and give it to `testimony check --reading FILE`. The file begins:\n";
+    text.extend(start.iter().map(|it| comment(&format!("  {it}"))));
+    text += "\n";
+    text.extend(draft.reading.entries().iter().map(|it| format!("{it}\n")));
+    if !draft.lacking.is_empty() {
+        text += "\n# Name the field of each of these parts.\n";
+        text.extend(
+            draft
+                .lacking
+                .iter()
+                .map(|it| format!("# fields.{} = \"FIELD\"\n", it.name())),
+        );
+    }
+    if !draft.unread.is_empty() {
+        text += "\n";
+        text += &comment(&format!(
+            "These fields have no part yet: {}",
+            draft.unread.join(", ")
+        ));
+    }
+    text + "\n# If no reading fits, `testimony manual recording` shows a converter of ten lines.\n"
+}
+
 /// The reading of a file as commented TOML. What is in doubt stands in comments, so that the
 /// reading gives the same verdict until a person has chosen.
-pub(crate) fn write(name: &str, typed: &Reading, read: Option<(Account, Option<Model>)>) -> String {
+pub(crate) fn write(name: &str, typed: &Reading, read: Option<Inferred<'_>>) -> String {
     let mut text = comment(&format!("How Testimony reads {name}."));
     text += "# Correct it, and give it to `testimony check --reading FILE`. An entry that is left\n\
              # out is inferred. `testimony manual history-format` lists all entries.\n\n";
-    let Some((account, model)) = read else {
+    let Some(Inferred {
+        account,
+        model,
+        examples,
+        decisive,
+    }) = read
+    else {
         return text
             + "# The format of this file states what each part is, so nothing is inferred.\n";
     };
     text += &options(typed, model);
+    if !examples.is_empty() {
+        text += "\n# One record of each function, as written and as understood.\n";
+    }
+    for example in examples {
+        text.extend(example.to_string().lines().map(comment));
+    }
     type Belongs = fn(&Entry) -> bool;
     let sections: [(&str, Belongs); 4] = [
         (
@@ -140,22 +195,64 @@ pub(crate) fn write(name: &str, typed: &Reading, read: Option<(Account, Option<M
         text += "\n# These fields are not read. Give each a part above, or list it as ignored.\n";
         text += &comment(&Entry::Ignore(account.unread.clone()).to_string());
     }
-    for doubt in &account.doubts {
-        match &doubt.narrower[..] {
-            [] => text += &choice(doubt),
-            narrower => text.extend(narrower.iter().map(choice)),
-        }
+    if !account.partly_read.is_empty() {
+        text += "\n";
+        text += &comment(&format!(
+            "Updates have values that are not read in: {}",
+            account.partly_read.join(", ")
+        ));
     }
+    text += &questions(&account.doubts, decisive.as_deref());
     text += &format!("\n# The file has {} records.\n", account.records);
     text.extend(account.groups.iter().map(|it| comment(&it.to_string())));
     text
 }
 
-fn choice(doubt: &Doubt) -> String {
-    let entries = doubt.as_read.iter().chain([&doubt.otherwise]);
-    let entries: String = entries.map(|it| comment(&it.to_string())).collect();
-    let question = format!("Line {}: {}. To settle it:", doubt.line, doubt.question);
-    format!("\n{}{entries}", comment(&question))
+/// Each question once, with all entries that settle it.
+fn questions(all: &[Doubt], decisive: Option<&[Doubt]>) -> String {
+    // While a file makes no history, what a value of a field may mark is the least of its problems.
+    let is_mark =
+        |it: &&Doubt| matches!(&it.otherwise, Entry::Outcome(word, _) if word.contains('='));
+    let doubts = decisive
+        .unwrap_or(all)
+        .iter()
+        .filter(|it| decisive.is_some() || !is_mark(it));
+    let doubts = doubts.flat_map(|it| match &it.narrower[..] {
+        [] => std::slice::from_ref(it),
+        narrower => narrower,
+    });
+    let mut questions: Vec<(String, Vec<&Entry>)> = Vec::new();
+    for doubt in doubts {
+        let question = format!("Line {}: {}. To settle it:", doubt.line, doubt.question);
+        let at = questions
+            .iter()
+            .position(|it| it.0 == question)
+            .unwrap_or_else(|| {
+                questions.push((question, Vec::new()));
+                questions.len() - 1
+            });
+        for entry in doubt
+            .as_read
+            .iter()
+            .chain([&doubt.otherwise])
+            .chain(&doubt.further)
+        {
+            if !questions[at].1.contains(&entry) {
+                questions[at].1.push(entry);
+            }
+        }
+    }
+    let mut text = String::new();
+    for (question, entries) in questions {
+        text += "\n";
+        text += &comment(&question);
+        text.extend(entries.iter().map(|it| comment(&it.to_string())));
+    }
+    if decisive.is_some_and(|it| it.len() < all.len()) {
+        text +=
+            "\n# Further alternatives change no verdict with these options, and are not listed.\n";
+    }
+    text
 }
 
 /// The options that are no entries of the library's reading.

@@ -7,8 +7,8 @@ use testimony_checker::Standing;
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::{Header, Value};
 
-use super::judge_as_read;
 use super::readings::{Rereading, told};
+use super::{combinations, judge_as_read};
 use crate::files::history_file::Unpaired;
 use crate::shell::args::{Limits, Reading};
 
@@ -51,6 +51,17 @@ pub(crate) fn keep(original: &mut Unpaired, reading: &Reading, limits: &Limits) 
             decisive.extend(decides.then(|| sentence.clone()));
             kept.push((word, sentence));
         }
+    }
+    if let Some(trial) = trial.as_ref().filter(|_| decisive.is_empty())
+        && let Err(changed) = combinations::search(trial, 0)
+    {
+        let word = if trial.standing == Standing::Holds {
+            "pass"
+        } else {
+            "violation"
+        };
+        decisive.push(changed.why.clone());
+        kept.push((word, changed.why));
     }
     let header = &mut original.recording.header;
     let earlier = entries(header).to_vec();

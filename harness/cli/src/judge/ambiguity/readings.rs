@@ -1,18 +1,20 @@
 //! Whether a verdict is the same under every plausible reading of its file.
 
 use testimony_checker::beginning::check_from_plausible;
-use testimony_checker::{Reason, Standing, decide_compact};
+use testimony_checker::{Reason, Standing, Verdict, decide_compact};
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::compact::ValueId;
-use testimony_history::{Entry, Level, Meaning, Part, Precedence, Promise, Property, Warning};
+use testimony_history::{
+    Clause, Entry, Level, Meaning, Model, Part, Precedence, Promise, Property, Warning,
+};
 
-use super::{converted, judge_as_read};
+use super::{combinations, converted, judge_as_read};
 use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
 use crate::judge::judged::Judged;
 use crate::shell::args::{Limits, Reading, YesOrNo};
 
-fn in_words(standing: Standing) -> &'static str {
+pub(super) fn in_words(standing: Standing) -> &'static str {
     match standing {
         Standing::Holds => "the history passes",
         Standing::Broken => "the history is a violation",
@@ -20,25 +22,49 @@ fn in_words(standing: Standing) -> &'static str {
     }
 }
 
-/// Why the verdict does not stand, if another plausible reading changes it.
-pub(super) fn weigh(file: &HistoryFile, judged: &Judged, limits: &Limits) -> Option<Reason> {
+/// What the other plausible readings of a file say about its verdict.
+pub(super) enum Weighed {
+    Stands,
+    /// It stands, and these entries leave fewer contradictions.
+    StandsBetter(Vec<Entry>),
+    Doubted(Reason),
+}
+
+pub(super) fn weigh(file: &HistoryFile, judged: &Judged, limits: &Limits) -> Weighed {
     let trial = Rereading::of(file, judged, limits);
-    if trial.standing == Standing::Undecided {
-        return None;
+    let doubts = file.account.doubts.iter();
+    let mut alone = doubts.filter(|it| !matches!(it.concern, Concern::Pass | Concern::Violation));
+    if let Verdict::Undecided(why) = &judged.judgement.verdict {
+        // Times in the wrong unit leave no quiet time.
+        let lacks_reads = matches!(why.reason, Reason::Untested(_)) && file.promise().is_some();
+        let mut units = alone.filter(|it| lacks_reads && it.concern == Concern::Durations);
+        let doubted = units
+            .find_map(|it| trial.tried(it))
+            .map(Reason::NotUnderstood);
+        return doubted.map_or(Weighed::Stands, Weighed::Doubted);
     }
-    let mut doubts = file.account.doubts.iter();
-    let doubted = doubts.find_map(|doubt| trial.doubt(doubt));
-    let doubted = doubted.or_else(|| converted::weigh(&file.recording.header, &trial));
-    doubted
-        .map(Reason::NotUnderstood)
+    if let Some(why) = alone.find_map(|doubt| trial.doubt(doubt)) {
+        return Weighed::Doubted(Reason::NotUnderstood(why));
+    }
+    let closest = match combinations::search(&trial, combinations::contradictions_of(judged, file))
+    {
+        Ok(closest) => closest,
+        Err(changed) => return Weighed::Doubted(Reason::NotUnderstood(changed.why)),
+    };
+    let doubted = converted::weigh(&file.recording.header, &trial).map(Reason::NotUnderstood);
+    match doubted
         .or_else(|| trial.misspelt_key())
         .or_else(|| trial.pairs_as_elements())
+    {
+        Some(reason) => Weighed::Doubted(reason),
+        None => closest.map_or(Weighed::Stands, Weighed::StandsBetter),
+    }
 }
 
 /// A verdict, and what it takes to try other readings.
 pub(super) struct Rereading<'a> {
-    file: &'a HistoryFile,
-    limits: &'a Limits,
+    pub(super) file: &'a HistoryFile,
+    pub(super) limits: &'a Limits,
     pub(super) standing: Standing,
     level: Option<Level>,
 }
@@ -59,7 +85,8 @@ impl<'a> Rereading<'a> {
         use Promise::{Sequential, Stale, WritesFollowReads};
         match (concern, self.file.promise()) {
             (Concern::Violation, _) => self.standing == Standing::Broken,
-            (Concern::Durations, promise) => matches!(promise, Some(Stale(_) | Lease(_))),
+            (Concern::Durations, promise) => promise
+                .is_some_and(|it| matches!(it, Stale(_) | Lease(_)) || it.quiet_time().is_some()),
             (Concern::Sessions, Some(Causal | MonotonicReads | MonotonicWrites)) => true,
             (Concern::Sessions, Some(ReadYourWrites | Sequential | WritesFollowReads)) => true,
             (Concern::Sessions, _) => {
@@ -69,26 +96,54 @@ impl<'a> Rereading<'a> {
         }
     }
 
-    /// What to tell a person, if a doubt changes the verdict.
+    /// Whether a doubt may change the verdict, and what a person typed leaves it open.
+    pub(super) fn is_open(&self, doubt: &Doubt) -> bool {
+        self.is_concerned(doubt.concern)
+            && match &doubt.otherwise {
+                // A stated first value says how an untouched key reads.
+                Entry::Absent(value) => {
+                    self.file.beginning != Beginning::Known
+                        || self.file.initial.as_ref() == Some(value)
+                }
+                Entry::Updates(Clause::Expiry, _) => {
+                    !matches!(self.file.promise(), Some(Promise::Lease(_)))
+                }
+                _ => true,
+            }
+    }
+
+    /// What to tell a person, if a doubt by itself changes the verdict.
     pub(super) fn doubt(&self, doubt: &Doubt) -> Option<String> {
-        self.is_concerned(doubt.concern).then_some(())?;
-        match (doubt.concern, &doubt.otherwise) {
-            (Concern::Sessions, _) => return self.sessions(doubt),
-            (Concern::Untested, _) => return Some(told(doubt, "So this is no pass")),
-            // A stated first value says how an untouched key reads.
-            (_, Entry::Absent(_)) if self.file.beginning == Beginning::Known => return None,
-            _ => {}
+        match self.is_open(doubt).then_some(doubt.concern)? {
+            Concern::Sessions => self.sessions(doubt),
+            Concern::Untested => Some(told(doubt, "So this is no pass")),
+            _ => self.tried(doubt),
         }
-        let entry = doubt.otherwise.clone();
-        let other = self.changed_by(|reading| reading.entries.push(entry))?;
+    }
+
+    fn tried(&self, doubt: &Doubt) -> Option<String> {
+        let other = self.changed_by(|reading| reading.entries.push(doubt.otherwise.clone()))?;
+        Some(self.changes(doubt, other))
+    }
+
+    /// What to tell a person about a doubt under which the verdict is `other`.
+    pub(super) fn changes(&self, doubt: &Doubt, other: Standing) -> String {
         let narrower = doubt.narrower.iter().find_map(|it| self.doubt(it));
-        narrower.or_else(|| {
-            let (now, otherwise) = (in_words(self.standing), &doubt.otherwise);
-            let other = in_words(other);
-            Some(told(
+        narrower.unwrap_or_else(|| {
+            let (now, other) = (in_words(self.standing), in_words(other));
+            let lease = match (&doubt.otherwise, self.file.model()) {
+                (Entry::Updates(Clause::Expiry, _), Model::Mutex) => {
+                    ". A lock that expires is judged with `--promise \"lease DURATION\"`"
+                }
+                _ => "",
+            };
+            told(
                 doubt,
-                &format!("As it was read, {now}; with `{otherwise}`, {other}"),
-            ))
+                &format!(
+                    "As it was read, {now}; with `{}`, {other}{lease}",
+                    doubt.otherwise
+                ),
+            )
         })
     }
 
@@ -161,10 +216,13 @@ impl<'a> Rereading<'a> {
     /// The verdict under another reading, if that is another one. A reading under which the file
     /// makes no history is not plausible.
     fn changed_by(&self, say: impl FnOnce(&mut Reading)) -> Option<Standing> {
+        self.standing_of(&mut self.reread(say)?)
+            .filter(|other| *other != self.standing)
+    }
+
+    /// The file under another reading, if it makes a history then.
+    pub(super) fn reread(&self, say: impl FnOnce(&mut Reading)) -> Option<HistoryFile> {
         let mut other = self.file.read_otherwise(say).ok()?;
-        if other.is_too_large {
-            return Some(Standing::Undecided);
-        }
         // Any further part of a key explains a stale read, if its key may start as that value.
         let keys = |file: &HistoryFile| file.history.rows().first().map(|row| row.key);
         let is_keyed = keys(self.file) != Some(ValueId::ABSENT);
@@ -174,11 +232,20 @@ impl<'a> Rereading<'a> {
         {
             other.beginning = Beginning::Known;
         }
-        Some(self.standing_of(&mut other)?).filter(|other| *other != self.standing)
+        Some(other)
     }
 
-    fn standing_of(&self, file: &mut HistoryFile) -> Option<Standing> {
-        if file.property() != Property::Linearizable || file.beginning == Beginning::Any {
+    pub(super) fn standing_of(&self, file: &mut HistoryFile) -> Option<Standing> {
+        if file.is_too_large {
+            return Some(Standing::Undecided);
+        }
+        let may_be_text = self.standing == Standing::Broken
+            && !file.compares_text
+            && file.history.values().spells_alike();
+        if file.property() != Property::Linearizable
+            || file.beginning == Beginning::Any
+            || may_be_text
+        {
             let judged = judge_as_read(file, self.limits).ok()?;
             return Some(judged.judgement.verdict.standing());
         }
@@ -204,18 +271,40 @@ impl<'a> Rereading<'a> {
 
 /// The line, what is open there, what follows from it, and the entries that settle it.
 pub(super) fn told(doubt: &Doubt, consequence: &str) -> String {
-    let entries = [Some(&doubt.otherwise), doubt.as_read.as_ref()]
+    let entries = [&doubt.otherwise]
         .into_iter()
-        .flatten();
-    let entries: Vec<String> = entries
-        .map(|it| format!("`{it}`{}", short_form(it)))
-        .collect();
+        .chain(&doubt.further)
+        .chain(&doubt.as_read);
+    let is_of_pass = matches!(doubt.concern, Concern::Pass | Concern::Untested);
+    let offer = |entry: &Entry| match entry {
+        Entry::Ignore(_) if is_of_pass => {
+            format!("`{entry}`, which checks less: that field is not judged,")
+        }
+        _ => offered(entry),
+    };
+    let entries: Vec<String> = entries.map(offer).collect();
     format!(
         "line {}: {}. {consequence}. A reading settles it with {}",
         doubt.line,
         doubt.question,
-        entries.join(" or ")
+        entries.join(" or ").trim_end_matches(',')
     )
+}
+
+/// An entry as it is offered: with its option, and with a warning if it checks less.
+pub(super) fn offered(entry: &Entry) -> String {
+    let weaker = match entry {
+        Entry::Outcome(_, Meaning::Unknown) => ", which checks less: any effect is then allowed",
+        Entry::Updates(Clause::Expiry, fields) if !fields.is_empty() => {
+            ", which checks less: whatever may have met an expired key is left out"
+        }
+        Entry::MissingAnswerIsNull(false) => ", which checks less: such reads are left out",
+        _ => "",
+    };
+    match weaker {
+        "" => format!("`{entry}`{}", short_form(entry)),
+        _ => format!("`{entry}`{}{weaker},", short_form(entry)),
+    }
 }
 
 /// The option that says the same as an entry, in brackets, if there is one.

@@ -3,7 +3,7 @@
 use testimony_checker::promises::check_recording;
 use testimony_checker::promises::one_pass::{Circumstances, judge, last_reads};
 use testimony_checker::{Budget, Judgement};
-use testimony_history::{Event, Kind, Promise, Recording, Value};
+use testimony_history::{Event, Kind, Operation, Promise, Recording, Value};
 use testimony_report::healed_at;
 
 use super::{Check, promise};
@@ -20,20 +20,24 @@ pub(super) struct OnePass(pub(super) Promise);
 impl Check for OnePass {
     /// Afterwards the header says where the final reads begin, which a counterexample cannot show.
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
-        let watch = Stopwatch::start();
-        let by = |file: &HistoryFile| {
+        let (watch, (budget, _deadline)) = (Stopwatch::start(), limits.start());
+        let by = |file: &HistoryFile, marked: &[u64]| {
             let mut circumstances = Circumstances::of(&file.recording.header);
             circumstances.initial = file.initial.as_ref();
             circumstances.healed_at = healed_at(&file.recording);
+            (circumstances.marked, circumstances.budget) = (marked, Some(&budget));
             judge(&file.history, self.0, circumstances)
         };
-        let (mut judgement, mut census) = by(file);
-        if matches!(self.0, Promise::Eventual(_))
-            && census.final_from.is_none()
-            && let Some(index) = first_marked_read(file)
-        {
-            file.recording.header.set_final_from(index);
-            (judgement, census) = by(file);
+        let (mut judgement, mut census) = by(file, &[]);
+        let heeds_marks = match self.0 {
+            Promise::Eventual(quiet) => quiet.is_none() || census.final_from.is_none(),
+            _ => false,
+        };
+        if heeds_marks && !budget.stopped() {
+            let marked = marked_reads(file, census.final_from.unwrap_or(u64::MAX));
+            if !marked.is_empty() {
+                (judgement, census) = by(file, &marked);
+            }
         }
         if let Some(index) = census.final_from {
             file.recording.header.set_final_from(index);
@@ -51,12 +55,22 @@ impl Check for OnePass {
     }
 }
 
-/// The `index` of the first read whose invocation says that it is final, as Jepsen's `:final? true`
-/// does. The columns keep no such field, so the last reads are read again.
-fn first_marked_read(file: &mut HistoryFile) -> Option<u64> {
-    let reads = last_reads(&file.history).into_iter().rev().take(MARKED_MAX);
-    let reads: Vec<_> = reads.map(|it| file.history.operation(it)).collect();
-    reads.first()?;
+/// The `index` of each read before `end` whose invocation says that it is final, as Jepsen's
+/// `:final? true` does. The columns keep no such field, so the last reads are read again.
+fn marked_reads(file: &mut HistoryFile, end: u64) -> Vec<u64> {
+    let reads = last_reads(&file.history).into_iter().rev();
+    let reads = reads
+        .filter(|&it| file.history.index(it) < end)
+        .take(MARKED_MAX);
+    // Only the invocation has the mark, and an answer may be long.
+    let invocation = |op: usize| Operation {
+        end: None,
+        ..file.history.operation(op)
+    };
+    let reads: Vec<_> = reads.map(invocation).collect();
+    if reads.is_empty() {
+        return Vec::new();
+    }
     file.recall(&reads);
     let is_marked = |event: &&Event| {
         let mut extra = event.extra.iter().flatten();
@@ -64,5 +78,7 @@ fn first_marked_read(file: &mut HistoryFile) -> Option<u64> {
             && extra.any(|it| matches!(&*it.0, "final" | "final?") && it.1 == Value::Bool(true))
     };
     let marked = file.recording.events.iter().filter(is_marked);
-    marked.map(|event| event.index).min()
+    let mut marked = Vec::from_iter(marked.map(|event| event.index));
+    marked.sort_unstable();
+    marked
 }

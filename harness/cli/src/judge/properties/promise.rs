@@ -1,7 +1,8 @@
 //! Judges a history of objects by a promise that is weaker than linearizability.
 
+use testimony_checker::promises::one_pass::{Circumstances, shortcut};
 use testimony_checker::promises::{Inquiry, check_recording, undelivered};
-use testimony_checker::{Budget, Judgement};
+use testimony_checker::{Budget, Exhausted, Judgement, Reason, Verdict};
 use testimony_history::{Promise, Recording};
 use testimony_report::neighbours;
 
@@ -11,11 +12,46 @@ use crate::judge::judged::Judged;
 use crate::shell::args::Limits;
 use crate::shell::stopwatch::Stopwatch;
 
+/// From so many operations on, queues and leases are judged without a copy of each operation. That
+/// does not try linearizability across keys.
+const LARGE: usize = 100_000;
+
+/// What an inquiry keeps for each operation before it searches, as measured on maps.
+const INQUIRY_BYTES: u64 = 1_300;
+
 pub(super) struct WeakerPromise(pub(super) Promise);
 
 impl Check for WeakerPromise {
     fn judge(&self, file: &mut HistoryFile, limits: &Limits) -> Judged {
         let (watch, (budget, _deadline)) = (Stopwatch::start(), limits.start());
+        let mut circumstances = Circumstances::of(&file.recording.header);
+        circumstances.initial = file.initial.as_ref();
+        if file.history.len() >= LARGE
+            && let Some(found) = shortcut(&file.history, self.0, circumstances, &budget)
+        {
+            let mut judged = Judged::new(found.judgement, watch.seconds());
+            judged.detail.other_promises = found.other_promises;
+            judged.detail.undelivered = found.undelivered;
+            recall(&judged.judgement, file);
+            return judged;
+        }
+        let is_too_large = file.history.len() as u64 * INQUIRY_BYTES > budget.bytes;
+        if is_too_large || budget.stopped() {
+            let reason = if is_too_large {
+                Reason::Bytes
+            } else {
+                Reason::Stopped
+            };
+            let judgement = Judgement {
+                verdict: Verdict::Undecided(Exhausted::because(reason)),
+                operations: file.history.len(),
+                partitions: 0,
+                steps: 0,
+                stored: 0,
+                algorithms: Vec::new(),
+            };
+            return Judged::new(judgement, watch.seconds());
+        }
         let (model, initial, history) =
             (file.model(), file.initial.as_ref(), file.history.expand());
         let error = file.recording.header.clock_error();

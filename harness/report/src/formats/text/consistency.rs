@@ -27,13 +27,16 @@ fn examined(page: &mut Screen, examination: &Examination) {
         sentences.push(delta(examination));
     }
     wrapped(page, "how bad", &sentences.join(" "));
-    let (mut holds, mut unknown) = (Vec::new(), Vec::new());
+    let (mut holds, mut broken, mut unknown) = (Vec::new(), Vec::new(), Vec::new());
     for (name, standing, because) in promises(&examination.guarantees) {
         match standing {
             Standing::Holds => holds.push(name),
-            Standing::Broken => wrapped(page, "broken", &format!("{name}: {because}")),
+            Standing::Broken => broken.push((name, because)),
             Standing::Undecided => unknown.push((name, because)),
         }
+    }
+    for (why, names) in by_reason(broken) {
+        wrapped(page, "broken", &format!("{}: {why}", names.join(", ")));
     }
     if !holds.is_empty() {
         wrapped(page, "holds", &holds.join(", "));
@@ -47,10 +50,10 @@ fn examined(page: &mut Screen, examination: &Examination) {
     }
 }
 
-/// Promises that are undecided for the same reason share a line.
-fn by_reason(unknown: Vec<(String, String)>) -> Vec<(String, Vec<String>)> {
+/// Promises that are broken or undecided for the same reason share a line.
+fn by_reason(promises: Vec<(String, String)>) -> Vec<(String, Vec<String>)> {
     let mut lines: Vec<(String, Vec<String>)> = Vec::new();
-    for (name, why) in unknown {
+    for (name, why) in promises {
         match lines.iter_mut().find(|(known, _)| *known == why) {
             Some((_, names)) => names.push(name),
             None => lines.push((why, vec![name])),

@@ -54,7 +54,13 @@ impl Word {
             .trim_start_matches(':')
             .replace('_', "-")
             .to_lowercase();
-        let (verb, object) = whole.split_once('-').unwrap_or((&whole, ""));
+        let (verb, object) = match (whole.split_once('-'), whole.rsplit_once('-')) {
+            (Some((verb, object)), _) if verb == "start" || ENDS.contains(&verb) => (verb, object),
+            // `partition-stop` says the same as `stop-partition`.
+            (_, Some((object, verb @ ("start" | "stop" | "end" | "heal")))) => (verb, object),
+            (_, Some((object, "begin"))) => ("start", object),
+            (parts, _) => parts.unwrap_or((&whole, "")),
+        };
         let verb = match verb {
             "stop" if SERVERS.contains(&object) => "kill",
             "start" if SERVERS.contains(&object) => "restart",

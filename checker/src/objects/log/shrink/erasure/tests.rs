@@ -5,7 +5,7 @@ use rand_chacha::ChaCha8Rng;
 use testimony_history::{History, Model as Kind};
 
 use super::*;
-use crate::check::oracle::judge_recorded;
+use crate::entry::oracle::judge_recorded;
 
 const OPERATIONS: u32 = 8;
 

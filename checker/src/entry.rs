@@ -1,0 +1,326 @@
+//! The entry points: a history and a model in, a judgement out.
+
+pub mod beginning;
+pub(crate) mod columns;
+mod isolation;
+pub mod oracle;
+pub mod own;
+pub(crate) mod recorded;
+mod stream;
+pub(crate) mod typed;
+
+use testimony_history::{Answer, Call, History, Model as Kind, Outcome, RecordedHistory, Value};
+
+use crate::decide::solution::{Solution, Solved};
+use crate::objects::for_object;
+use crate::objects::object::Object;
+use crate::shrink;
+use crate::shrink::judge::Judge;
+use crate::shrink::log::ShrinkLog;
+use crate::spec::budget::Budget;
+use crate::spec::decode::{decode, verify_recorded_witness};
+use crate::spec::model::Model;
+use crate::spec::verdict::{Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness};
+use crate::spec::witness::WitnessError;
+use recorded::RecordedJudge;
+use typed::TypedJudge;
+
+/// Judges a history against a model. The verdict comes with its evidence, which has been verified;
+/// if it does not hold the verdict is undecided. Time is exponential in the number of operations
+/// open at once in the worst case, and close to linear in most.
+pub fn check<M: Model>(
+    model: &M,
+    history: &History<M::Input, M::Output>,
+    budget: &Budget,
+) -> Judgement<M::Input, M::Output> {
+    decide(model, history, budget).conclude()
+}
+
+/// Judges a recorded history against one of the bundled models. Each key is an object of its own,
+/// and starts as `initial`.
+pub fn check_recorded(
+    model: Kind,
+    initial: Option<&Value>,
+    history: &RecordedHistory,
+    budget: &Budget,
+) -> Judgement {
+    decide_recorded(model, initial, history, budget).conclude()
+}
+
+/// The first half of [`check`]: finds the verdict.
+pub fn decide<'a, M: Model>(
+    model: &'a M,
+    history: &'a History<M::Input, M::Output>,
+    budget: &Budget,
+) -> Decision<'a, M::Input, M::Output> {
+    decide_in(Box::new(TypedJudge { model }), history, budget)
+}
+
+/// The first half of [`check_recorded`]: finds the verdict.
+pub fn decide_recorded<'a>(
+    model: Kind,
+    initial: Option<&Value>,
+    history: &'a RecordedHistory,
+    budget: &Budget,
+) -> Decision<'a> {
+    if model.spans_keys() {
+        return isolation::decide(initial, history, budget);
+    }
+    if model.needs_program() {
+        return own::without_program(history.operations().len());
+    }
+    for_object!(model, B => decide_by::<B>(model, initial, history, budget))
+}
+
+/// Shrinks and explains a key of a recorded history that was found to be illegal, perhaps with the
+/// operation whose return nothing gets past.
+pub(crate) fn conclude_recorded(
+    model: Kind,
+    initial: Option<&Value>,
+    history: &RecordedHistory,
+    recorded: Option<RecordedHistory>,
+    (key, furthest): (&Option<Value>, Option<u32>),
+    budget: &Budget,
+    log: Option<&mut ShrinkLog>,
+) -> Verdict {
+    for_object!(model, B => match RecordedJudge::<B>::new(model, initial) {
+        Ok(judge) => shrink::find(&judge, history, recorded, key, furthest, budget, log),
+        Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
+    })
+}
+
+/// Replays a witness for a recorded history; see
+/// [`verify_witness`](crate::verify_witness). A history that the model
+/// cannot read has no witness: the error is the text that says why.
+pub fn verify_recorded(
+    model: Kind,
+    initial: Option<&Value>,
+    history: &RecordedHistory,
+    witness: &Witness,
+) -> Result<Result<(), WitnessError>, String> {
+    for_object!(model, B => replay::<B>(initial, history, witness))
+}
+
+/// A verdict that has been found and verified, and whose evidence is still to be put into words: an
+/// order into those of the file, a counterexample into few and plain ones. For callers that want to
+/// know how long each half takes.
+pub struct Decision<'a, I = Call, O = Answer> {
+    judgement: Judgement<I, O>,
+    is_illegal: bool,
+    /// Makes the verdict, if that of the judgement is not final.
+    conclude: Option<Conclude<'a, I, O>>,
+}
+
+type Conclude<'a, I, O> = Box<dyn FnOnce(Option<&mut ShrinkLog>) -> Verdict<I, O> + 'a>;
+
+impl<'a, I, O> Decision<'a, I, O> {
+    /// A decision with its verdict.
+    pub(crate) fn concluded(judgement: Judgement<I, O>) -> Self {
+        Decision {
+            judgement,
+            is_illegal: false,
+            conclude: None,
+        }
+    }
+
+    /// A decision that the history is linearizable.
+    pub(crate) fn linearizable(
+        judgement: Judgement<I, O>,
+        witness: impl FnOnce() -> Witness + 'a,
+    ) -> Self {
+        Decision {
+            judgement,
+            is_illegal: false,
+            conclude: Some(Box::new(move |_| Verdict::Linearizable(witness()))),
+        }
+    }
+
+    /// A decision that the history is illegal.
+    pub(crate) fn illegal(
+        judgement: Judgement<I, O>,
+        conclude: impl FnOnce(Option<&mut ShrinkLog>) -> Verdict<I, O> + 'a,
+    ) -> Self {
+        Decision {
+            judgement,
+            is_illegal: true,
+            conclude: Some(Box::new(conclude)),
+        }
+    }
+
+    /// Whether the history was found to be illegal.
+    pub fn is_illegal(&self) -> bool {
+        self.is_illegal
+    }
+
+    /// Whether the check gave up.
+    pub fn is_undecided(&self) -> bool {
+        self.conclude.is_none() && matches!(self.judgement.verdict, Verdict::Undecided(_))
+    }
+
+    /// The steps spent so far, all on finding the verdict; see [`Judgement::steps`].
+    pub fn steps(&self) -> u64 {
+        self.judgement.steps
+    }
+
+    /// Names the operations of the witness, or shrinks and explains the counterexample. The cost is
+    /// bounded in steps; a raised stop flag makes the counterexample larger, not the verdict
+    /// another.
+    pub fn conclude(self) -> Judgement<I, O> {
+        self.conclude_into(None)
+    }
+
+    /// [`conclude`](Decision::conclude), and what the shrinker did; nothing unless the history is
+    /// illegal.
+    pub fn conclude_with_log(self) -> (Judgement<I, O>, ShrinkLog) {
+        let mut log = ShrinkLog::default();
+        (self.conclude_into(Some(&mut log)), log)
+    }
+
+    fn conclude_into(self, log: Option<&mut ShrinkLog>) -> Judgement<I, O> {
+        let mut judgement = self.judgement;
+        if let Some(conclude) = self.conclude {
+            judgement.verdict = conclude(log);
+        }
+        judgement
+    }
+}
+
+fn replay<B: Object>(
+    initial: Option<&Value>,
+    history: &RecordedHistory,
+    witness: &Witness,
+) -> Result<Result<(), WitnessError>, String> {
+    decode::<B>(history)?;
+    Ok(verify_recorded_witness(
+        &B::starting_as(initial)?,
+        history,
+        witness,
+    ))
+}
+
+fn decide_by<'a, B: Object>(
+    kind: Kind,
+    initial: Option<&Value>,
+    history: &'a RecordedHistory,
+    budget: &Budget,
+) -> Decision<'a> {
+    match RecordedJudge::<B>::new(kind, initial) {
+        Ok(judge) => decide_in(Box::new(judge), history, budget),
+        Err(problem) => undecided(history.operations().len(), Reason::NotCovered(problem)),
+    }
+}
+
+fn decide_in<'a, I: Clone + Eq, O: Clone + Eq>(
+    judge: Box<dyn Judge<I, O> + 'a>,
+    history: &'a History<I, O>,
+    budget: &Budget,
+) -> Decision<'a, I, O> {
+    let Solution {
+        decision,
+        work,
+        algorithms,
+        partitions,
+    } = match judge.solve(history, budget) {
+        Ok(solution) => solution,
+        Err(problem) => return undecided(history.operations().len(), Reason::NotCovered(problem)),
+    };
+    let judgement = |verdict| Judgement {
+        verdict,
+        operations: history.operations().len(),
+        partitions,
+        steps: work.steps,
+        stored: work.stored,
+        algorithms: algorithms.clone(),
+    };
+    match decision {
+        Solved::Orders(orders) => {
+            let verdict = verified(&*judge, history, orders);
+            Decision::concluded(judgement(verdict))
+        }
+        Solved::Undecided(why) => {
+            let why = in_the_file(why, &*judge, history);
+            Decision::concluded(judgement(Verdict::Undecided(why)))
+        }
+        Solved::Illegal(key, furthest) => {
+            let verdict = Verdict::Undecided(not_concluded(&key, furthest));
+            let budget = budget.clone();
+            let conclude = move |log: Option<&mut ShrinkLog>| {
+                shrink::find(&*judge, history, None, &key, furthest, &budget, log)
+            };
+            Decision::illegal(judgement(verdict), conclude)
+        }
+    }
+}
+
+/// Names operations by their place in the file, and says which were in the way.
+pub(crate) fn in_the_file<I, O>(
+    mut why: Exhausted,
+    judge: &dyn Judge<I, O>,
+    history: &History<I, O>,
+) -> Exhausted {
+    let furthest = why.furthest.and_then(|op| usize::try_from(op).ok());
+    why.furthest = furthest.map(index(history));
+    let (Some(difficulty), Some(furthest)) = (&mut why.difficulty, furthest) else {
+        why.difficulty = None;
+        return why;
+    };
+    let until = history.operations()[furthest].returned;
+    for operation in history.operations() {
+        let called = Some(operation.called) <= until && judge.key(&operation.input) == why.key;
+        match operation.outcome {
+            Outcome::Unknown if called => difficulty.unknown.push(operation.call.index),
+            Outcome::Completed(_) if called && operation.returned >= until => {
+                difficulty.open.push(operation.call.index);
+            }
+            Outcome::Completed(_) | Outcome::Failed | Outcome::Unknown => {}
+        }
+    }
+    why
+}
+
+fn index<I, O>(history: &History<I, O>) -> impl Fn(usize) -> u64 {
+    |number| history.operations()[number].call.index
+}
+
+/// The witness, if it holds.
+fn verified<I, O>(
+    judge: &dyn Judge<I, O>,
+    history: &History<I, O>,
+    orders: Vec<(Option<Value>, Vec<u32>)>,
+) -> Verdict<I, O> {
+    let index = index(history);
+    let partitions = orders
+        .into_iter()
+        .map(|(key, order)| {
+            let order = order.into_iter().map(|op| index(op as usize)).collect();
+            PartitionWitness { key, order }
+        })
+        .collect();
+    let witness = Witness { partitions };
+    match judge.verify(history, &witness) {
+        Ok(()) => Verdict::Linearizable(witness),
+        Err(problem) => Verdict::Undecided(Exhausted::because(Reason::EvidenceFailed(problem))),
+    }
+}
+
+fn undecided<'a, I, O>(operations: usize, reason: Reason) -> Decision<'a, I, O> {
+    let judgement = Judgement {
+        verdict: Verdict::Undecided(Exhausted::because(reason)),
+        operations,
+        partitions: 0,
+        steps: 0,
+        stored: 0,
+        algorithms: Vec::new(),
+    };
+    Decision::concluded(judgement)
+}
+
+/// What a decision holds until its counterexample is found; it is never shown.
+fn not_concluded(key: &Option<Value>, furthest: Option<u32>) -> Exhausted {
+    let reason = Reason::EvidenceFailed("the counterexample was not looked for".to_owned());
+    Exhausted {
+        key: key.clone(),
+        furthest: furthest.map(u64::from),
+        ..Exhausted::because(reason)
+    }
+}

@@ -1,0 +1,149 @@
+//! The keys that no fast algorithm covers, judged each for itself by their operations.
+//!
+//! An operation with all that a report says of it takes some three hundred bytes. Judges look at
+//! less than half of that, so that is all they are given. Whole operations are made once there is
+//! something to be explained.
+
+use testimony_history::Value;
+use testimony_history::compact::{CompactHistory, Fate, NEVER, Row};
+
+use super::replay;
+use crate::decide::keys::Keys;
+use crate::decide::solution::{Solution, Solved};
+use crate::entry::in_the_file;
+use crate::entry::recorded::RecordedJudge;
+use crate::objects::for_object;
+use crate::objects::object::Object;
+use crate::spec::budget::Budget;
+use crate::spec::decode::decode_row;
+use crate::spec::partition::{Op, Part, Partition, Stall, malformed, too_many};
+use crate::spec::verdict::Reason;
+
+/// The operations on some keys of a history.
+pub(super) struct Rest<'a> {
+    history: &'a CompactHistory,
+    keys: &'a Keys,
+    /// Whether a key is among them, by its number.
+    chosen: &'a [bool],
+    /// Where the search of each key's rows gave up.
+    stalls: &'a [Option<Stall>],
+    /// The operations that may have happened.
+    pub(super) numbers: Vec<u32>,
+}
+
+impl<'a> Rest<'a> {
+    pub(super) fn of(
+        history: &'a CompactHistory,
+        keys: &'a Keys,
+        chosen: &'a [bool],
+        stalls: &'a [Option<Stall>],
+    ) -> Self {
+        let mut numbers = Vec::new();
+        if chosen.contains(&true) {
+            let is_one =
+                |row: &Row| row.fate != Fate::Failed && chosen[keys.number(row.key) as usize];
+            let rows = (0..).zip(history.rows());
+            numbers.extend(rows.filter_map(|(number, row)| is_one(row).then_some(number)));
+        }
+        Rest {
+            history,
+            keys,
+            chosen,
+            stalls,
+            numbers,
+        }
+    }
+
+    /// Decides them. Orders are by number in the history, and have been replayed; an operation that
+    /// nothing gets past is by place in `numbers`.
+    pub(super) fn solve(
+        &self,
+        initial: Option<&Value>,
+        budget: &Budget,
+    ) -> Result<Solution, Reason> {
+        for_object!(self.history.model(), B => self.solve_by::<B>(initial, budget))
+    }
+
+    fn solve_by<B: Object>(
+        &self,
+        initial: Option<&Value>,
+        budget: &Budget,
+    ) -> Result<Solution, Reason> {
+        let judge = RecordedJudge::<B>::new(self.history.model(), initial);
+        let judge = judge.map_err(Reason::NotCovered)?;
+        let mut solution = {
+            let parts = self.parts::<B>().map_err(Reason::NotCovered)?;
+            judge.solve_parts(&parts, budget)
+        };
+        match &mut solution.decision {
+            Solved::Orders(orders) => {
+                for place in orders.iter_mut().flat_map(|(_, order)| order) {
+                    *place = self.numbers[*place as usize];
+                }
+                let replayed = replay::objects(judge.object(), self.history, &self.numbers, orders);
+                replayed.map_err(|error| Reason::EvidenceFailed(error.to_string()))?;
+            }
+            Solved::Undecided(why) => {
+                let whole = self.history.select(&self.numbers);
+                *why = in_the_file(why.clone(), &judge, &whole);
+            }
+            Solved::Illegal(..) => {}
+        }
+        Ok(solution)
+    }
+
+    /// The operations by key, smallest key first, as judges take them.
+    fn parts<B: Object>(&self) -> Result<Vec<Part<B>>, String> {
+        self.malformed().map_or(Ok(()), Err)?;
+        let mut parts: Vec<Part<B>> = Vec::new();
+        let mut part_of = vec![0; self.keys.len() as usize];
+        for key in (0..self.keys.len()).filter(|&key| self.chosen[key as usize]) {
+            part_of[key as usize] = parts.len();
+            parts.push(Partition {
+                stall: self.stalls[key as usize],
+                key: self.keys.value(self.history, key),
+                ops: Vec::with_capacity(self.keys.operations(key)),
+            });
+        }
+        for (source, &number) in (0..).zip(&self.numbers) {
+            let row = &self.history.rows()[number as usize];
+            let (input, seen) = decode_row::<B>(self.history, number as usize)?;
+            let part = &mut parts[part_of[self.keys.number(row.key) as usize]];
+            part.ops.push(Op {
+                source,
+                input,
+                seen,
+                called: row.called,
+                returned: row.fate.happened().then_some(row.returned),
+                after: None,
+            });
+        }
+        if !self.history.links().is_empty() {
+            parts.iter_mut().for_each(|part| self.link(&mut part.ops));
+        }
+        Ok(parts)
+    }
+
+    /// Says which operations come after which although positions do not.
+    fn link<I, O>(&self, ops: &mut [Op<I, O>]) {
+        let numbers = ops.iter().map(|op| self.numbers[op.source as usize]);
+        let numbers: Vec<u32> = numbers.collect();
+        for (at, &number) in numbers.iter().enumerate() {
+            let before = self.history.linked_among(number, &numbers);
+            // An unknown one may take effect late.
+            ops[at].after = before.filter(|&before| ops[before as usize].returned.is_some());
+        }
+    }
+
+    /// What is wrong with the history, if it is one that cannot be judged.
+    fn malformed(&self) -> Option<String> {
+        let rows = self.numbers.iter();
+        let mut rows = rows.map(|&number| &self.history.rows()[number as usize]);
+        let is_odd =
+            |row: &Row| row.fate.happened() && (row.returned == NEVER || row.returned < row.called);
+        too_many(self.numbers.len()).or_else(|| {
+            let odd = rows.any(is_odd);
+            odd.then(|| malformed(&self.history.select(&self.numbers)))?
+        })
+    }
+}

@@ -1,0 +1,197 @@
+//! The [`Guarantees`] of an examination: what a brief attempt shows of five promises.
+//!
+//! The deciders are those of [`Inquiry::judge`], so the two never contradict each other.
+
+mod stretch;
+
+use rustc_hash::FxHashMap;
+use testimony_history::{Model, Promise, RecordedHistory, Value};
+
+use super::attempt::{Failure, Suspects, by_key};
+use super::shrink::{BrokenPromise, shrink};
+use super::views::rules::{heeds_real_time, spans_keys};
+use super::{Inquiry, coverage};
+use crate::consistency::examination::{Answer, Doubt, Example, Guarantees};
+use crate::spec::budget::Budget;
+use crate::spec::decode::key_of;
+use crate::spec::operations::{Recorded, answer};
+
+/// Of a longer history only a stretch is judged, which can break a promise but not keep one.
+const OPERATIONS_MAX: usize = 20_000;
+/// The steps for one promise over all keys: so many, and so many more for each operation.
+const STEPS: (u64, u64) = (1_000, 100);
+/// The most steps, about a tenth of a second.
+const STEPS_MAX: u64 = 400_000;
+/// The memory for one attempt.
+const BYTES: u64 = 64 << 20;
+/// So many broken keys are shrunk in search of an example of two operations.
+const EXAMPLES_MAX: u64 = 3;
+/// A longer example starts with the operations whose answers matter.
+const FEW: usize = 8;
+
+/// Judges the five promises. `suspects` are operations on one key that contradict linearizability.
+pub(crate) fn guarantees(
+    model: Model,
+    initial: Option<&Value>,
+    history: &RecordedHistory,
+    suspects: &[Recorded],
+) -> Guarantees {
+    let steps = STEPS_MAX.min(STEPS.0 + STEPS.1 * history.operations().len() as u64);
+    let budget = Budget {
+        steps,
+        bytes: BYTES,
+        stop: None,
+        threads: 1,
+    };
+    let is_whole = history.operations().len() <= OPERATIONS_MAX;
+    let stretch = (!is_whole).then(|| stretch::around(model, initial, history, suspects, &budget));
+    let inquiry = Inquiry::of(model, initial, stretch.as_ref().unwrap_or(history), &budget);
+    let mut glance = Glance {
+        inquiry: &inquiry,
+        history,
+        is_whole,
+        steps,
+        is_sequential: inquiry.keys.iter().map(|key| key.1).collect(),
+        follows_from_sequential: false,
+    };
+    let sequential_consistency = glance.answer(Promise::Sequential);
+    glance.follows_from_sequential = matches!(sequential_consistency, Answer::Holds { .. });
+    Guarantees {
+        sequential_consistency,
+        read_your_writes: glance.answer(Promise::ReadYourWrites),
+        monotonic_reads: glance.answer(Promise::MonotonicReads),
+        monotonic_writes: glance.answer(Promise::MonotonicWrites),
+        writes_follow_reads: glance.answer(Promise::WritesFollowReads),
+    }
+}
+
+struct Glance<'a> {
+    inquiry: &'a Inquiry<'a>,
+    /// All that was recorded; the inquiry may have only a stretch of it.
+    history: &'a RecordedHistory,
+    is_whole: bool,
+    /// The steps for each promise.
+    steps: u64,
+    /// By key: whether it is known to be sequentially consistent by itself.
+    is_sequential: Vec<bool>,
+    /// Whether the whole history is.
+    follows_from_sequential: bool,
+}
+
+/// What the attempts at one promise have shown so far.
+#[derive(Default)]
+struct Attempts {
+    steps: u64,
+    is_open: bool,
+    broken_keys: u64,
+    example: Option<Example>,
+}
+
+impl Glance<'_> {
+    fn answer(&mut self, promise: Promise) -> Answer {
+        let (inquiry, mut attempts) = (self.inquiry, Attempts::default());
+        for (at, (key, is_linearizable)) in inquiry.keys.iter().enumerate() {
+            let is_implied =
+                *is_linearizable || self.is_sequential[at] && !heeds_real_time(promise);
+            if !is_implied && self.keeps(promise, key, &mut attempts) && spans_keys(promise) {
+                self.is_sequential[at] = true;
+            }
+        }
+        let parts = match spans_keys(promise) {
+            true => vec![&inquiry.whole],
+            false => inquiry.keys.iter().map(|key| &key.0).collect(),
+        };
+        let is_each_kept = attempts.example.is_none() && !attempts.is_open;
+        let may_clash = spans_keys(promise) && inquiry.keys.len() > 1;
+        if is_each_kept && may_clash && !inquiry.is_implied(promise) {
+            attempts.steps = 0;
+            self.keeps(promise, &inquiry.whole, &mut attempts);
+        }
+        if let Some(example) = attempts.example {
+            let (keys, example) = (attempts.broken_keys, Box::new(example));
+            return Answer::Broken { keys, example };
+        }
+        let tested = coverage::occasions(&inquiry.total, promise, &parts);
+        let is_shown = self.follows_from_sequential && !heeds_real_time(promise)
+            || coverage::gap(&inquiry.total, promise, &parts).is_none();
+        let why = match tested {
+            _ if !self.is_whole => Doubt::TooLong,
+            0 => Doubt::NothingToTest,
+            _ if !is_shown => Doubt::NothingToTest,
+            _ if attempts.is_open || inquiry.problem.is_some() => Doubt::TooLong,
+            _ => return Answer::Holds { tested },
+        };
+        Answer::Unknown { why, tested }
+    }
+
+    /// Whether a part of the history is shown to keep the promise. A hard part gets only half of
+    /// the steps that are left, lest it hide a plainly broken one.
+    fn keeps(&self, promise: Promise, part: &RecordedHistory, attempts: &mut Attempts) -> bool {
+        let (inquiry, left) = (self.inquiry, self.steps.saturating_sub(attempts.steps));
+        if left == 0 {
+            attempts.is_open = true;
+            return false;
+        }
+        let is_all = part.operations().len() == inquiry.whole.operations().len();
+        let attempt = inquiry.total.within(if is_all { left } else { left / 2 });
+        let decided = inquiry.decider(promise, false).decide(&attempt, part);
+        attempts.steps += attempt.steps();
+        match decided {
+            Ok(()) => return true,
+            Err(Failure::Undecided(_)) => attempts.is_open = true,
+            Err(Failure::Broken(suspects)) => {
+                attempts.broken_keys += 1;
+                let is_direct = attempts.example.as_ref().is_some_and(|it| it.direct);
+                if !is_direct && attempts.broken_keys <= EXAMPLES_MAX {
+                    let examples = [self.example(promise, part, suspects)].into_iter();
+                    let examples = attempts.example.take().into_iter().chain(examples);
+                    attempts.example = examples.min_by_key(|it| (!it.direct, it.operations.len()));
+                }
+            }
+        }
+        false
+    }
+
+    fn example(&self, promise: Promise, part: &RecordedHistory, suspects: Suspects) -> Example {
+        let decider = self.inquiry.decider(promise, false);
+        let BrokenPromise {
+            history: shrunk,
+            core,
+            ..
+        } = shrink(&self.inquiry.total, decider, part, suspects);
+        let shown = shrunk.operations().iter();
+        let processes: FxHashMap<u64, u64> = shown.map(|op| (op.call.index, op.process)).collect();
+        // Shrinking takes the answers from updates; a person is told what was recorded.
+        let as_recorded = |op: &Recorded| {
+            let process = *processes.get(&op.call.index)?;
+            Some(Recorded {
+                process,
+                ..op.clone()
+            })
+        };
+        let all = self.history.operations().iter();
+        let mut operations: Vec<Recorded> = all.filter_map(as_recorded).collect();
+        let key = match by_key(&operations)[..] {
+            [_] => key_of(&operations[0].input),
+            _ => None,
+        };
+        let is_core = |op: &Recorded| core.contains(&op.call.index);
+        let (needed, sources): (Vec<_>, Vec<_>) = operations.iter().cloned().partition(is_core);
+        // Without real time, only the start is older than another version by itself.
+        let direct = matches!(&needed[..], [first, then]
+            if (heeds_real_time(promise) || spans_keys(promise) && sources.is_empty())
+                && first.process == then.process
+                && first.input.key == then.input.key
+                && answer(then).is_some_and(|it| *it != Default::default()));
+        if direct {
+            operations = needed;
+        } else if operations.len() > FEW {
+            operations = [needed, sources].concat();
+        }
+        Example {
+            key,
+            operations,
+            direct,
+        }
+    }
+}

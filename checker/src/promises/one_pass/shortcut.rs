@@ -1,0 +1,143 @@
+//! Judges queues and leases on the columns of a history. An [`Inquiry`] keeps several copies of
+//! each operation, which takes more than a gigabyte for a million of them.
+
+use testimony_history::compact::Action;
+use testimony_history::{CompactHistory, Promise};
+
+use super::inspection::{Circumstances, Inspection, operations};
+use super::{BYTES_PER_OPERATION, excerpt, leases};
+use crate::entry::columns::decide_compact;
+use crate::promises::attempt::Failure;
+use crate::promises::{Inquiry, Undelivered, delivery};
+use crate::spec::budget::Budget;
+use crate::spec::verdict::{Algorithm, Exhausted, Judgement, Standing, Verdict, Witness};
+
+/// The steps for each operation in which linearizability is tried beside the promise.
+const BRIEF_STEPS: u64 = 300;
+
+/// What an [`Inquiry`] would have found.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Shortcut {
+    /// See [`Inquiry::judge`].
+    pub judgement: Judgement,
+    /// See [`Inquiry::others`].
+    pub other_promises: Vec<(Promise, Standing)>,
+    /// See [`undelivered`](crate::promises::undelivered).
+    pub undelivered: Option<Undelivered>,
+}
+
+/// Judges a promise of delivery, or shows that a lease is kept. `None` if that takes an
+/// [`Inquiry`].
+pub fn shortcut(
+    history: &CompactHistory,
+    promise: Promise,
+    circumstances: Circumstances<'_>,
+    budget: &Budget,
+) -> Option<Shortcut> {
+    let promise = promise.fitting(history.model()).ok()?;
+    let (initial, budget) = (circumstances.initial, Some(budget));
+    let mut inspection = Inspection::of(
+        history,
+        promise,
+        Circumstances {
+            budget,
+            ..circumstances
+        },
+    );
+    let (mut verdict, mut others, mut undelivered) = (None, Vec::new(), None);
+    match promise {
+        _ if !matches!(promise, Promise::Lease(_)) && !promise.is_of_delivery() => return None,
+        _ if let Err(reason) = inspection.reserve(history.len(), BYTES_PER_OPERATION) => {
+            verdict = Some(Verdict::Undecided(Exhausted::because(reason)));
+        }
+        Promise::Lease(lease) => leases::are_kept(&mut inspection, lease).then_some(())?,
+        _ => {
+            let keys = inspection.operations_by_key();
+            let decide = |promise| delivery::decide_keys(history, initial, promise, &keys);
+            if promise == Promise::AtLeastOnceAcked {
+                let standing = match decide(Promise::AtLeastOnce) {
+                    Ok(()) => Standing::Holds,
+                    Err(Failure::Broken(_)) => Standing::Broken,
+                    Err(Failure::Undecided(_)) => Standing::Undecided,
+                };
+                others.push((Promise::AtLeastOnce, standing));
+            }
+            undelivered = delivery::count(history, initial, promise, &keys);
+            verdict = decide(promise).err().map(|it| failed(it, &inspection));
+        }
+    }
+    let (standing, witness) = linearize(&inspection);
+    others.insert(0, (Promise::Linearizable, standing));
+    let judgement = Judgement {
+        verdict: verdict.unwrap_or(Verdict::Linearizable(witness)),
+        operations: history.len(),
+        partitions: inspection.keys,
+        steps: history.len() as u64,
+        stored: 0,
+        algorithms: vec![Algorithm::Promise],
+    };
+    Some(Shortcut {
+        judgement,
+        other_promises: others,
+        undelivered,
+    })
+}
+
+/// The suspects of a queue break the promise on their own, so an inquiry into them finds the words.
+fn failed(failure: Failure, inspection: &Inspection<'_>) -> Verdict {
+    let (
+        history,
+        Circumstances {
+            initial, budget, ..
+        },
+    ) = (inspection.history, inspection.circumstances);
+    let suspects = match failure {
+        Failure::Broken(suspects) => suspects.operations,
+        Failure::Undecided(reason) => return Verdict::Undecided(Exhausted::because(reason)),
+    };
+    let (few, budget) = (
+        excerpt::by_client(history, &suspects),
+        budget.expect("a shortcut has one"),
+    );
+    let inquiry = Inquiry::of(history.model(), initial, &few, budget);
+    let mut verdict = inquiry.judge(inspection.promise).verdict;
+    if let Verdict::Illegal(found) = &mut verdict {
+        let key = history.rows()[suspects[0] as usize].key;
+        found.original_operations = operations(history).filter(|it| it.1.key == key).count();
+    }
+    verdict
+}
+
+/// How linearizability stands after a brief attempt, and its witness if each key has one.
+fn linearize(inspection: &Inspection<'_>) -> (Standing, Witness) {
+    let history = inspection.history;
+    // Only a lease gives a renewal its meaning.
+    let is_plain = operations(history).all(|it| it.1.action != Action::Renew);
+    let is_allowed = inspection
+        .reserve(history.len(), BYTES_PER_OPERATION)
+        .is_ok();
+    let Some(budget) = inspection
+        .circumstances
+        .budget
+        .filter(|_| is_plain && is_allowed)
+    else {
+        return (Standing::Undecided, Witness::default());
+    };
+    let brief = Budget {
+        steps: budget.steps.min(BRIEF_STEPS * history.len() as u64),
+        ..budget.clone()
+    };
+    let decision = decide_compact(inspection.circumstances.initial, history, &brief);
+    if decision.is_illegal() {
+        return (Standing::Broken, Witness::default());
+    }
+    match decision.conclude().verdict {
+        // The orders of the keys may not merge into one that keeps each client's calls in order.
+        Verdict::Linearizable(witness) if inspection.keys > 1 && !history.links().is_empty() => {
+            (Standing::Undecided, witness)
+        }
+        Verdict::Linearizable(witness) => (Standing::Holds, witness),
+        _ => (Standing::Undecided, Witness::default()),
+    }
+}

@@ -1,0 +1,74 @@
+//! The calls of one consumer that may have moved it, other than by the messages that it received.
+//!
+//! A call of unknown outcome may take effect at any later time, but only once. It therefore
+//! explains one jump between two polls, in each stream that it is about.
+
+use rustc_hash::FxHashMap;
+use testimony_history::compact::Fate;
+
+/// The calls about one stream, or about all streams.
+#[derive(Clone, Copy, Default)]
+struct StreamMoves {
+    /// The highest offset that a poll asked for.
+    sought: Option<i64>,
+    /// The polls of unknown outcome, and whether one of them named no offset.
+    polls: usize,
+    may_advance: bool,
+    /// The lowest offset that one of them named.
+    lowest: Option<i64>,
+    /// The assigns of unknown outcome. Of one stream: those that kept its place.
+    assigns: usize,
+    /// The jumps that were explained.
+    used: usize,
+}
+
+#[derive(Default)]
+pub(super) struct ConsumerMoves {
+    /// Whether a subscription of unknown outcome may begin at any time.
+    pub(super) may_subscribe: bool,
+    all: StreamMoves,
+    each: FxHashMap<u32, StreamMoves>,
+}
+
+impl ConsumerMoves {
+    /// Notes a poll of one stream, or of all.
+    pub(super) fn poll(&mut self, stream: Option<u32>, asked: Option<i64>, fate: Fate) {
+        let moves = match stream {
+            Some(stream) => self.each.entry(stream).or_default(),
+            None => &mut self.all,
+        };
+        moves.sought = moves.sought.max(asked);
+        if fate == Fate::Unknown {
+            moves.polls += 1;
+            moves.may_advance |= asked.is_none();
+            moves.lowest = moves.lowest.into_iter().chain(asked).min();
+        }
+    }
+
+    /// Notes an assign of unknown outcome, which may give up all places but those in these streams.
+    pub(super) fn may_assign(&mut self, kept: &[u32]) {
+        self.all.assigns += 1;
+        for &stream in kept {
+            self.each.entry(stream).or_default().assigns += 1;
+        }
+    }
+
+    /// The highest offset of a stream that the consumer has asked for.
+    pub(super) fn sought(&self, stream: u32) -> Option<i64> {
+        let own = self.each.get(&stream).and_then(|it| it.sought);
+        own.max(self.all.sought)
+    }
+
+    /// Uses up a call of unknown outcome that can have moved the consumer so, if one is left.
+    pub(super) fn explain(&mut self, stream: u32, from: i64, to: i64) -> bool {
+        let (all, own) = (self.all, self.each.entry(stream).or_default());
+        let assigns = all.assigns - own.assigns;
+        let fits = |it: &StreamMoves| {
+            (it.may_advance && to > from) || it.lowest.is_some_and(|lowest| lowest <= to)
+        };
+        let is_explained =
+            own.used < all.polls + own.polls + assigns && (assigns > 0 || fits(&all) || fits(own));
+        own.used += usize::from(is_explained);
+        is_explained
+    }
+}

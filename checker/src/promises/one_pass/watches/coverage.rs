@@ -1,0 +1,236 @@
+//! Which keys and revisions the watches cover, and the changes in there that they lack.
+
+use std::collections::BinaryHeap;
+use std::ops::Range;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use testimony_history::CompactHistory;
+
+use super::changes::Revised;
+use super::evidence::{deed, excerpt};
+use super::keys::KeyOrder;
+use super::shapes::{KeyRange, asked_revision, listed, named, told};
+use super::{GAPS, NEVER_WATCHED, WatchRule};
+use crate::promises::one_pass::inspection::Inspection;
+use crate::sorting::Sorting;
+use crate::spec::partition::narrow;
+use crate::spec::verdict::{Counterexample, Reason};
+
+/// The revisions of which a watch claims to have delivered every event.
+pub(super) struct WatchSpan {
+    pub(super) op: u32,
+    pub(super) events: u32,
+    pub(super) first: i64,
+    pub(super) last: i64,
+    /// The numbers of its keys, once the keys have some.
+    pub(super) keys: Range<u32>,
+}
+
+/// Gives each watch the numbers of its keys.
+pub(super) fn number_keys(history: &CompactHistory, keys: &KeyOrder, watches: &mut [WatchSpan]) {
+    for watch in watches {
+        let range = KeyRange::of(history, watch.op).expect("the shapes were checked");
+        watch.keys = keys.within(&range);
+    }
+}
+
+/// How many changes each key has had, as a Fenwick tree.
+struct ChangeCounts(Vec<u32>);
+
+impl ChangeCounts {
+    fn add(&mut self, key: u32) {
+        let mut at = key as usize;
+        while let Some(count) = self.0.get_mut(at) {
+            *count += 1;
+            at |= at + 1;
+        }
+    }
+
+    fn below(&self, key: u32) -> u32 {
+        let (mut end, mut sum) = (key as usize, 0);
+        while end > 0 {
+            sum += self.0[end - 1];
+            end &= end - 1;
+        }
+        sum
+    }
+}
+
+/// The places of the changes, of any key, at the revisions of a watch.
+fn places(changes: &[Revised], watch: &WatchSpan) -> Range<usize> {
+    let start = changes.partition_point(|it| it.revision < watch.first);
+    let later = &changes[start..];
+    // Most watches are short, and a search of all later changes would miss the cache.
+    let mut reach = 1;
+    while later.get(reach).is_some_and(|it| it.revision <= watch.last) {
+        reach *= 2;
+    }
+    let near = &later[..reach.min(later.len())];
+    start..start + near.partition_point(|it| it.revision <= watch.last)
+}
+
+/// Accuses the watches that have fewer events than their keys had changes. One pass over the
+/// changes counts those for all watches, however many different ranges they have.
+pub(super) fn find_gaps(
+    changes: &[Revised],
+    keys: &KeyOrder,
+    watches: &[WatchSpan],
+    inspection: &mut Inspection<'_>,
+) -> Result<(), Reason> {
+    let history = inspection.history;
+    let mut ends: Vec<(u32, u32)> = Vec::new();
+    for (number, watch) in (0..).zip(watches) {
+        let places = places(changes, watch);
+        if places.len() > watch.events as usize {
+            ends.extend([places.start, places.end].map(|it| (narrow(it), number)));
+        }
+    }
+    ends.sort_unstable();
+    let (mut counts, mut counted) = (ChangeCounts(vec![0; keys.names.len()]), 0);
+    let mut due = vec![0; watches.len()];
+    for (place, number) in ends {
+        for &key in &keys.of_change[counted..place as usize] {
+            counts.add(key);
+        }
+        counted = place as usize;
+        let (range, due) = (&watches[number as usize].keys, &mut due[number as usize]);
+        *due = counts.below(range.end) - counts.below(range.start) - *due;
+    }
+    for (watch, _) in watches.iter().zip(due).filter(|it| it.1 > it.0.events) {
+        inspection.go_on()?;
+        let missed = || {
+            let answer = told(history, watch.op);
+            let events = listed(&answer).filter_map(|it| Some((it.revision, it.event?.0)));
+            let events = FxHashSet::from_iter(events);
+            let due = places(changes, watch).filter(|&at| watch.keys.contains(&keys.of_change[at]));
+            let mut due = due.map(|at| &changes[at]);
+            let missed = due.find(|it| !events.contains(&(it.revision, &it.change.0)));
+            missed.expect("the watch has fewer events than were due")
+        };
+        inspection
+            .census
+            .count(GAPS, &|| Some(missed().revision.into()));
+        inspection.accuse(WatchRule::Complete as u8, &|| gap(history, watch, missed()));
+    }
+    Ok(())
+}
+
+fn gap(history: &CompactHistory, watch: &WatchSpan, missed: &Revised) -> Counterexample {
+    let (op, revision) = (watch.op, missed.revision);
+    let mut revisions = spanning(history, op, revision);
+    revisions.push(revision);
+    let it = excerpt(history, &[op, missed.shown_by], &revisions, None);
+    let answer = told(history, op);
+    let next = listed(&answer).find(|it| it.revision >= revision);
+    let next = next.expect("the watch came to its last revision");
+    let how = match next.change() {
+        Some(other) if next.revision == revision => {
+            format!("got only a part of revision {revision}: {}", named(&other))
+        }
+        _ => format!("came to revision {}", next.revision),
+    };
+    let (process, shown) = (it.process(op), deed(history, &it, missed.shown_by));
+    let (when, shown_at) = (it.returned(op), it.returned(missed.shown_by));
+    it.told(format!(
+        "{process} watched from revision {} and {how} {when}, but missed {}; {shown} revision \
+         {revision} {shown_at}",
+        watch.first,
+        named(&missed.change)
+    ))
+}
+
+/// The revisions that a watch has to keep in a counterexample, so that it still reaches from its
+/// beginning to this one.
+pub(super) fn spanning(history: &CompactHistory, op: u32, revision: i64) -> Vec<i64> {
+    let answer = told(history, op);
+    let first = listed(&answer).next();
+    let first = first.filter(|_| asked_revision(history, op).is_none());
+    let next = listed(&answer).find(|it| it.revision >= revision);
+    first.iter().chain(&next).map(|it| it.revision).collect()
+}
+
+/// Counts the acknowledged changes that no watch delivered. Returns the first revision of one whose
+/// key is watched, but by no watch that came so far.
+pub(super) fn awaited(
+    changes: &[Revised],
+    keys: &KeyOrder,
+    watches: &[WatchSpan],
+    inspection: &mut Inspection<'_>,
+) -> Option<i64> {
+    let mut ranges: FxHashMap<(u32, u32), i64> = FxHashMap::default();
+    for watch in watches {
+        let reached = ranges
+            .entry((watch.keys.start, watch.keys.end))
+            .or_insert(-1);
+        *reached = watch.last.max(*reached);
+    }
+    let mut ranges = Vec::from_iter(ranges);
+    ranges.order_by(|it| u32::MAX - it.0.0);
+    let mut begun: BinaryHeap<(i64, u32)> = BinaryHeap::new();
+    let reached = Vec::from_iter((0..narrow(keys.names.len())).map(|key| {
+        while let Some(((_, end), last)) = ranges.pop_if(|it| it.0.0 <= key) {
+            begun.push((last, end));
+        }
+        while begun.peek().is_some_and(|it| it.1 <= key) {
+            begun.pop();
+        }
+        begun.peek().map_or(i64::MAX, |it| it.0)
+    }));
+    let mut awaited = None;
+    for (it, &key) in changes.iter().zip(&keys.of_change) {
+        if !it.is_watched() && it.is_acknowledged(inspection.history) {
+            inspection.census.count(NEVER_WATCHED, &|| None);
+            awaited = awaited.or((it.revision > reached[key as usize]).then_some(it.revision));
+        }
+    }
+    awaited
+}
+
+/// Finds a watch that covers a key at a revision: an interval tree, laid out in the sorted list.
+pub(super) struct WatchIndex<'a> {
+    by_first: Vec<&'a WatchSpan>,
+    /// For the middle of each part of the list: the highest last revision in that part.
+    reach: Vec<i64>,
+}
+
+impl<'a> WatchIndex<'a> {
+    pub(super) fn of(watches: &'a [WatchSpan]) -> Self {
+        let mut by_first = Vec::from_iter(watches.iter().filter(|it| it.first <= it.last));
+        by_first.order_by(|it| it.first.cast_unsigned());
+        let reach = vec![0; by_first.len()];
+        let mut index = WatchIndex { by_first, reach };
+        index.measure(0..index.reach.len());
+        index
+    }
+
+    fn measure(&mut self, part: Range<usize>) -> i64 {
+        if part.is_empty() {
+            return -1;
+        }
+        let middle = part.start.midpoint(part.end);
+        let halves = [part.start..middle, middle + 1..part.end].map(|it| self.measure(it));
+        self.reach[middle] = halves
+            .into_iter()
+            .fold(self.by_first[middle].last, i64::max);
+        self.reach[middle]
+    }
+
+    /// The one that begins first.
+    pub(super) fn covering(&self, key: u32, revision: i64) -> Option<&'a WatchSpan> {
+        self.search(0..self.reach.len(), key, revision)
+    }
+
+    fn search(&self, part: Range<usize>, key: u32, revision: i64) -> Option<&'a WatchSpan> {
+        let middle = part.start.midpoint(part.end);
+        if part.is_empty() || self.reach[middle] < revision {
+            return None;
+        }
+        self.search(part.start..middle, key, revision).or_else(|| {
+            let it = Some(self.by_first[middle]).filter(|it| it.first <= revision)?;
+            match revision <= it.last && it.keys.contains(&key) {
+                true => Some(it),
+                false => self.search(middle + 1..part.end, key, revision),
+            }
+        })
+    }
+}

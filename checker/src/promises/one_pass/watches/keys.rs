@@ -1,0 +1,52 @@
+//! Numbers the keys of a store in their order, so that a prefix or a range is a run of numbers.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+
+use super::changes::Revised;
+use super::shapes::KeyRange;
+use crate::sorting::Sorting;
+use crate::spec::partition::narrow;
+
+pub(super) struct KeyOrder {
+    /// Every key that has changed, in rising order.
+    pub(super) names: Vec<Arc<str>>,
+    /// The number of each change's key, by the change's place.
+    pub(super) of_change: Vec<u32>,
+}
+
+impl KeyOrder {
+    pub(super) fn of(changes: &[Revised]) -> Self {
+        let (mut seen, mut names) = (FxHashMap::<&str, u32>::default(), Vec::new());
+        let mut of_change = Vec::from_iter(changes.iter().map(|it| {
+            *seen.entry(&it.change.0).or_insert_with(|| {
+                names.push((&it.change.0, names.len()));
+                narrow(names.len() - 1)
+            })
+        }));
+        drop(seen);
+        names.order_by_key(|it| it.0);
+        let mut numbers = vec![0; names.len()];
+        for (number, name) in (0..).zip(&names) {
+            numbers[name.1] = number;
+        }
+        for key in &mut of_change {
+            *key = numbers[*key as usize];
+        }
+        let names = names.iter().map(|it| Arc::clone(it.0)).collect();
+        KeyOrder { names, of_change }
+    }
+
+    pub(super) fn number(&self, key: &str) -> Option<u32> {
+        let found = self.names.binary_search_by(|it| (**it).cmp(key));
+        found.ok().map(narrow)
+    }
+
+    pub(super) fn within(&self, range: &KeyRange) -> Range<u32> {
+        let start = self.names.partition_point(|it| it < range.start());
+        let inside = self.names[start..].partition_point(|it| range.contains(it));
+        narrow(start)..narrow(start + inside)
+    }
+}

@@ -1,0 +1,160 @@
+//! Why a file makes no history, and what helps.
+
+use std::io::Read;
+use std::path::Path;
+
+use anyhow::anyhow;
+use testimony_history::account::DraftReading;
+use testimony_history::{CompactError, HistoryProblem, ReadError, ReadProblem, format};
+
+use crate::files::reading::Understood;
+use crate::files::source::Source;
+use crate::shell::failure::Failure;
+
+/// So many bytes of a file show its fields.
+const DRAFTED: u64 = 1 << 20;
+const CONVERT: &str =
+    "convert it with a script of ten lines, as `testimony manual recording` shows";
+const OWN_MODEL: &str = "judge it with a model of your own (--model-program)";
+
+/// The fields of a table or of JSON that was refused.
+pub(crate) fn draft(source: &Source, understood: &Understood) -> Option<DraftReading> {
+    let mut start = Vec::new();
+    source
+        .open()
+        .ok()?
+        .take(DRAFTED)
+        .read_to_end(&mut start)
+        .ok()?;
+    format::draft(&start, &understood.options, &understood.conventions)
+}
+
+/// The error of a file, with the advice that its fields allow.
+pub(super) fn explained(
+    name: &str,
+    error: CompactError,
+    source: &Source,
+    understood: &Understood,
+) -> Failure {
+    if has_no_operations(name, &error) {
+        return Failure::usage(anyhow!(
+            "{name}: this run has no operations; its test ended before the first one"
+        ));
+    }
+    let hint = draft(source, understood).and_then(|draft| about_fields(&error, &draft));
+    match hint {
+        Some(hint) => {
+            Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), Some(&hint))
+        }
+        None => unread(name, error),
+    }
+}
+
+/// Whether it is a file of a Jepsen run without any event.
+fn has_no_operations(name: &str, error: &CompactError) -> bool {
+    let file = Path::new(name).file_name().and_then(|it| it.to_str());
+    let CompactError::Read(ReadError { problem, .. }) = error else {
+        return false;
+    };
+    match (file, problem) {
+        (Some("history.edn" | "history.txt" | "jepsen.log"), ReadProblem::Empty) => true,
+        (_, ReadProblem::Expected { expected, .. }) => {
+            expected.starts_with("a line with an event") && file == Some("jepsen.log")
+        }
+        _ => false,
+    }
+}
+
+/// What helps with a table or with JSON, unless the error says that itself.
+fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
+    let lacking = match error {
+        CompactError::History(error)
+            if matches!(error.problem, HistoryProblem::MissingArgument { .. }) =>
+        {
+            vec!["argument"]
+        }
+        CompactError::History(error)
+            if matches!(error.problem, HistoryProblem::MissingKey { .. }) =>
+        {
+            vec!["key"]
+        }
+        CompactError::Read(error) => match &error.problem {
+            ReadProblem::MissingPart(_) | ReadProblem::LacksColumns(_) | ReadProblem::NoRecord
+                if !draft.lacking.is_empty() =>
+            {
+                draft.lacking.iter().map(|it| it.name()).collect()
+            }
+            ReadProblem::MissingPart("f") => vec!["operation"],
+            ReadProblem::MissingPart("process") => vec!["client"],
+            ReadProblem::MissingPart(part) => vec![*part],
+            ReadProblem::Expected { .. } | ReadProblem::WrongType { .. } => Vec::new(),
+            _ => return None,
+        },
+        _ => return None,
+    };
+    if lacking.is_empty() {
+        return Some(format!(
+            "no reading changes how a value is spelt; unless this is the wrong field \
+             (--print-reading), {CONVERT}"
+        ));
+    }
+    let columns: Vec<String> = lacking.iter().map(|it| format!("{it}=FIELD")).collect();
+    let unread: Vec<&str> = draft.unread.iter().take(12).map(|it| &**it).collect();
+    Some(match unread.is_empty() {
+        true => format!(
+            "no field is left for --columns {}, so {CONVERT}",
+            columns.join(",")
+        ),
+        false => format!(
+            "say --columns {}, where FIELD is one of {}; --print-reading writes a draft. \
+             If no field has that, {CONVERT}",
+            columns.join(","),
+            unread.join(", ")
+        ),
+    })
+}
+
+/// The error of a file, with the advice that the error alone allows.
+pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
+    let unknown = |operation: &str| {
+        let option = |meant| testimony_lab::quoted(&format!("{operation}={meant}"));
+        format!(
+            "say which function it is with --operations {} (read, write, remove, cas, ...), or \
+             {OWN_MODEL}. --operations {} leaves it out, which is right only if it changes nothing",
+            option("FUNCTION"),
+            option("skip")
+        )
+    };
+    let hint = match &error {
+        CompactError::UnknownOperation { name, .. } => Some(unknown(name)),
+        CompactError::History(error) => match &error.problem {
+            HistoryProblem::UnknownFunction { f, .. } => Some(unknown(f)),
+            HistoryProblem::WrongAnswer { .. } | HistoryProblem::WrongArgument { .. } => Some(
+                format!("if no bundled model fits this workload, {OWN_MODEL}"),
+            ),
+            _ => None,
+        },
+        _ => None,
+    };
+    match error {
+        CompactError::Io(error) => {
+            Failure::usage(anyhow!(error).context(format!("{name} cannot be read")))
+        }
+        CompactError::Read(error) => refused(name, error),
+        CompactError::NoModel => Failure::usage_with_hint(
+            anyhow!("{name}: {error}; give --model"),
+            Some(&format!(
+                "if no bundled model fits this workload, {OWN_MODEL}"
+            )),
+        ),
+        error => Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint.as_deref()),
+    }
+}
+
+pub(crate) fn refused(name: &str, error: ReadError) -> Failure {
+    let is_text = |what: &str| what.starts_with("text") || what.contains("HTML");
+    let is_foreign = matches!(&error.problem, ReadProblem::NoHistory(what) if is_text(what));
+    let convert = is_foreign.then(|| format!("no reading helps with another format; {CONVERT}"));
+    let hint = convert.as_deref().or(error.hint());
+    Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), hint)
+}

@@ -1,0 +1,65 @@
+//! The records of a foreign file as they are written, beside what they were taken to say.
+
+use std::io::{BufRead, BufReader, Read};
+
+use testimony_history::account::Account;
+use testimony_history::{Place, Warning};
+
+use crate::files::source::Source;
+
+/// So many bytes of a record are looked at, and so many characters are shown.
+const LOOKED_AT: u64 = 4096;
+const SHOWN: usize = 200;
+
+/// One [`Warning::Example`] for each function.
+pub(crate) fn examples(source: &Source, account: &Account) -> Vec<Warning> {
+    let examples = account.examples.iter().map(|example| {
+        let written = example
+            .places
+            .iter()
+            .filter_map(|it| Some((it.line, written(source, *it)?.into())));
+        Warning::Example {
+            written: written.collect(),
+            understood: example.understood.as_str().into(),
+        }
+    });
+    examples.collect()
+}
+
+/// The record that begins at a place, on one line. `None` in an encoding such as UTF-16.
+pub(crate) fn written(source: &Source, place: Place) -> Option<String> {
+    let mut file = BufReader::new(source.open().ok()?);
+    for _ in 1..place.line {
+        file.skip_until(b'\n').ok()?;
+    }
+    let before = u64::from(place.column.saturating_sub(1));
+    std::io::copy(&mut file.by_ref().take(before), &mut std::io::sink()).ok()?;
+    let mut bytes = Vec::new();
+    file.take(LOOKED_AT).read_to_end(&mut bytes).ok()?;
+    let text = Some(String::from_utf8_lossy(&bytes)).filter(|it| !it.contains('\0'))?;
+    let words: Vec<&str> = text[..end_of_record(&text)].split_whitespace().collect();
+    let record = words.join(" ");
+    Some(match record.char_indices().nth(SHOWN) {
+        Some((end, _)) => format!("{}...", &record[..end]),
+        None => record,
+    })
+}
+
+/// A map ends with its closing brace, and any other record with its line.
+fn end_of_record(text: &str) -> usize {
+    let (mut depth, mut is_quoted, mut is_escaped) = (0, false, false);
+    let is_map = text.starts_with(['{', '#']);
+    for (at, next) in text.char_indices() {
+        match next {
+            '\n' if !is_map => return at,
+            _ if std::mem::take(&mut is_escaped) => {}
+            '\\' => is_escaped = is_quoted,
+            '"' => is_quoted = !is_quoted,
+            '{' if !is_quoted => depth += 1,
+            '}' if !is_quoted && is_map && depth == 1 => return at + 1,
+            '}' if !is_quoted => depth -= 1,
+            _ => {}
+        }
+    }
+    text.len()
+}

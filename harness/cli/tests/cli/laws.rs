@@ -1,0 +1,296 @@
+//! The laws of `docs/reference/promises.md`, for every model with each of its promises and levels.
+//!
+//! The rows come from the tables themselves, and a new model does not compile without its system.
+
+mod clients;
+mod history;
+mod system;
+mod trial;
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+use testimony_history::{Model, Promise};
+
+use crate::program::{file, text_of};
+use clients::{Load, STEP};
+use history::{Operation, Outcome, clock};
+use system::{ALIEN, Names, System};
+use trial::{Judged, NAMES, Row, STRANGER, Trial, append};
+
+const PASS: i32 = 0;
+const VIOLATION: i32 = 1;
+const UNDECIDED: i32 = 3;
+
+const TROUBLED: Load = Load {
+    clients: 3,
+    calls: 40,
+    trouble: 8,
+};
+const ALONE: Load = Load {
+    clients: 1,
+    calls: 12,
+    trouble: 0,
+};
+
+/// Why a law is broken. The history that shows it is the last that was judged.
+type Law = Result<(), String>;
+
+/// Tries a law on every row, and fails with the first breach of each row.
+fn holds_for_every_row(seeds: u32, law: impl Fn(&Trial<'_>) -> Law) {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let at = folder.path();
+    let rows = Row::all().into_iter();
+    let rows = rows.filter(|it| !it.model.needs_program() || crate::example::has_python());
+    let breaches = Vec::from_iter(rows.filter_map(|row| {
+        prerequisites::seeds(seeds).find_map(|seed| {
+            let breach = law(&Trial { row, seed, at }).err()?;
+            let history = text_of(at, "history.jsonl");
+            let history = Vec::from_iter(history.lines().take(200)).join("\n");
+            Some(format!("BREACH, seed {seed}: {breach}\n{history}\n"))
+        })
+    }));
+    assert!(breaches.is_empty(), "{}", breaches.concat());
+}
+
+fn require(holds: bool, what: &str, judged: &Judged) -> Law {
+    let Judged { code, json } = judged;
+    let said = [&json["headline"], &json["undecided"], json];
+    let said = said.into_iter().find(|it| !it.is_null()).unwrap_or(json);
+    holds
+        .then_some(())
+        .ok_or(format!("{what}: exit code {code}, {said}"))
+}
+
+fn same(before: &Judged, what: &str, after: &Judged) -> Law {
+    let what = format!("{what} changed the exit code from {}", before.code);
+    require(before.code == after.code, &what, after)
+}
+
+/// The headline without the numbers of lines, which differ from file to file.
+fn sentence(judged: &Judged) -> String {
+    let parts = judged.json["headline"]
+        .as_str()
+        .unwrap_or_default()
+        .split("line ");
+    parts
+        .map(|it| it.trim_start_matches(char::is_numeric))
+        .collect()
+}
+
+/// A correct history, and the same with an impossible answer of each function.
+fn right_and_wrong(trial: &Trial<'_>, names: Names) -> (System, Vec<Vec<Operation>>) {
+    let (system, right) = trial.record(TROUBLED, names);
+    let mut histories = trial.spoil(&system, &right);
+    histories.insert(0, right);
+    (system, histories)
+}
+
+/// The calls of one client, of which two have changed places. Often only their order is wrong.
+fn reordered(trial: &Trial<'_>) -> (System, Vec<Operation>) {
+    let (system, mut operations) = trial.record(ALONE, NAMES);
+    let mut chance = trial.chance("order");
+    let first = chance.index(ALONE.calls - 1);
+    let key = operations[first].call.key;
+    let later = (first + 1..ALONE.calls).filter(|it| operations[*it].call.key == key);
+    let second = later.take(1 + chance.index(2)).last().unwrap_or(first);
+    let places = Vec::from_iter(operations.iter().map(|it| (it.invoked, it.returned)));
+    operations.swap(first, second);
+    for (operation, places) in operations.iter_mut().zip(places) {
+        (operation.invoked, operation.returned) = places;
+    }
+    (system, operations)
+}
+
+#[test]
+fn a_correct_system_is_never_accused_and_can_pass() {
+    let passes = std::cell::RefCell::new(BTreeMap::new());
+    holds_for_every_row(2, |trial| {
+        let (_, right) = trial.record(TROUBLED, NAMES);
+        let tick = [1, 4 * STEP][usize::from(trial.seed % 2 == 1)];
+        let judged = trial.judge_with(&right, &clock(tick), &[]);
+        *passes.borrow_mut().entry(trial.row.header()).or_insert(0) +=
+            u32::from(judged.code == PASS);
+        require([PASS, UNDECIDED].contains(&judged.code), "correct", &judged)
+    });
+    let never = Vec::from_iter(passes.into_inner().into_iter().filter(|it| it.1 == 0));
+    assert!(never.is_empty(), "{never:?}");
+}
+
+#[test]
+fn an_impossible_answer_never_passes() {
+    holds_for_every_row(1, |trial| {
+        let (_, histories) = right_and_wrong(trial, NAMES);
+        assert!(histories.len() > 1, "{}", trial.row.header());
+        histories[1..].iter().try_for_each(|wrong| {
+            let judged = trial.judge(wrong);
+            require(judged.code != PASS, "an impossible answer", &judged)
+        })
+    });
+}
+
+#[test]
+fn a_clients_calls_keep_their_order_under_equal_times_and_a_clock_error() {
+    holds_for_every_row(2, |trial| {
+        let (_, operations) = reordered(trial);
+        let exact = trial.judge(&operations);
+        let tied = trial.judge_with(&operations, &clock(i64::MAX), &[]);
+        same(&exact, "equal times", &tied)?;
+        let blurred = trial.judge_with(&operations, &clock(1), &["--clock-error", "1ms"]);
+        same(&exact, "a clock error", &blurred)
+    });
+}
+
+#[test]
+fn a_session_outlasts_a_time_out_on_another_key() {
+    holds_for_every_row(2, |trial| {
+        let (mut system, mut operations) = reordered(trial);
+        let before = trial.judge(&operations);
+        let mut chance = trial.chance("time-outs");
+        for number in 0..ALONE.calls {
+            // A time-out after every call breaks any session that a time-out can break.
+            let call = system.call(system.functions()[0], NAMES.keys[2], &mut chance);
+            let (process, after) = (operations[number].process, operations[number].returned);
+            operations.push(Operation {
+                process,
+                call,
+                outcome: Outcome::Unknown,
+                invoked: after + 1,
+                returned: after + 2,
+            });
+        }
+        let after = trial.judge(&operations);
+        // The third key has no final read, and a lease is undecided after such a time-out.
+        let is_lease = matches!(trial.row.promise, Some(Promise::Lease(_)));
+        match after.code == UNDECIDED && (before.code == PASS || is_lease) {
+            true => Ok(()),
+            false => same(&before, "time-outs", &after),
+        }
+    });
+}
+
+#[test]
+fn a_failed_call_changes_no_verdict() {
+    holds_for_every_row(1, |trial| {
+        let (mut system, mut histories) = right_and_wrong(trial, NAMES);
+        histories.push(reordered(trial).1);
+        let mut chance = trial.chance("failures");
+        histories.into_iter().try_for_each(|mut operations| {
+            operations.retain(|it| it.outcome != Outcome::Failed);
+            let before = trial.judge(&operations);
+            for number in 0..operations.len() {
+                let (process, after) = (operations[number].process, operations[number].returned);
+                let mut call = system.draw(process, &mut chance);
+                if call.value.is_i64() && chance.percent(30) {
+                    call.value = json!(ALIEN);
+                }
+                operations.push(Operation {
+                    process,
+                    call,
+                    outcome: Outcome::Failed,
+                    invoked: after + 1,
+                    returned: after + 2,
+                });
+            }
+            same(&before, "failed calls", &trial.judge(&operations))
+        })
+    });
+}
+
+#[test]
+fn an_unknown_update_excuses_nothing_on_another_key_or_before_its_call() {
+    holds_for_every_row(1, |trial| {
+        let (mut system, histories) = right_and_wrong(trial, NAMES);
+        let call = system.call(system.functions()[0], "w", &mut trial.chance("unknown"));
+        let keyed = |key| {
+            let mut call = call.clone();
+            match trial.row.model {
+                Model::Txn => call.value = json!([["append", key, ALIEN]]),
+                _ => call.key = Some(key),
+            }
+            call
+        };
+        let mut calls = ["w", NAMES.keys[0], NAMES.keys[1]].map(keyed);
+        for call in calls.iter_mut().filter(|it| it.value.is_i64()) {
+            call.value = json!(ALIEN);
+        }
+        histories.into_iter().skip(1).try_for_each(|mut wrong| {
+            wrong.push(Operation {
+                process: STRANGER + 10,
+                call: calls[0].clone(),
+                outcome: Outcome::Unknown,
+                invoked: 1,
+                returned: 2,
+            });
+            for call in calls[1..].iter().filter(|_| trial.row.knows_real_time()) {
+                append(&mut wrong, STRANGER + 11, call.clone(), Outcome::Unknown);
+            }
+            let judged = trial.judge(&wrong);
+            require(judged.code != PASS, "an unknown update", &judged)
+        })
+    });
+}
+
+#[test]
+fn other_names_and_shifted_times_change_no_verdict() {
+    let renamed = Names {
+        keys: ["ü/9", "b \"b\"", "0"],
+        first_value: -7_000,
+        processes: [71, 3, 18],
+    };
+    holds_for_every_row(1, |trial| {
+        let usual = right_and_wrong(trial, NAMES).1.into_iter();
+        let mut pairs = usual.zip(right_and_wrong(trial, renamed).1);
+        pairs.try_for_each(|(usual, renamed)| {
+            let before = trial.judge(&usual);
+            same(&before, "other names", &trial.judge(&renamed))?;
+            let shifted = trial.judge_with(&usual, &|it| clock(1)(it) + (1 << 60), &[]);
+            same(&before, "a shift", &shifted)
+        })
+    });
+}
+
+#[test]
+fn a_counterexample_gives_the_same_verdict_and_sentence() {
+    holds_for_every_row(1, |trial| {
+        let (_, mut histories) = right_and_wrong(trial, NAMES);
+        histories[0] = reordered(trial).1;
+        histories.iter().try_for_each(|wrong| {
+            let whole = trial.judge_with(wrong, &clock(1), &["--evidence", "evidence"]);
+            if whole.code != VIOLATION {
+                return Ok(());
+            }
+            let again = trial.check("evidence/counterexample.jsonl", &[]);
+            same(&whole, "the counterexample", &again)?;
+            let what = format!("the counterexample does not say {}", sentence(&whole));
+            require(sentence(&again) == sentence(&whole), &what, &again)
+        })
+    });
+}
+
+#[test]
+fn the_limits_of_time_and_memory_hold() {
+    let long = Load {
+        calls: 400,
+        trouble: 0,
+        ..TROUBLED
+    };
+    holds_for_every_row(1, |trial| {
+        let (_, right) = trial.record(long, NAMES);
+        let judged = trial.judge_with(&right, &clock(1), &["--time-limit", "0s"]);
+        require(judged.code == UNDECIDED, "no time", &judged)?;
+        if trial.seed > 0 {
+            return Ok(());
+        }
+        // A file of a few megabytes is read under any limit.
+        let text = text_of(trial.at, "history.jsonl");
+        let (header, events) = text.split_once('\n').expect("a header");
+        file(
+            trial.at,
+            "long.jsonl",
+            format!("{header}\n{}", events.repeat(300)),
+        );
+        let judged = trial.check("long.jsonl", &["--memory-limit", "1MB"]);
+        require(judged.code == UNDECIDED, "a megabyte", &judged)
+    });
+}

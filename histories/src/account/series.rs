@@ -1,0 +1,99 @@
+//! How the values of an unread field follow each other: in blocks, as the numbers of runs do, or
+//! rising with the events of each client, as times do.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use crate::events::event::{Event, Process};
+use crate::reading::date;
+use crate::value::Value;
+use crate::value::decimal::billionths;
+
+/// More blocks than these are no runs.
+const BLOCKS_MAX: usize = 10_000;
+
+#[derive(Default)]
+pub(super) struct Series {
+    /// The value of the latest call, and the first and the latest time of its block.
+    block: Option<(Value, [Option<u64>; 2])>,
+    /// The values of the blocks before it.
+    ended: FxHashSet<Value>,
+    calls: u64,
+    is_scattered: bool,
+    restarts: bool,
+    /// The latest number of each client, and the greatest of all.
+    clients: FxHashMap<Process, i128>,
+    greatest: Option<i128>,
+    is_no_time: bool,
+    /// Whether a number is below one of an earlier line.
+    disagrees: bool,
+    /// Whether a client has a number twice or begins with 0 or 1, as counts of its calls do.
+    may_count: bool,
+    has_completions: bool,
+}
+
+impl Series {
+    #[inline]
+    pub(super) fn note(&mut self, value: &Value, event: &Event, is_call: bool) {
+        if is_call && !self.is_scattered {
+            self.note_block(value, event.time);
+        }
+        self.is_no_time |= event.time.is_some();
+        if !self.is_no_time {
+            self.has_completions |= !is_call;
+            self.is_no_time = self.note_time(value, &event.process).is_none();
+        }
+    }
+
+    fn note_block(&mut self, value: &Value, time: Option<u64>) {
+        self.calls += 1;
+        match &mut self.block {
+            Some((same, times)) if same == value => times[1] = time.or(times[1]),
+            block => {
+                let Some((before, times)) = block.replace((value.clone(), [time; 2])) else {
+                    return;
+                };
+                // Calls that overlap the end of a block do not go back as far as its middle.
+                if let ([Some(first), Some(last)], Some(time)) = (times, time) {
+                    self.restarts |=
+                        time.cast_signed() <= first.cast_signed().midpoint(last.cast_signed());
+                }
+                self.ended.insert(before);
+                self.is_scattered = self.ended.contains(value) || self.ended.len() > BLOCKS_MAX;
+            }
+        }
+    }
+
+    fn note_time(&mut self, value: &Value, client: &Process) -> Option<()> {
+        let time = match value {
+            Value::Int(number) => i128::from(*number) * 1_000_000_000,
+            Value::Number(digits) => billionths(digits)?,
+            Value::Str(text) => billionths(text).or_else(|| date::nanoseconds(text))?,
+            _ => return None,
+        };
+        self.disagrees |= Some(time) < self.greatest;
+        self.greatest = self.greatest.max(Some(time));
+        let before = self.clients.insert(client.clone(), time);
+        self.may_count |= before.map_or(matches!(value, Value::Int(0 | 1)), |it| it == time);
+        (before <= Some(time)).then_some(())
+    }
+
+    /// Whether each value stands on consecutive calls, and on two of them on average.
+    pub(super) fn has_blocks(&self) -> bool {
+        let blocks = self.ended.len() as u64 + 1;
+        !self.is_scattered && blocks > 1 && self.calls >= 2 * blocks
+    }
+
+    /// Whether the times begin anew with a block.
+    pub(super) fn restarts(&self) -> bool {
+        self.restarts
+    }
+
+    /// Whether events without a time have numbers that may be times, in another order than their
+    /// lines.
+    pub(super) fn orders_otherwise(&self, names_time: bool) -> bool {
+        !self.is_no_time
+            && self.has_completions
+            && self.disagrees
+            && (names_time || !self.may_count)
+    }
+}

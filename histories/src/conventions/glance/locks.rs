@@ -1,0 +1,84 @@
+//! Locks whose calls have a value. It may be the name of the lock, or that of its holder.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashSet;
+
+use crate::account::unread::{may_name_object, names_no_object};
+use crate::events::event::{Kind, Process};
+use crate::models::function::Function;
+use crate::packed::Pair;
+use crate::value::Value;
+
+/// So many different names are told apart.
+const NAMES_MAX: usize = 1_000;
+/// If so many locks have a value each, those are tokens.
+const TOKENS_MIN: usize = 8;
+
+/// What the calls of locks have in their value.
+#[derive(Default)]
+pub(in crate::conventions) struct LockNames {
+    names: FxHashSet<Value>,
+    acquired: usize,
+    line: Option<u32>,
+    /// Whether a call has none, and whether any is not the number or the name of a client.
+    has_unnamed: bool,
+    has_objects: bool,
+    /// Where the values are maps: the member that may be the name.
+    pub(in crate::conventions) member: Option<Arc<str>>,
+}
+
+impl LockNames {
+    /// Looks at an `acquire` or a `release`.
+    pub(super) fn see(&mut self, pair: &Pair) {
+        let Some(call) = pair.call.as_ref().filter(|_| !self.has_unnamed) else {
+            return;
+        };
+        // A record with one field for values has that of an `acquire` as its answer.
+        let of_record = pair.end.as_ref().filter(|end| end.line == call.line);
+        let name = call
+            .event
+            .value
+            .as_ref()
+            .or_else(|| of_record?.event.value.as_ref());
+        // The record of a call that did not complete has lost its value.
+        if name.is_none() && of_record.is_some_and(|it| it.event.kind != Kind::Ok) {
+            return;
+        }
+        let name = name.filter(|_| call.event.key.is_none());
+        let Some(name @ (Value::Str(_) | Value::Int(_))) = name.and_then(|it| self.within(it))
+        else {
+            return self.has_unnamed = true;
+        };
+        let is_holder = match (&call.event.process, name) {
+            (Process::Client(client), _) if name.to_u64() == Some(*client) => true,
+            (Process::Named(client), Value::Str(name)) if client == name => true,
+            _ => names_no_object(name),
+        };
+        self.has_objects |= !is_holder;
+        self.line.get_or_insert(call.line);
+        if self.names.len() < NAMES_MAX {
+            self.acquired += usize::from(call.event.f == Function::Acquire);
+            self.names.insert(name.clone());
+        }
+    }
+
+    /// A value, or the member of a map that may name a lock.
+    fn within<'a>(&mut self, value: &'a Value) -> Option<&'a Value> {
+        let Value::Map(members) = value else {
+            return Some(value);
+        };
+        let mut names = members.iter().map(|it| &it.0);
+        self.member =
+            (self.member.take()).or_else(|| names.find(|it| may_name_object(it)).cloned());
+        value.member(self.member.as_ref()?)
+    }
+
+    /// The first line, if the values may be the names of several locks.
+    pub(in crate::conventions) fn may_be_keys(&self) -> Option<u32> {
+        let are_tokens = self.acquired >= TOKENS_MIN && self.names.len() >= self.acquired;
+        self.line.filter(|_| {
+            !self.has_unnamed && self.has_objects && self.names.len() > 1 && !are_tokens
+        })
+    }
+}

@@ -1,0 +1,207 @@
+//! Keys and locks with a time to live. No model has one, so what may have found a key expired is
+//! not judged.
+
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::clauses::field;
+use super::synonyms::{adds, is_read, removes, writes};
+use crate::events::event::{Event, Kind};
+use crate::models::function::Function;
+use crate::packed::Pair;
+use crate::reading::fields::{Unit, words};
+use crate::reading::outcomes::{is_zero, lists};
+use crate::value::Value;
+
+/// An operation on a key. Without times, everything overlaps.
+struct KeyAccess {
+    number: u32,
+    start: u64,
+    end: u64,
+    /// From when on the key may be gone, if the operation gave it a time to live.
+    deadline: Option<u64>,
+    /// Whether it has certainly ended every earlier time to live.
+    replaces: bool,
+    /// Whether its answer fits an absent key, and whether later answers build on what it found.
+    finds_nothing: bool,
+    accumulates: bool,
+}
+
+/// The operations of each key.
+pub(super) struct Lifetimes<'a> {
+    fields: &'a [Arc<str>],
+    /// Whether the unit of the file's times is known.
+    has_unit: bool,
+    keys: FxHashMap<Option<Value>, Vec<KeyAccess>>,
+}
+
+impl<'a> Lifetimes<'a> {
+    pub(super) fn new(fields: &'a [Arc<str>], has_unit: bool) -> Self {
+        Lifetimes {
+            fields,
+            has_unit,
+            keys: FxHashMap::default(),
+        }
+    }
+
+    pub(super) fn see(&mut self, number: u32, pair: &Pair) {
+        let Some((call, end)) = pair.of_client() else {
+            return;
+        };
+        if end.is_some_and(|it| it.kind == Kind::Fail) {
+            return;
+        }
+        let (done, start) = (end.filter(|it| it.kind == Kind::Ok), call.time.unwrap_or(0));
+        let lives = self
+            .fields
+            .iter()
+            .filter(|_| !is_read(&call.f))
+            .find_map(|name| {
+                self.nanoseconds(name, field(call, name).or_else(|| field(end?, name))?)
+            });
+        let is_lock = matches!(
+            call.f,
+            Function::Acquire | Function::Release | Function::Renew
+        );
+        self.keys
+            .entry(call.key.clone())
+            .or_default()
+            .push(KeyAccess {
+                number,
+                start,
+                end: done.and_then(|it| it.time).unwrap_or(u64::MAX),
+                deadline: lives.map(|it| start.saturating_add(it)),
+                replaces: done.is_some()
+                    && (writes(&call.f) || removes(&call.f) || call.f == Function::Release),
+                finds_nothing: done.is_some_and(|end| finds_nothing(call, end)),
+                accumulates: is_lock || adds(&call.f) || call.f == Function::Append,
+            });
+    }
+
+    /// The shortest time that a value may mean; `None` if it means that there is no limit.
+    fn nanoseconds(&self, name: &str, value: &Value) -> Option<u64> {
+        let words = words(name);
+        let number = match value {
+            Value::Null | Value::Bool(false) | Value::Int(..=0) => return None,
+            _ if words.iter().any(|it| lists("at until", it)) => 0,
+            Value::Int(number) => number.cast_unsigned(),
+            Value::Str(text)
+                if self.has_unit
+                    && let Ok(time) = humantime::parse_duration(text) =>
+            {
+                return u64::try_from(time.as_nanos()).ok();
+            }
+            _ => 0,
+        };
+        let usual = if words == ["ex"] {
+            Unit::Seconds
+        } else {
+            Unit::Milliseconds
+        };
+        let unit = if self.has_unit {
+            Unit::of_field(name).unwrap_or(usual)
+        } else {
+            Unit::Nanoseconds
+        };
+        u64::try_from(i128::from(number) * unit.nanoseconds()).ok()
+    }
+
+    /// The operations whose answers may come from an expiry. O(n log n).
+    pub(super) fn excused(self) -> FxHashSet<u32> {
+        let mut excused = FxHashSet::default();
+        for mut spans in self.keys.into_values() {
+            spans.sort_by_key(|it| it.end);
+            // For each place: the latest start of a replacement before it, and the first deadline
+            // from it on.
+            let (mut replaced, mut deadlines) = (vec![0], vec![None; spans.len() + 1]);
+            for (at, span) in spans.iter().enumerate() {
+                replaced.push(replaced[at].max(if span.replaces { span.start } else { 0 }));
+            }
+            for (at, span) in spans.iter().enumerate().rev() {
+                deadlines[at] = span.deadline.into_iter().chain(deadlines[at + 1]).min();
+            }
+            let ended_before = |time: u64| spans.partition_point(|it| it.end < time);
+            let may_be_gone = |span: &KeyAccess| {
+                let deadline = deadlines[ended_before(replaced[ended_before(span.start)])];
+                deadline.is_some_and(|it| it <= span.end)
+            };
+            let builds_on_it = spans.iter().filter(|it| it.accumulates && may_be_gone(it));
+            let spoilt = builds_on_it.map(|it| it.start).min();
+            let is_excused = |it: &&KeyAccess| {
+                spoilt.is_some_and(|from| it.end >= from) || (it.finds_nothing && may_be_gone(it))
+            };
+            excused.extend(spans.iter().filter(is_excused).map(|it| it.number));
+        }
+        excused
+    }
+}
+
+fn finds_nothing(call: &Event, end: &Event) -> bool {
+    match (&call.f, &call.value) {
+        (Function::Cas, Some(Value::List(pair))) => {
+            end.swapped == Some(false) || pair.first() == Some(&Value::Null)
+        }
+        (f, _) => {
+            end.result == Some(Value::Bool(false))
+                || (is_read(f) && end.result.is_none() && end.value.as_ref().is_none_or(is_zero))
+        }
+    }
+}
+
+/// Takes from a completed operation what it says about the state that it found.
+pub(super) fn excuse(call: &mut Event, end: &mut Event) {
+    match (&call.f, &call.value) {
+        _ if end.kind != Kind::Ok => {}
+        (Function::Cas, Some(Value::List(pair))) if end.swapped == Some(true) => {
+            (call.value, end.value, end.swapped) = (pair.last().cloned(), None, None);
+            (call.f, end.f) = (Function::Write, Function::Write);
+        }
+        (f, _) if is_read(f) || *f == Function::Cas => end.kind = Kind::Fail,
+        (Function::Acquire | Function::Release | Function::Renew, _) => end.kind = Kind::Info,
+        _ => end.result = None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_absent_key_is_excused_by_a_time_to_live_that_nothing_has_replaced() {
+        for seed in prerequisites::seeds(200) {
+            let mut state = seed;
+            let mut below = |bound: u64| {
+                state = state
+                    .wrapping_mul(6_364_136_223_846_793_005)
+                    .wrapping_add(1);
+                (state >> 33) % bound
+            };
+            let span = |number| {
+                let (start, writes) = (below(30), below(2) == 0);
+                KeyAccess {
+                    number,
+                    start,
+                    end: start + below(6),
+                    deadline: (writes && below(2) == 0).then(|| start + below(15)),
+                    replaces: writes,
+                    finds_nothing: !writes,
+                    accumulates: false,
+                }
+            };
+            let spans: Vec<KeyAccess> = (0..8).map(span).collect();
+            let excuses = |write: &KeyAccess, read: &KeyAccess| {
+                let is_between =
+                    |it: &KeyAccess| it.replaces && write.end < it.start && it.end < read.start;
+                write.deadline.is_some_and(|it| it <= read.end) && !spans.iter().any(is_between)
+            };
+            let reads = spans
+                .iter()
+                .filter(|read| read.finds_nothing && spans.iter().any(|it| excuses(it, read)));
+            let expected: FxHashSet<u32> = reads.map(|it| it.number).collect();
+            let mut lifetimes = Lifetimes::new(&[], true);
+            lifetimes.keys.insert(None, spans);
+            assert_eq!(lifetimes.excused(), expected, "seed {seed}");
+        }
+    }
+}

@@ -1,0 +1,182 @@
+//! What the name of a field suggests that it says about an update, and what updates have in it.
+
+use super::synonyms::{GET_AND_SET, PUT_IF_ABSENT, is_read, writes};
+use crate::models::function::Function;
+use crate::reading::definition::{Clause, Reading};
+use crate::reading::fields::{Named, Part, words};
+use crate::reading::outcomes::{is_thanks, is_zero, lists, truth};
+use crate::value::Value;
+
+/// So many updates show what a field holds.
+const SAMPLES_MAX: usize = 500;
+/// Names of flags, and values of options, that make a write one for absent keys only.
+const IF_ABSENT: &str = "nx ifabsent ifnotexists ifnotexist ifmissing onlyifabsent createonly \
+    putifabsent ifnonematch mustnotexist notexists absent";
+
+/// What a field may say about an update.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::conventions) enum Role {
+    /// A reading says so.
+    Told(Clause),
+    /// Its name says so, and its values have to agree.
+    Named(Clause),
+    /// A condition on something else than the value, such as a version.
+    OtherCondition,
+    /// Options of a call, of which `NX` is one.
+    Options,
+    /// It is the field of answers.
+    Answers,
+    None,
+}
+
+impl Role {
+    pub(in crate::conventions) fn of(name: &str, holds_answers: bool, told: &Reading) -> Self {
+        let last = name.rsplit('.').next().unwrap_or(name);
+        let (words, part) = (words(last), told.part_of(name).or_else(|| Named::of(last)));
+        let (joined, has) = (words.concat(), |list| {
+            words.iter().any(|it| lists(list, it))
+        });
+        let expects = "ifvalue ifequals ifeq compare comparand cond condition precondition";
+        let replaced = "prev previous prevvalue previousvalue prevval oldval prevkv prevnode \
+            replaced was";
+        let lives = "ttl ex px expire expires expiry expiration exptime lifetime lease";
+        match told.clause_of(name) {
+            _ if holds_answers => Role::Answers,
+            Some(clause) => Role::Told(clause),
+            None if name == PUT_IF_ABSENT => Role::Told(Clause::IfAbsent),
+            None if name == GET_AND_SET => Role::Told(Clause::Previous),
+            None if lists(IF_ABSENT, &joined) && joined != "absent" => {
+                Role::Named(Clause::IfAbsent)
+            }
+            // `from` names a node as often as a value.
+            None if (part.is_some_and(|it| it.part == Part::Old) && joined != "from")
+                || lists(expects, &joined) =>
+            {
+                Role::Named(Clause::Expected)
+            }
+            None if lists(replaced, &joined) => Role::Named(Clause::Previous),
+            None if has("xx if expected expect") || lists("cas prevexist", &joined) => {
+                Role::OtherCondition
+            }
+            None if has("fence fencing") => Role::Named(Clause::Answer),
+            None if has(lives) && !has("id") => Role::Named(Clause::Expiry),
+            None if lists("mode flag flags option options opts", &joined) => Role::Options,
+            None => Role::None,
+        }
+    }
+
+    /// What an update with this value expects, if that is a condition; null is an absent key.
+    pub(in crate::conventions) fn condition(self, value: &Value) -> Option<Value> {
+        match self {
+            _ if self.says_if_absent(value) => Some(Value::Null),
+            Role::Told(Clause::Expected) | Role::Named(Clause::Expected) | Role::OtherCondition
+                if !is_blank(value) && !is_thanks(value) && *value != Value::Bool(false) =>
+            {
+                Some(value.clone())
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether a write with this value is for an absent key only.
+    pub(in crate::conventions) fn says_if_absent(self, value: &Value) -> bool {
+        match self {
+            Role::Told(Clause::IfAbsent) | Role::Named(Clause::IfAbsent) => {
+                truth(value) == Some(true)
+                    || names_if_absent(value)
+                    || matches!(value, Value::Str(it) if &**it == "*")
+            }
+            Role::Options | Role::Named(Clause::Expected) => names_if_absent(value),
+            _ => false,
+        }
+    }
+}
+
+/// Whether a recorder may write this where an update has no such clause.
+pub(in crate::conventions) fn is_blank(value: &Value) -> bool {
+    is_zero(value) || matches!(value, Value::Str(it) if matches!(&**it, "-" | "n/a" | "N/A"))
+}
+
+/// Whether a name tells of what an update replaced, as `prev_kv` does.
+fn names_previous(name: &str) -> bool {
+    let words = words(name.rsplit('.').next().unwrap_or(name));
+    words
+        .first()
+        .is_some_and(|it| lists("prev previous old", it))
+}
+
+/// Whether an answer has a member for what its update replaced.
+fn holds_previous(answer: &Value) -> bool {
+    matches!(answer, Value::Map(members) if members.iter().any(|it| names_previous(&it.0)))
+}
+
+/// The replaced value in a field that describes it, as `{"prev_kv":{"value":7,"revision":3}}` does.
+/// Any other map tells none.
+pub(in crate::conventions) fn previous_within<'a>(name: &str, value: &'a Value) -> &'a Value {
+    let Value::Map(members) = value else {
+        return value;
+    };
+    match members.iter().find(|it| names_previous(&it.0)) {
+        Some((name, member)) => previous_within(name, member),
+        None => (value.member("value").filter(|_| names_previous(name))).unwrap_or(&Value::Null),
+    }
+}
+
+fn names_if_absent(value: &Value) -> bool {
+    match value {
+        Value::Str(word) => lists(IF_ABSENT, &words(word).concat()),
+        Value::List(options) => options.iter().any(names_if_absent),
+        _ => false,
+    }
+}
+
+/// What the operations of a file have in one field.
+pub(in crate::conventions) struct Usage {
+    pub(in crate::conventions) role: Role,
+    /// Its values on the first updates, each with the number of its pair.
+    pub(in crate::conventions) samples: Vec<(u32, Value)>,
+    /// How many writes have it.
+    pub(in crate::conventions) writes: u64,
+    /// Whether a read has something in it, so that it is about no update.
+    pub(in crate::conventions) is_on_reads: bool,
+    /// Whether any write says with it that it is for an absent key only.
+    pub(in crate::conventions) says_if_absent: bool,
+    /// Whether any update has a map in it, with a member for what it replaced.
+    pub(in crate::conventions) holds_previous: bool,
+    latest: Option<u32>,
+}
+
+impl Usage {
+    pub(in crate::conventions) fn new(role: Role) -> Self {
+        Usage {
+            role,
+            samples: Vec::new(),
+            writes: 0,
+            is_on_reads: false,
+            says_if_absent: false,
+            holds_previous: false,
+            latest: None,
+        }
+    }
+
+    /// Whether a rule may read it, so that it has to stay on updates until the file has ended.
+    pub(in crate::conventions) fn is_carried(&self) -> bool {
+        !matches!(self.role, Role::None | Role::Named(Clause::Expiry))
+    }
+
+    /// Notes its value on an event of a pair.
+    #[inline]
+    pub(in crate::conventions) fn note(&mut self, pair: u32, f: &Function, value: &Value) {
+        if is_read(f) {
+            self.is_on_reads =
+                self.is_on_reads || !(is_blank(value) || *value == Value::Bool(false));
+        } else if self.latest.replace(pair) != Some(pair) {
+            self.writes += u64::from(writes(f));
+            self.holds_previous = self.holds_previous || holds_previous(value);
+            self.says_if_absent = self.says_if_absent || self.role.says_if_absent(value);
+            if self.samples.len() < SAMPLES_MAX && !is_thanks(value) {
+                self.samples.push((pair, value.clone()));
+            }
+        }
+    }
+}

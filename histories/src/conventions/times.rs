@@ -1,0 +1,60 @@
+//! The times of EDN, which count nanoseconds from the start of a test unless they show otherwise.
+
+use super::raw::{Raw, RecordShape};
+use crate::account::{Concern, Doubt};
+use crate::reading::definition::Entry;
+use crate::reading::errors::ReadError;
+use crate::reading::fields::Unit;
+
+impl Raw<'_> {
+    /// The file has ended. Makes its times nanoseconds from zero on, and doubts their unit if they
+    /// look like dates. O(n).
+    pub(crate) fn settle_times(&mut self) -> Result<(), ReadError> {
+        self.flush()?;
+        let Some((earliest, latest)) = self.packed.time_range() else {
+            return Ok(());
+        };
+        let date = Unit::of_date(earliest.into());
+        let told = self
+            .ledger
+            .told
+            .unit()
+            .filter(|_| self.shape != RecordShape::Settled);
+        let factor = told.map_or(1, |unit| u64::try_from(unit.nanoseconds()).unwrap_or(1));
+        // Our own files have all 64 bits, and no time below zero.
+        let is_below_zero = earliest < 0 && self.shape != RecordShape::Settled;
+        if is_below_zero || factor > 1 {
+            let zero = if is_below_zero || date.is_some() {
+                earliest.cast_unsigned()
+            } else {
+                0
+            };
+            self.packed
+                .change_times(|time| time.wrapping_sub(zero).saturating_mul(factor));
+        }
+        // Two seconds in nanoseconds look like a date in seconds. But no test ends within a
+        // millisecond.
+        let is_plausible = |unit: &Unit| match unit {
+            Unit::Nanoseconds => false,
+            Unit::Seconds => latest - earliest < 1_000_000,
+            _ => true,
+        };
+        if let Some(unit) = date.filter(is_plausible)
+            && self.shape != RecordShape::Settled
+        {
+            let question = format!(
+                "the times look like {} since 1970, and were read as nanoseconds",
+                unit.name()
+            );
+            let doubt = Doubt::new(
+                Concern::Durations,
+                self.packed.line(0),
+                question,
+                Entry::Unit(unit),
+            );
+            self.ledger
+                .doubt(doubt.confirmed_by(Entry::Unit(Unit::Nanoseconds)));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,260 @@
+//! What is left of a file when its parts are known: the clauses of its updates, and the doubts
+//! about the fields that stay unread.
+
+use std::sync::Arc;
+
+use super::raw::{Raw, RecordShape};
+use super::rules::clauses::Clauses;
+use super::rules::roles::Role;
+use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, finds, writes};
+use super::settled::cannot_obey;
+use super::unpacking::Events;
+use super::updates::inference::ClauseInference;
+use crate::account::unread::{self, Surroundings};
+use crate::account::{Concern, Doubt};
+use crate::events::recording::Warning;
+use crate::models::function::Function;
+use crate::models::table::Model;
+use crate::reading::definition::{Clause, Entry};
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::{Named, Part, Unit};
+use crate::reading::outcomes::Meaning;
+
+impl Raw<'_> {
+    /// Infers the conditions and the answers of updates, when all other rules are known.
+    pub(super) fn infer_clauses(
+        &mut self,
+        events: &mut Events,
+        model: Option<Model>,
+    ) -> Result<(), ReadError> {
+        let compares = matches!(
+            model,
+            Some(Model::Register | Model::CasRegister | Model::Kv)
+        );
+        let inference = ClauseInference {
+            updates: &self.updates,
+            rules: &events.rules,
+            packed: &events.packed,
+            ledger: &mut self.ledger,
+            clauses: Clauses {
+                compares,
+                ..Clauses::default()
+            },
+        };
+        let clauses = inference.infer(&self.extras)?;
+        let mut of_values = clauses
+            .fields
+            .iter()
+            .filter(|it| !matches!(it.0, Clause::Answer | Clause::Expiry));
+        let is_named = self.extras.has(PUT_IF_ABSENT) || self.extras.has(GET_AND_SET);
+        if model == Some(Model::Register) && (is_named || of_values.next().is_some()) {
+            if self.conventions.model.is_some() {
+                return Err(cannot_obey(
+                    "these writes have a condition or tell the value that they replaced, and a \
+                     register has no such writes; give --model cas-register",
+                ));
+            }
+            self.header.model = Some(Model::CasRegister);
+        }
+        // Most files have none, and their operations need no further look.
+        let has_fields = !clauses.fields.is_empty() || !clauses.other_conditions.is_empty();
+        let has_any =
+            has_fields || is_named || clauses.silence_refuses[0] || self.updates.has_flags;
+        events.rules.clauses = has_any.then_some(clauses);
+        if let Some(fields @ [_, ..]) = self.ledger.told.clause(Clause::Expiry) {
+            let mut doubts = self.ledger.account.doubts.iter();
+            let has_unit = !doubts.any(|it| it.as_read == Some(Entry::Unit(Unit::Nanoseconds)));
+            events
+                .rules
+                .infer_expiry(fields, has_unit, &events.packed)?;
+        }
+        Ok(())
+    }
+
+    /// The fields that events have only for the rules of updates. Others stay as they were
+    /// recorded, where a file's further fields are kept.
+    pub(super) fn carried(&self) -> Vec<Arc<str>> {
+        let drops_all = self.shape == RecordShape::Operations || self.conventions.drops_extras;
+        let is_read = |name: &str| self.ledger.account.reading.clause_of(name).is_some();
+        let carried = self.extras.usages().filter(|(name, it)| {
+            it.is_carried()
+                && (drops_all || is_read(name) || matches!(it.role, Role::Answers | Role::Told(_)))
+        });
+        let mut carried: Vec<_> = carried.map(|it| Arc::clone(it.0)).collect();
+        // The field of answers has no usage if it is ignored.
+        carried.extend(
+            Some(self.extras.answer())
+                .filter(|it| self.extras.has(it) && self.shape != RecordShape::Settled),
+        );
+        carried
+    }
+
+    /// Doubts the values of locks and of increments, and reads that may all be misread.
+    fn doubt_functions(&mut self, is_keyed: bool) {
+        if let Some(line) = self
+            .glance
+            .locks
+            .may_be_keys()
+            .filter(|_| !is_keyed && self.extras.key.is_empty())
+        {
+            let field = self
+                .ledger
+                .account
+                .reading
+                .fields(Part::Value)
+                .and_then(<[_]>::first);
+            let field = field.map_or("value", |it| it);
+            let field: Arc<str> = match &self.glance.locks.member {
+                Some(member) => format!("{field}.{member}").into(),
+                None => field.into(),
+            };
+            for concern in [Concern::Violation, Concern::Pass] {
+                let question = format!("the {field:?} of these calls may be the name of the lock");
+                let key = |names| Entry::Fields(Part::Key, names, None);
+                let doubt = Doubt::new(concern, line, question, key(vec![Arc::clone(&field)]));
+                self.ledger.doubt(doubt.confirmed_by(key(Vec::new())));
+            }
+        }
+        let reading = &self.ledger.account.reading;
+        let steps = self
+            .glance
+            .functions
+            .get(&Function::Increment)
+            .filter(|it| !it.lacks_argument);
+        let has_one_field =
+            self.shape == RecordShape::Operations && reading.fields(Part::Output).is_none();
+        if let (Some(calls), Some([field]), true) =
+            (steps, reading.fields(Part::Value), has_one_field)
+        {
+            let question =
+                format!("the {field:?} of an increment may be its step, or the new total");
+            let entry = |part| Entry::Fields(part, vec![Arc::clone(field)], None);
+            let doubt = Doubt::new(
+                Concern::Violation,
+                calls.place.line,
+                question,
+                entry(Part::Output),
+            );
+            self.ledger.doubt(doubt.confirmed_by(entry(Part::Value)));
+        }
+        let has_read = self
+            .glance
+            .functions
+            .iter()
+            .any(|(f, it)| finds(f) && it.has_completed);
+        if let Some((word, line)) = self.outcomes.misread.clone().filter(|_| !has_read) {
+            let question = format!(
+                "no read completed, and the outcome {word:?} of this one may be its answer"
+            );
+            let entry = |meaning| Entry::Outcome(Arc::clone(&word), meaning);
+            let doubt = Doubt::new(Concern::Untested, line, question, entry(Meaning::Absent));
+            self.ledger
+                .doubt(doubt.confirmed_by(entry(Meaning::Failed)));
+        }
+    }
+
+    fn surroundings(&self, is_keyed: bool, is_txn: bool) -> Surroundings {
+        let has_keys = is_keyed || self.glance.has_keyed_calls() || !self.extras.key.is_empty();
+        let key = self.ledger.account.reading.fields(Part::Key);
+        Surroundings {
+            calls: if is_txn { u64::MAX } else { self.glance.calls },
+            completed: self.glance.completed,
+            key: has_keys.then(|| key.map_or_else(|| vec!["key".into()], <[_]>::to_vec)),
+            has_clients: self.has_clients,
+            has_answers: self.glance.has_answers,
+            has_overlaps: self
+                .warnings
+                .iter()
+                .any(|it| matches!(it, Warning::CallsOverlap { .. })),
+            lacks_arguments: self
+                .glance
+                .functions
+                .iter()
+                .any(|(f, it)| writes(f) && it.lacks_argument),
+        }
+    }
+
+    /// Doubts what was left unread, and refuses fields that a person named and the file lacks.
+    pub(super) fn doubt_fields(&mut self, is_keyed: bool, is_txn: bool) -> Result<(), ReadError> {
+        let is_of_records = matches!(self.shape, RecordShape::Events | RecordShape::Operations);
+        let mut named = self.extras.key.iter().chain(&self.extras.transaction);
+        let is_there = |name: &str| {
+            let member = self.glance.locks.member.as_deref();
+            let is_member = member.is_some() && name.strip_prefix("value.") == member;
+            let is_own = matches!(name, "key" | "value") || is_member;
+            self.extras.has(name) || (is_own && !is_of_records)
+        };
+        if let Some(name) = named.find(|name| !is_there(name)) {
+            return Err(ReadError::of_file(ReadProblem::MissingColumn(
+                name.as_ref().into(),
+            )));
+        }
+        if self.shape == RecordShape::Settled {
+            return Ok(());
+        }
+        self.doubt_functions(is_keyed);
+        let around = self.surroundings(is_keyed, is_txn);
+        let (reading, answers) = (&self.ledger.account.reading, self.extras.answer());
+        let mut fields = self.extras.unread();
+        fields.retain(|it| {
+            reading.clause_of(it.0).is_none() && !matches!(&**it.0, PUT_IF_ABSENT | GET_AND_SET)
+        });
+        // The clauses of updates have been doubted, and such fields are nothing else.
+        let is_of_cas = |named: Named| matches!(named.part, Part::Old | Part::New);
+        let (partly, fields): (Vec<_>, Vec<_>) = fields
+            .into_iter()
+            .partition(|it| *it.0 == answers || reading.part_of(it.0).is_some_and(is_of_cas));
+        let partly = partly.into_iter().filter(|it| it.1.says_something());
+        self.ledger.account.partly_read = partly.map(|it| Arc::clone(it.0)).collect();
+        let is_clause = |name: &Arc<str>| {
+            let role = self
+                .extras
+                .usages()
+                .find(|it| it.0 == name)
+                .map(|it| it.1.role);
+            matches!(
+                role,
+                Some(
+                    Role::Named(Clause::Expected | Clause::IfAbsent | Clause::Previous)
+                        | Role::OtherCondition
+                )
+            )
+        };
+        let others: Vec<_> = fields
+            .iter()
+            .copied()
+            .filter(|it| !is_clause(it.0))
+            .collect();
+        unread::doubt_all(&others, &around, &mut self.ledger);
+        self.outcomes.doubt_successes(&mut self.ledger);
+        if let Some(line) = self.outcomes.unanswered {
+            let holders = fields.iter().filter(|(name, it)| it.may_be_answer(name));
+            let field = holders.min_by_key(|(_, it)| !it.is_empty_on_updates());
+            let doubt = missing_answers(line, field.map(|it| it.0), around.has_answers);
+            self.ledger.doubt(doubt);
+        }
+        let account = &mut self.ledger.account;
+        account
+            .unread
+            .extend(fields.iter().map(|it| Arc::clone(it.0)));
+        self.warnings
+            .extend(account.unread_warning().filter(|_| is_of_records));
+        Ok(())
+    }
+}
+
+/// The doubt about reads that succeeded without an answer. Where other reads have one and these
+/// have no unread field, their recorder may leave out what is null.
+fn missing_answers(line: u32, field: Option<&Arc<str>>, has_answers: bool) -> Doubt {
+    let mut question = "this read succeeded, but no field holds its answer".to_owned();
+    let (concern, otherwise) = match field {
+        Some(name) => {
+            question += &format!("; {name:?} is not read");
+            let entry = Entry::Fields(Part::Output, vec![Arc::clone(name)], None);
+            (Concern::Untested, entry)
+        }
+        None if has_answers => (Concern::Pass, Entry::MissingAnswerIsNull(true)),
+        None => (Concern::Untested, Entry::MissingAnswerIsNull(true)),
+    };
+    Doubt::new(concern, line, question, otherwise).confirmed_by(Entry::MissingAnswerIsNull(false))
+}

@@ -1,0 +1,183 @@
+//! What updates were asked on condition of, and what they were answered.
+//!
+//! Our models have one conditional update, the compare-and-set. A write that expects a value, that
+//! is for an absent key only, or that tells the value that it replaced, is one. While a file is
+//! read, such values wait among the fields without a part; then [`inference`] says which field is
+//! which [clause](crate::Clause), or doubts.
+
+mod conditions;
+mod evidence;
+pub(super) mod inference;
+
+use std::sync::Arc;
+
+use super::rules::clauses::{field, reply, yes_or_no};
+use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, removes, writes};
+use crate::events::event::{Event, Kind};
+use crate::models::function::Function;
+use crate::packed::Pair;
+use crate::reading::outcomes::{denies, is_thanks, is_zero, truth};
+use crate::value::Value;
+
+/// So many different answers that deny a write are doubted.
+const DENIALS_MAX: usize = 8;
+
+/// What the completed updates of a file were answered.
+#[derive(Default)]
+pub(super) struct Updates {
+    /// How many writes were called, and how many of those without a condition have completed.
+    writes: u64,
+    completed: u64,
+    /// Whether any write has a map as its argument.
+    has_maps: bool,
+    /// Whether any write was answered with a word such as `OK`.
+    has_thanks: bool,
+    /// Whether a write or a removal says whether it swapped.
+    pub(super) has_flags: bool,
+    /// Whether a write without a condition was answered with 1, and with more.
+    has_one: bool,
+    has_more: bool,
+    /// The answers that may deny such a write, each with its first line and its number.
+    denials: Vec<(Value, u32, u64)>,
+    comparisons: Replies,
+    conditional: Replies,
+}
+
+/// The kinds of answers that some conditional updates got.
+#[derive(Clone, Copy, Default)]
+struct Replies {
+    has_yes: bool,
+    has_no: bool,
+    has_bits: [bool; 2],
+    /// Whether any is neither yes nor no, and whether any is what its update expected.
+    has_values: bool,
+    has_expected: bool,
+    /// The first line without an answer, and the first of a write for an absent key only.
+    silent: Option<u32>,
+    silent_if_absent: Option<u32>,
+}
+
+fn push(event: &mut Event, name: Arc<str>, value: Value) {
+    let mut extra = event.extra.take().map(Vec::from).unwrap_or_default();
+    extra.push((name, value));
+    event.extra = Some(extra.into());
+}
+
+impl Updates {
+    /// Makes a plain write of one whose name has a clause, which then stands in a field.
+    pub(super) fn spell_out(pair: &mut Pair) {
+        let Some(Function::Other(name)) = pair.call.as_ref().map(|it| &it.event.f) else {
+            return;
+        };
+        if matches!(&**name, PUT_IF_ABSENT | GET_AND_SET) {
+            let name = Arc::clone(name);
+            pair.events_mut()
+                .for_each(|it| it.f = Function::from_name("put"));
+            if let Some(last) = pair.events_mut().last() {
+                push(last, name, Value::Bool(true));
+            }
+        }
+    }
+
+    /// Moves an answer that no model gives this update among the fields without a part. A whole
+    /// operation has its answer in the value of its completion.
+    pub(super) fn set_answer_aside(
+        &mut self,
+        pair: &mut Pair,
+        is_whole: bool,
+        name: impl FnOnce() -> Arc<str>,
+    ) {
+        let (Some(call), Some(end)) = (&pair.call, &mut pair.end) else {
+            return;
+        };
+        let (call, end) = (&call.event, &mut end.event);
+        let slot = if is_whole {
+            &mut end.value
+        } else {
+            &mut end.result
+        };
+        let is_of_key = call.value.as_ref().is_none_or(is_zero);
+        let Some(answer) = slot.take_if(|it| writes(&call.f) || (is_of_key && truth(it).is_none()))
+        else {
+            return;
+        };
+        self.has_thanks |= writes(&call.f) && is_thanks(&answer) && !is_zero(&answer);
+        // Only beside a condition does it matter whether a write was thanked.
+        if !is_thanks(&answer)
+            || (answer != Value::Null && (call.extra.is_some() || end.extra.is_some()))
+        {
+            push(end, name(), answer);
+        }
+    }
+
+    /// Looks at an update that has been concluded. `expected` is its condition, if it has one.
+    pub(super) fn see(&mut self, pair: &Pair, expected: Option<&Value>, answers: &str) {
+        let Some(first) = pair.events().next() else {
+            return;
+        };
+        self.writes += u64::from(writes(&first.event.f));
+        self.has_maps |= matches!(first.event.value, Some(Value::Map(_)));
+        let Some(placed) = pair.end.as_ref().filter(|it| it.event.kind == Kind::Ok) else {
+            return;
+        };
+        let (end, line) = (&placed.event, placed.line);
+        let answer = || reply(&first.event, end, answers);
+        self.has_flags |= end.swapped.is_some() && end.f != Function::Cas;
+        match expected {
+            _ if end.f == Function::Cas => self.comparisons.see(answer(), None, line),
+            Some(_) => self.conditional.see(answer(), expected, line),
+            None if removes(&end.f) => {}
+            None => {
+                self.completed += 1;
+                if let Some(answer) = field(end, answers) {
+                    self.see_plain(answer, line);
+                }
+            }
+        }
+    }
+
+    fn see_plain(&mut self, answer: &Value, line: u32) {
+        self.has_one |= *answer == Value::Int(1);
+        self.has_more |= matches!(answer, Value::Int(2..));
+        if matches!(answer, Value::Int(..=0)) || denies(answer) || yes_or_no(answer) == Some(false)
+        {
+            match self.denials.iter().position(|it| it.0 == *answer) {
+                Some(at) => self.denials[at].2 += 1,
+                None if self.denials.len() < DENIALS_MAX => {
+                    self.denials.push((answer.clone(), line, 1));
+                }
+                None => {}
+            }
+        }
+    }
+}
+
+impl Replies {
+    fn see(&mut self, answer: Option<Value>, expected: Option<&Value>, line: u32) {
+        let Some(answer) = answer else {
+            self.silent.get_or_insert(line);
+            if expected == Some(&Value::Null) {
+                self.silent_if_absent.get_or_insert(line);
+            }
+            return;
+        };
+        self.has_expected |= Some(&answer) == expected;
+        match (yes_or_no(&answer), answer) {
+            (Some(true), _) => self.has_yes = true,
+            (Some(false), _) => self.has_no = true,
+            (None, Value::Int(bit @ (0 | 1))) => self.has_bits[usize::from(bit == 1)] = true,
+            (None, _) => self.has_values = true,
+        }
+    }
+
+    /// Whether 0 and 1 are no and yes. Java's `putIfAbsent` answers null, or the value it found.
+    fn are_bits(&self) -> bool {
+        !self.has_values && (self.has_bits[0] || self.silent_if_absent.is_none())
+    }
+
+    /// Whether some are told yes and none no, so that no is what is left out.
+    fn omit_no(&self, has_thanks: bool) -> bool {
+        let [has_0, has_1] = self.has_bits.map(|it| it && self.are_bits());
+        (self.has_yes || has_1 || has_thanks) && !self.has_no && !has_0
+    }
+}

@@ -1,0 +1,104 @@
+//! Conditions that no model has, such as versions. They forbid a pass where they may be broken.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashSet;
+
+use super::evidence::{Sampled, ends_in};
+use super::inference::ClauseInference;
+use crate::account::{Concern, Doubt};
+use crate::conventions::rules::clauses::{reply, yes_or_no};
+use crate::conventions::rules::roles::{Role, Usage, is_blank};
+use crate::conventions::rules::synonyms::{removes, writes};
+use crate::packed::Pair;
+use crate::reading::definition::{Clause, Entry};
+use crate::reading::outcomes::{lists, truth};
+use crate::value::Value;
+
+/// Whether a field may hold the version that a write expects, or the one that it made.
+pub(super) fn names_version(name: &str) -> bool {
+    ends_in(name, "rev revision version ver etag")
+}
+
+/// Whether a condition is spelled out, as in `eq:1` or `value = 1`.
+fn is_expression(condition: &Value) -> bool {
+    match condition {
+        Value::Str(text) => {
+            let operator = text
+                .split_once([':', '(', ' '])
+                .map(|it| it.0.to_lowercase());
+            // An etag in Base64 ends in `=`.
+            text.trim_end_matches('=').contains(['=', '<', '>'])
+                || operator.is_some_and(|it| lists("eq ne lt le gt ge equals not", &it))
+        }
+        Value::Map(members) => !members.is_empty(),
+        _ => false,
+    }
+}
+
+impl ClauseInference<'_> {
+    /// Doubts a field that is read as no clause, and may be a condition.
+    pub(super) fn doubt_condition(
+        &mut self,
+        (name, usage, role): (&Arc<str>, &Usage, Role),
+        samples: &[Sampled],
+    ) {
+        let is_condition = matches!(role, Role::OtherCondition | Role::Named(Clause::Expected));
+        // Every write would tell the version that it made.
+        let is_optional = usage.writes < self.updates.completed;
+        let holds_once = |it: &&Sampled| match (&it.value, role) {
+            (Value::Str(word), Role::Options) => lists("create insert", &word.to_lowercase()),
+            // `prevExist=false` is how etcd's second API creates a key.
+            (Value::Bool(exists), Role::OtherCondition) => !exists && name.starts_with("prev"),
+            (Value::Bool(_), _) => false,
+            (value, _) if is_blank(value) => false,
+            _ if is_condition => !ends_in(name, "xx exist exists present"),
+            _ => names_version(name) && is_optional,
+        };
+        let succeeded = samples.iter().filter(|it| self.has_succeeded(it));
+        let unread = (succeeded.clone()).find(|it| is_condition && is_expression(&it.value));
+        let mut seen = FxHashSet::default();
+        let mut versions = succeeded.filter(|it| writes(&it.call.f)).filter(holds_once);
+        let second = versions.find(|it| !seen.insert((&it.call.key, &it.value)));
+        // A key that was removed may count its versions anew.
+        let second = second.filter(|it| !self.is_removed(it.call.key.as_ref()));
+        let (update, question) = match (unread, second) {
+            (Some(it), _) => (
+                it,
+                format!("this update succeeded with {name:?} as {}", it.value),
+            ),
+            (_, Some(it)) => (
+                it,
+                format!(
+                    "a second update succeeded although {name:?} is {} again",
+                    it.value
+                ),
+            ),
+            _ => return,
+        };
+        self.ledger.doubt(Doubt::new(
+            Concern::Untested,
+            update.line,
+            question + ", and no model has such a condition",
+            Entry::Ignore(vec![Arc::clone(name)]),
+        ));
+    }
+
+    fn has_succeeded(&self, update: &Sampled) -> bool {
+        let omits_no = self.updates.conditional.omit_no(self.updates.has_thanks);
+        update.end.as_ref().is_some_and(|end| {
+            let answer = reply(&update.call, end, &self.clauses.answers);
+            answer.map_or(!omits_no, |it| yes_or_no(&it).or(truth(&it)) != Some(false))
+        })
+    }
+
+    fn is_removed(&self, key: Option<&Value>) -> bool {
+        let mut is_removed = false;
+        let mut see = |_, pair: &Pair| {
+            is_removed |= pair
+                .of_client()
+                .is_some_and(|it| removes(&it.0.f) && it.0.key.as_ref() == key);
+        };
+        self.rules.look(self.packed, &mut see).is_ok() && is_removed
+    }
+}

@@ -1,0 +1,400 @@
+//! Infers which field is which clause of an update, and doubts those that may be one.
+//!
+//! A name does not settle it: `expected` may hold a version, and the `result` of a put a count of
+//! rows. So the values of a field are compared with those that were written to the same key.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashSet;
+
+use super::conditions::names_version;
+use super::evidence::{Evidence, Sampled, Written, ends_in, is_of_value};
+use super::{Replies, Updates};
+use crate::account::ledger::Ledger;
+use crate::account::unread::may_name_answer;
+use crate::account::{Concern, Doubt};
+use crate::conventions::extras::Extras;
+use crate::conventions::rules::Rules;
+use crate::conventions::rules::clauses::Clauses;
+use crate::conventions::rules::roles::{Role, Usage, previous_within};
+use crate::conventions::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, adds, removes, writes};
+use crate::events::event::Kind;
+use crate::models::function::Function;
+use crate::packed::{Packed, Pair};
+use crate::reading::definition::{Clause, Entry};
+use crate::reading::errors::ReadError;
+use crate::reading::fields::{Part, words};
+use crate::reading::outcomes::{Meaning, truth, word_of};
+use crate::value::Value;
+
+/// A file whose clauses are inferred.
+pub(in crate::conventions) struct ClauseInference<'a> {
+    pub(in crate::conventions) updates: &'a Updates,
+    pub(in crate::conventions) rules: &'a Rules,
+    pub(in crate::conventions) packed: &'a Packed,
+    pub(in crate::conventions) ledger: &'a mut Ledger,
+    pub(in crate::conventions) clauses: Clauses,
+}
+
+impl ClauseInference<'_> {
+    /// The clauses. It takes one look at all operations if a field of updates may hold values.
+    pub(in crate::conventions) fn infer(mut self, extras: &Extras) -> Result<Clauses, ReadError> {
+        self.clauses.answers = extras.answer();
+        let mut fields = Vec::new();
+        for (name, usage) in extras
+            .usages()
+            .filter(|it| !matches!(&**it.0, PUT_IF_ABSENT | GET_AND_SET))
+        {
+            let role = match self.ledger.told.clause_of(name) {
+                Some(clause) => Role::Told(clause),
+                None if usage.holds_previous && usage.role == Role::Answers => {
+                    Role::Named(Clause::Previous)
+                }
+                None => usage.role,
+            };
+            let describes = |(_, it): &(u32, Value)| {
+                matches!(it, Value::Map(_)) && *previous_within(name, it) != Value::Null
+            };
+            if !self.updates.has_maps && usage.samples.iter().any(describes) {
+                self.clauses.descriptions.push(Arc::clone(name));
+            }
+            let is_about_updates =
+                (may_name_answer(name) || names_version(name)) && !usage.is_on_reads;
+            if role != Role::None || is_about_updates || names_answer(name) {
+                fields.push((name, usage, role, self.sampled(name, usage)?));
+            }
+        }
+        let may_hold_values = |role| {
+            !matches!(
+                role,
+                Role::Options | Role::Named(Clause::Expiry | Clause::IfAbsent)
+            )
+        };
+        let of_values = fields
+            .iter()
+            .filter(|it| may_hold_values(it.2))
+            .flat_map(|it| &it.3);
+        let written = self.written(of_values.filter(|it| is_of_value(&it.call.f)))?;
+        for (name, usage, role, samples) in &fields {
+            self.field((name, usage, *role), samples, &written);
+        }
+        self.answers();
+        Ok(self.clauses)
+    }
+
+    fn sampled(&self, name: &Arc<str>, usage: &Usage) -> Result<Vec<Sampled>, ReadError> {
+        let mut samples = Vec::new();
+        for (number, value) in &usage.samples {
+            let mut pair = self.packed.pair(*number);
+            self.rules.apply(*number, &mut pair)?;
+            let Pair {
+                call: Some(call),
+                end,
+            } = pair
+            else {
+                continue;
+            };
+            let end = end.map(|it| it.event).filter(|it| it.kind == Kind::Ok);
+            samples.push(Sampled {
+                value: self.clauses.described(name, value).canonical(),
+                line: call.line,
+                call: call.event,
+                end,
+            });
+        }
+        Ok(samples)
+    }
+
+    fn written<'s>(
+        &self,
+        samples: impl Iterator<Item = &'s Sampled>,
+    ) -> Result<Written, ReadError> {
+        let mut written = Written::default();
+        written
+            .values
+            .extend(samples.map(|it| ((it.call.key.clone(), it.value.clone()), false)));
+        if !self.clauses.compares || written.values.is_empty() {
+            return Ok(written);
+        }
+        let mut keys = FxHashSet::default();
+        self.rules.look(self.packed, &mut |_, pair| {
+            let Some((call, _)) = pair.of_client() else {
+                return;
+            };
+            written.firsts +=
+                u64::from(removes(&call.f) || (writes(&call.f) && keys.insert(call.key.clone())));
+            let value = match (&call.f, &call.value) {
+                (Function::Cas, Some(Value::List(pair))) => pair.last(),
+                (f, value) => value.as_ref().filter(|_| writes(f)),
+            };
+            let Some(value) = value else { return };
+            written.has_texts |= matches!(value, Value::Str(_));
+            written.has_others |= !matches!(value, Value::Str(_));
+            if let Some(is_written) = written
+                .values
+                .get_mut(&(call.key.clone(), value.canonical()))
+            {
+                *is_written = true;
+            }
+        })?;
+        Ok(written)
+    }
+
+    fn field(
+        &mut self,
+        (name, usage, role): (&Arc<str>, &Usage, Role),
+        samples: &[Sampled],
+        written: &Written,
+    ) {
+        let Some(line) = samples.first().map(|it| it.line) else {
+            return if usage.says_if_absent {
+                self.read(Clause::IfAbsent, name);
+            };
+        };
+        let evidence = Evidence::of(samples, usage, written, self.updates);
+        let clause = match role {
+            Role::Told(clause) => Some(clause),
+            _ if usage.says_if_absent => Some(Clause::IfAbsent),
+            Role::Named(Clause::Expiry) => {
+                let question =
+                    format!("with {name:?}, a key or a lock may expire, and no model has that");
+                return self.doubt(Concern::Violation, (Clause::Expiry, name), line, question);
+            }
+            Role::Named(Clause::Answer) if are_tokens(samples) => Some(Clause::Answer),
+            Role::Named(clause @ (Clause::Expected | Clause::Previous))
+                if evidence.are_values(75) =>
+            {
+                Some(clause)
+            }
+            Role::Answers
+                if evidence.are_values(100)
+                    && evidence.has_firsts
+                    && !evidence.are_bits
+                    && !self.updates.has_thanks =>
+            {
+                Some(Clause::Previous)
+            }
+            _ => None,
+        };
+        let is_settled =
+            |clause| role != Role::Told(clause) && self.ledger.told.clause(clause).is_some();
+        match clause.filter(|it| !is_settled(*it)) {
+            Some(clause) => {
+                self.read(clause, name);
+                self.clauses.zeros.extend(evidence.zeros);
+                self.clauses.removals_tell_values |=
+                    usage.role == Role::Answers && evidence.functions.iter().any(removes);
+                if clause == Clause::Previous
+                    && evidence.has_firsts
+                    && !(usage.role == Role::Answers && self.updates.has_thanks)
+                {
+                    self.clauses.tell_previous.extend(evidence.functions);
+                    // In etcd's second API it is a condition, which a plain write lacks.
+                    if role != Role::Told(clause) && words(name) == ["prev", "value"] {
+                        let question = format!("{name:?} may be the value that an update expects");
+                        self.doubt(Concern::Violation, (Clause::Expected, name), line, question);
+                    }
+                }
+            }
+            None => self.doubt_field((name, usage, role), samples, &evidence),
+        }
+    }
+
+    fn read(&mut self, clause: Clause, name: &Arc<str>) {
+        self.clauses.fields.push((clause, Arc::clone(name)));
+        let names = self.clauses.fields.iter().filter(|it| it.0 == clause);
+        if self.ledger.told.clause(clause).is_none() {
+            self.ledger.account.reading.set(Entry::Updates(
+                clause,
+                names.map(|it| Arc::clone(&it.1)).collect(),
+            ));
+        }
+    }
+
+    fn doubt(
+        &mut self,
+        concern: Concern,
+        (clause, name): (Clause, &Arc<str>),
+        line: u32,
+        question: String,
+    ) {
+        let doubt = Doubt::new(
+            concern,
+            line,
+            question,
+            Entry::Updates(clause, vec![Arc::clone(name)]),
+        );
+        self.ledger
+            .doubt(doubt.confirmed_by(Entry::Updates(clause, Vec::new())));
+    }
+
+    /// Doubts a pass that a field which is not read may change.
+    fn doubt_field(
+        &mut self,
+        (name, usage, role): (&Arc<str>, &Usage, Role),
+        samples: &[Sampled],
+        evidence: &Evidence,
+    ) {
+        let line = samples[0].line;
+        let is_told_apart = evidence.has_firsts || (evidence.recur && !evidence.are_bits);
+        let clause = match role {
+            Role::None if may_be_answers(name, samples, usage.is_on_reads) => Some(Clause::Answer),
+            _ if usage.is_on_reads => None,
+            // Versions are written values by chance.
+            Role::None | Role::OtherCondition if !may_name_answer(name) => None,
+            Role::OtherCondition if evidence.are_values(75) && !ends_in(name, "cas match") => {
+                Some(Clause::Expected)
+            }
+            Role::Named(clause @ (Clause::Expected | Clause::Previous)) if evidence.are_alike => {
+                Some(clause)
+            }
+            Role::Answers if evidence.are_values(50) && is_told_apart => Some(Clause::Previous),
+            Role::None if evidence.are_texts && is_told_apart && evidence.are_values(50) => {
+                Some(Clause::Expected)
+            }
+            // Small numbers are written ones by chance.
+            Role::None if !evidence.are_bits && evidence.has_firsts && evidence.are_values(100) => {
+                Some(Clause::Expected)
+            }
+            _ => None,
+        };
+        if let Some(clause) = clause {
+            let what = match clause {
+                Clause::Expected => "the value that an update expects",
+                Clause::Previous => "the value that an update replaced",
+                _ => "the answer of an update",
+            };
+            self.doubt(
+                Concern::Pass,
+                (clause, name),
+                line,
+                format!("{name:?} is not read here, and may be {what}"),
+            );
+        }
+        if matches!(role, Role::OtherCondition | Role::Named(Clause::Expected)) {
+            self.clauses.other_conditions.push(Arc::clone(name));
+        }
+        let is_told = self.ledger.told.clause(Clause::Expected).is_some();
+        if clause.is_none() && !usage.is_on_reads && !is_told {
+            self.doubt_condition((name, usage, role), samples);
+        }
+    }
+
+    /// Says how the answers of conditional updates are meant, and doubts those that deny a write.
+    fn answers(&mut self) {
+        let Updates {
+            comparisons,
+            conditional,
+            has_thanks,
+            ..
+        } = self.updates;
+        self.clauses.silence_refuses = [
+            self.silence(comparisons, false),
+            self.silence(conditional, *has_thanks),
+        ];
+        self.clauses.are_bits = conditional.are_bits();
+        self.clauses.tell_found = !self.clauses.are_bits
+            && !conditional.has_yes
+            && !has_thanks
+            && (conditional.has_expected || conditional.silent_if_absent.is_some());
+        let name = &self.clauses.answers;
+        if self.clauses.fields.iter().any(|it| it.1 == *name) {
+            return;
+        }
+        for (answer, line, times) in &self.updates.denials {
+            let is_count = self.updates.has_one && !self.updates.has_more;
+            // What every write is answered is a default of the recorder.
+            if (*answer == Value::Int(0) && !is_count)
+                || (*times == self.updates.completed && *times > 1)
+            {
+                continue;
+            }
+            let entry =
+                |meaning| Entry::Outcome(format!("{name}={}", word_of(answer)).into(), meaning);
+            // If many writes have it and all take effect, it says whether their key is new.
+            let is_usual =
+                truth(answer).is_some() && *times >= 3 && 5 * times >= self.updates.completed;
+            let failed = (!is_usual).then_some((Concern::Pass, Meaning::Failed));
+            for (concern, meaning) in [(Concern::Violation, Meaning::Unknown)]
+                .into_iter()
+                .chain(failed)
+            {
+                let question =
+                    format!("this write counts as completed, but its answer is {answer}");
+                let doubt = Doubt::new(concern, *line, question, entry(meaning));
+                self.ledger
+                    .doubt(doubt.confirmed_by(entry(Meaning::Completed)));
+            }
+        }
+    }
+
+    /// Whether a conditional update without an answer was refused, as where `false` is left out.
+    fn silence(&mut self, replies: &Replies, has_thanks: bool) -> bool {
+        let flag = self
+            .ledger
+            .account
+            .reading
+            .fields(Part::Swapped)
+            .and_then(<[_]>::first);
+        let word: Arc<str> = format!("{}=", flag.unwrap_or(&self.clauses.answers)).into();
+        if let Some(meaning) = self.ledger.told_meaning(&word) {
+            return meaning == Meaning::Refused;
+        }
+        let refuses = replies.omit_no(has_thanks);
+        let (line, meanings) = match refuses {
+            true => (replies.silent, [Meaning::Completed, Meaning::Refused]),
+            false => (
+                replies
+                    .silent_if_absent
+                    .filter(|_| !replies.has_no && !replies.has_values),
+                [Meaning::Refused, Meaning::Completed],
+            ),
+        };
+        if let Some(line) = line {
+            let [otherwise, as_read] = meanings.map(|it| Entry::Outcome(Arc::clone(&word), it));
+            let question =
+                "this update has a condition, and no answer says whether it held".to_owned();
+            self.ledger.doubt(
+                Doubt::new(Concern::Violation, line, question, otherwise).confirmed_by(as_read),
+            );
+        }
+        refuses
+    }
+}
+
+/// Words for the token of a lock, and for whether a `remove` found its key.
+const TOKENS: &str = "token epoch generation sequencer";
+const PRESENCE: &str = "existed exists found present deleted removed";
+
+fn names_answer(name: &str) -> bool {
+    ends_in(name, TOKENS) || ends_in(name, PRESENCE)
+}
+
+/// Whether locks that were granted have numbers.
+fn are_tokens(samples: &[Sampled]) -> bool {
+    let mut locks = samples
+        .iter()
+        .filter(|it| it.call.f == Function::Acquire && it.end.is_some())
+        .peekable();
+    locks.peek().is_some() && locks.all(|it| matches!(it.value, Value::Int(_)))
+}
+
+/// Whether a field has the answers that locks, additions or removals lack.
+fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
+    let lacks_answer = |it: &Sampled| {
+        it.end.as_ref().is_none_or(|end| {
+            end.result.is_none() && (end.value.is_none() || end.value == it.call.value)
+        })
+    };
+    let is_total =
+        |it: &Sampled| adds(&it.call.f) && matches!(it.value, Value::Int(_)) && lacks_answer(it);
+    // Where one struct serves all operations, `false` may be no more than its default.
+    let is_set = |it: &Sampled| {
+        removes(&it.call.f)
+            && lacks_answer(it)
+            && truth(&it.value).is_some_and(|it| it || !is_on_reads)
+    };
+    (ends_in(name, TOKENS) && are_tokens(samples))
+        || (ends_in(name, PRESENCE) && samples.iter().any(is_set))
+        || (!is_on_reads && may_name_answer(name) && samples.iter().all(is_total))
+}

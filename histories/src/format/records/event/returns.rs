@@ -1,0 +1,147 @@
+//! Completions that do not repeat their call: they name only its id, or only its client.
+
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::{EventWord, invokes};
+use crate::events::place::excerpt;
+use crate::format::records::record::Record;
+use crate::models::function::Function;
+use crate::reading::errors::{ReadError, ReadProblem};
+use crate::reading::fields::Part;
+use crate::reading::outcomes::word_of;
+use crate::value::Value;
+
+/// The calls that wait for their completion.
+#[derive(Clone)]
+pub(in crate::format::records) struct Returns {
+    /// The field by which a completion names its call; that of the client if there is no other.
+    pub(in crate::format::records) field: u32,
+    /// Whether completions name their client too, so that each client may count its own calls.
+    names_client: bool,
+    has_ids: bool,
+    /// By id and client: the function and the process of the call.
+    open: FxHashMap<(Value, Option<Value>), (Option<Function>, Value)>,
+    /// The processes of those calls.
+    busy: FxHashSet<Value>,
+    /// Whether any call names no client.
+    pub(in crate::format::records) lacks_clients: bool,
+}
+
+fn is_completion(record: &Record) -> bool {
+    record
+        .value(Part::Type)
+        .and_then(EventWord::of)
+        .is_some_and(|it| it != EventWord::Call)
+}
+
+fn id(record: &Record, field: u32) -> Option<&Value> {
+    let cell = record.cells.iter().find(|it| it.field == field);
+    cell.map(|it| &it.value).filter(|it| **it != Value::Null)
+}
+
+impl Returns {
+    /// How the completions among the first records name their calls, if they do not repeat them.
+    pub(in crate::format::records) fn of(records: &[Record]) -> Option<Self> {
+        let lacks = |it: &&Record| it.value(Part::F).is_none() || it.value(Part::Process).is_none();
+        let ends = || {
+            records
+                .iter()
+                .filter(|it| is_completion(it) && !it.has_micros())
+        };
+        let first = ends().find(lacks)?;
+        let names_client = ends().all(|it| it.value(Part::Process).is_some());
+        let ids = first
+            .cells
+            .iter()
+            .filter(|it| it.named.is_none_or(|it| it.part == Part::Index));
+        let client = first.cell(Part::Process).filter(|_| names_client);
+        let by = |field| Returns {
+            field,
+            names_client,
+            has_ids: client.is_none_or(|it| it.field != field),
+            open: FxHashMap::default(),
+            busy: FxHashSet::default(),
+            lacks_clients: false,
+        };
+        client
+            .into_iter()
+            .chain(ids)
+            .map(|it| by(it.field))
+            .find(|it| it.pairs(records))
+    }
+
+    /// Whether each completion names a call that is open, and no two open calls are alike.
+    fn pairs(&self, records: &[Record]) -> bool {
+        let mut open = FxHashSet::default();
+        records
+            .iter()
+            .all(|record| match (invokes(record), self.name(record)) {
+                (Some(_), Some(name)) => open.insert(name),
+                (None, Some(name)) if is_completion(record) => open.remove(&name),
+                (Some(_), None) => false,
+                (None, _) => !is_completion(record) || record.value(Part::F).is_some(),
+            })
+    }
+
+    fn name(&self, record: &Record) -> Option<(Value, Option<Value>)> {
+        let client = record.value(Part::Process).filter(|_| self.names_client);
+        Some((id(record, self.field)?.clone(), client.cloned()))
+    }
+
+    /// Remembers a call, or gives a completion the function and the client of its call.
+    pub(in crate::format::records) fn link(
+        &mut self,
+        record: &mut Record,
+    ) -> Result<(), ReadError> {
+        let Some(name) = self.name(record) else {
+            return Ok(());
+        };
+        if let Some(at) = record
+            .cells
+            .iter()
+            .position(|it| it.field == self.field && it.named.is_none())
+        {
+            record.remove(at);
+        }
+        if invokes(record).is_some() {
+            let process = self.idle_process(record.value(Part::Process));
+            give(record, self.field, &process);
+            self.open.insert(name, (record.f.clone(), process));
+        } else if let Some((f, process)) = self.open.remove(&name) {
+            give(record, self.field, &process);
+            self.busy.remove(&process);
+            if record.value(Part::F).is_none() {
+                record.f = f;
+            }
+        } else if record.value(Part::F).is_none() {
+            let (expected, found) = (
+                "the id or the client of a call that is open",
+                excerpt(&name.0.to_string()),
+            );
+            return Err(record.error(Part::Process, ReadProblem::Expected { expected, found }));
+        }
+        Ok(())
+    }
+
+    /// A process of the client that has no open call. Calls with ids may overlap in one client.
+    fn idle_process(&mut self, client: Option<&Value>) -> Value {
+        self.lacks_clients |= client.is_none();
+        let process = |number: i64| match (client, number) {
+            (None, _) => Value::Int(number),
+            (Some(client), 0) => client.clone(),
+            (Some(client), _) => Value::str(&format!("{}/{}", word_of(client), number + 1)),
+        };
+        // Two open calls of a client that are told apart by nothing else are an error later.
+        let mut processes = (0..if self.has_ids { i64::MAX } else { 1 }).map(process);
+        processes
+            .find(|it| self.busy.insert(it.clone()))
+            .unwrap_or_else(|| process(0))
+    }
+}
+
+fn give(record: &mut Record, field: u32, process: &Value) {
+    if record.value(Part::Process) != Some(process) {
+        record.take(Part::Process);
+        record.supply(Part::Process, field, process.clone());
+    }
+}
