@@ -1,6 +1,6 @@
 //! What all chores use: the workspace's folder, cargo and other programs, and the terminal.
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
@@ -23,10 +23,15 @@ pub(crate) fn command(program: impl AsRef<OsStr>) -> Command {
     Command::new(program)
 }
 
+/// The cargo that has started this chore, or else the one on the path.
+pub(crate) fn cargo_program() -> OsString {
+    std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into())
+}
+
 /// Run cargo in the workspace's folder, with extra environment variables, and fail if it fails.
 pub(crate) fn cargo(arguments: &[&str], environment: &[(&str, String)]) -> Result<()> {
     say(&format!("cargo {}", arguments.join(" ")));
-    let status = command(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+    let status = command(cargo_program())
         .current_dir(root())
         .args(arguments)
         .envs(environment.iter().map(|(name, value)| (name, value)))

@@ -1,6 +1,5 @@
 //! Everything that a change must pass.
 
-use std::panic::resume_unwind;
 use std::process::{Child, Stdio};
 use std::thread;
 
@@ -23,29 +22,27 @@ const SLOW_TESTS: &str = "test --release --workspace --locked --no-fail-fast \
 /// How many times their default number of cases the optimised tests draw.
 const TIMES: u32 = 3;
 
-/// The slow tests that take minutes each, most of which they wait.
-const JOURNEYS: &str = "journeys::";
+/// Most slow tests wait for their clusters, so more of them run at once than there are cores.
+const THREADS_PER_CORE: usize = 2;
 
 /// Checks format, layers, tidiness and lints, and runs the README's tests and the slow ones.
 pub(crate) fn run() -> Result<()> {
     cargo(&["fmt", "--all", "--check"], &[])?;
     layers::check()?;
     tidy::check()?;
-    let head_start = HeadStart::of(SLOW_TESTS)?;
+    // It is silent, because the command that needs this build reports its errors again.
+    let head_start = Background::start(&format!("{SLOW_TESTS} --no-run"), Stdio::null())?;
     cargo(&words(TESTS), &[])?;
     no_warnings(TESTS)?;
-    head_start.wait()?;
-    let slow = |filter: &[&str]| {
-        let arguments = [&words(SLOW_TESTS), &["--"][..], filter].concat();
-        cargo(&arguments, &[("TESTIMONY_TIMES", TIMES.to_string())])
-    };
-    thread::scope(|scope| {
-        let journeys = scope.spawn(|| slow(&[JOURNEYS, "--test-threads=4"]));
-        let others = cargo(&words(LINTS), &[])
-            .and_then(|()| cargo(&words(TIKV_TESTS), &[]))
-            .and_then(|()| slow(&["--skip", JOURNEYS]));
-        others.and(journeys.join().unwrap_or_else(|it| resume_unwind(it)))
-    })
+    toolbox::say("building the slow tests with --release, which takes minutes");
+    let _ = head_start.wait();
+    let lints = Background::start(LINTS, Stdio::inherit())?;
+    let tikv_tests = Background::start(TIKV_TESTS, Stdio::inherit())?;
+    let threads = THREADS_PER_CORE * thread::available_parallelism().map_or(1, usize::from);
+    let slow_tests = format!("{SLOW_TESTS} -- --test-threads={threads}");
+    let times = [("TESTIMONY_TIMES", TIMES.to_string())];
+    let tested = cargo(&words(&slow_tests), &times);
+    lints.wait().and(tikv_tests.wait()).and(tested)
 }
 
 fn words(arguments: &str) -> Vec<&str> {
@@ -56,7 +53,7 @@ fn words(arguments: &str) -> Vec<&str> {
 /// repeats the warnings of a finished build, so this costs no second pass of clippy.
 fn no_warnings(tests: &str) -> Result<()> {
     let arguments = [&words(tests)[..], &["--no-run", "--quiet", "--color=never"]].concat();
-    let output = toolbox::command("cargo")
+    let output = toolbox::command(toolbox::cargo_program())
         .current_dir(toolbox::root())
         .args(arguments)
         .output()?;
@@ -65,33 +62,38 @@ fn no_warnings(tests: &str) -> Result<()> {
     Ok(())
 }
 
-/// A build that uses the cores while tests wait for their clusters. It ends when this is dropped.
-struct HeadStart(Child);
+/// A cargo that uses the cores while tests wait for their clusters. It ends when this is dropped.
+struct Background {
+    child: Child,
+    arguments: String,
+}
 
-impl HeadStart {
-    /// It is silent, because the command that needs the build reports its errors again.
-    fn of(tests: &str) -> Result<Self> {
+impl Background {
+    fn start(arguments: &str, errors: Stdio) -> Result<Self> {
         let child = toolbox::command("nice")
             .current_dir(toolbox::root())
-            .args(["-n", "19", "cargo"])
-            .args(words(tests))
-            .arg("--no-run")
-            .stderr(Stdio::null())
+            .args(["-n", "19"])
+            .arg(toolbox::cargo_program())
+            .args(words(arguments))
+            .stderr(errors)
             .spawn();
-        Ok(HeadStart(child.context("nice could not be started")?))
+        Ok(Background {
+            child: child.context("nice could not be started")?,
+            arguments: words(arguments).join(" "),
+        })
     }
 
     fn wait(mut self) -> Result<()> {
-        toolbox::say("building the slow tests with --release, which takes minutes");
-        self.0.wait()?;
+        let (status, arguments) = (self.child.wait()?, &self.arguments);
+        ensure!(status.success(), "`cargo {arguments}` failed: {status}");
         Ok(())
     }
 }
 
-impl Drop for HeadStart {
+impl Drop for Background {
     fn drop(&mut self) {
         // Both fail only if the build has ended already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }

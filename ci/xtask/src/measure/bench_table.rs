@@ -46,7 +46,7 @@ pub(crate) fn write(full: bool) -> Result<()> {
     arguments.extend(["--", "--markdown"]);
     arguments.extend(full.then_some("--full"));
     toolbox::say(&format!("cargo {}", arguments.join(" ")));
-    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
+    let cargo = toolbox::cargo_program();
     let answer = toolbox::output(cargo.as_ref(), &arguments)?;
     ensure!(answer.code == Some(0), "the benchmark failed");
     let all = format!("{INTRODUCTION}{}", answer.stdout);

@@ -2,7 +2,9 @@
 //! documentation.
 
 mod clients;
+mod serial;
 mod stores;
+mod tables;
 
 use std::fs;
 use std::path::Path;
@@ -34,15 +36,27 @@ type Series = (
 const ONE_PASS: &[(usize, &str)] = &[(1_000_000, "2 s, 300 MB")];
 const VIEWS: &[(usize, &str)] = &[(100_000, "2 s"), (1_000_000, "15 times as long")];
 
+const GROWTH: &[(usize, &str)] = &[(100_000, "3 s"), (1_000_000, "15 times as long")];
+const LEAN: &[(usize, &str)] = &[(1_000_000, "600 MB")];
+
 const SERIES: &[Series] = &[
     ("eventual", stores::growing_set, ONE_PASS),
     ("streams", stores::streams, ONE_PASS),
     ("watches", stores::watches, ONE_PASS),
+    ("watches, listed", serial::listed_keys, GROWTH),
+    ("watches, ranges", serial::watched_ranges, GROWTH),
+    ("leases", serial::leases, LEAN),
+    ("queues", serial::swapping_queue, LEAN),
     ("causal", stores::replicas, VIEWS),
     (
         "causal, broken",
         |size| stores::with_stale_read(stores::replicas(size)),
         &[(100_000, "")],
+    ),
+    (
+        "causal, 10,000 keys",
+        stores::lagging_log_of_many_keys,
+        GROWTH,
     ),
     ("sequential", stores::lagging_log, VIEWS),
     (
@@ -66,6 +80,19 @@ const SERIES: &[Series] = &[
         |size| stores::busy_registers(size).by_process(),
         &[(10_000, "")],
     ),
+    (
+        "20 rows, predicates",
+        |size| tables::with_queries(20, size),
+        GROWTH,
+    ),
+    (
+        "1,000 rows, predicates",
+        |size| tables::with_queries(1_000, size),
+        GROWTH,
+    ),
+    ("rows, first values", tables::with_first_values, LEAN),
+    ("rows, excerpt", tables::excerpt, LEAN),
+    ("rows, deletes", tables::with_deletes, LEAN),
     ("appends", stores::text, &[(1_000, "10 ms")]),
 ];
 

@@ -34,7 +34,7 @@ enum Phase {
 
 /// A history in JSON lines.
 pub(super) struct Generated {
-    header: &'static str,
+    header: String,
     /// Each event's process and other fields.
     events: Vec<(usize, String)>,
     has_times: bool,
@@ -44,7 +44,7 @@ pub(super) struct Generated {
 impl Generated {
     /// Lets so many clients make so many calls, of which a share has an unknown outcome.
     pub(super) fn of(
-        header: &'static str,
+        header: &str,
         (clients, calls, unknown): (usize, usize, f64),
         store: &mut dyn FnMut(Turn<'_>) -> Exchange,
     ) -> Self {
@@ -87,7 +87,7 @@ impl Generated {
             }
         }
         Generated {
-            header,
+            header: header.to_owned(),
             events,
             has_times: true,
             is_legal: true,

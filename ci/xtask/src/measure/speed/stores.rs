@@ -16,11 +16,11 @@ fn json(value: Option<usize>) -> String {
 }
 
 /// A call whose answer repeats it.
-fn acknowledged(call: String) -> Exchange {
+pub(super) fn acknowledged(call: String) -> Exchange {
     (call.clone(), call)
 }
 
-fn answered(call: String, field: &str, answer: &str) -> Exchange {
+pub(super) fn answered(call: String, field: &str, answer: &str) -> Exchange {
     let answer = format!(r#"{call},"{field}":{answer}"#);
     (call, answer)
 }
@@ -174,12 +174,18 @@ impl LaggingLog {
 
 /// A map whose reads lag by up to eight calls of each client.
 pub(super) fn lagging_log(calls: usize) -> Generated {
-    let (header, mut log) = (
-        r#""model":"kv","promise":"sequential""#,
-        LaggingLog::default(),
-    );
+    lagging(r#""model":"kv","promise":"sequential""#, KEYS, calls)
+}
+
+/// The same, where most reads return a value that was written thousands of calls before.
+pub(super) fn lagging_log_of_many_keys(calls: usize) -> Generated {
+    lagging(r#""model":"kv","promise":"causal""#, 10_000, calls)
+}
+
+fn lagging(header: &str, keys: usize, calls: usize) -> Generated {
+    let mut log = LaggingLog::default();
     Generated::of(header, (CLIENTS, calls, UNKNOWN), &mut |mut turn| {
-        let (key, writes) = (turn.rng.random_range(0..KEYS), turn.rng.random_bool(0.5));
+        let (key, writes) = (turn.rng.random_range(0..keys), turn.rng.random_bool(0.5));
         let seen = log.catch_up(&mut turn, if writes { 0 } else { 8 * CLIENTS });
         if !writes {
             return read(key, log.value(key, seen));

@@ -1,0 +1,90 @@
+//! Histories of one client, in which the number of keys, ranges or holds grows with the length.
+
+use super::clients::{Exchange, Generated, Turn};
+use super::stores::{acknowledged, answered};
+
+/// Repeats a round of calls, which gets its number from 1 on. Before them stands an `unknown` call
+/// for every 200 of them, which never takes effect.
+fn rounds(
+    header: &'static str,
+    calls: usize,
+    unknown: Option<&str>,
+    round: fn(usize) -> Vec<Exchange>,
+) -> Generated {
+    let lost = unknown.map_or(0, |_| calls / 200);
+    let mut call = |_: Turn<'_>| acknowledged(unknown.unwrap_or_default().to_owned());
+    Generated::of(header, (1, lost, 1.0), &mut call).then((1..).flat_map(round).take(calls))
+}
+
+pub(super) fn listed_keys(calls: usize) -> Generated {
+    rounds(r#""model":"watch""#, calls, None, |round| {
+        let (key, made, gone) = (format!(r#""jobs/{round}""#), 2 * round, 2 * round + 1);
+        let (list, event) = (r#""key":"jobs/""#, format!("[{made},{key},0]"));
+        vec![
+            answered(
+                format!(r#""f":"write","key":{key},"value":0"#),
+                "result",
+                &made.to_string(),
+            ),
+            answered(
+                format!(r#""f":"read",{list}"#),
+                "value",
+                &format!("[{event},[{made}]]"),
+            ),
+            answered(
+                format!(r#""f":"remove","key":{key}"#),
+                "result",
+                &gone.to_string(),
+            ),
+            answered(
+                format!(r#""f":"watch",{list},"value":{made}"#),
+                "result",
+                &format!("[{event},[{gone},{key},null]]"),
+            ),
+        ]
+    })
+}
+
+pub(super) fn watched_ranges(calls: usize) -> Generated {
+    rounds(r#""model":"watch""#, calls, None, |round| {
+        let key = format!(r#""{round:08}""#);
+        let watch = format!(r#""f":"watch","key":[{key},null],"value":{round}"#);
+        vec![
+            answered(
+                format!(r#""f":"write","key":{key},"value":0"#),
+                "result",
+                &round.to_string(),
+            ),
+            answered(watch, "result", &format!("[[{round},{key},0]]")),
+        ]
+    })
+}
+
+pub(super) fn leases(calls: usize) -> Generated {
+    const ACQUIRE: &str = r#""f":"acquire""#;
+    let header = r#""model":"mutex","promise":"lease 1s""#;
+    rounds(header, calls, Some(ACQUIRE), |round| {
+        vec![
+            answered(ACQUIRE.to_owned(), "result", &round.to_string()),
+            answered(r#""f":"renew""#.to_owned(), "result", "true"),
+            answered(ACQUIRE.to_owned(), "result", "false"),
+            acknowledged(r#""f":"release""#.to_owned()),
+        ]
+    })
+}
+
+pub(super) fn swapping_queue(calls: usize) -> Generated {
+    const DEQUEUE: &str = r#""f":"dequeue""#;
+    let header = r#""model":"queue","promise":"at-least-once-acked""#;
+    rounds(header, calls, Some(DEQUEUE), |round| {
+        let enqueue = |value: usize| acknowledged(format!(r#""f":"enqueue","value":{value}"#));
+        let dequeue = |value: usize| answered(DEQUEUE.to_owned(), "value", &value.to_string());
+        let [first, second] = [2 * round, 2 * round + 1];
+        vec![
+            enqueue(first),
+            enqueue(second),
+            dequeue(second),
+            dequeue(first),
+        ]
+    })
+}

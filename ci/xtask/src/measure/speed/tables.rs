@@ -1,0 +1,96 @@
+//! Tables whose transactions run one after the other. Each reads a row or by a predicate, and then
+//! writes a row.
+
+use std::collections::BTreeMap;
+
+use rand::RngExt;
+
+use super::clients::Generated;
+
+/// What a table is like.
+#[derive(Clone, Copy, Default)]
+struct TableShape {
+    rows: usize,
+    /// Whether each row has a value from the start.
+    is_filled: bool,
+    /// Whether the header leaves those values out, and calls the history an excerpt.
+    is_excerpt: bool,
+    has_deletes: bool,
+    /// Whether one transaction in ten reads by a predicate that about ten rows match.
+    has_queries: bool,
+}
+
+pub(super) fn with_first_values(calls: usize) -> Generated {
+    let table = TableShape {
+        rows: calls / 2,
+        is_filled: true,
+        ..TableShape::default()
+    };
+    table.history(calls)
+}
+
+pub(super) fn excerpt(calls: usize) -> Generated {
+    let table = TableShape {
+        rows: 1_000,
+        is_filled: true,
+        is_excerpt: true,
+        ..TableShape::default()
+    };
+    table.history(calls)
+}
+
+pub(super) fn with_deletes(calls: usize) -> Generated {
+    let table = TableShape {
+        rows: 100,
+        has_deletes: true,
+        ..TableShape::default()
+    };
+    table.history(calls)
+}
+
+pub(super) fn with_queries(rows: usize, calls: usize) -> Generated {
+    let table = TableShape {
+        rows,
+        has_deletes: true,
+        has_queries: true,
+        ..TableShape::default()
+    };
+    table.history(calls)
+}
+
+fn pairs(rows: &mut dyn Iterator<Item = (&usize, &usize)>) -> String {
+    let rows = rows.map(|(key, value)| format!(r#""k{key}":{value}"#));
+    format!("{{{}}}", Vec::from_iter(rows).join(","))
+}
+
+impl TableShape {
+    fn history(self, calls: usize) -> Generated {
+        let filled = (0..self.rows).filter(|_| self.is_filled);
+        let mut values: BTreeMap<usize, usize> = filled.map(|key| (key, 0)).collect();
+        let beginning = match self.is_excerpt {
+            true => r#""excerpt":true"#.to_owned(),
+            false => format!(r#""initial-by-key":{}"#, pairs(&mut values.iter())),
+        };
+        let header = format!(r#""model":"txn","level":"strict-serializable",{beginning}"#);
+        Generated::of(&header, (1, calls, 0.0), &mut |turn| {
+            let [read, written] = [0; 2].map(|_| turn.rng.random_range(0..self.rows));
+            let (asked, answer) = if self.has_queries && turn.now % 10 == 0 {
+                let divisor = self.rows / 10;
+                let mut found = values.iter().filter(|row| row.1 % divisor == 1);
+                (format!(r#""rp",["mod",{divisor},1]"#), pairs(&mut found))
+            } else {
+                let found = values.get(&read).map(usize::to_string);
+                (format!(r#""r","k{read}""#), found.unwrap_or("null".into()))
+            };
+            let write = if self.has_deletes && turn.rng.random_bool(0.2) {
+                values.remove(&written);
+                format!(r#"["delete","k{written}"]"#)
+            } else {
+                values.insert(written, turn.now);
+                format!(r#"["w","k{written}",{}]"#, turn.now)
+            };
+            let fields = |found: &str| format!(r#""f":"txn","value":[[{asked},{found}],{write}]"#);
+            (fields("null"), fields(&answer))
+        })
+    }
+}
