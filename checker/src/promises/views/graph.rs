@@ -32,6 +32,8 @@ pub(super) struct ViewGraph<'a> {
     places: Vec<u32>,
     /// By key: its updates, in the order. A read then need not look through those of other keys.
     updates: Vec<Vec<u32>>,
+    /// Their places. A binary search through `places` would miss the cache at every step.
+    update_places: Vec<Vec<u32>>,
     /// By node that is an update: its key, and its rank among that key's updates.
     ranks: Vec<Option<(u32, u32)>>,
     /// By key: the rank that [`ViewGraph::rank_again`] gives out next.
@@ -62,7 +64,9 @@ impl<'a> ViewGraph<'a> {
             }
         }
         let (incoming, onward) = (vec![Vec::new(); order.len()], vec![None; order.len()]);
+        let placed = |nodes: &Vec<u32>| nodes.iter().map(|&it| places[it as usize]).collect();
         ViewGraph {
+            update_places: updates.iter().map(placed).collect(),
             attempt,
             incoming,
             order,
@@ -82,12 +86,11 @@ impl<'a> ViewGraph<'a> {
 
     /// The updates of a key from one place up to another.
     pub(super) fn updates(&self, key: u32, from: u32, to: u32) -> &[u32] {
-        let all = self
-            .updates
-            .get(key as usize)
-            .map_or(&[][..], Vec::as_slice);
-        let before = |place: u32| all.partition_point(|&it| self.place(it) < place);
-        &all[before(from.min(to))..before(to)]
+        let Some(places) = self.update_places.get(key as usize) else {
+            return &[];
+        };
+        let before = |place: u32| places.partition_point(|&it| it < place);
+        &self.updates[key as usize][before(from.min(to))..before(to)]
     }
 
     pub(super) fn has(&self, edge: ViewEdge) -> bool {
@@ -198,6 +201,7 @@ impl<'a> ViewGraph<'a> {
                 *rank = self.next_ranks[*key as usize];
                 self.next_ranks[*key as usize] += 1;
                 self.updates[*key as usize][*rank as usize] = node;
+                self.update_places[*key as usize][*rank as usize] = self.places[node as usize];
             }
         }
     }
