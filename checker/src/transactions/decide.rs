@@ -61,7 +61,7 @@ impl<'a> LevelDecider<'a> {
             return Ok(order);
         }
         // Where few transactions overlap, the order of the steps explains the other reads too.
-        if is_proof(level.rule()) && verify(self.history, level, &order).is_ok() {
+        if is_proof(level.rule()) && verify(self.history, level, &order, meter.budget).is_ok() {
             meter.spend(self.history.absences().len());
             return Ok(order);
         }

@@ -361,7 +361,7 @@ fn decide(part: &[Transaction], level: Level) -> WindowFinding {
     };
     let decided = LevelDecider::new(&columns).decide(level, &mut Meter::new(&budget, STEPS));
     match decided {
-        Ok(order) if verify(&columns, level, &order).is_ok() => {
+        Ok(order) if verify(&columns, level, &order, &budget).is_ok() => {
             WindowFinding::Holds(Box::new(columns), order)
         }
         Err(Setback::Broken(_)) => WindowFinding::Violation,

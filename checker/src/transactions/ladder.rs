@@ -7,7 +7,7 @@ use super::decide::meter::{Meter, Setback};
 use super::decide::{LevelDecider, bytes_to_search};
 use super::verify::verify;
 use crate::spec::budget::Budget;
-use crate::spec::verdict::{Algorithm, Reason, Standing};
+use crate::spec::verdict::{Algorithm, Standing};
 
 /// A level that was not asked for gets so many steps, and so many more for each step of the
 /// history and for each of its absences: it must not hold the verdict up.
@@ -131,7 +131,7 @@ impl<'a> Ladder<'a> {
         let mut meter = Meter::new(budget, steps);
         let result = twin.map(|it| it.1.clone()).unwrap_or_else(|| {
             let order = self.decider.decide(level, &mut meter)?;
-            verify(history, level, &order).map_err(Reason::EvidenceFailed)?;
+            verify(history, level, &order, budget)?;
             Ok(order)
         });
         self.steps += meter.spent;

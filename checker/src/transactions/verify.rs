@@ -7,6 +7,9 @@ use rustc_hash::FxHashMap;
 use testimony_history::compact::Fate;
 use testimony_history::{Level, Precedence, Rule, Transactions, Verb};
 
+use crate::spec::budget::Budget;
+use crate::spec::verdict::Reason;
+
 struct Database<'a> {
     history: &'a Transactions,
     rule: Rule,
@@ -34,8 +37,14 @@ pub(super) fn is_proof(rule: Rule) -> bool {
     matches!(rule, Rule::Snapshot | Rule::Serializable)
 }
 
-/// Says what is wrong with an order, if anything is. O(n).
-pub(super) fn verify(history: &Transactions, level: Level, order: &[u32]) -> Result<(), String> {
+/// Says what is wrong with an order, if anything is. O(n), and a look at each deferred row. Those
+/// can be many, so the budget's stop flag is then heeded.
+pub(super) fn verify(
+    history: &Transactions,
+    level: Level,
+    order: &[u32],
+    budget: &Budget,
+) -> Result<(), Reason> {
     let keys = history.keys();
     let mut database = Database {
         history,
@@ -54,14 +63,23 @@ pub(super) fn verify(history: &Transactions, level: Level, order: &[u32]) -> Res
     for key in keys {
         database.has_existed[key.initial as usize] = true;
     }
-    let wrong = order.iter().copied().find(|&it| !database.advance(it));
+    let (mut wrong, defers_rows) = (None, history.deferred_rows() > 0);
+    for &transaction in order {
+        if defers_rows && budget.stopped() {
+            return Err(Reason::Stopped);
+        }
+        if !database.advance(transaction) {
+            wrong = Some(transaction);
+            break;
+        }
+    }
     let is_missing = |&it: &u32| history.fate(it).happened() && database.stages[it as usize] != 2;
     match wrong.or_else(|| history.numbers().find(is_missing)) {
         None => Ok(()),
-        Some(it) => Err(format!(
+        Some(it) => Err(Reason::EvidenceFailed(format!(
             "the order for {level} fails at event {}",
             history.index(it)
-        )),
+        ))),
     }
 }
 

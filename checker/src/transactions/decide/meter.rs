@@ -19,7 +19,7 @@ impl From<Reason> for Setback {
 
 /// The steps spent so far. A step visits one transaction or one edge.
 pub(crate) struct Meter<'a> {
-    budget: &'a Budget,
+    pub(super) budget: &'a Budget,
     limit: u64,
     pub(crate) spent: u64,
     pub(crate) algorithms: Vec<Algorithm>,

@@ -18,6 +18,10 @@ const USUAL: Duration = Duration::from_secs(60);
 /// limit where that is all it takes.
 const GRACE: Duration = Duration::from_millis(500);
 
+/// The seconds for each operation that shrinking gets even beyond the limit. Reporting a violation
+/// that was not shrunk takes ten times as long.
+const SHRINKING_EACH: f64 = 1e-5;
+
 /// The most that judging one of many simulated runs may cost, unless the user says otherwise.
 const SEED_STEPS: u64 = 200_000_000;
 const SEED_BYTES: u64 = 2 << 30;
@@ -52,12 +56,13 @@ impl Limits {
         self.start_with(self.time_limit)
     }
 
-    /// How long the reasons of a violation may take that was found after so many seconds. What they
-    /// leave is judged once more.
-    pub(crate) fn for_reasons(&self, found_after: f64) -> Duration {
+    /// How long the reasons of a violation may take that was found after so many seconds, among so
+    /// many operations. What they leave is judged once more.
+    pub(crate) fn for_reasons(&self, found_after: f64, operations: usize) -> Duration {
         let found_after = seconds(found_after);
         let left = self.time_limit.saturating_sub(found_after);
-        left - to_judge_again(found_after).min(left / 2)
+        let allowed = left - to_judge_again(found_after).min(left / 2);
+        allowed.max(seconds(operations as f64 * SHRINKING_EACH))
     }
 
     /// The same as [`start`](Limits::start) to judge that, after so many seconds: with the time
@@ -140,8 +145,9 @@ mod tests {
             threads: None,
         };
         for (found_after, reasons) in [(0.0, 59.5), (1.0, 56.5), (40.0, 10.0), (70.0, 0.0)] {
-            let allowed = limits.for_reasons(found_after).as_secs_f64();
+            let allowed = limits.for_reasons(found_after, 100).as_secs_f64();
             assert!((allowed - reasons).abs() < 0.01, "{found_after}: {allowed}");
         }
+        assert_eq!(limits.for_reasons(70.0, 1_050_000).as_secs(), 10);
     }
 }

@@ -73,7 +73,7 @@ fn each_key(file: &HistoryFile, limits: &Limits) -> Judged {
     if limits.verdict_only || !decision.is_illegal() {
         return Judged::conclude(decision, false, seconds);
     }
-    deadline.restart(limits.for_reasons(seconds));
+    deadline.restart(limits.for_reasons(seconds, file.history.len()));
     thread::scope(|scope| {
         let examining = scope.spawn(|| examined(file));
         let mut judged = Judged::conclude(decision, limits.logs_shrinking, seconds);
