@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_history::{Function, History, Outcome, Position, RecordedHistory, Value};
+use testimony_history::{Answer, Function, History, Outcome, Position, RecordedHistory, Value};
 
 use super::attempt::{Attempt, excerpt};
 use super::joint::Pair;
@@ -146,7 +146,8 @@ pub(super) fn expiring(
 }
 
 /// A lock's other operations, and when each hold was last renewed, by the index of its acquire. A
-/// renewal that succeeded without a hold becomes a release, which is as impossible.
+/// renewal that succeeded without a hold becomes a release, which is as impossible. One that follows
+/// an acquire of unknown outcome shows that this was granted by then.
 fn without_renewals(
     history: &RecordedHistory,
     spans: &[Span],
@@ -155,10 +156,17 @@ fn without_renewals(
     if !all.iter().any(is_renewal) {
         return (history.clone(), renewed);
     }
-    let mut others = Vec::new();
+    let mut others: Vec<Recorded> = Vec::new();
     for ((number, op), hold) in all.iter().enumerate().zip(holds(all)) {
         if has_renewed(op) && hold as usize != number {
-            renewed.insert(all[hold as usize].call.index, spans[number].0);
+            let acquire = &all[hold as usize];
+            renewed.insert(acquire.call.index, spans[number].0);
+            let place = others.partition_point(|it| it.called < acquire.called);
+            let acquire = &mut others[place];
+            if acquire.outcome == Outcome::Unknown {
+                acquire.outcome = Outcome::Completed(Answer::default());
+                (acquire.returned, acquire.end) = (op.returned, op.end);
+            }
         } else if has_renewed(op) {
             others.push(op.clone());
             others.last_mut().expect("just pushed").input.f = Function::Release;
@@ -170,12 +178,24 @@ fn without_renewals(
 }
 
 /// If a process uses a lock again after an unknown outcome, its releases cannot be paired with its
-/// acquires. This leaves out such processes, and the refusals that they may explain.
+/// acquires. This leaves out such processes, and the refusals that they may explain. A renewal that
+/// succeeds settles the doubt, if only the acquire before it can have given the lock.
 pub(super) fn untangled(history: &RecordedHistory) -> Option<RecordedHistory> {
     let (mut unsure, mut tangled) = (FxHashSet::default(), FxHashSet::default());
+    let (mut holders, mut applicants) = (FxHashSet::default(), FxHashSet::default());
     for op in history.operations() {
+        if applicants.remove(&op.process) && has_renewed(op) {
+            unsure.remove(&op.process);
+        }
         tangled.extend(unsure.get(&op.process).copied());
         unsure.extend((op.outcome == Outcome::Unknown).then_some(op.process));
+        match op.input.f {
+            Function::Release => drop(holders.remove(&op.process)),
+            Function::Acquire if !is_refusal(op) && holders.insert(op.process) => {
+                applicants.insert(op.process);
+            }
+            _ => {}
+        }
     }
     let is_plain = |op: &&Recorded| !tangled.contains(&op.process) && !is_refusal(op);
     let plain = history.operations().iter().filter(is_plain);

@@ -1,5 +1,7 @@
 //! Puts a promise, and the operations that break it, into sentences.
 
+use std::time::Duration;
+
 use testimony_history::{Function, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, by_key};
@@ -241,18 +243,38 @@ fn of_lease(promise: Promise, words: &Words<'_>, told: &[usize]) -> Option<Strin
         return None;
     };
     let [earlier, later] = [first, then].map(|op| words.relaxed(op));
-    if is_refusal(earlier) || is_refusal(later) || earlier.returned.and(later.returned).is_none() {
+    if is_refusal(earlier) || is_refusal(later) {
         return None;
     }
-    let (deed, returned) = (words.deed(first), words.returned(first));
     if let (Some(Value::Int(old)), Some(Value::Int(new))) = (result(earlier), result(later))
         && (new == old || new < old && words.ends_before(earlier, later))
     {
+        let (deed, returned) = (words.deed(first), words.returned(first));
         return Some(format!(
             "{}, but {deed} {returned}: the token did not increase",
             words.deed_at(then)
         ));
     }
+    // Only a renewal shows that an acquire of unknown outcome was granted.
+    let shown_by = |acquire: usize| {
+        let it = words.relaxed(acquire);
+        let renews = |op: &Recorded| op.process == it.process && has_renewed(op);
+        let mut later = told.iter().copied().filter(|&op| op > acquire);
+        let renewal = later.find(|&op| renews(words.relaxed(op)));
+        it.returned.map(|_| acquire).or(renewal)
+    };
+    let (one, other) = (shown_by(first)?, shown_by(then)?);
+    of_takeover(lease, words, told, [one.min(other), one.max(other)])
+}
+
+/// Tells how the second of two operations that had a lock contradicts the lease of the first.
+fn of_takeover(
+    lease: Duration,
+    words: &Words<'_>,
+    told: &[usize],
+    [first, then]: [usize; 2],
+) -> Option<String> {
+    let [earlier, later] = [first, then].map(|op| words.relaxed(op));
     let of_holder = told.iter().map(|&op| words.relaxed(op));
     let renewals = of_holder.filter(|op| op.process == earlier.process && has_renewed(op));
     let (late, timely): (Vec<&Recorded>, Vec<&Recorded>) =

@@ -43,6 +43,9 @@ struct HolderState {
     /// The acquires that it certainly holds, and those that it may hold.
     certain: Vec<u32>,
     possible: Vec<u32>,
+    /// By depth: the position behind its last possible hold. Holds that follow each other overlap
+    /// under equal times, and would count as two.
+    free_from: Vec<Position>,
 }
 
 /// All that happened to one lock.
@@ -128,6 +131,9 @@ impl LockHolds<'_> {
                     inspection.census.count(GRANTED, &|| None);
                     holder.granted += 1;
                     holder.possible.push(op);
+                    if holder.granted <= holder.unknown_releases {
+                        self.hold_briefly(holder, op);
+                    }
                 }
                 (_, Fate::Unknown) => holder.unknown_releases += 1,
                 _ if Some(it.answer) == no => {}
@@ -155,6 +161,12 @@ impl LockHolds<'_> {
         }
     }
 
+    /// A grant needs a free permit, even if a release of unknown outcome frees it again at once.
+    fn hold_briefly(&mut self, holder: &mut HolderState, acquire: u32) {
+        holder.certain.push(acquire);
+        self.end_certain(holder, Some(acquire));
+    }
+
     fn end_certain(&mut self, holder: &mut HolderState, release: Option<u32>) {
         let acquire = holder.certain.pop();
         let is_outermost = !self.is_reentrant || holder.certain.is_empty();
@@ -172,11 +184,15 @@ impl LockHolds<'_> {
     fn end_possible(&mut self, holder: &mut HolderState, release: Option<u32>) {
         let acquire = holder.possible.pop();
         let is_outermost = !self.is_reentrant || holder.possible.is_empty();
+        let until = release.map_or(NEVER, |it| row(self.history, it).returned);
+        let (depth, free_from) = (holder.possible.len() + 1, &mut holder.free_from);
+        free_from.resize(free_from.len().max(depth), 0);
+        let free_from = std::mem::replace(&mut free_from[depth - 1], until.saturating_add(1));
         let span = acquire.filter(|_| is_outermost).map(|acquire| HeldSpan {
-            from: row(self.history, acquire).called,
-            until: release.map_or(NEVER, |it| row(self.history, it).returned),
+            from: row(self.history, acquire).called.max(free_from).min(until),
+            until,
             acquire,
-            depth: holder.possible.len() + 1,
+            depth,
             first: holder.first,
             last: release.unwrap_or(acquire),
         });

@@ -6,6 +6,7 @@ mod clients;
 mod history;
 mod system;
 mod trial;
+mod twice;
 
 use std::collections::BTreeMap;
 
@@ -228,6 +229,34 @@ fn an_unknown_update_excuses_nothing_on_another_key_or_before_its_call() {
             let judged = trial.judge(&wrong);
             require(judged.code != PASS, "an unknown update", &judged)
         })
+    });
+}
+
+#[test]
+fn an_unknown_update_takes_effect_once() {
+    holds_for_every_row(1, |trial| {
+        let Some(mut operations) = twice::applied(trial) else {
+            return Ok(());
+        };
+        let judged = trial.judge(&operations);
+        require(
+            [VIOLATION, UNDECIDED].contains(&judged.code),
+            "one call",
+            &judged,
+        )?;
+        let first = operations[0].clone();
+        operations.push(Operation {
+            invoked: first.returned + 1,
+            returned: first.returned + 2,
+            ..first
+        });
+        let judged = trial.judge(&operations);
+        let is_excused = trial.row.promise != Some(Promise::AtLeastOnceAcked);
+        require(
+            (judged.code != VIOLATION) == is_excused,
+            "two calls",
+            &judged,
+        )
     });
 }
 

@@ -229,6 +229,52 @@ fn a_renewal_after_a_takeover_is_blamed_and_not_the_takeover() {
 }
 
 #[test]
+fn a_renewal_shows_that_an_unknown_acquire_was_granted() {
+    let (acquire, renew) = ("'f':'acquire'", "'f':'renew' -> 'result':true");
+    for (renewed, taken, code, said) in [
+        (60, 65, 1, "the lease of p1 lasted"),
+        (15, 10, 1, "the lease of p2 lasted"),
+        (60, 85, 0, "PASS"),
+        (60, 10, 0, "PASS"),
+    ] {
+        let calls = [
+            (1, 2, 3, "info", acquire),
+            (1, renewed, renewed + 1, "ok", renew),
+            (2, taken, taken + 1, "ok", acquire),
+        ];
+        let text = history(r#""model":"mutex","promise":"lease 20ms""#, &calls);
+        checks(&text, "", code, &[said]);
+    }
+}
+
+#[test]
+fn an_unknown_release_frees_no_permit_of_another_process() {
+    let calls = [
+        (1, 1, 2, "info", "'f':'release'"),
+        (2, 3, 4, "ok", "'f':'acquire'"),
+        (1, 5, 6, "ok", "'f':'acquire'"),
+    ];
+    for (promise, code) in [("semaphore 1", 1), ("reentrant", 1), ("semaphore 2", 0)] {
+        let header = format!(r#""model":"mutex","promise":"{promise}""#);
+        checks(&history(&header, &calls), "", code, &[]);
+    }
+}
+
+#[test]
+fn holds_that_follow_each_other_at_one_time_take_one_permit() {
+    let calls = [
+        (1, 4, 6, "ok", "'f':'acquire' -> 'result':false"),
+        (2, 5, 5, "ok", "'f':'acquire'"),
+        (2, 5, 5, "ok", "'f':'release'"),
+        (2, 5, 5, "ok", "'f':'acquire'"),
+    ];
+    for (permits, code) in [(1, 0), (2, 1)] {
+        let header = format!(r#""model":"mutex","promise":"semaphore {permits}""#);
+        checks(&history(&header, &calls), "", code, &[]);
+    }
+}
+
+#[test]
 fn a_loss_beside_unknown_dequeues_counts_every_missing_element() {
     let calls = [
         (1, 1, 2, "ok", "'f':'enqueue','value':30"),

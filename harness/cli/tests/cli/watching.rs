@@ -72,6 +72,13 @@ fn reads_and_removes_are_held_against_the_keys_that_exist() {
     );
     judged(&[r#"remove "key":"x" -> false"#], 1, "found no x to remove");
     judged(&[unknown, r#"remove "key":"x" -> false"#], 0, "1 excused");
+    let rewritten = [
+        unknown,
+        r#"remove "key":"x" -> false"#,
+        r#"write "key":"x","value":8 -> ?"#,
+        r#"watch "value":4 -> [[4,"x",8]]"#,
+    ];
+    judged(&rewritten, 1, "found no x to remove");
     judged(&[r#"remove "key":"y" -> 4"#], 1, "had not been written");
     judged(
         &[r#"read "key":"y","value":3 -> [[3,"x",7]]"#],

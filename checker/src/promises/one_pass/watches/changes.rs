@@ -63,6 +63,8 @@ pub(super) struct StoreChanges<'a> {
     /// The updates without a known revision that may have made a change. Each has the first
     /// revision at which it can stand, and they are in the order of those revisions.
     pub(super) open: FxHashMap<KeyChange, Vec<(i64, u32)>>,
+    /// Those of them that alone can have made a change that was shown, with its revision.
+    pub(super) placed: FxHashMap<u32, i64>,
 }
 
 impl<'a> StoreChanges<'a> {
@@ -105,6 +107,7 @@ impl<'a> StoreChanges<'a> {
             recent: 0,
             unacknowledged: BTreeMap::new(),
             open,
+            placed: FxHashMap::default(),
         })
     }
 
@@ -169,6 +172,9 @@ impl<'a> StoreChanges<'a> {
         for it in &found {
             let copies = copies.entry(&it.change).or_default();
             copies.push(it);
+            if let &[(_, only)] = self.makers(&it.change) {
+                self.placed.insert(only, it.revision);
+            }
             let maker = self.makers(&it.change).get(copies.len() - 1);
             let past = maker.map(|maker| progress.past(self.history, maker.1, it.revision - 1));
             let (name, rule) = match past {

@@ -1,5 +1,6 @@
 //! How far the store is known to have come at each moment, and revisions that fall behind that.
 
+use rustc_hash::FxHashMap;
 use testimony_history::compact::{Action, Fate};
 use testimony_history::{CompactHistory, Value};
 
@@ -102,13 +103,22 @@ impl RevisionProgress {
         past.map_or(0, |it| it.0.saturating_add(1))
     }
 
-    /// The removes that found nothing, which name no revision, each with its bounds.
-    pub(super) fn of_vain_removes(&self, history: &CompactHistory) -> Vec<(u32, RevisionBounds)> {
+    /// The removes that found nothing, which name no revision, each with its bounds. `placed` has
+    /// the revisions of updates that did not report theirs.
+    pub(super) fn of_vain_removes(
+        &self,
+        history: &CompactHistory,
+        placed: &FxHashMap<u32, i64>,
+    ) -> Vec<(u32, RevisionBounds)> {
         let no = history.values().find(&Value::Bool(false));
         let vain = operations(history).filter(|(_, it)| {
             (it.action, it.fate, Some(it.answer)) == (Action::Remove, Fate::Completed, no)
         });
-        let (found, mut later) = (|op| Some((found_revision(history, op)?, op)), None);
+        let found = |op| {
+            let shown = || Some(placed.get(&op)? - 1);
+            Some((found_revision(history, op).or_else(shown)?, op))
+        };
+        let mut later = None;
         let bounded = vain.map(|(op, _)| {
             let later = later.get_or_insert_with(|| {
                 LowestAfter::of(

@@ -247,7 +247,10 @@ impl StoreReplay<'_> {
         inspection: &mut Inspection<'_>,
     ) -> Result<FxHashMap<u32, NeededChange>, Reason> {
         let (history, keys) = (inspection.history, self.unseen.keys);
-        let bounded = self.unseen.progress.of_vain_removes(history);
+        let bounded = self
+            .unseen
+            .progress
+            .of_vain_removes(history, &self.unseen.store.placed);
         let mut needs = FxHashMap::default();
         if bounded.is_empty() {
             return Ok(needs);
@@ -330,6 +333,13 @@ impl StoreReplay<'_> {
         let RevisionBounds { past, next } = need.bounds;
         for it in [last, past, next].into_iter().flatten() {
             kept.keep(it);
+        }
+        if let Some(&revision) = next.and_then(|it| self.unseen.store.placed.get(&it.1)) {
+            let from = self.changes.partition_point(|it| it.revision < revision);
+            let made = self.changes[from..]
+                .iter()
+                .take_while(|it| it.revision == revision);
+            made.for_each(|it| kept.keep((revision, it.shown_by)));
         }
         kept.operations
             .extend(need.after.confirmed.iter().chain([&need.by.1]));
