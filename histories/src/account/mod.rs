@@ -3,6 +3,7 @@
 pub(crate) mod doubtful;
 pub(crate) mod ledger;
 pub(crate) mod order;
+mod paths;
 mod series;
 pub(crate) mod unread;
 

@@ -6,6 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::doubtful::{Doubtful, Look, Movement};
 use super::ledger::Ledger;
+use super::paths::Paths;
 use super::series::Series;
 use super::{Concern, Doubt};
 use crate::events::event::{Event, Process};
@@ -40,6 +41,11 @@ const NO_KEY: &str = "node server host hostname replica leader follower primary 
 /// Words in the names of fields that tell where a key lives.
 const OF_KEYS: &str = "key table bucket namespace ns collection db database schema keyspace \
     tenant column family cf field prefix";
+
+/// Names of fields that hardly ever tell anything else than a space of keys, or an object.
+const OF_TABLES: &str = "table namespace collection keyspace";
+const OF_OBJECTS: &str = "key path name item file filename doc document row cell slot variable \
+    var reg obj lock queue counter entity";
 
 /// Words in the names of fields that tell either a client or what it acts on.
 const OF_PEOPLE: &str = "user username account owner";
@@ -266,6 +272,31 @@ impl Profile {
         }
     }
 
+    /// Whether its name or its paths make it so likely a key that a pass has to hold with it too.
+    /// Any other field would split a correct register, and so doubt every pass.
+    fn names_keys(&self, name: &str, around: &Surroundings) -> bool {
+        let mut words = words(name);
+        if words.len() > 1 {
+            words.pop_if(|it| lists("id name", it));
+        }
+        let is_called = |list| matches!(&words[..], [word] if lists(list, word));
+        let is_keyless = around.key.is_none();
+        let is_likely = match Paths::of(&self.seen) {
+            Some(paths) => is_keyless && paths != Paths::OneObject,
+            None => {
+                is_called(OF_TABLES)
+                    || (is_keyless && is_called(OF_OBJECTS) && self.may_be_key(name, around))
+            }
+        };
+        is_likely && self.calls == around.calls && self.seen.len() > 1
+    }
+
+    /// The first line, if it holds URLs of which only a part is the key.
+    pub(crate) fn buries_keys(&self, around: &Surroundings) -> Option<u32> {
+        let may = around.key.is_none() && self.calls == around.calls;
+        (may && Paths::of(&self.seen) == Some(Paths::Mixed)).then_some(self.line)
+    }
+
     /// Whether its values are URLs that differ only behind their host.
     fn has_paths_of_one_host(&self) -> bool {
         are_paths_of_one_host(self.seen.iter())
@@ -411,7 +442,7 @@ pub(crate) fn doubt_all(
 ) {
     let keys = fields
         .iter()
-        .filter(|(name, it)| it.may_be_key(name, around));
+        .filter(|(name, it)| it.may_be_key(name, around) || it.names_keys(name, around));
     let keys: Vec<(&Arc<str>, &Profile)> = keys.copied().take(VALUES_MAX).collect();
     let together = (keys.len() > 1).then_some(&keys[..]);
     for some in keys.chunks(1).chain(together) {
@@ -420,7 +451,14 @@ pub(crate) fn doubt_all(
         let question = format!("{} may be a part of the key", quoted(&names));
         let otherwise = Entry::Fields(Part::Key, key.collect(), None);
         let doubt = Doubt::new(Concern::Violation, some[0].1.line, question, otherwise);
-        ledger.doubt(doubt.confirmed_by(Entry::Ignore(names)));
+        let doubt = doubt.confirmed_by(Entry::Ignore(names));
+        if some.iter().all(|(name, it)| it.names_keys(name, around)) {
+            ledger.doubt(Doubt {
+                concern: Concern::Pass,
+                ..doubt.clone()
+            });
+        }
+        ledger.doubt(doubt);
     }
     for (name, profile) in fields {
         profile.doubt_series(name, around, ledger);

@@ -58,6 +58,9 @@ pub(super) struct Glance {
     pub(super) asks_for_lists: Option<Place>,
     /// The first read that asks for several keys, as `{1 nil, 2 nil}` does.
     pub(super) asks_for_keys: Option<Place>,
+    /// The first read with a list as its key, and whether any update has such a key too.
+    lists_keys: Option<Place>,
+    updates_listed_key: bool,
 }
 
 fn lacks_argument(value: Option<&Value>) -> bool {
@@ -116,6 +119,14 @@ impl Glance {
         self.calls += 1;
         self.keyed_calls += u64::from(!matches!(call.key, None | Some(Value::Null)));
         self.completed += u64::from(end.is_some());
+        if let Some(Value::List(_)) = call.key {
+            self.updates_listed_key |= !finds(&call.f);
+            if end.is_some_and(|it| matches!(it.event.value, Some(Value::List(_) | Value::Map(_))))
+            {
+                self.lists_keys
+                    .get_or_insert_with(|| placed.place(|columns| columns.key));
+            }
+        }
         self.keys.see(number, call, end.map(|end| &end.event));
         if matches!(call.f, Function::Acquire | Function::Release) {
             self.locks.see(pair);
@@ -177,6 +188,11 @@ impl Glance {
         for (shapes, value) in self.shapes.iter_mut().zip(both_ways(value)) {
             shapes.see_answer(value, line);
         }
+    }
+
+    /// The first read of a list of keys, as `MGET` is.
+    pub(super) fn reads_several_keys(&self) -> Option<Place> {
+        self.lists_keys.filter(|_| !self.updates_listed_key)
     }
 
     pub(super) fn has_removals(&self) -> bool {

@@ -387,6 +387,7 @@ impl Raw<'_> {
     fn refuse_other_reads(&self, is_keyed: bool) -> Result<(), ReadError> {
         let may_be_values = is_keyed || self.glance.shapes[0].writes_lists();
         let lists = self.glance.asks_for_lists.filter(|_| !may_be_values);
+        let lists = lists.or(self.glance.reads_several_keys());
         self.glance.asks_for_keys.or(lists).map_or(Ok(()), |place| {
         let why = "this read asks for several values at once, and no bundled model has such reads; \
                        judge them with a model of your own (--model-program)";

@@ -10,8 +10,9 @@ use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, finds, writes};
 use super::settled::cannot_obey;
 use super::unpacking::Events;
 use super::updates::inference::ClauseInference;
-use crate::account::unread::{self, Surroundings};
+use crate::account::unread::{self, Profile, Surroundings};
 use crate::account::{Concern, Doubt};
+use crate::events::place::Place;
 use crate::events::recording::Warning;
 use crate::models::function::Function;
 use crate::models::table::Model;
@@ -225,6 +226,9 @@ impl Raw<'_> {
             .copied()
             .filter(|it| !is_clause(it.0))
             .collect();
+        if self.model() != Some(Model::Own) {
+            refuse_buried_keys(&others, &around)?;
+        }
         unread::doubt_all(&others, &around, &mut self.ledger);
         self.outcomes.doubt_successes(&mut self.ledger);
         if let Some(line) = self.outcomes.unanswered {
@@ -257,4 +261,28 @@ fn missing_answers(line: u32, field: Option<&Arc<str>>, has_answers: bool) -> Do
         None => (Concern::Untested, Entry::MissingAnswerIsNull(true)),
     };
     Doubt::new(concern, line, question, otherwise).confirmed_by(Entry::MissingAnswerIsNull(false))
+}
+
+/// An error if keys stand in URLs beside hosts or operations. No reading takes them out, and
+/// without them all calls would be judged as those of one object.
+fn refuse_buried_keys(
+    fields: &[(&Arc<str>, &Profile)],
+    around: &Surroundings,
+) -> Result<(), ReadError> {
+    let buried = fields
+        .iter()
+        .find_map(|(name, it)| Some((name, it.buries_keys(around)?)));
+    let Some((name, line)) = buried else {
+        return Ok(());
+    };
+    let why = format!(
+        "the keys seem to be a part of {name:?}, and no reading takes a field apart; convert the \
+         file as `testimony manual recording` shows. If all calls are on one object, a reading \
+         says so with `ignore = [{name:?}]`"
+    );
+    let (place, problem) = (
+        Place { line, column: 1 },
+        ReadProblem::CannotObey(why.into()),
+    );
+    Err(ReadError { place, problem })
 }

@@ -7,6 +7,7 @@ use std::process::Stdio;
 
 use testimony_history::Model;
 
+use crate::accounting::{check, table};
 use crate::program::{Answer, command, file, testimony};
 
 /// The histories of the corpus that are not in our own format, with the exit code of each.
@@ -88,4 +89,39 @@ fn our_own_table_is_judged_as_what_it_was_made_of() {
         testimony(folder.path(), &["convert", &name, "table.csv"]).exits_with(0);
         testimony(folder.path(), &["check", "table.csv", "--model", "kv"]).exits_with(code);
     }
+}
+
+#[test]
+fn a_pass_holds_with_the_likely_keys() {
+    let log = |name: &str, [first, second, read]: [&str; 3]| {
+        let rows = format!("0,PUT,{first},4,200 1,PUT,{second},5,200 0,GET,{read},5,200");
+        table(
+            &format!("client,method,{name},body,status"),
+            &Vec::from_iter(rows.split(' ')),
+        )
+    };
+    let advised = "--columns argument=body";
+    for (name, keys, code, said) in [
+        ("request_path", ["/a", "/b", "/a"], 3, "key=request_path"),
+        ("path", ["/a", "/b", "/b"], 0, "PASS"),
+        ("item_id", ["a", "b", "a"], 3, "key=item_id"),
+        ("colour", ["a", "b", "a"], 0, "PASS"),
+        ("path", ["/put", "/put", "/get"], 0, "PASS"),
+        ("url", ["http://m/a", "http://n/a", "http://m/a"], 0, "PASS"),
+        (
+            "url",
+            ["http://m/a", "http://m/b", "http://n/a"],
+            2,
+            "convert",
+        ),
+    ] {
+        check(&log(name, keys), advised, code, &[said]);
+    }
+    let rows = ["0,put,1,4,ok", r#"1,get,"[1,2]","[4,null]",ok"#];
+    check(
+        &table("client,op,key,value,status", &rows),
+        "",
+        2,
+        &["several values"],
+    );
 }

@@ -1,0 +1,46 @@
+//! The paths and URLs of an HTTP log, which name its keys.
+
+use rustc_hash::FxHashSet;
+
+use crate::reading::outcomes::lists;
+use crate::value::Value;
+
+/// What the paths in a field tell apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Paths {
+    /// Only hosts, operations or requests.
+    OneObject,
+    /// Objects, each of which has one spelling.
+    Objects,
+    /// Both, so that the field as a whole is no key.
+    Mixed,
+}
+
+impl Paths {
+    /// `None` unless all values are paths or URLs.
+    pub(super) fn of(values: &FxHashSet<Value>) -> Option<Self> {
+        let objects: FxHashSet<_> = values.iter().map(object).collect::<Option<_>>()?;
+        Some(match objects.len() {
+            0 | 1 => Paths::OneObject,
+            count if count == values.len() => Paths::Objects,
+            _ => Paths::Mixed,
+        })
+    }
+}
+
+/// The parts of a path or a URL that name an object.
+fn object(value: &Value) -> Option<Vec<&str>> {
+    let Value::Str(text) = value else { return None };
+    let path = match text.split_once("://") {
+        Some((_, rest)) => rest.split_once('/')?.1,
+        None => text.strip_prefix('/')?,
+    };
+    let (path, query) = path.split_once('?').unwrap_or((path, ""));
+    let verbs = "get put set read write cas delete add incr increment append enqueue dequeue \
+        push pop lock unlock acquire release";
+    let steps = path.split('/').filter(|it| !lists(verbs, it));
+    let keys = query
+        .split('&')
+        .filter(|it| it.starts_with("key=") || it.starts_with("k="));
+    Some(steps.chain(keys).collect())
+}
