@@ -11,7 +11,7 @@ use super::series::Series;
 use super::{Concern, Doubt};
 use crate::events::event::{Event, Process};
 use crate::reading::definition::Entry;
-use crate::reading::fields::{Named, Part, Unit, words};
+use crate::reading::fields::{Named, Part, Unit, names_options, words};
 use crate::reading::outcomes::{Meaning, lists, looks_like_failure, word_of};
 use crate::reading::outcomes::{is_thanks, is_zero};
 use crate::value::Value;
@@ -462,7 +462,10 @@ pub(crate) fn doubt_all(
     }
     for (name, profile) in fields {
         profile.doubt_series(name, around, ledger);
-        profile.marks(name, around, ledger);
+        // What a call was sent with does not tell how it ended.
+        if !name.rsplit_once('.').is_some_and(|it| names_options(it.0)) {
+            profile.marks(name, around, ledger);
+        }
         if around.lacks_arguments
             && profile.updates > 0
             && profile.bearers[Bearer::Answered as usize] == 0

@@ -110,6 +110,15 @@ impl Rules {
         }
     }
 
+    /// The value in the answer of an update, if that is a text of the shape that reads have.
+    pub(super) fn unwrapped(&self, answer: &Value) -> Option<Value> {
+        let place = self
+            .member
+            .as_ref()
+            .filter(|_| matches!(answer, Value::Str(_)))?;
+        wrappers::inside(answer, place)
+    }
+
     /// Infers threads, arguments and answers. `functions` are those that are called, each with
     /// whether a call lacks an argument. Returns the pairs whose argument was never learnt.
     pub(super) fn infer_operations(
@@ -259,6 +268,13 @@ impl Rules {
             chosen.complete(number, call, end.as_deref());
         }
         if let Some(clauses) = &self.clauses {
+            if self.member.is_some() {
+                let events = [Some(&mut *call), end.as_deref_mut()].into_iter().flatten();
+                let fields = events.flat_map(|it| it.extra.iter_mut().flatten());
+                for (_, answer) in fields.filter(|it| it.0 == clauses.answers) {
+                    *answer = self.unwrapped(answer).unwrap_or_else(|| answer.clone());
+                }
+            }
             clauses.apply(call, end.as_deref_mut());
         }
         if let (Function::Cas, Some(Value::List(pair)), Some(absent)) =

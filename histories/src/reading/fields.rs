@@ -381,6 +381,16 @@ pub(crate) fn words(name: &str) -> Vec<String> {
     words
 }
 
+/// Whether a name is one for the options of a call.
+pub(crate) fn names_options(name: &str) -> bool {
+    let words = words(name);
+    let is_of_answer = words.first().is_some_and(|it| it.starts_with("res"));
+    !is_of_answer
+        && words
+            .last()
+            .is_some_and(|it| matches!(&**it, "opts" | "options" | "flags" | "headers" | "kwargs"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -312,3 +312,51 @@ fn the_defaults_of_one_struct_for_all_operations_say_nothing() {
     check(&history(6), "", 0, &[]);
     check(&history(5), "", 1, &[]);
 }
+
+#[test]
+fn conditions_and_answers_count_inside_options_and_wrappers() {
+    let second = |rest: &str| {
+        records(&[
+            r#""op":"put","value":"x","ok":true"#,
+            r#""op":"put","value":"y","ok":true"#,
+            &format!(r#""op":"put","value":"z","ok":true,{rest}"#),
+        ])
+    };
+    for (rest, code) in [
+        (r#""options":{"expected":"x"}"#, 1),
+        (r#""options":{"expected":"y"}"#, 0),
+        (r#""headers":{"If-None-Match":"*"}"#, 1),
+        (r#""headers":{"Accept":"*"}"#, 0),
+        (r#""overwrite":false"#, 3),
+        (r#""overwrite":true"#, 0),
+    ] {
+        check(&second(rest), "", code, &[]);
+    }
+    let rows = ["0,put,a,x,1,1", "0,del,a,,1,1", "0,del,a,,1,1"];
+    check(
+        &table("client,op,key,value,rows_affected,ok", &rows),
+        "",
+        3,
+        &["updates.answer"],
+    );
+    let rows = ["0,put,a,x,4,1", "1,get,a,,,1"];
+    check(
+        &table("client,op,key,value,max_age,ok", &rows),
+        "",
+        3,
+        &["updates.expiry"],
+    );
+    let rows = [
+        "0,put,a,4,,1",
+        "0,put,a,5,Some(4),1",
+        "0,put,a,6,Some(4),1",
+        "0,get,a,,Some(6),1",
+        "1,get,a,,Some(6),1",
+    ];
+    check(
+        &table("client,op,key,value,result,ok", &rows),
+        "",
+        1,
+        &["swapped"],
+    );
+}

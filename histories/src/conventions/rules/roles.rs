@@ -55,11 +55,11 @@ impl Role {
                 Role::Named(Clause::Expected)
             }
             None if lists(replaced, &joined) => Role::Named(Clause::Previous),
-            None if has("xx if expected expect") || lists("cas prevexist", &joined) => {
+            None if has("xx if expected expect") || lists("cas prevexist overwrite", &joined) => {
                 Role::OtherCondition
             }
             None if has("fence fencing") => Role::Named(Clause::Answer),
-            None if has(lives) && !has("id") => Role::Named(Clause::Expiry),
+            None if (has(lives) && !has("id")) || joined == "maxage" => Role::Named(Clause::Expiry),
             None if lists("mode flag flags option options opts", &joined) => Role::Options,
             None => Role::None,
         }

@@ -191,7 +191,7 @@ fn pattern(answer: &str, written: &Value) -> Option<Arc<str>> {
 }
 
 /// What stands at a place in an answer; `None` if the answer has no such shape.
-fn inside(answer: &Value, place: &str) -> Option<Value> {
+pub(super) fn inside(answer: &Value, place: &str) -> Option<Value> {
     if let (Value::Str(text), Some((before, after))) = (answer, place.split_once(VALUE)) {
         let inner = text
             .strip_prefix(before)

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rustc_hash::FxHashSet;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::evidence::{Sampled, ends_in};
 use super::inference::ClauseInference;
@@ -10,6 +10,7 @@ use crate::account::{Concern, Doubt};
 use crate::conventions::rules::clauses::{reply, yes_or_no};
 use crate::conventions::rules::roles::{Role, Usage, is_blank};
 use crate::conventions::rules::synonyms::{removes, writes};
+use crate::events::event::Kind;
 use crate::packed::Pair;
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::outcomes::{lists, truth};
@@ -46,10 +47,16 @@ impl ClauseInference<'_> {
         let is_condition = matches!(role, Role::OtherCondition | Role::Named(Clause::Expected));
         // Every write would tell the version that it made.
         let is_optional = usage.writes < self.updates.completed;
-        let holds_once = |it: &&Sampled| match (&it.value, role) {
+        let creates = |it: &&Sampled| match (&it.value, role) {
             (Value::Str(word), Role::Options) => lists("create insert", &word.to_lowercase()),
             // `prevExist=false` is how etcd's second API creates a key.
-            (Value::Bool(exists), Role::OtherCondition) => !exists && name.starts_with("prev"),
+            (Value::Bool(false), Role::OtherCondition) => {
+                name.starts_with("prev") || ends_in(name, "overwrite")
+            }
+            _ => false,
+        };
+        let holds_once = |it: &&Sampled| match (&it.value, role) {
+            _ if creates(it) => true,
             (Value::Bool(_), _) => false,
             (value, _) if is_blank(value) => false,
             _ if is_condition => !ends_in(name, "xx exist exists present"),
@@ -57,6 +64,11 @@ impl ClauseInference<'_> {
         };
         let succeeded = samples.iter().filter(|it| self.has_succeeded(it));
         let unread = (succeeded.clone()).find(|it| is_condition && is_expression(&it.value));
+        let creations = succeeded
+            .clone()
+            .filter(|it| writes(&it.call.f))
+            .filter(creates);
+        let unread = unread.or_else(|| self.first_on_written_key(creations.collect()));
         let mut seen = FxHashSet::default();
         let mut versions = succeeded.filter(|it| writes(&it.call.f)).filter(holds_once);
         let second = versions.find(|it| !seen.insert((&it.call.key, &it.value)));
@@ -89,6 +101,26 @@ impl ClauseInference<'_> {
         update.end.as_ref().is_some_and(|end| {
             let answer = reply(&update.call, end, &self.clauses.answers);
             answer.map_or(!omits_no, |it| yes_or_no(&it).or(truth(&it)) != Some(false))
+        })
+    }
+
+    /// The first of these updates whose key had been written before, and is never removed.
+    fn first_on_written_key<'s>(&self, updates: Vec<&'s Sampled>) -> Option<&'s Sampled> {
+        updates.first()?;
+        let (mut written, mut removed) = (FxHashMap::default(), FxHashSet::default());
+        let mut see = |_, pair: &Pair| match (pair.of_client(), &pair.end) {
+            (Some((call, _)), _) if removes(&call.f) => removed.extend([call.key.clone()]),
+            (Some((call, _)), Some(end)) if writes(&call.f) && end.event.kind == Kind::Ok => {
+                let at = (end.event.time, end.line);
+                let first = written.entry(call.key.clone()).or_insert(at);
+                *first = at.min(*first);
+            }
+            _ => {}
+        };
+        self.rules.look(self.packed, &mut see).ok()?;
+        updates.into_iter().find(|it| {
+            let first = written.get(&it.call.key);
+            first.is_some_and(|at| *at < (it.call.time, it.line)) && !removed.contains(&it.call.key)
         })
     }
 

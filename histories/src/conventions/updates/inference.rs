@@ -85,6 +85,11 @@ impl ClauseInference<'_> {
     fn sampled(&self, name: &Arc<str>, usage: &Usage) -> Result<Vec<Sampled>, ReadError> {
         let mut samples = Vec::new();
         for (number, value) in &usage.samples {
+            let opened = self
+                .rules
+                .unwrapped(value)
+                .filter(|_| usage.role == Role::Answers);
+            let value = opened.as_ref().unwrap_or(value);
             let mut pair = self.packed.pair(*number);
             self.rules.apply(*number, &mut pair)?;
             let Pair {
@@ -364,7 +369,7 @@ impl ClauseInference<'_> {
 
 /// Words for the token of a lock, and for whether a `remove` found its key.
 const TOKENS: &str = "token epoch generation sequencer";
-const PRESENCE: &str = "existed exists found present deleted removed";
+const PRESENCE: &str = "existed exists found present deleted removed affected";
 
 fn names_answer(name: &str) -> bool {
     ends_in(name, TOKENS) || ends_in(name, PRESENCE)

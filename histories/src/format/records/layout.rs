@@ -11,7 +11,7 @@ use crate::events::place::index32;
 use crate::models::function::Function;
 use crate::models::table::Model;
 use crate::reading::definition::{Entry, Reading};
-use crate::reading::fields::{Named, Part, Unit};
+use crate::reading::fields::{Named, Part, Unit, names_options};
 use crate::reading::outcomes::familiar_mark;
 use crate::value::Value;
 
@@ -183,6 +183,12 @@ impl Layout {
             Entry::Outcome(mark, _) => mark.starts_with(&prefix) && usual.is_none(),
             _ => false,
         });
+        // The options of a call hold its condition or its time to live.
+        let holds_options = names_options(&name)
+            && self.told.part_of(&name).is_none()
+            && !self.told.ignores(&name)
+            && !self.keeps_names;
+        let is_opened = is_opened || holds_options;
         let number = index32(self.fields.len());
         self.fields.push(Field {
             named: self.part_of(&name, usual),
