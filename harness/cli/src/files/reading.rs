@@ -149,6 +149,9 @@ fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
     for (table, (key, value)) in
         operations.chain(reading.outcomes.iter().map(|it| ("outcomes", it)))
     {
+        // In `ret=-110=failed`, the word has an equals sign of its own.
+        let whole = format!("{key}={value}");
+        let (key, value) = whole.rsplit_once('=').unwrap_or((key, value));
         entries.push(Entry::parse(&[table, key], &Value::str(value)));
     }
     entries.extend(

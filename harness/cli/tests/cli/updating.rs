@@ -360,3 +360,16 @@ fn conditions_and_answers_count_inside_options_and_wrappers() {
         &["swapped"],
     );
 }
+
+#[test]
+fn advice_names_only_fields_that_the_file_has() {
+    let rows = ["0,setnx,a,x,ok", "1,setnx,a,y,ok"];
+    check(&table("client,op,key,value,status", &rows), "", 1, &[]);
+    let rows = ["0,put,a,x,0,ok", "0,put,a,y,-5,ok", "1,get,a,y,0,ok"];
+    check(
+        &table("client,op,key,value,rc,status", &rows),
+        "--outcomes rc=-5=failed",
+        1,
+        &[],
+    );
+}

@@ -78,7 +78,7 @@ impl ClauseInference<'_> {
         for (name, usage, role, samples) in &fields {
             self.field((name, usage, *role), samples, &written);
         }
-        self.answers();
+        self.answers(extras.answer.is_some() || extras.has(&extras.answer()));
         Ok(self.clauses)
     }
 
@@ -286,7 +286,7 @@ impl ClauseInference<'_> {
     }
 
     /// Says how the answers of conditional updates are meant, and doubts those that deny a write.
-    fn answers(&mut self) {
+    fn answers(&mut self, has_field: bool) {
         let Updates {
             comparisons,
             conditional,
@@ -294,8 +294,8 @@ impl ClauseInference<'_> {
             ..
         } = self.updates;
         self.clauses.silence_refuses = [
-            self.silence(comparisons, false),
-            self.silence(conditional, *has_thanks),
+            self.silence(comparisons, false, has_field),
+            self.silence(conditional, *has_thanks, has_field),
         ];
         self.clauses.are_bits = conditional.are_bits();
         self.clauses.tell_found = !self.clauses.are_bits
@@ -334,13 +334,15 @@ impl ClauseInference<'_> {
     }
 
     /// Whether a conditional update without an answer was refused, as where `false` is left out.
-    fn silence(&mut self, replies: &Replies, has_thanks: bool) -> bool {
+    fn silence(&mut self, replies: &Replies, has_thanks: bool, has_field: bool) -> bool {
         let flag = self
             .ledger
             .account
             .reading
             .fields(Part::Swapped)
             .and_then(<[_]>::first);
+        // Without a field for answers none is left out, and the outcome says it all.
+        let has_field = has_field || flag.is_some();
         let word: Arc<str> = format!("{}=", flag.unwrap_or(&self.clauses.answers)).into();
         if let Some(meaning) = self.ledger.told_meaning(&word) {
             return meaning == Meaning::Refused;
@@ -351,7 +353,7 @@ impl ClauseInference<'_> {
             false => (
                 replies
                     .silent_if_absent
-                    .filter(|_| !replies.has_no && !replies.has_values),
+                    .filter(|_| has_field && !replies.has_no && !replies.has_values),
                 [Meaning::Refused, Meaning::Completed],
             ),
         };
