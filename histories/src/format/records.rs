@@ -100,6 +100,8 @@ struct RecordCollector<'a, 'r> {
     later: Option<Arc<str>>,
     /// Whether any record is of a compare-and-set.
     has_compared: bool,
+    /// Whether reads have their answers in the field of values, and leave that of answers empty.
+    reads_into_values: bool,
     /// How completions name their calls, if they do not repeat them.
     returns: Option<Returns>,
 }
@@ -123,6 +125,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             has_ends: false,
             later: None,
             has_compared: false,
+            reads_into_values: false,
             returns: None,
             raw,
         }
@@ -170,6 +173,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if !self.outcomes.are_ours {
             let sample = Sample::of(&records);
             sample.correct(&mut self.layout, are_events);
+            self.reads_into_values = sample.reads_into_values();
             self.outcomes.writes_troubles = sample.writes_troubles();
             self.outcomes.has_empty_errors =
                 sample.omits_errors() || self.raw.ledger.told_meaning(EMPTY_ERROR).is_some();

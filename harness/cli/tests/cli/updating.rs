@@ -373,3 +373,35 @@ fn advice_names_only_fields_that_the_file_has() {
         &[],
     );
 }
+
+#[test]
+fn answers_in_unusual_places_accuse_no_correct_store() {
+    let thanked = |read| {
+        table(
+            "client,op,key,value,result,ok",
+            &["0,put,a,x,OK,1", "0,put,a,y,OK,1", read],
+        )
+    };
+    check(&thanked("1,get,a,y,,1"), "", 0, &[]);
+    check(&thanked("1,get,a,x,,1"), "", 1, &["read a=\"x\""]);
+    let flagged = |last| {
+        let rows = [
+            "0,put,a,,1,200,",
+            "0,cas,a,1,2,200,true",
+            last,
+            "0,get,a,,2,200,",
+        ];
+        table("client,op,key,old,value,status,succeeded", &rows)
+    };
+    check(&flagged("1,cas,a,1,3,200,"), "", 0, &[]);
+    check(&flagged("1,cas,a,2,3,200,false"), "", 1, &[]);
+    check(&flagged("1,put,a,,3,200,false"), "", 0, &["1 unknown"]);
+    let missed = |second| {
+        table(
+            "client,op,key,value,ok",
+            &["0,put,a,x,1", second, "1,get,a,GONE,1", "1,get,a,GONE,1"],
+        )
+    };
+    check(&missed("0,del,a,,1"), "", 3, &["absent = \"GONE\""]);
+    check(&missed("0,put,a,y,1"), "", 1, &[]);
+}

@@ -3,16 +3,18 @@
 
 use std::sync::Arc;
 
+use super::roles::is_blank;
 use super::synonyms::finds;
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};
 use crate::events::event::{Event, Kind};
 use crate::reading::definition::{Entry, is_same_word};
 use crate::reading::fields::{Named, Part};
+use crate::reading::outcomes::Meaning;
 use crate::value::Value;
 
 /// What programs answer in place of null.
-const NOTHING: [&str; 9] = [
+const NOTHING: [&str; 11] = [
     "",
     "nil",
     "(nil)",
@@ -22,6 +24,8 @@ const NOTHING: [&str; 9] = [
     "not found",
     "notfound",
     "empty",
+    "Optional.empty",
+    "Ok(None)",
 ];
 
 /// So many arguments and answers show what those of a file look like.
@@ -109,6 +113,25 @@ impl Shapes {
         }
     }
 
+    /// The first answer that is a word such as `MISS`, if it has the look of "no such key" or
+    /// recurs, and none of the first updates wrote it.
+    fn unfamiliar_stand_in(&self) -> Option<&(Value, u32)> {
+        self.answers.iter().find(|(answer, _)| {
+            let Value::Str(word) = answer else {
+                return false;
+            };
+            let recurs = || self.answers.iter().filter(|it| it.0 == *answer).count() > 1;
+            !self.has_appends
+                && !stands_for_nothing(answer)
+                && !self.arguments.contains(answer)
+                && !word.contains(|it: char| it.is_ascii_digit())
+                && (is_blank(answer)
+                    || Meaning::of_familiar(word) == Some(Meaning::Absent)
+                    || recurs())
+                && self.places(answer, true).is_empty()
+        })
+    }
+
     /// Infers the member that holds the value, or doubts. `holds_one` says that an object holds
     /// one value, so that a list is no answer unless one was written.
     pub(super) fn conclude(&self, holds_one: bool, ledger: &mut Ledger) {
@@ -140,6 +163,7 @@ impl Shapes {
         }
         // A file that knows null for "nothing" means its other answers.
         let unwritten = self.read.iter().filter(|it| !self.written.contains(&it.0));
+        let unwritten = unwritten.chain(self.unfamiliar_stand_in());
         for (value, line) in unwritten.filter(|_| holds_one && !self.reads_null) {
             let question = format!("the answer {value} is never written and may mean \"nothing\"");
             let otherwise = Entry::Absent(value.clone());

@@ -6,9 +6,11 @@ use super::event::invokes;
 use super::layout::Layout;
 use super::record::Record;
 use crate::account::unread::{may_hide_key, may_name_answer};
+use crate::conventions::writes;
+use crate::models::function::Function;
 use crate::reading::fields::{Named, Part};
 use crate::reading::outcomes::{
-    Meaning, is_no_error, is_trouble, looks_like_failure, names_success,
+    Meaning, is_no_error, is_trouble, is_zero, looks_like_failure, names_success, truth,
 };
 use crate::value::Value;
 
@@ -102,6 +104,35 @@ impl<'a> Sample<'a> {
             && values.iter().all(|value| self.written.contains(value))
     }
 
+    /// Whether only updates use the field of answers, while reads have written values as their own.
+    pub(super) fn reads_into_values(&self) -> bool {
+        let reads = || self.records.iter().filter(|it| it.reads());
+        let is_answered = |it: &Record| it.value(Part::Output).is_some();
+        let mut values = reads().filter_map(|it| it.value(Part::Value));
+        !reads().any(is_answered)
+            && self.records.iter().any(is_answered)
+            && self
+                .records
+                .iter()
+                .any(|it| it.f.as_ref().is_some_and(writes))
+            && values.any(|it| !is_zero(it) && self.written.contains(it))
+    }
+
+    /// Whether a status is a flag that only comparisons have, beside the status of their call.
+    fn tells_swaps(&self, field: usize) -> bool {
+        let is_second = |it: &Record| {
+            it.f == Some(Function::Cas) && it.outranked(Part::Status).next().is_some()
+        };
+        let flags = self.values(field, is_second);
+        !flags.is_empty()
+            && flags.iter().all(|it| truth(it).is_some())
+            && self
+                .values(field, |it| it.f != Some(Function::Cas))
+                .is_empty()
+            && self.records.iter().any(|it| it.f != Some(Function::Cas))
+            && !self.has(Part::Swapped)
+    }
+
     /// Corrects the parts of fields that a person did not name.
     pub(super) fn correct(&self, layout: &mut Layout, are_events: bool) {
         let has_outcomes = self.has(Part::Status) || self.has(Part::Error);
@@ -128,6 +159,7 @@ impl<'a> Sample<'a> {
                 Some(Part::Output) if self.are_outcomes(&self.values(number, Record::reads)) => {
                     Some(Part::Status)
                 }
+                Some(Part::Status) if self.tells_swaps(number) => Some(Part::Swapped),
                 Some(Part::Node | Part::Index) => {
                     let of_calls = self.values(number, |it| !are_events || invokes(it).is_some());
                     if !may_hide_key(&field.name, &of_calls, self.has(Part::Key)) {

@@ -76,7 +76,12 @@ impl RecordCollector<'_, '_> {
         end.error = record.told(Part::Error);
         end.actual = record.told(Part::Actual);
         let answer = record.take(Part::Output);
-        (call.value, end.value) = argument_and_answer(&call.f, record.argument(&call.f), answer);
+        (call.value, end.value) = argument_and_answer(
+            &call.f,
+            record.argument(&call.f),
+            answer,
+            self.reads_into_values,
+        );
         if call.f == Function::Cas {
             let answer = end.value.take();
             self.compare(record, end, answer.as_ref(), said);
@@ -187,6 +192,7 @@ pub(super) fn argument_and_answer(
     f: &Function,
     argument: Option<Value>,
     answer: Option<Value>,
+    reads_into_values: bool,
 ) -> (Option<Value>, Option<Value>) {
     let asks = match f {
         Function::Read | Function::Dequeue | Function::Acquire => true,
@@ -197,6 +203,7 @@ pub(super) fn argument_and_answer(
         // One list of steps tells what was asked and what was read.
         (_, None | Some(Value::Null)) if *f == Function::Txn => (argument.clone(), argument),
         (true, None) => (None, argument),
+        (true, Some(Value::Null)) if reads_into_values && argument.is_some() => (None, argument),
         // What a program writes where it has no argument to give.
         (true, answer) => (argument.filter(|it| !is_thanks(it)), answer),
         // Beside a condition, `OK` says that it held.

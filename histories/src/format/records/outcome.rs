@@ -183,7 +183,21 @@ impl RecordOutcomes {
         };
         // A second status says more than `false`, and a time-out in it outweighs a success.
         let mut others = record.outranked(Part::Status).map(word_of).map(&mut meant);
-        let second = others.find(|(meaning, _)| match first.0 {
+        // `"succeeded":false` beside the status 200 is all the answer that an update has.
+        let is_bare = || {
+            !is_read(f)
+                && record
+                    .value(Part::Swapped)
+                    .or(record.value(Part::Output))
+                    .is_none()
+        };
+        let second = others.find(|(meaning, word)| match first.0 {
+            Some(Meaning::Completed) if meaning.is_none() => is_bare() && looks_like_failure(word),
+            Some(Meaning::Completed)
+                if matches!(meaning, Some(Meaning::Failed | Meaning::Refused)) =>
+            {
+                is_bare()
+            }
             None => !is_troubled && *meaning != Some(Meaning::Completed),
             Some(first) => first == Meaning::Completed && *meaning == Some(Meaning::Unknown),
         });

@@ -398,8 +398,12 @@ impl RecordCollector<'_, '_> {
             call.key = record.key.take().filter(|key| *key != Value::Null);
             call.node = record.node.take();
             end.event.key.clone_from(&call.key);
-            (call.value, end.event.value) =
-                argument_and_answer(&call.f, record.value.take(), record.answer.take());
+            (call.value, end.event.value) = argument_and_answer(
+                &call.f,
+                record.value.take(),
+                record.answer.take(),
+                self.reads_into_values,
+            );
             record.complete(&mut end.event);
         }
         self.raw
