@@ -30,13 +30,14 @@ const CALLS_TO_TELL: u64 = 20;
 /// a value. As a part of the key, such a field would explain stale reads away. Some of them
 /// are [`Doubtful`] where they stand alone.
 const NO_KEY: &str = "node server host hostname replica leader follower primary peer member \
-    broker coordinator endpoint address addr ip port target via by dc datacenter az zone region rack \
+    broker coordinator endpoint address addr ip port target via by dc datacenter az zone region \
     site pod instance machine backend role client process proc pid thread worker session conn \
     connection caller actor agent goroutine request req trace span correlation uuid seq sequence \
     attempt attempts try retry retries retried op opid msg message index idx line step round \
     iteration time timestamp ts at date clock elapsed latency duration took rtt epoch term \
     ballot view version ver revision rev etag lsn offset zxid size bytes len length crc hash \
-    checksum note notes comment remark phase stage consistency mode level cached status code";
+    checksum note notes comment remark phase stage consistency mode level cached status code \
+    rack batch cpu hops replicas";
 
 /// Words in the names of fields that tell where a key lives.
 const OF_KEYS: &str = "key table bucket namespace ns collection db database schema keyspace \
@@ -332,7 +333,7 @@ impl Profile {
     /// The doubts about values that may mark an outcome.
     fn marks(&self, name: &Arc<str>, around: &Surroundings, ledger: &mut Ledger) {
         let is_code = words(name).iter().any(|it| lists("status code", it));
-        let is_harmless = |word: &String| word == "id" || lists(NO_KEY, word);
+        let is_harmless = |word: &String| lists("id shard partition", word) || lists(NO_KEY, word);
         let is_bit = |value: &Value| matches!(value, Value::Bool(_) | Value::Int(-1..=1));
         let may_tell = is_code || !words(name).iter().any(is_harmless);
         let is_flag = may_tell && self.values.iter().all(|it| is_bit(&it.0));
@@ -361,6 +362,9 @@ impl Profile {
             let is_default = is_default && updates > 1 && updates * 2 > around.completed;
             // Whatever its name, a field with one usual value may tell trouble by another.
             let usual = usual.filter(|usual| *usual != value && updates + unanswered > 0);
+            // Between two counts above zero, such as 2 and 3 copies, neither tells trouble.
+            let is_count = |it: &Value| !is_code && matches!(it, Value::Int(2..100));
+            let usual = usual.filter(|usual| !(is_count(usual) && is_count(value)));
             if (updates > 0 && !is_default && says(Meaning::Unknown)) || fails || usual.is_some() {
                 doubt(Concern::Violation, Meaning::Unknown);
             }

@@ -405,3 +405,29 @@ fn answers_in_unusual_places_accuse_no_correct_store() {
     check(&missed("0,del,a,,1"), "", 3, &["absent = \"GONE\""]);
     check(&missed("0,put,a,y,1"), "", 1, &[]);
 }
+
+#[test]
+fn harmless_columns_beside_locks_change_no_verdict() {
+    for (name, [a, b]) in [
+        ("ttl_ms", [9000, 9000]),
+        ("shard", [0, 1]),
+        ("copies", [2, 3]),
+        ("epoch", [4, 4]),
+    ] {
+        let locks = |freed: &str| {
+            let rows = [
+                format!("2,lock,m,{a},timeout"),
+                format!("0,lock,m,{a},ok"),
+                format!("0,lock,n,{b},ok"),
+                format!("0,unlock,{freed},{a},ok"),
+                format!("1,lock,m,{a},ok"),
+            ];
+            table(
+                &format!("client,op,key,{name},status"),
+                &rows.each_ref().map(String::as_str),
+            )
+        };
+        check(&locks("m"), "", 0, &[]);
+        check(&locks("n"), "", 1, &[]);
+    }
+}

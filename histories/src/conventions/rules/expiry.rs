@@ -122,14 +122,18 @@ impl<'a> Lifetimes<'a> {
                 deadlines[at] = span.deadline.into_iter().chain(deadlines[at + 1]).min();
             }
             let ended_before = |time: u64| spans.partition_point(|it| it.end < time);
-            let may_be_gone = |span: &KeyAccess| {
+            let gone_from = |span: &KeyAccess| {
                 let deadline = deadlines[ended_before(replaced[ended_before(span.start)])];
-                deadline.is_some_and(|it| it <= span.end)
+                deadline
+                    .filter(|it| *it <= span.end)
+                    .map(|it| it.max(span.start))
             };
-            let builds_on_it = spans.iter().filter(|it| it.accumulates && may_be_gone(it));
-            let spoilt = builds_on_it.map(|it| it.start).min();
+            // A call that never ended may meet the expiry, but spoils nothing before it.
+            let builds_on_it = spans.iter().filter(|it| it.accumulates);
+            let spoilt = builds_on_it.filter_map(gone_from).min();
             let is_excused = |it: &&KeyAccess| {
-                spoilt.is_some_and(|from| it.end >= from) || (it.finds_nothing && may_be_gone(it))
+                spoilt.is_some_and(|from| it.end >= from)
+                    || (it.finds_nothing && gone_from(it).is_some())
             };
             excused.extend(spans.iter().filter(is_excused).map(|it| it.number));
         }

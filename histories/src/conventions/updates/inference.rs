@@ -24,7 +24,7 @@ use crate::packed::{Packed, Pair};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::errors::ReadError;
 use crate::reading::fields::{Part, words};
-use crate::reading::outcomes::{Meaning, truth, word_of};
+use crate::reading::outcomes::{Meaning, is_zero, truth, word_of};
 use crate::value::Value;
 
 /// A file whose clauses are inferred.
@@ -401,7 +401,17 @@ fn may_be_answers(name: &str, samples: &[Sampled], is_on_reads: bool) -> bool {
             && lacks_answer(it)
             && truth(&it.value).is_some_and(|it| it || !is_on_reads)
     };
-    (ends_in(name, TOKENS) && are_tokens(samples))
+    // The epoch of a cluster also stands on the calls that got no lock.
+    let is_of_cluster = !ends_in(name, "token")
+        && samples.iter().any(|it| {
+            it.call.f == Function::Acquire
+                && it
+                    .end
+                    .as_ref()
+                    .is_none_or(|end| end.result == Some(Value::Bool(false)))
+                && !is_zero(&it.value)
+        });
+    (ends_in(name, TOKENS) && are_tokens(samples) && !is_of_cluster)
         || (ends_in(name, PRESENCE) && samples.iter().any(is_set))
         || (!is_on_reads && may_name_answer(name) && samples.iter().all(is_total))
 }
