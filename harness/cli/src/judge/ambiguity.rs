@@ -44,13 +44,14 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<Judged, F
         return Ok(with(judged, Exhausted::because(Reason::Bytes)));
     }
     let judged = judge_as_read(file, limits)?;
-    Ok(match readings::weigh(file, &judged, limits) {
+    let judged = match readings::weigh(file, &judged, limits) {
         Weighed::Stands => judged,
         Weighed::StandsBetter(entries) => {
             judge_closest(file, &entries, &judged, limits).unwrap_or(judged)
         }
         Weighed::Doubted(reason) => with(judged, Exhausted::because(reason)),
-    })
+    };
+    Ok(judge_respelled(file, &judged, limits).unwrap_or(judged))
 }
 
 /// Proves a violation under the reading that leaves the fewest contradictions, and makes that the
@@ -61,17 +62,49 @@ fn judge_closest(
     first: &Judged,
     limits: &Limits,
 ) -> Option<Judged> {
-    let mut other =
+    let other =
         Rereading::of(file, first, limits).reread(|it| it.entries.extend_from_slice(entries))?;
+    let entries: Vec<String> = entries.iter().map(|it| format!("`{it}`")).collect();
+    judge_instead(file, other, &entries.join(" and "), limits)
+}
+
+/// The same for the spellings of answers that no entry of a reading describes.
+fn judge_respelled(file: &mut HistoryFile, first: &Judged, limits: &Limits) -> Option<Judged> {
+    first.judgement.verdict.counterexample()?;
+    // A history that is too long to be examined is not read again for its wording.
+    let wrong = combinations::wrong_answers(first.detail.examination.as_ref()?.as_ref().ok()?);
+    (wrong > 1).then_some(())?;
+    let may_be_text =
+        file.account.records > 0 && !file.compares_text && file.history.values().spells_alike();
+    let (other, how) = match may_be_text {
+        true => (
+            file.read_otherwise(|it| it.as_text = true).ok()?,
+            "`--as-text`",
+        ),
+        false => (
+            balances::reread(file)?,
+            "each addition's answer as the balance before it",
+        ),
+    };
+    (combinations::contradictions(&other) < wrong)
+        .then(|| judge_instead(file, other, how, limits))?
+}
+
+/// Puts `other` in the place of the file, if it is a violation too.
+fn judge_instead(
+    file: &mut HistoryFile,
+    mut other: HistoryFile,
+    how: &str,
+    limits: &Limits,
+) -> Option<Judged> {
     let mut judged = judge_as_read(&mut other, limits).ok()?;
     let Verdict::Illegal(found) = &mut judged.judgement.verdict else {
         return None;
     };
-    let entries: Vec<String> = entries.iter().map(|it| format!("`{it}`")).collect();
+
     found.explanation.sentences.push(format!(
-        "The file is read with {} here. It is a violation under every plausible reading, and this \
-         one leaves the fewest contradictions.",
-        entries.join(" and ")
+        "The file is read with {how} here. It is a violation under every plausible reading, and \
+         this one leaves the fewest contradictions."
     ));
     (other.typed, other.key) = (std::mem::take(&mut file.typed), file.key.take());
     *file = other;

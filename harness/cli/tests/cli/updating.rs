@@ -431,3 +431,36 @@ fn harmless_columns_beside_locks_change_no_verdict() {
         check(&locks("n"), "", 1, &[]);
     }
 }
+
+#[test]
+fn the_proof_blames_no_answer_that_was_only_misread() {
+    let rows = [
+        "0,incr,3,0,1",
+        "1,get,,3,1",
+        "0,incr,4,3,1",
+        "1,get,,7,1",
+        "0,incr,5,7,1",
+        "1,get,,12,1",
+        "2,incr,2,7,1",
+    ];
+    check(
+        &table("client,op,value,result,ok", &rows),
+        "",
+        1,
+        &["the balance before it", "p2 add"],
+    );
+    let [four, five] = [4, 5].map(|it| {
+        [
+            format!(r#""op":"put","value":{it},"ok":1"#),
+            format!(r#""op":"get","value":"{it}","ok":1"#),
+        ]
+    });
+    check(
+        &records(&[&four[0], &four[1], &five[0], &five[1], &four[1]]),
+        "",
+        1,
+        &["`--as-text`", "had already"],
+    );
+    let rows = ["0,lock,m1,1", "1,lock,m2,1", "2,lock,m2,1"];
+    check(&table("client,op,value,ok", &rows), "", 1, &["mutex m2"]);
+}

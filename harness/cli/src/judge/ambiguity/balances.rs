@@ -3,7 +3,7 @@
 use anyhow::anyhow;
 use testimony_history::compact::{Action, Row, ValueId};
 use testimony_history::{
-    Answer, Call, Contents, Function, Operation, Outcome, RecordedHistory, Value,
+    Answer, Call, CompactHistory, Contents, Function, Operation, Outcome, RecordedHistory, Value,
 };
 
 use super::is_linearizable;
@@ -52,6 +52,21 @@ pub(super) fn corrected(file: &HistoryFile, history: &RecordedHistory) -> Option
         }
     }
     Some(RecordedHistory::from_operations(operations))
+}
+
+/// The file with the new balances, if an addition was answered with the initial value. Without
+/// that sign, one lost addition would look like the convention.
+pub(super) fn reread(file: &HistoryFile) -> Option<HistoryFile> {
+    let mut other = are_told(file).then(|| file.read_otherwise(|_| ()).ok())??;
+    let history = other.history.expand();
+    let initial = other.initial.as_ref().unwrap_or(&Value::Int(0));
+    let mut additions = history.operations().iter().filter(|it| added(it).is_some());
+    additions.find(|it| match &it.outcome {
+        Outcome::Completed(told) => told.result.as_ref() == Some(initial),
+        Outcome::Failed | Outcome::Unknown => false,
+    })?;
+    other.history = CompactHistory::of(other.model(), &corrected(&other, &history)?);
+    Some(other)
 }
 
 /// A lost addition also makes later answers too low. So it takes two answers, and either no

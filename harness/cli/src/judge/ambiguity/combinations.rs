@@ -10,7 +10,7 @@ use testimony_checker::Standing;
 use testimony_checker::examination::{self, Examination, examine};
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::compact::{Action, Fate, ValueId};
-use testimony_history::{Clause, Entry, Meaning, Part, Reading};
+use testimony_history::{Clause, Contents, Entry, Meaning, Part, Reading, Value};
 
 use super::readings::{Rereading, in_words, offered};
 use crate::files::history_file::HistoryFile;
@@ -186,7 +186,10 @@ pub(super) fn contradictions_of(judged: &Judged, file: &HistoryFile) -> u64 {
 }
 
 /// How many answers are stale, or have a value that nothing made.
-fn contradictions(file: &HistoryFile) -> u64 {
+pub(super) fn contradictions(file: &HistoryFile) -> u64 {
+    if file.model().contents() == Contents::Holder {
+        return double_grants(file);
+    }
     let examined = examination::covers(file.model(), file.history.len())
         .and_then(|()| examine(file.model(), file.initial.as_ref(), &file.history.expand()));
     if let Ok(examination) = examined {
@@ -205,6 +208,23 @@ fn contradictions(file: &HistoryFile) -> u64 {
         .count() as u64
 }
 
-fn wrong_answers(examination: &Examination) -> u64 {
+pub(super) fn wrong_answers(examination: &Examination) -> u64 {
     examination.answers.unexplained + examination.staleness.reads.len() as u64
+}
+
+/// How often a lock is granted twice without a release between, in the order of calls.
+fn double_grants(file: &HistoryFile) -> u64 {
+    let refused = file.history.values().find(&Value::Bool(false));
+    let (mut held, mut count) = (HashSet::new(), 0);
+    for row in file.history.rows() {
+        if row.action == Action::Release {
+            held.remove(&row.key);
+        } else if row.action == Action::Acquire
+            && row.fate == Fate::Completed
+            && Some(row.answer) != refused
+        {
+            count += u64::from(!held.insert(row.key));
+        }
+    }
+    count
 }
