@@ -80,7 +80,7 @@ pub fn read_accounted(
 }
 
 /// What the beginning of a table or of foreign JSON shows of its fields, even if it makes no
-/// history. `None` for any other format.
+/// history. `None` for any other format, but for EDN with one map for each operation.
 pub fn draft(
     start: &[u8],
     options: &ReadOptions,
@@ -90,8 +90,24 @@ pub fn draft(
     let format = options
         .format
         .or_else(|| detection::detect(&bytes, conventions));
-    let format = format.filter(|it| matches!(it, Format::Records | Format::Table))?;
     let text = String::from_utf8_lossy(&bytes);
+    if matches!(format, Some(Format::Edn | Format::PorcupineKv)) && !text.contains(":type :invoke")
+    {
+        let options = ReadOptions {
+            format: Some(Format::Records),
+            ..*options
+        };
+        let draft = draft(
+            edn::first_operation(&text)?.as_bytes(),
+            &options,
+            conventions,
+        )?;
+        return Some(DraftReading {
+            needs_json: true,
+            ..draft
+        });
+    }
+    let format = format.filter(|it| matches!(it, Format::Records | Format::Table))?;
     let text = &mut Window::whole(text.trim_start_matches('\u{feff}'));
     records::draft(
         format,

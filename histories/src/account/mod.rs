@@ -82,6 +82,8 @@ pub struct DraftReading {
     pub lacking: Vec<Part>,
     /// The other fields.
     pub unread: Vec<Arc<str>>,
+    /// Whether the file is EDN without calls, so that the draft fits only its records as JSON.
+    pub needs_json: bool,
 }
 
 /// Something in a file that may mean another thing than it was taken for.

@@ -125,3 +125,15 @@ fn a_pass_holds_with_the_likely_keys() {
         &["several values"],
     );
 }
+
+#[test]
+fn edn_of_whole_operations_gets_a_draft_and_a_way_out() {
+    let text = "[{:worker 0 :op :put :value 1 :start 3 :end 5}]";
+    check(text, "", 2, &["same maps as JSON", "manual recording"]);
+    check(
+        text,
+        "--print-reading",
+        0,
+        &["as JSON first", "fields.client = \"worker\""],
+    );
+}

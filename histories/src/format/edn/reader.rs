@@ -4,7 +4,7 @@ use super::events::{self, Keys};
 use super::plain;
 use super::syntax::{EdnSyntax, Form, Parsed, SyntaxError};
 use super::{EQUAL_TIMES, HEADER};
-use crate::conventions::{Pairs, Raw, RecordShape};
+use crate::conventions::{Pairs, Raw, RecordShape, is_transaction};
 use crate::events::event::{Event, Kind, Process};
 use crate::events::place::{Place, ordinal};
 use crate::events::recording::{Columns, Header, Order};
@@ -13,7 +13,7 @@ use crate::models::function::Function;
 use crate::packed::Placed;
 use crate::reading::errors::{ReadError, ReadProblem};
 use crate::reading::options::{Keyed, ReadOptions};
-use crate::reading::outcomes::refuse;
+use crate::reading::outcomes::{refuse, word_of};
 use crate::reading::relay;
 use crate::reading::strings::Strings;
 use crate::reading::window::{PartScanner, Starts, Window};
@@ -315,4 +315,20 @@ pub(crate) fn event_of_line(line: &[u8]) -> Option<(Event, bool)> {
     // A time below zero means something only beside the other times of its file.
     let is_whole = is_alone && draft.event.time.is_none_or(|it| it.cast_signed() >= 0);
     is_whole.then_some((draft.event, draft.indexed))
+}
+
+/// The first map of a text as JSON, unless it is an event that a history may begin with: a call,
+/// a transaction or an action of the nemesis.
+pub(crate) fn first_operation(text: &str) -> Option<String> {
+    let mut syntax = EdnSyntax::new(text);
+    syntax.at = text.find('{')?;
+    let map = syntax.form().ok()?.value().ok()?;
+    let Value::Map(entries) = &map else {
+        return None;
+    };
+    let plain = entries
+        .iter()
+        .map(|it| (it.0.trim_start_matches(':').into(), it.1.clone()));
+    let begins = |it: &Value| is_transaction(it) || matches!(&*word_of(it), "invoke" | "nemesis");
+    (!entries.iter().any(|it| begins(&it.1))).then(|| Value::Map(plain.collect()).to_string())
 }

@@ -399,6 +399,7 @@ impl Layout {
             reading: self.entries_of(|it| it.is_met && !is_parent(it)),
             lacking: lacking(&met().filter_map(Field::part).collect::<Vec<_>>()),
             unread: unread.map(|it| Arc::clone(&it.name)).collect(),
+            needs_json: false,
         }
     }
 

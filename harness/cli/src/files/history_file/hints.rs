@@ -67,6 +67,13 @@ fn has_no_operations(name: &str, error: &CompactError) -> bool {
 
 /// What helps with a table or with JSON, unless the error says that itself.
 fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
+    if draft.needs_json {
+        return Some(format!(
+            "EDN needs a map for each call (:type :invoke) and one for its completion. If this \
+             file has one map for each operation, write the same maps as JSON (--print-reading \
+             writes a draft for that), or {CONVERT}"
+        ));
+    }
     let lacking = match error {
         CompactError::History(error)
             if matches!(error.problem, HistoryProblem::MissingArgument { .. }) =>

@@ -117,6 +117,9 @@ pub(crate) fn write_draft(
     let mut text = comment(&format!(
         "A draft of a reading for {name}, which is refused: {error}"
     ));
+    if draft.needs_json {
+        text += "# EDN is read only as events. Write these maps as JSON first.\n";
+    }
     text += "# Complete it, and give it to `testimony check --reading FILE`. The file begins:\n";
     text.extend(start.iter().map(|it| comment(&format!("  {it}"))));
     text += "\n";
