@@ -24,7 +24,7 @@ use crate::conventions::Conventions;
 use crate::events::event::Event;
 use crate::events::place::Place;
 use crate::events::recording::{Header, Warning};
-use crate::format::jsonl::{header, is_blank, placed};
+use crate::format::jsonl::{below_zero, header, is_blank, placed};
 use crate::format::{self, detection};
 use crate::models::table::Model;
 use crate::pairing::errors::HistoryError;
@@ -157,7 +157,8 @@ pub enum CompactError {
 /// `open` gives the file from its beginning. It is called once, and again only if the functions
 /// called late in a file without a model suggest another one than those called early, or its
 /// header names [`Model::Own`], or a long file of a foreign format has an error or a code page.
-/// [`Conventions::transactions_in_columns`] adds one call.
+/// [`Conventions::transactions_in_columns`] adds one call, and so do JSON lines with times below
+/// zero, which are read as a whole.
 ///
 /// JSON lines are read in blocks, without an allocation for each event. Other JSON, CSV and EDN are
 /// read in parts and wait packed. Files in further formats are read as a whole first.
@@ -228,7 +229,7 @@ fn read_once<'a>(
     suggested: Option<Model>,
 ) -> Result<Attempt, CompactError> {
     let mut source = open()?;
-    let start = beginning(&mut source)?;
+    let mut start = beginning(&mut source)?;
     let is_plain = Saved::of(&start) == Saved::Plainly;
     let told = options.read.format;
     let format = told.or_else(|| detection::detect(&start, conventions));
@@ -244,12 +245,18 @@ fn read_once<'a>(
         } else {
             0
         };
-        let source = (&start[marked..]).chain(source);
-        let mut lines = JsonLines::start(source, options)?;
+        let mut lines = JsonLines::start((&start[marked..]).chain(source), options)?;
         if conventions.clock_error > 0 {
             lines.header.set_clock_error(conventions.clock_error);
         }
-        return lines.read(options, suggested);
+        match lines.read(options, suggested) {
+            // A block does not know the first time of its file, by which all are shifted.
+            Err(CompactError::Read(error)) if below_zero(&error.problem).is_some() => {
+                source = open()?;
+                start = beginning(&mut source)?;
+            }
+            read => return read,
+        }
     }
     let mut conventions = conventions.clone();
     conventions.model = conventions.model.or(options.model);

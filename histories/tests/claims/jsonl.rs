@@ -189,7 +189,7 @@ const MALFORMED: &[(&str, &str)] = &[
         "30: \"f\" must be a string, found null",
     ),
     (
-        r#"{"process":0,"type":"ok","f":"read","time":-1}"#,
+        r#"{"process":0,"type":"ok","f":"read","time":-1.5}"#,
         "44: \"time\" must be a whole nu",
     ),
     (

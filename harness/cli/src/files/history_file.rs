@@ -322,6 +322,10 @@ impl HistoryFile {
     ) {
         let operations = operations.into_iter();
         let origins = operations.flat_map(|op| [Some(op.call), op.end]).flatten();
+        let origins = origins.map(|mut origin| {
+            origin.time = origin.time.map(|it| it.saturating_add(self.zero));
+            origin
+        });
         let Ok(recalled) =
             self.source
                 .events(origins.collect(), &self.understood, self.is_by_lines)

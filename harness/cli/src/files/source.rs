@@ -260,6 +260,8 @@ impl Source {
         for (event, origin) in events.iter_mut().zip(origins) {
             // Without an index of its own an event is numbered by its place, which was another.
             event.index = origin.index;
+            // Times below zero were shifted by the first of these lines, and not of the file.
+            event.time = event.time.map(|it| origin.time.unwrap_or(it));
         }
         Ok(events)
     }

@@ -137,3 +137,27 @@ fn edn_of_whole_operations_gets_a_draft_and_a_way_out() {
         &["as JSON first", "fields.client = \"worker\""],
     );
 }
+
+#[test]
+fn our_own_times_may_be_below_zero() {
+    let history = |first: i64, read: u8| {
+        let events = [
+            ("invoke", "write", 1),
+            ("ok", "write", 1),
+            ("invoke", "read", 0),
+            ("ok", "read", read),
+        ];
+        let lines = (0..).zip(events).map(|(at, (kind, f, value))| {
+            let time = first + at * 1_000_000_000;
+            format!(r#"{{"process":0,"type":"{kind}","f":"{f}","value":{value},"time":{time}}}"#)
+                + "\n"
+        });
+        "{\"testimony\":1,\"model\":\"register\"}\n".to_owned() + &lines.collect::<String>()
+    };
+    for first in [-1, -2_500_000_000, i64::MIN] {
+        for options in ["", "--follow --until-quiet 10ms"] {
+            check(&history(first, 1), options, 0, &[]);
+            check(&history(first, 2), options, 1, &["2.000"]);
+        }
+    }
+}

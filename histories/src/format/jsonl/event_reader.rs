@@ -32,6 +32,7 @@ struct ReaderState {
     events: u64,
     header: Option<Header>,
     times: Latest,
+    shift: Option<u64>,
     strings: Strings,
 }
 
@@ -123,7 +124,8 @@ impl ReaderState {
             columns,
             indexed,
             time: column,
-        } = line::event(line, &mut self.strings).map_err(|error| placed(self.number, error))?;
+        } = line::next_event(line, &mut self.strings, &mut self.shift)
+            .map_err(|error| placed(self.number, error))?;
         let line = self.number;
         if let Some(time) = event.time {
             let watched = self.times.watch(time, line);
@@ -143,6 +145,7 @@ impl ReaderState {
     fn is_torn(&mut self, line: &[u8]) -> bool {
         self.header.is_some()
             && !is_blank(line)
-            && line::event(line, &mut self.strings).is_err_and(|error| is_torn(line, &error))
+            && line::next_event(line, &mut self.strings, &mut self.shift)
+                .is_err_and(|error| is_torn(line, &error))
     }
 }

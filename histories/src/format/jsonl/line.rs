@@ -1,5 +1,5 @@
 //! One line of a JSON lines history: the header, or an event. Pure: a line's meaning depends on
-//! nothing but the line.
+//! nothing but the line, and on the shift of a clock that starts below zero.
 
 use std::sync::Arc;
 
@@ -61,6 +61,8 @@ struct JsonParts {
     extra: Entries,
     columns: Columns,
     time_column: u32,
+    /// What is added to the time.
+    shift: u64,
 }
 
 /// The text of a line.
@@ -73,9 +75,43 @@ pub(crate) fn utf8(line: &[u8]) -> Parsed<&str> {
 
 /// Reads an event. O(n) in the length of the line.
 pub(crate) fn event(line: &[u8], strings: &mut Strings) -> Parsed<EventLine> {
+    shifted_event(line, strings, 0)
+}
+
+/// Reads the next event of a file. Times have no sign, so the first one sets `shift` to what
+/// lifts it to zero.
+pub(super) fn next_event(
+    line: &[u8],
+    strings: &mut Strings,
+    shift: &mut Option<u64>,
+) -> Parsed<EventLine> {
+    if shift.is_none() {
+        *shift = match event(line, strings) {
+            Ok(read) if read.event.time.is_none() => return Ok(read),
+            Ok(_) => Some(0),
+            Err(error) => below_zero(&error.problem),
+        };
+    }
+    shifted_event(line, strings, shift.unwrap_or(0))
+}
+
+/// How far a time is below zero, if that is the problem.
+pub(crate) fn below_zero(problem: &ReadProblem) -> Option<u64> {
+    match problem {
+        ReadProblem::WrongType {
+            key: "time", found, ..
+        } => found.strip_prefix('-')?.parse().ok(),
+        _ => None,
+    }
+}
+
+fn shifted_event(line: &[u8], strings: &mut Strings, shift: u64) -> Parsed<EventLine> {
     let mut syntax = JsonSyntax::new(utf8(line)?, strings);
     let start = object_start(&mut syntax)?;
-    let mut parts = JsonParts::default();
+    let mut parts = JsonParts {
+        shift,
+        ..JsonParts::default()
+    };
     parts.columns.event = ordinal(start);
     syntax.object(|syntax, at, key| parts.field(syntax, at, key))?;
     syntax.end()?;
@@ -248,7 +284,7 @@ impl JsonParts {
         match field {
             KnownKey::Index => self.index = natural("index", &value)?,
             KnownKey::Time => {
-                self.time = natural("time", &value)?;
+                self.time = time(&value, self.shift)?;
                 self.time_column = column;
             }
             KnownKey::Process => {
@@ -338,18 +374,25 @@ fn process(value: Value) -> Result<Process, ReadProblem> {
     value.to_u64().map(Process::Client).ok_or_else(wrong)
 }
 
+/// A time after its shift; null is none.
+fn time(value: &Value, shift: u64) -> Result<Option<u64>, ReadProblem> {
+    let time = match value {
+        Value::Null => return Ok(None),
+        Value::Int(time) => shift.checked_add_signed(*time),
+        other => other.to_u64().and_then(|it| it.checked_add(shift)),
+    };
+    let expected = "a whole number of 64 bits (nanoseconds, as of `time.monotonic_ns()`) that is \
+        not below the first time";
+    time.map(Some)
+        .ok_or_else(|| wrong_type("time", expected, value))
+}
+
 /// A number from 0 on; null is none.
 fn natural(key: &'static str, value: &Value) -> Result<Option<u64>, ReadProblem> {
     match value {
         Value::Null => Ok(None),
         other => {
-            let expected = match key {
-                "time" => {
-                    "a whole number from 0 to 2^64 - 1 (nanoseconds, as of `time.monotonic_ns()`; \
-                     shift a clock that goes below zero)"
-                }
-                _ => "a whole number from 0 to 2^64 - 1",
-            };
+            let expected = "a whole number from 0 to 2^64 - 1";
             let wrong = || wrong_type(key, expected, other);
             other.to_u64().map(Some).ok_or_else(wrong)
         }

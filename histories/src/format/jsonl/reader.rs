@@ -17,8 +17,9 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
     let header = header(&mut lines, &mut strings)?;
     let mut gather = Gather::new(header, Order::Time, options.sort_by_time);
     gather.reserve(memchr::memchr_iter(b'\n', bytes).count());
+    let mut shift = options.sort_by_time.then(|| deepest(bytes, &mut strings));
     for (number, line) in lines.by_ref() {
-        match line::event(line, &mut strings) {
+        match line::next_event(line, &mut strings, &mut shift) {
             Ok(EventLine {
                 event,
                 columns,
@@ -42,6 +43,14 @@ pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, Rea
         gather.warn(Warning::NoFinalNewline { line });
     }
     gather.finish()
+}
+
+/// How far the earliest time of a file in any order is below zero.
+fn deepest(bytes: &[u8], strings: &mut Strings) -> u64 {
+    let signed = Lines::of(bytes).skip(1).filter(|it| it.1.contains(&b'-'));
+    let depths =
+        signed.filter_map(|it| line::below_zero(&line::event(it.1, strings).err()?.problem));
+    depths.max().unwrap_or(0)
 }
 
 fn header(lines: &mut Lines<'_>, strings: &mut Strings) -> Result<Header, ReadError> {
