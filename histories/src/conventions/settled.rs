@@ -385,6 +385,14 @@ impl Raw<'_> {
 
     /// An error if reads ask for what no register has. As its values, their answers would be wrong.
     fn refuse_other_reads(&self, is_keyed: bool) -> Result<(), ReadError> {
+        if let Some(line) = self.glance.shapes[usize::from(is_keyed)].encoded_answer() {
+            let why = "this answer is a written value in Base64, and no reading decodes it; \
+                       convert the file as `testimony manual recording` shows";
+            return Err(ReadError {
+                place: Place { line, column: 1 },
+                ..cannot_obey(why)
+            });
+        }
         let may_be_values = is_keyed || self.glance.shapes[0].writes_lists();
         let lists = self.glance.asks_for_lists.filter(|_| !may_be_values);
         let lists = lists.or(self.glance.reads_several_keys());

@@ -189,8 +189,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         if let Some((_, cell)) =
             answered.min_by_key(|(reads, cell)| (*reads, cell.value == Value::Null))
         {
-            self.raw
-                .name_answers(Arc::clone(&self.layout.fields[cell.field as usize].name));
+            self.name_answers(cell, records[0].line);
         }
         self.are_invoked = are_events && records.iter().find_map(event::invokes) == Some(true);
         self.clock.usual = self.are_invoked.then_some(Unit::Nanoseconds);
@@ -198,6 +197,27 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             self.foresee(record, are_events);
         }
         rows.iter_mut().try_for_each(|row| self.apply(row))
+    }
+
+    /// Takes the field of answers from one of its cells, which has a value if any update's has.
+    fn name_answers(&mut self, cell: &record::Cell, line: u32) {
+        let name = &self.layout.fields[cell.field as usize].name;
+        self.raw.name_answers(Arc::clone(name));
+        // A field that is always empty is unused, or every read has found nothing.
+        if cell.value == Value::Null && std::mem::take(&mut self.reads_into_values) {
+            let question = format!("{name:?} is always empty, and reads have a value beside it");
+            let doubt = Doubt::new(
+                Concern::Violation,
+                line,
+                question,
+                Entry::Ignore(vec![Arc::clone(name)]),
+            );
+            self.raw.ledger.doubt(doubt.confirmed_by(Entry::Fields(
+                Part::Output,
+                vec![Arc::clone(name)],
+                None,
+            )));
+        }
     }
 
     /// Shows a record of the sample to the clock and to the outcomes.

@@ -464,3 +464,32 @@ fn the_proof_blames_no_answer_that_was_only_misread() {
     let rows = ["0,lock,m1,1", "1,lock,m2,1", "2,lock,m2,1"];
     check(&table("client,op,value,ok", &rows), "", 1, &["mutex m2"]);
 }
+
+#[test]
+fn a_spelling_that_is_not_read_is_named_and_not_accused() {
+    for (columns, rows, code, said) in [
+        ("value,result", "put,a,x, get,a,x,", 3, "always empty"),
+        (
+            "old,value,won",
+            "put,a,,1, cas,a,1,2,true cas,a,1,3,",
+            3,
+            "swapped=won",
+        ),
+        ("value", "put,a,pear get,a,cGVhcg==", 2, "Base64"),
+        (
+            "value,result",
+            "put,a,5, incr,a,,5 incr,a,,6 get,a,,7",
+            2,
+            "balance before",
+        ),
+    ] {
+        let rows = Vec::from_iter(rows.split(' ').map(|it| format!("0,1,{it}")));
+        let rows = Vec::from_iter(rows.iter().map(String::as_str));
+        check(
+            &table(&format!("client,ok,op,key,{columns}"), &rows),
+            "",
+            code,
+            &[said],
+        );
+    }
+}

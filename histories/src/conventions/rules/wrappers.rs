@@ -83,6 +83,23 @@ impl Shapes {
         }
     }
 
+    /// The line of an answer that is a written text in Base64, if no answer is one as it stands.
+    pub(crate) fn encoded_answer(&self) -> Option<u32> {
+        let texts = self.arguments.iter().filter_map(|it| match it {
+            Value::Str(text) if !text.is_empty() => Some(Value::str(&base64(text))),
+            _ => None,
+        });
+        self.answers
+            .iter()
+            .all(|it| !self.arguments.contains(&it.0))
+            .then_some(())?;
+        let encoded: Vec<Value> = texts.collect();
+        self.answers
+            .iter()
+            .find(|it| encoded.contains(&it.0))
+            .map(|it| it.1)
+    }
+
     pub(crate) fn writes_lists(&self) -> bool {
         self.writes_lists
     }
@@ -259,4 +276,22 @@ pub(super) fn open(end: &mut Event, member: Option<&str>, absent: Option<&Value>
     if absent.is_some() && end.value.as_ref() == absent {
         end.value = Some(Value::Null);
     }
+}
+
+fn base64(text: &str) -> String {
+    const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    let groups = text.as_bytes().chunks(3).flat_map(|bytes| {
+        let bits = bytes
+            .iter()
+            .fold(0, |bits, it| bits << 8 | usize::from(*it))
+            << (8 * (3 - bytes.len()));
+        (0..4).map(move |at| {
+            if at > bytes.len() {
+                b'='
+            } else {
+                DIGITS[bits >> (18 - 6 * at) & 63]
+            }
+        })
+    });
+    groups.map(char::from).collect()
 }

@@ -241,6 +241,9 @@ impl ClauseInference<'_> {
         evidence: &Evidence,
     ) {
         let line = samples[0].line;
+        if role == Role::None && !usage.is_on_reads {
+            self.doubt_flag(name, samples);
+        }
         let is_told_apart = evidence.has_firsts || (evidence.recur && !evidence.are_bits);
         let clause = match role {
             Role::None if may_be_answers(name, samples, usage.is_on_reads) => Some(Clause::Answer),
@@ -282,6 +285,25 @@ impl ClauseInference<'_> {
         let is_told = self.ledger.told.clause(Clause::Expected).is_some();
         if clause.is_none() && !usage.is_on_reads && !is_told {
             self.doubt_condition((name, usage, role), samples);
+        }
+    }
+
+    /// Doubts a violation if conditional updates lack an answer, and have a flag that is not read.
+    fn doubt_flag(&mut self, name: &Arc<str>, samples: &[Sampled]) {
+        let may_tell = |it: &Sampled| {
+            let replies = if it.call.f == Function::Cas {
+                &self.updates.comparisons
+            } else {
+                &self.updates.conditional
+            };
+            replies.silent.is_some() && truth(&it.value).is_some()
+        };
+        if samples.iter().all(may_tell) && samples.iter().any(|it| truth(&it.value) == Some(true)) {
+            let question = format!("the unread field {name:?} may say whether a condition held");
+            let otherwise = Entry::Fields(Part::Swapped, vec![Arc::clone(name)], None);
+            let doubt = Doubt::new(Concern::Violation, samples[0].line, question, otherwise);
+            self.ledger
+                .doubt(doubt.confirmed_by(Entry::Ignore(vec![Arc::clone(name)])));
         }
     }
 

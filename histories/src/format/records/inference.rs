@@ -104,13 +104,12 @@ impl<'a> Sample<'a> {
             && values.iter().all(|value| self.written.contains(value))
     }
 
-    /// Whether only updates use the field of answers, while reads have written values as their own.
+    /// Whether reads have nothing in the field of answers, and written values as their own.
     pub(super) fn reads_into_values(&self) -> bool {
         let reads = || self.records.iter().filter(|it| it.reads());
         let is_answered = |it: &Record| it.value(Part::Output).is_some();
         let mut values = reads().filter_map(|it| it.value(Part::Value));
         !reads().any(is_answered)
-            && self.records.iter().any(is_answered)
             && self
                 .records
                 .iter()

@@ -3,7 +3,8 @@
 use anyhow::anyhow;
 use testimony_history::compact::{Action, Row, ValueId};
 use testimony_history::{
-    Answer, Call, CompactHistory, Contents, Function, Operation, Outcome, RecordedHistory, Value,
+    Answer, Call, CompactHistory, Contents, Function, Model, Operation, Outcome, RecordedHistory,
+    Value,
 };
 
 use super::is_linearizable;
@@ -13,8 +14,11 @@ use crate::shell::failure::Failure;
 
 /// Whether additions were answered with numbers.
 pub(super) fn are_told(file: &HistoryFile) -> bool {
+    // A foreign file may also have such counters among other keys.
+    let is_foreign = file.account.records > 0;
     let is_told = |row: &Row| row.action == Action::Add && row.answer != ValueId::ABSENT;
-    file.model().contents() == Contents::Number && file.history.rows().iter().any(is_told)
+    (file.model().contents() == Contents::Number || (is_foreign && file.model() == Model::Kv))
+        && file.history.rows().iter().any(is_told)
 }
 
 /// An error if a counter is illegal only because its answers are the balances before.
