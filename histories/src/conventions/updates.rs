@@ -12,11 +12,13 @@ pub(super) mod inference;
 use std::sync::Arc;
 
 use super::rules::clauses::{field, reply, yes_or_no};
+use super::rules::roles::holds_previous;
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, removes, writes};
 use crate::events::event::{Event, Kind};
 use crate::models::function::Function;
 use crate::packed::Pair;
-use crate::reading::outcomes::{denies, is_thanks, is_zero, truth};
+use crate::reading::fields::words;
+use crate::reading::outcomes::{denies, is_thanks, is_zero, lists, truth};
 use crate::value::Value;
 
 /// So many different answers that deny a write are doubted.
@@ -63,6 +65,22 @@ fn push(event: &mut Event, name: Arc<str>, value: Value) {
     event.extra = Some(extra.into());
 }
 
+/// Whether an answer such as `{"deletedCount":1}` found its key, unless it also tells the value.
+fn has_removed(answer: &Value) -> Option<Value> {
+    let Value::Map(members) = answer else {
+        return None;
+    };
+    let is_count = |name: &str| {
+        words(name)
+            .iter()
+            .any(|it| lists("deleted removed affected", it))
+    };
+    let count = members
+        .iter()
+        .find(|it| matches!(it.1, Value::Int(0 | 1)) && is_count(&it.0))?;
+    (!holds_previous(answer)).then(|| Value::Bool(count.1 == Value::Int(1)))
+}
+
 impl Updates {
     /// Makes a plain write of one whose name has a clause, which then stands in a field.
     pub(super) fn spell_out(pair: &mut Pair) {
@@ -96,6 +114,11 @@ impl Updates {
         } else {
             &mut end.result
         };
+        if removes(&call.f)
+            && let Some(found) = slot.as_ref().and_then(has_removed)
+        {
+            *slot = Some(found);
+        }
         let is_of_key = call.value.as_ref().is_none_or(is_zero);
         let Some(answer) = slot.take_if(|it| writes(&call.f) || (is_of_key && truth(it).is_none()))
         else {

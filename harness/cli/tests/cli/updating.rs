@@ -493,3 +493,26 @@ fn a_spelling_that_is_not_read_is_named_and_not_accused() {
         );
     }
 }
+
+#[test]
+fn a_written_key_is_neither_created_nor_missed() {
+    for (second, code) in [
+        (r#""op":"put","value":2,"expected_rev":0"#, 3),
+        (
+            r#""op":"put","value":2,"ConditionExpression":"attribute_not_exists(id)""#,
+            3,
+        ),
+        (r#""op":"del","result":{"deleted":0}"#, 1),
+        (r#""op":"del","result":{"deleted":1}"#, 0),
+    ] {
+        check(
+            &records(&[
+                r#""op":"put","value":1,"ok":1"#,
+                &format!(r#"{second},"ok":1"#),
+            ]),
+            "",
+            code,
+            &[],
+        );
+    }
+}

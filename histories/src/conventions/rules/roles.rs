@@ -55,7 +55,9 @@ impl Role {
                 Role::Named(Clause::Expected)
             }
             None if lists(replaced, &joined) => Role::Named(Clause::Previous),
-            None if has("xx if expected expect") || lists("cas prevexist overwrite", &joined) => {
+            None if has("xx if expected expect")
+                || lists("cas prevexist overwrite conditionexpression", &joined) =>
+            {
                 Role::OtherCondition
             }
             None if has("fence fencing") => Role::Named(Clause::Answer),
@@ -106,7 +108,7 @@ fn names_previous(name: &str) -> bool {
 }
 
 /// Whether an answer has a member for what its update replaced.
-fn holds_previous(answer: &Value) -> bool {
+pub(in crate::conventions) fn holds_previous(answer: &Value) -> bool {
     matches!(answer, Value::Map(members) if members.iter().any(|it| names_previous(&it.0)))
 }
 

@@ -30,7 +30,9 @@ fn is_expression(condition: &Value) -> bool {
                 .map(|it| it.0.to_lowercase());
             // An etag in Base64 ends in `=`.
             text.trim_end_matches('=').contains(['=', '<', '>'])
-                || operator.is_some_and(|it| lists("eq ne lt le gt ge equals not", &it))
+                || operator.is_some_and(|it| {
+                    lists("eq ne lt le gt ge equals not attribute_not_exists", &it)
+                })
         }
         Value::Map(members) => !members.is_empty(),
         _ => false,
@@ -49,6 +51,10 @@ impl ClauseInference<'_> {
         let is_optional = usage.writes < self.updates.completed;
         let creates = |it: &&Sampled| match (&it.value, role) {
             (Value::Str(word), Role::Options) => lists("create insert", &word.to_lowercase()),
+            // Where plain writes lack the field, the version 0 is that of an absent key.
+            (Value::Int(0), Role::OtherCondition) => {
+                usage.writes < self.updates.writes && names_version(name)
+            }
             // `prevExist=false` is how etcd's second API creates a key.
             (Value::Bool(false), Role::OtherCondition) => {
                 name.starts_with("prev") || ends_in(name, "overwrite")
