@@ -43,7 +43,9 @@ impl Value {
         let Value::Map(members) = self else {
             return None;
         };
-        members.iter().find(|it| *it.0 == *name).map(|it| &it.1)
+        // The keywords of EDN keep their colon.
+        let is_it = |key: &str| key == name || key.strip_prefix(':') == Some(name);
+        members.iter().find(|it| is_it(&it.0)).map(|it| &it.1)
     }
 
     /// A list value.

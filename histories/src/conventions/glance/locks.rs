@@ -69,8 +69,11 @@ impl LockNames {
             return Some(value);
         };
         let mut names = members.iter().map(|it| &it.0);
-        self.member =
-            (self.member.take()).or_else(|| names.find(|it| may_name_object(it)).cloned());
+        self.member = (self.member.take()).or_else(|| {
+            names
+                .find(|it| may_name_object(it))
+                .map(|it| it.trim_start_matches(':').into())
+        });
         value.member(self.member.as_ref()?)
     }
 
