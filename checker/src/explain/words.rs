@@ -389,6 +389,8 @@ impl<'a> Words<'a> {
                 (None, _) => format!("tried to acquire {it}"),
                 _ => format!("acquired {it}"),
             },
+            Function::Release if answer.is_none() => format!("tried to release {it}"),
+            Function::Renew if answer.is_none() => format!("tried to renew {it}"),
             Function::Release => format!("released {it}"),
             _ => self.did_besides(op, answer),
         }

@@ -3,7 +3,8 @@
 //! An operation brings along every update that its answer may rest on, so whatever explains the
 //! history explains the excerpt. Those updates lose their own answers, and bring nothing further.
 
-use testimony_history::{Promise, RecordedHistory};
+use rustc_hash::FxHashSet;
+use testimony_history::{Function, Promise, RecordedHistory};
 
 use super::attempt::{Attempt, Failure, Suspects, blind, excerpt};
 use super::decide::Decider;
@@ -133,6 +134,20 @@ impl Cutter<'_> {
         }
         for &op in core {
             is_kept[holds[op as usize] as usize] = true;
+        }
+        // A holder that acquires again and then releases would seem never to have released.
+        let end = core
+            .iter()
+            .filter_map(|&it| self.all[it as usize].returned)
+            .max();
+        let mut holders = FxHashSet::default();
+        for (op, &hold) in self.all.iter().zip(&holds) {
+            if op.input.f == Function::Release {
+                holders.remove(&op.process);
+            } else if !is_refusal(op) && Some(op.called) < end {
+                is_kept[hold as usize] |= holders.contains(&op.process);
+                holders.extend(is_kept[hold as usize].then_some(op.process));
+            }
         }
         holds.iter().map(|&hold| is_kept[hold as usize]).collect()
     }

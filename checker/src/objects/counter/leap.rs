@@ -129,7 +129,8 @@ impl LeapCounter {
         (last.unwrap_or(LeapBounds::at(0)), called)
     }
 
-    /// The bounds of what the later of two can have been told, and how many additions say so.
+    /// The bounds of what the later of two can have been told, and how many other additions
+    /// say so.
     fn between(&self, first: &CounterReading, then: &CounterReading) -> (LeapBounds, usize) {
         let (mut bounds, mut additions) = self.unknown(then.returned);
         bounds.add(first.value, true);
@@ -141,7 +142,7 @@ impl LeapCounter {
             }
             let is_between = first.returned < addition.called && addition.returned < then.called;
             bounds.add(addition.amount, is_between || addition.place == then.place);
-            additions += 1;
+            additions += usize::from(addition.place != then.place);
         }
         (bounds, additions)
     }

@@ -24,6 +24,7 @@ const REFUSED: &str = "refused";
 struct HeldSpan {
     from: Position,
     until: Position,
+    /// The operation that shows the grant.
     acquire: u32,
     /// How many permits its process holds with it.
     depth: usize,
@@ -125,6 +126,9 @@ impl LockHolds<'_> {
                     let own = [holder.possible.len(), holder.granted];
                     let own = if self.is_reentrant { [0, 0] } else { own };
                     self.refusals.push((op, own));
+                    if self.is_reentrant && !holder.certain.is_empty() {
+                        inspection.accuse(2, &|| self.refused_holder(holder.first, op));
+                    }
                 }
                 (Action::Acquire, Fate::Unknown) => holder.possible.push(op),
                 (Action::Acquire, _) => {
@@ -132,7 +136,7 @@ impl LockHolds<'_> {
                     holder.granted += 1;
                     holder.possible.push(op);
                     if holder.granted <= holder.unknown_releases {
-                        self.hold_briefly(holder, op);
+                        self.hold_briefly(holder, op, op);
                     }
                 }
                 (_, Fate::Unknown) => holder.unknown_releases += 1,
@@ -141,6 +145,9 @@ impl LockHolds<'_> {
                     inspection.accuse(1, &|| self.stray_release(holder.first, op));
                 }
                 _ => {
+                    if holder.granted == 0 {
+                        self.hold_briefly(holder, holder.possible[0], op);
+                    }
                     holder.granted = holder.granted.saturating_sub(1);
                     self.end_possible(holder, Some(op));
                 }
@@ -161,10 +168,18 @@ impl LockHolds<'_> {
         }
     }
 
-    /// A grant needs a free permit, even if a release of unknown outcome frees it again at once.
-    fn hold_briefly(&mut self, holder: &mut HolderState, acquire: u32) {
-        holder.certain.push(acquire);
-        self.end_certain(holder, Some(acquire));
+    /// Notes a hold at some moment between the call of an acquire and the return of its `proof`.
+    /// That is a grant which an unknown release may have freed at once, or the release of a permit
+    /// which only an unknown acquire can have taken.
+    fn hold_briefly(&mut self, holder: &HolderState, acquire: u32, proof: u32) {
+        self.certain.push(HeldSpan {
+            from: row(self.history, proof).returned,
+            until: row(self.history, acquire).called,
+            acquire: proof,
+            depth: 1,
+            first: holder.first,
+            last: proof,
+        });
     }
 
     fn end_certain(&mut self, holder: &mut HolderState, release: Option<u32>) {
@@ -314,8 +329,12 @@ impl LockHolds<'_> {
             all => format!("all its {all} permits were still held"),
         };
         let (process, lock) = (it.process(new.acquire), it.it(new.acquire));
+        let deed = match row(self.history, new.acquire).action {
+            Action::Acquire => "acquired",
+            _ => "acquired and released",
+        };
         let headline = format!(
-            "{process} acquired {lock} {}, but {what}",
+            "{process} {deed} {lock} {}, but {what}",
             it.returned(new.acquire)
         );
         it.told(headline)
@@ -329,6 +348,14 @@ impl LockHolds<'_> {
             false => "held none of its permits",
         };
         it.told(format!("{process} released {lock} at {when}, but {why}"))
+    }
+
+    fn refused_holder(&self, first: u32, op: u32) -> Counterexample {
+        let it = self.excerpt(&[(first, op)], op);
+        let (process, lock, when) = (it.process(op), it.it(op), it.began(op));
+        it.told(format!(
+            "{process} was refused {lock} at {when}, but held it itself"
+        ))
     }
 
     fn needless_refusal(&self, op: u32) -> Counterexample {

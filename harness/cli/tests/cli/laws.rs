@@ -273,8 +273,10 @@ fn other_names_and_shifted_times_change_no_verdict() {
         pairs.try_for_each(|(usual, renamed)| {
             let before = trial.judge(&usual);
             same(&before, "other names", &trial.judge(&renamed))?;
-            let shifted = trial.judge_with(&usual, &|it| clock(1)(it) + (1 << 60), &[]);
-            same(&before, "a shift", &shifted)
+            [1 << 60, -500].into_iter().try_for_each(|shift| {
+                let shifted = trial.judge_with(&usual, &|it| clock(1)(it) + shift, &[]);
+                same(&before, "a shift", &shifted)
+            })
         })
     });
 }

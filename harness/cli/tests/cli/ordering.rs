@@ -275,6 +275,47 @@ fn holds_that_follow_each_other_at_one_time_take_one_permit() {
 }
 
 #[test]
+fn an_unknown_acquire_gets_no_lock_that_another_process_holds() {
+    for (process, call, said) in [
+        (2, "'f':'release'", "p2 acquired and released"),
+        (1, "'f':'acquire' -> 'result':false", "held it itself"),
+    ] {
+        let calls = [
+            (1, 1, 2, "ok", "'f':'acquire'"),
+            (2, 3, 4, "info", "'f':'acquire'"),
+            (process, 5, 6, "ok", call),
+        ];
+        let text = history(r#""model":"mutex","promise":"reentrant""#, &calls);
+        checks(&text, "", 1, &[said]);
+    }
+}
+
+#[test]
+fn a_retried_send_keeps_the_order_of_its_client() {
+    for (retrying, code) in [(1, 1), (2, 0)] {
+        let calls = [
+            (
+                1,
+                1,
+                2,
+                "ok",
+                "'f':'send','key':'k','value':7 -> 'result':1",
+            ),
+            (1, 3, 4, "info", "'f':'send','key':'k','value':8"),
+            (retrying, 5, 6, "info", "'f':'send','key':'k','value':8"),
+            (
+                3,
+                7,
+                8,
+                "ok",
+                "'f':'poll','key':'k' -> 'result':[[0,8],[1,7]]",
+            ),
+        ];
+        checks(&history(r#""model":"stream""#, &calls), "", code, &[]);
+    }
+}
+
+#[test]
 fn a_loss_beside_unknown_dequeues_counts_every_missing_element() {
     let calls = [
         (1, 1, 2, "ok", "'f':'enqueue','value':30"),

@@ -59,12 +59,14 @@ pub(super) fn follow(
         inspection.go_on()?;
         let (client, stream) = (history.client(op), streams.of_operation(op));
         match it.action {
-            Action::Send if let Some([least, most]) = streams.offsets(op) => {
-                let earlier = match it.fate {
-                    Fate::Unknown => last_sends.get(&(client, stream)).copied(),
-                    _ => last_sends.insert((client, stream), (least, op)),
+            Action::Send => {
+                let offsets = streams.offsets(op);
+                let earlier = match offsets.filter(|_| it.fate != Fate::Unknown) {
+                    Some([least, _]) => last_sends.insert((client, stream), (least, op)),
+                    None => last_sends.get(&(client, stream)).copied(),
                 };
-                if let Some(earlier) = earlier.filter(|it| it.0 > most) {
+                let most = streams.lowest_of_retries(op).or(offsets.map(|it| it[1]));
+                if let Some((earlier, most)) = earlier.zip(most).filter(|it| it.0.0 > it.1) {
                     inspection.census.count(BACKWARDS, &|| None);
                     let rank = StreamRule::InOrder as u8;
                     inspection.accuse(rank, &|| sent_backwards(streams, earlier, (most, op)));

@@ -143,6 +143,16 @@ impl<'a> StreamContents<'a> {
         })
     }
 
+    /// The lowest offset of a message that only this send and its client's retries can have stored.
+    pub(super) fn lowest_of_retries(&self, send: u32) -> Option<i64> {
+        let open = self.open_sends(send).filter(|it| it.sends[0] == send)?;
+        let is_own = |&it: &u32| self.history.client(it) == self.history.client(send);
+        open.copies
+            .first()
+            .copied()
+            .filter(|_| open.sends.iter().all(is_own))
+    }
+
     /// The polls that show where a send without an offset stands.
     pub(super) fn sightings(&self, send: u32) -> Vec<Shown<'_>> {
         let copies = self.open_sends(send).map_or(&[][..], |it| &it.copies);
