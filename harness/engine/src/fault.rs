@@ -2,6 +2,8 @@
 
 pub mod action;
 pub(crate) mod draw;
+#[doc(hidden)]
+pub mod links;
 
 use std::time::Duration;
 

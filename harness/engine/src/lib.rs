@@ -29,6 +29,8 @@ pub use cluster::{node, place, site, status};
 pub use conductor::signal;
 pub use fault::action;
 pub use plan::{draft, shrink};
+#[doc(hidden)]
+pub use recording::journal;
 pub use recording::{power, record, story, summary};
 pub use scenario as own;
 pub use target::map_lock;
@@ -63,5 +65,6 @@ pub use target::{
     NodeSpec, Program, Target,
 };
 pub use units::nanos::Nanos;
+pub use units::shell::quoted;
 pub use units::span::SpanRange;
 pub use workload::{Mix, WorkloadKind, WorkloadParams};

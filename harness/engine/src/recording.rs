@@ -1,5 +1,7 @@
 //! The records of a run beside its history: injections, the story of a simulation, the summary.
 
+#[doc(hidden)]
+pub mod journal;
 pub(crate) mod output;
 pub mod power;
 pub mod record;

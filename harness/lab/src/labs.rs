@@ -4,4 +4,5 @@ pub mod compose;
 pub mod external;
 pub(crate) mod local;
 pub mod maelstrom;
-pub mod sim;
+
+pub use testimony_sim as sim;

@@ -1,6 +1,5 @@
 //! The network between the nodes: one proxy for each directed link.
 
-mod effect;
 mod gate;
 mod pipe;
 mod probe;
@@ -15,10 +14,11 @@ use std::sync::Arc;
 use testimony_engine::{Link, NodeName};
 use tokio::task::JoinSet;
 
-pub(crate) use effect::{Effect, LinkFault, LinkFaults};
-pub use gate::{Shape, Traffic};
+pub use gate::Traffic;
 pub(crate) use probe::Probe;
 use proxy::{Proxy, Way};
+pub use testimony_engine::fault::links::Shape;
+pub(crate) use testimony_engine::fault::links::{Effect, LinkFault, LinkFaults};
 
 /// All directed links of a cluster. Dropping it closes every connection.
 #[derive(Debug)]

@@ -9,4 +9,3 @@ pub(crate) mod process;
 pub(crate) mod seccomp;
 #[cfg(target_os = "linux")]
 pub(crate) mod shadow;
-pub(crate) mod shell;

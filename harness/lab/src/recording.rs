@@ -2,6 +2,5 @@
 
 pub(crate) mod folder;
 pub(crate) mod history;
-pub(crate) mod journal;
 pub(crate) mod messages;
 pub(crate) mod secrets;

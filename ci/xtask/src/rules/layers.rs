@@ -29,12 +29,20 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ),
     ("testimony-box", &["testimony-engine"]),
     (
+        "testimony-sim",
+        &[
+            "testimony-engine",
+            "testimony-history",
+            "testimony-consensus",
+        ],
+    ),
+    (
         "testimony-lab",
         &[
             "testimony-box",
             "testimony-engine",
             "testimony-history",
-            "testimony-consensus",
+            "testimony-sim",
         ],
     ),
     (

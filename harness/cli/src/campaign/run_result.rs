@@ -8,8 +8,8 @@ use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::failover_in;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{Plan, RunSummary};
-use testimony_lab::sim::{self, SimOptions};
 use testimony_report::{HarmKind, RunOutcome, counted};
+use testimony_sim::{self as sim, SimOptions};
 
 use crate::campaign::schedule::Turn;
 use crate::files::run_folder::RunFolder;

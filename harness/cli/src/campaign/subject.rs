@@ -1,12 +1,10 @@
 //! What a campaign tests, which all its shards have in common, and the command for one of its runs.
 
-use std::fmt;
-use std::fs;
 use std::path::Path;
+use std::{fmt, fs};
 
 use serde::{Deserialize, Serialize};
-use testimony_engine::{LabKind, RunSpec};
-use testimony_lab::quoted;
+use testimony_engine::{LabKind, RunSpec, quoted};
 use xxhash_rust::xxh64::xxh64;
 
 use crate::campaign::account::Found;

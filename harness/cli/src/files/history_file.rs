@@ -293,7 +293,7 @@ impl HistoryFile {
             .count() as u64;
         self.note_what_is_untested();
         self.typed
-            .push(format!("--key={}", testimony_lab::quoted(typed)));
+            .push(format!("--key={}", testimony_engine::quoted(typed)));
         Ok(())
     }
 

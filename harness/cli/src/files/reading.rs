@@ -55,7 +55,7 @@ impl Reading {
     pub(crate) fn as_typed(&self) -> Vec<String> {
         let mut words = Vec::new();
         let mut option = |name: &str, value: &str| {
-            words.push(format!("--{name} {}", testimony_lab::quoted(value)));
+            words.push(format!("--{name} {}", testimony_engine::quoted(value)));
         };
         if let Some(command) = &self.model_program {
             option("model-program", command);

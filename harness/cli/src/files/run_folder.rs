@@ -12,8 +12,8 @@ use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{InjectionRecord, Moment, NodeName, Plan, RunSummary, StatusSample};
-use testimony_lab::sim::{self, Costs};
 use testimony_report::StoppedEarly;
+use testimony_sim::{self as sim, Costs};
 
 use crate::files::disk::write_to;
 use crate::shell::failure::{Failure, placed};

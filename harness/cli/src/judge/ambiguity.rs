@@ -302,7 +302,7 @@ fn other_readings(
 fn started(any: &AnyBeginning) -> String {
     match any.common() {
         Some(value) => {
-            let typed = testimony_lab::quoted(&value.to_string());
+            let typed = testimony_engine::quoted(&value.to_string());
             format!("it started as {value}: `--initial {typed}`")
         }
         None => "each key started as another value: `--initial unknown`".to_owned(),

@@ -175,14 +175,17 @@ fn command(file: &HistoryFile, limits: &[String]) -> String {
     // A name that begins with a dash would be taken for an option.
     let is_dashed = file.name.starts_with('-') && file.name != "-";
     let name = format!("{}{}", if is_dashed { "./" } else { "" }, file.name);
-    let mut words = vec!["testimony check".to_owned(), testimony_lab::quoted(&name)];
+    let mut words = vec![
+        "testimony check".to_owned(),
+        testimony_engine::quoted(&name),
+    ];
     words.extend((!file.is_too_large).then(|| format!("--model {}", file.model())));
     if file.beginning == Beginning::Any {
         words.push("--initial unknown".to_owned());
     } else if let Some(initial) = &file.initial {
         words.push(format!(
             "--initial {}",
-            testimony_lab::quoted(&initial.to_string())
+            testimony_engine::quoted(&initial.to_string())
         ));
     }
     if let Property::Isolation(Some(level)) = file.property() {

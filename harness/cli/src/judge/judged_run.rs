@@ -297,5 +297,5 @@ fn has_fixed_bytes(plan: &Plan) -> bool {
 }
 
 fn quoted(path: &Path) -> String {
-    testimony_lab::quoted(&path.display().to_string())
+    testimony_engine::quoted(&path.display().to_string())
 }

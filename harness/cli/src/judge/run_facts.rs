@@ -3,8 +3,8 @@
 use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::{Nanos, NodeName, Plan, Recovery, RunSpec};
 use testimony_history::{Event, Kind, Warning};
-use testimony_lab::sim::Costs;
 use testimony_report::{NO_WRITE_READ, RunFacts, counted};
+use testimony_sim::Costs;
 
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::RunEnd;

@@ -3,8 +3,8 @@
 
 use testimony_engine::Plan;
 use testimony_history::Event;
-use testimony_lab::sim::Simulated;
 use testimony_report::{HarmKind, RunOutcome};
+use testimony_sim::Simulated;
 
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::RunEnd;

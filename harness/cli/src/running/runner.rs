@@ -144,7 +144,7 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
 pub(crate) fn inputs(plan: &RunSpec) -> Vec<(String, String)> {
     let variables = plan.variables().into_iter();
     let variables =
-        variables.map(|(name, value)| format!("{name}={}", testimony_lab::quoted(&value)));
+        variables.map(|(name, value)| format!("{name}={}", testimony_engine::quoted(&value)));
     let server = plan.keys().server.ran.as_ref().map(planning::server_line);
     let lines = [
         ("variables", Vec::from_iter(variables).join(" ")),

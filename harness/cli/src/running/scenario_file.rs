@@ -118,7 +118,7 @@ pub(crate) fn is_plan(path: &Path) -> bool {
 /// What to type for something that is no scenario, if another command takes it.
 fn mistaken(path: &Path) -> Option<anyhow::Error> {
     const HISTORIES: [&str; 8] = ["jsonl", "json", "edn", "csv", "txt", "log", "zst", "gz"];
-    let name = testimony_lab::quoted(&path.display().to_string());
+    let name = testimony_engine::quoted(&path.display().to_string());
     if path.join("plan.toml").is_file() {
         return Some(anyhow!(
             "{name} is a run's folder: `testimony replay {name}` runs it again"

@@ -3,7 +3,7 @@
 use testimony_engine::Plan;
 use testimony_engine::finding::Finding;
 use testimony_engine::trigger::StrikeLog;
-use testimony_lab::sim::{self, SimOptions, SimRun, Simulated};
+use testimony_sim::{self as sim, SimOptions, SimRun, Simulated};
 
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::simulated::{self, Assessed};

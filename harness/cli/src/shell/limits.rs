@@ -94,7 +94,7 @@ impl Limits {
         let mut words = Vec::new();
         if self.time_limit != USUAL {
             let limit = humantime::format_duration(self.time_limit).to_string();
-            words.push(format!("--time-limit {}", testimony_lab::quoted(&limit)));
+            words.push(format!("--time-limit {}", testimony_engine::quoted(&limit)));
         }
         if let Some(bytes) = self.memory_limit {
             words.push(format!("--memory-limit {bytes}B"));

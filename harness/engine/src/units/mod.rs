@@ -3,4 +3,5 @@
 pub mod json;
 pub mod nanos;
 pub mod number;
+pub(crate) mod shell;
 pub mod span;

@@ -1,11 +1,10 @@
 //! The trait that pairs a fault with its heal.
 
 use testimony_engine::BoxFuture;
+pub(crate) use testimony_engine::journal::UNSUPPORTED;
 
 use super::verification::Seen;
 
-/// The reason why a lab fails an action that no plan for it should have.
-pub(crate) const UNSUPPORTED: &str = "this lab does not support the fault";
 /// The reason why a fault of links cannot be seen.
 pub(crate) const ALL_CUT: &str = "cannot verify the fault: all its links are cut";
 

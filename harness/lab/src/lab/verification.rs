@@ -5,9 +5,7 @@ use std::fmt::Display;
 
 use futures_util::future::join_all;
 use testimony_engine::NodeName;
-
-/// What was seen of an injection or a heal; on failure, why it is not as it should be.
-pub(crate) type Seen = Result<Option<String>, String>;
+pub(crate) use testimony_engine::journal::Seen;
 
 /// Does the same to every node, all at once, and goes on to the end also if one of them fails.
 pub(crate) async fn all<'a, F>(

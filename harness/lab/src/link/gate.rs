@@ -9,55 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+use testimony_engine::fault::links::Shape;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::Instant;
-
-/// What a link does to the bytes that want to cross it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Shape {
-    /// Nothing crosses.
-    pub cut: bool,
-    /// Each byte arrives at least this much later.
-    pub delay: Duration,
-    /// Up to this much is added to the delay, drawn for each message; the order is kept.
-    pub jitter: Duration,
-    /// No more than this many bytes cross in a second.
-    pub bytes_per_second: Option<u64>,
-}
-
-impl Shape {
-    /// Two shapes at once: cut if either is, delays added up, the narrower of two throttles.
-    pub fn with(self, other: Shape) -> Shape {
-        Shape {
-            cut: self.cut || other.cut,
-            delay: self.delay + other.delay,
-            jitter: self.jitter + other.jitter,
-            bytes_per_second: match (self.bytes_per_second, other.bytes_per_second) {
-                (Some(one), Some(two)) => Some(one.min(two)),
-                (one, two) => one.or(two),
-            },
-        }
-    }
-
-    /// How long it takes at least until so many bytes that are sent at once have all crossed.
-    pub fn time_min(&self, bytes: usize) -> Duration {
-        let throttled = match (self.bytes_per_second, self.piece()) {
-            (Some(rate), Some(piece)) => {
-                let waiting = (bytes as u64).saturating_sub(piece);
-                Duration::from_nanos(waiting.saturating_mul(1_000_000_000) / rate.max(1))
-            }
-            _ => Duration::ZERO,
-        };
-        self.delay + throttled
-    }
-
-    /// How many bytes a throttled link passes at once; `None` if it is not throttled.
-    pub(crate) fn piece(&self) -> Option<u64> {
-        let rate = self.bytes_per_second?;
-        Some((rate / THROTTLE_PIECES_PER_SECOND).max(THROTTLE_PIECE_MIN))
-    }
-}
 
 /// Counts of one direction of one link.
 #[derive(Debug, Default)]
@@ -158,10 +113,6 @@ struct GateState {
     /// When the throttle lets the next byte through.
     free_at: Option<Instant>,
 }
-
-/// A throttled link passes at most what it may carry in this time at once, and at least this much.
-const THROTTLE_PIECES_PER_SECOND: u64 = 50;
-const THROTTLE_PIECE_MIN: u64 = 64;
 
 /// How long bytes wait on a link whose arrivals are watched. A strike at a send is in effect before
 /// that, and so catches the very message that caused it.

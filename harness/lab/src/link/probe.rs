@@ -78,7 +78,7 @@ impl Probe {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::link::gate::Shape;
+    use crate::link::Shape;
     use crate::link::proxy::Way;
 
     #[tokio::test]

@@ -9,7 +9,8 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use testimony_engine::RunSpec;
-use testimony_history::{Header, Recorder};
+use testimony_engine::journal::header;
+use testimony_history::Recorder;
 
 use super::folder::Folder;
 use crate::lab::error::LabError;
@@ -86,25 +87,6 @@ impl Drop for Recording {
     fn drop(&mut self) {
         self.join();
     }
-}
-
-/// What a recording says of its run before the first event.
-pub(crate) fn header(plan: &RunSpec, started: &str, run: &str) -> Header {
-    let mut header = Header {
-        model: Some(plan.model()),
-        initial: None,
-        started: Some(started.into()),
-        run: Some(run.into()),
-        seed: Some(plan.seed),
-        nodes: plan
-            .node_names()
-            .iter()
-            .map(|node| node.as_str().into())
-            .collect(),
-        extra: Vec::new(),
-    };
-    plan.describe(&mut header);
-    header
 }
 
 #[expect(

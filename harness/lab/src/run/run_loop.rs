@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use testimony_engine::finding::printable;
+use testimony_engine::journal::Journal;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeStatus,
@@ -32,7 +33,6 @@ use crate::lab::{Lab, Notes, WRONG_PORT};
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
-use crate::recording::journal::Journal;
 
 /// A start that takes longer is reported, since a mistake in the scenario looks the same.
 const START_NOTICE: Duration = Duration::from_secs(15);

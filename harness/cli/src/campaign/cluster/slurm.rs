@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow};
-use testimony_lab::quoted;
+use testimony_engine::quoted;
 
 use crate::campaign::cluster::attempts::ShardState;
 use crate::campaign::cluster::engine::{Engine, call, call_aloud};

@@ -183,11 +183,11 @@ impl Relay<'_> {
             results.findings.pop_last();
         }
         if let Some(name) = &self.arguments.scenario {
-            let copy = testimony_lab::quoted(&scenario_in(&self.scratch));
+            let copy = testimony_engine::quoted(&scenario_in(&self.scratch));
             let with = results
                 .subject
                 .with
-                .replace(&copy, &testimony_lab::quoted(name));
+                .replace(&copy, &testimony_engine::quoted(name));
             results.rename(with);
         }
         Ok(results)

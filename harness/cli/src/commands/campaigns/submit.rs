@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_lab::quoted;
+use testimony_engine::quoted;
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::cluster::engine::{Engine, Logs, call};

@@ -13,9 +13,8 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
 use anyhow::Context;
-use testimony_engine::Plan;
 use testimony_engine::labs::LabKind;
-use testimony_lab::quoted;
+use testimony_engine::{Plan, quoted};
 use testimony_report::RunOutcome;
 
 use crate::campaign::results::Results;

@@ -47,7 +47,7 @@ fn lab(arguments: &ShrinkArguments) -> Option<LabKind> {
 /// Makes the plan smaller, carries the result out, and says what is left and what happens in it.
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     let Shrunk { folder, text } = shrink(arguments)?;
-    let folder = testimony_lab::quoted(&folder.display().to_string());
+    let folder = testimony_engine::quoted(&folder.display().to_string());
     terminal::verdict(&format!("{text}next: testimony confirm {folder}\n"));
     Ok(RunOutcome::Violation)
 }
@@ -65,7 +65,7 @@ pub(crate) fn next_after(folder: &str) -> String {
     };
     format!(
         "next: testimony {command} {}\n",
-        testimony_lab::quoted(folder)
+        testimony_engine::quoted(folder)
     )
 }
 

@@ -176,10 +176,10 @@ fn keep(
 /// What every seed has in common, as it was typed.
 fn typed_words(arguments: &SimulateArguments) -> String {
     let scenario = arguments.scenario.as_ref();
-    let scenario = scenario.map(|path| testimony_lab::quoted(&path.display().to_string()));
+    let scenario = scenario.map(|path| testimony_engine::quoted(&path.display().to_string()));
     let mut words: Vec<String> = scenario.into_iter().collect();
     let mut say = |name: &str, value: Option<String>| {
-        words.extend(value.map(|value| format!("--{name} {}", testimony_lab::quoted(&value))));
+        words.extend(value.map(|value| format!("--{name} {}", testimony_engine::quoted(&value))));
     };
     say("time", arguments.time.map(testimony_engine::span::format));
     say("target", arguments.target.clone());

@@ -97,7 +97,7 @@ fn test_fix(red: &RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Fa
                  confirm {}",
                 other.text(),
                 red.signature,
-                testimony_lab::quoted(&other.folder().display().to_string())
+                testimony_engine::quoted(&other.folder().display().to_string())
             ),
         ),
         None if repeated.has_fallen_from(was) => (

@@ -1,7 +1,6 @@
 //! `testimony pack`: a run as one file, to send to another person.
 
-use std::fs;
-use std::io;
+use std::{fs, io};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -42,7 +41,7 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
         text +=
             "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
     }
-    let word = testimony_lab::quoted(&path.display().to_string());
+    let word = testimony_engine::quoted(&path.display().to_string());
     terminal::verdict(&format!("{text}next: testimony replay {word}\n"));
     Ok(RunOutcome::Pass)
 }

@@ -5,8 +5,7 @@ use std::fs;
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
-use testimony_engine::{Plan, RunSpec};
-use testimony_lab::quoted;
+use testimony_engine::{Plan, RunSpec, quoted};
 
 use crate::files::run_folder::RunFolder;
 use crate::judge::rate::Rate;

@@ -50,7 +50,7 @@ impl RedRun {
 
     /// Its folder, as a word of a command.
     pub(super) fn word(&self) -> String {
-        testimony_lab::quoted(&self.folder.path().display().to_string())
+        testimony_engine::quoted(&self.folder.path().display().to_string())
     }
 
     /// What has been measured of this run's plan, with the variables and the program of `plan`.

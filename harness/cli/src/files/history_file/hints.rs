@@ -124,7 +124,7 @@ fn about_fields(error: &CompactError, draft: &DraftReading) -> Option<String> {
 /// The error of a file, with the advice that the error alone allows.
 pub(crate) fn unread(name: &str, error: CompactError) -> Failure {
     let unknown = |operation: &str| {
-        let option = |meant| testimony_lab::quoted(&format!("{operation}={meant}"));
+        let option = |meant| testimony_engine::quoted(&format!("{operation}={meant}"));
         format!(
             "say which function it is with --operations {} (read, write, remove, cas, ...), or \
              {OWN_MODEL}. --operations {} leaves it out, which is right only if it changes nothing",

@@ -329,5 +329,5 @@ fn short_form(entry: &Entry) -> String {
         Entry::Unit(unit) => ("time-unit", unit.symbol().to_owned()),
         _ => return String::new(),
     };
-    format!(" (`--{option} {}`)", testimony_lab::quoted(&value))
+    format!(" (`--{option} {}`)", testimony_engine::quoted(&value))
 }

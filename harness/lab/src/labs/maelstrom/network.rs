@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use testimony_engine::{Chance, Flaws, Link, Nanos, NodeName};
+use testimony_sim::{Passage, SimNetwork};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::sleep_until;
 
 use super::message::MaelstromMessage;
 use super::services::{NAMES, Services};
 use super::settings::RouterSettings;
-use crate::labs::sim::{self, Passage};
 use crate::link::Shape;
 use crate::os::clock::Clock;
 
@@ -52,7 +52,7 @@ pub(crate) struct MessageRouter {
 }
 
 struct RouterState {
-    links: sim::SimNetwork,
+    links: SimNetwork,
     services: Services,
     settings: RouterSettings,
     latencies: Chance,
@@ -91,7 +91,7 @@ pub(crate) enum Unknown {
 impl MessageRouter {
     pub(crate) fn new(seed: u64, nodes: Vec<NodeName>, settings: RouterSettings) -> Arc<Self> {
         let state = RouterState {
-            links: sim::SimNetwork::steady(seed, nodes.len()),
+            links: SimNetwork::steady(seed, nodes.len()),
             services: Services::new(seed),
             settings,
             latencies: Chance::new(seed, "latencies"),

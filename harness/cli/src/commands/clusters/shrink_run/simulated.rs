@@ -7,12 +7,11 @@
 
 use std::time::Duration;
 
-use testimony_engine::Chance;
-use testimony_engine::Plan;
 use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::{FOLLOWED, excerpt};
+use testimony_engine::{Chance, Plan};
 use testimony_history::Event;
-use testimony_lab::sim::{self, SimOptions, SimRun};
+use testimony_sim::{self as sim, SimOptions, SimRun};
 
 use super::symptom::Symptom;
 use super::{Allowance, Shrunk, Size, conclude, guesses, smallest, with_strikes};

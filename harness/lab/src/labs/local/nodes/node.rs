@@ -1,21 +1,19 @@
 //! One node: its files, what is run before its first start, and the programs that it is made of.
 
 use std::ffi::OsString;
-use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use std::{fs, io};
 
 use futures_util::future::{join_all, try_join_all};
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{NodeFile, NodeName, NodeSpec, Program};
+use testimony_engine::{NodeFile, NodeName, NodeSpec, Program, quoted};
 
 use crate::lab::death::tail;
 use crate::namespaces::disks::Supervisor;
 use crate::os::process::{Child, Exit, Spawner, Start};
-use crate::os::shell::quoted;
 
 /// A node and the processes that it runs as, if it runs.
 #[derive(Debug)]

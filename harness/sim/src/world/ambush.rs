@@ -17,12 +17,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 impl World<'_> {
     /// Waits for a turn at one of these nodes.
-    pub(in crate::labs::sim) fn lie_in_ambush(
-        &mut self,
-        injection: u64,
-        places: BTreeSet<usize>,
-        turn: Turn,
-    ) {
+    pub(crate) fn lie_in_ambush(&mut self, injection: u64, places: BTreeSet<usize>, turn: Turn) {
         self.faults.ambushes.insert(injection, (places, turn));
         let at = self.now + PATIENCE;
         self.agenda.put(at, Event::AmbushOver { injection });
@@ -30,7 +25,7 @@ impl World<'_> {
 
     /// A node has voted or begun to lead. An ambush that waits for this kills the node. A new
     /// leader may still send a few messages.
-    pub(in crate::labs::sim) fn spring(&mut self, place: usize, turn: Turn) {
+    pub(crate) fn spring(&mut self, place: usize, turn: Turn) {
         let mut waiting = self.faults.ambushes.iter();
         let found = waiting.find(|(_, (places, waits))| *waits == turn && places.contains(&place));
         let Some(injection) = found.map(|(injection, _)| *injection) else {
@@ -45,7 +40,7 @@ impl World<'_> {
     }
 
     /// The awaited event did not happen.
-    pub(in crate::labs::sim) fn ambush_over(&mut self, injection: u64) {
+    pub(crate) fn ambush_over(&mut self, injection: u64) {
         if self.faults.ambushes.remove(&injection).is_none() {
             return;
         }

@@ -26,19 +26,13 @@ use testimony_engine::{Plan, RunSpec};
 
 use cores::{Cores, TypedCores};
 pub use finding::{
-    Costs, Finding, Latency, MessageTraffic, MessageTraffic as Traffic, SimError, SimRun, Simulated,
+    Costs, Finding, Latency, MessageTraffic, MessageTraffic as Traffic, SimError, SimOptions,
+    SimRun, Simulated,
 };
-pub(crate) use network::{Passage, SimNetwork};
+// The Maelstrom lab carries its messages through the same network.
+#[doc(hidden)]
+pub use network::{Passage, SimNetwork};
 use world::World;
-
-/// What a simulated run is to leave besides what every run leaves.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct SimOptions {
-    /// Whether all that went on inside is written down: every message, every turn.
-    pub story: bool,
-    /// Whether it is over as soon as an invariant does not hold: what comes after is then unknown.
-    pub until_breach: bool,
-}
 
 /// Carries a plan out in virtual time. Never sleeps.
 ///

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use testimony_consensus::NodeId;
 use testimony_consensus::replica::Role;
+use testimony_engine::journal::Seen;
 use testimony_engine::{Action, Nanos};
 
 use super::{Asker, Event, World};
-use crate::lab::verification::Seen;
-use crate::labs::sim::client::Heard;
-use crate::labs::sim::cores::Input;
-use crate::labs::sim::translation::{Reply, Request};
+use crate::client::Heard;
+use crate::cores::Input;
+use crate::translation::{Reply, Request};
 
 /// How long an operator waits before trying again.
 const ADMIN_PAUSE: Duration = Duration::from_millis(50);
@@ -20,7 +20,7 @@ const ADMIN_PATIENCE: Duration = Duration::from_millis(500);
 
 /// Something that an operator wants.
 #[derive(Clone, Debug)]
-pub(in crate::labs::sim) struct AdminTask {
+pub(crate) struct AdminTask {
     /// What it is a part of.
     action: Action,
     what: What,
@@ -33,7 +33,7 @@ pub(in crate::labs::sim) struct AdminTask {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(in crate::labs::sim) enum What {
+pub(crate) enum What {
     Add(NodeId),
     Remove(NodeId),
     Transfer(NodeId),
@@ -51,13 +51,7 @@ impl What {
 
 impl World<'_> {
     /// Begins to ask the cluster for something.
-    pub(in crate::labs::sim) fn send_for(
-        &mut self,
-        injection: u64,
-        action: &Action,
-        what: What,
-        heals: bool,
-    ) {
+    pub(crate) fn send_for(&mut self, injection: u64, action: &Action, what: What, heals: bool) {
         let at = match what {
             What::Snapshot { at } => at,
             What::Add(_) | What::Remove(_) | What::Transfer(_) => self.leader_place().unwrap_or(0),
@@ -75,7 +69,7 @@ impl World<'_> {
     }
 
     /// Asks, unless it took too long already.
-    pub(in crate::labs::sim) fn try_admin(&mut self, injection: u64) {
+    pub(crate) fn try_admin(&mut self, injection: u64) {
         let Some(task) = self.faults.admin_tasks.get(&injection).cloned() else {
             return;
         };
@@ -101,7 +95,7 @@ impl World<'_> {
     }
 
     /// Something came of what an operator asked for.
-    pub(in crate::labs::sim) fn admin_heard(&mut self, injection: u64, heard: Heard) {
+    pub(crate) fn admin_heard(&mut self, injection: u64, heard: Heard) {
         let (count, leader) = (self.nodes.len(), self.leader_place());
         let Some(task) = self.faults.admin_tasks.get_mut(&injection) else {
             return;

@@ -13,12 +13,12 @@ use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{Happening, Nanos, Turn};
 
 use super::{Asker, Event, World};
-use crate::labs::sim::client::Heard;
-use crate::labs::sim::cores::{Input, Letter, Output, Steps};
-use crate::labs::sim::delay::{Delay, nanos};
-use crate::labs::sim::interrupted::Interrupted;
-use crate::labs::sim::network::Passage;
-use crate::labs::sim::translation::{Reply, Request};
+use crate::client::Heard;
+use crate::cores::{Input, Letter, Output, Steps};
+use crate::delay::{Delay, nanos};
+use crate::interrupted::Interrupted;
+use crate::network::Passage;
+use crate::translation::{Reply, Request};
 
 /// How long a disk takes to save.
 const SYNC: Delay = Delay {
@@ -35,7 +35,7 @@ const UNSYNCED: Duration = Duration::from_millis(800);
 
 impl<'a> World<'a> {
     /// Starts a node with what its disk kept.
-    pub(in crate::labs::sim) fn start(&mut self, place: usize) -> Result<(), StartError> {
+    pub(crate) fn start(&mut self, place: usize) -> Result<(), StartError> {
         let node = &mut self.nodes[place];
         let breach = self.cores.start(place, &node.setup)?;
         node.start();
@@ -56,7 +56,7 @@ impl<'a> World<'a> {
 
     /// A node is gone. Of what its disk was writing, a part that chance decides is on it. Clients
     /// that wait for an answer see the connection break.
-    pub(in crate::labs::sim) fn crash(&mut self, place: usize) {
+    pub(crate) fn crash(&mut self, place: usize) {
         let node = &mut self.nodes[place];
         if !node.is_up() {
             return;
@@ -78,7 +78,7 @@ impl<'a> World<'a> {
         self.all_dead();
     }
 
-    pub(in crate::labs::sim) fn tick(&mut self, place: usize, life: u32) {
+    pub(crate) fn tick(&mut self, place: usize, life: u32) {
         let node = &mut self.nodes[place];
         if node.life != life || !node.is_up() {
             return;
@@ -92,7 +92,7 @@ impl<'a> World<'a> {
         }
     }
 
-    pub(in crate::labs::sim) fn arrives(
+    pub(crate) fn arrives(
         &mut self,
         from: usize,
         to: usize,
@@ -111,13 +111,7 @@ impl<'a> World<'a> {
     }
 
     /// A request of a client or an operator reaches a node, if it listens.
-    pub(in crate::labs::sim) fn requested(
-        &mut self,
-        place: usize,
-        ticket: u64,
-        sent: Nanos,
-        request: Request,
-    ) {
+    pub(crate) fn requested(&mut self, place: usize, ticket: u64, sent: Nanos, request: Request) {
         let arrived = self.nodes[place].is_up();
         self.tell_of_request(place, ticket, sent, arrived);
         if !arrived {
@@ -128,14 +122,14 @@ impl<'a> World<'a> {
     }
 
     /// Something for a node to do, now or when it can.
-    pub(in crate::labs::sim) fn give(&mut self, place: usize, input: Input<'a>) {
+    pub(crate) fn give(&mut self, place: usize, input: Input<'a>) {
         self.nodes[place].inbox.push_back(input);
         self.work(place);
     }
 
     /// Lets a node do what waits for it, unless it waits itself. A core that panics is a process
     /// that dies before it has saved or said anything of this.
-    pub(in crate::labs::sim) fn work(&mut self, place: usize) {
+    pub(crate) fn work(&mut self, place: usize) {
         let node = &mut self.nodes[place];
         if node.paused || node.writing > 0 || node.inbox.is_empty() {
             return;
@@ -195,7 +189,7 @@ impl<'a> World<'a> {
     }
 
     /// The disk has what it was given, or has failed, which kills the node.
-    pub(in crate::labs::sim) fn synced(&mut self, place: usize, life: u32) {
+    pub(crate) fn synced(&mut self, place: usize, life: u32) {
         let node = &mut self.nodes[place];
         if node.life != life || !node.is_up() {
             return;
@@ -245,7 +239,7 @@ impl<'a> World<'a> {
     }
 
     /// A node that was to die and had nothing to say dies all the same.
-    pub(in crate::labs::sim) fn fuse_is_over(&mut self, place: usize, life: u32) {
+    pub(crate) fn fuse_is_over(&mut self, place: usize, life: u32) {
         let node = &self.nodes[place];
         if node.life == life && node.fuse.is_some() {
             self.crash(place);
@@ -322,7 +316,7 @@ impl<'a> World<'a> {
     }
 
     /// The caller hears it once the network has delivered it.
-    pub(in crate::labs::sim) fn let_hear(&mut self, from: usize, ticket: u64, heard: Heard) {
+    pub(crate) fn let_hear(&mut self, from: usize, ticket: u64, heard: Heard) {
         let asker = usize::try_from(ticket).map(|ticket| self.askers.get(ticket).copied());
         let way = match asker {
             Ok(Some(Asker::Process(process))) => self.way(process, from),

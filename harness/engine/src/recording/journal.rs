@@ -5,13 +5,41 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 use std::sync::Arc;
 
-use testimony_engine::{Action, FaultKind, InjectionRecord, Nanos};
-use testimony_history::{InjectionState, Recorder, Value};
+use testimony_history::{Header, InjectionState, Recorder, Value};
 
-use crate::lab::verification::Seen;
+use super::record::InjectionRecord;
+use crate::fault::FaultKind;
+use crate::fault::action::Action;
+use crate::plan::RunSpec;
+use crate::units::nanos::Nanos;
+
+/// The reason why a lab fails an action that no plan for it should have.
+pub const UNSUPPORTED: &str = "this lab does not support the fault";
+
+/// The effect that a lab has seen of an injection or a heal; on failure, why it is not as it should be.
+pub type Seen = Result<Option<String>, String>;
+
+/// What a recording says of its run before the first event.
+pub fn header(plan: &RunSpec, started: &str, run: &str) -> Header {
+    let mut header = Header {
+        model: Some(plan.model()),
+        initial: None,
+        started: Some(started.into()),
+        run: Some(run.into()),
+        seed: Some(plan.seed),
+        nodes: plan
+            .node_names()
+            .iter()
+            .map(|node| node.as_str().into())
+            .collect(),
+        extra: Vec::new(),
+    };
+    plan.describe(&mut header);
+    header
+}
 
 /// The injections that are not over yet, and the file of those that are.
-pub(crate) struct Journal<W: Write + Send> {
+pub struct Journal<W: Write + Send> {
     out: W,
     recorder: Arc<Recorder<W>>,
     open: BTreeMap<u64, InjectionRecord>,
@@ -19,7 +47,7 @@ pub(crate) struct Journal<W: Write + Send> {
 
 impl<W: Write + Send> Journal<W> {
     /// Writes to `out`, and the nemesis events to the recorder.
-    pub(crate) fn new(out: W, recorder: Arc<Recorder<W>>) -> Self {
+    pub fn new(out: W, recorder: Arc<Recorder<W>>) -> Self {
         Journal {
             out,
             recorder,
@@ -28,7 +56,7 @@ impl<W: Write + Send> Journal<W> {
     }
 
     /// An injection was asked for.
-    pub(crate) fn requested(
+    pub fn requested(
         &mut self,
         injection: u64,
         kind: FaultKind,
@@ -50,7 +78,7 @@ impl<W: Write + Send> Journal<W> {
     }
 
     /// It was seen in effect, or not. One that is over at once ends here.
-    pub(crate) fn injected(&mut self, injection: u64, seen: &Seen) -> io::Result<()> {
+    pub fn injected(&mut self, injection: u64, seen: &Seen) -> io::Result<()> {
         let Some(mut record) = self.open.remove(&injection) else {
             return Ok(());
         };
@@ -71,7 +99,7 @@ impl<W: Write + Send> Journal<W> {
     }
 
     /// Its heal was seen, or not; a failed heal may be tried again.
-    pub(crate) fn healed(&mut self, injection: u64, seen: &Seen) -> io::Result<()> {
+    pub fn healed(&mut self, injection: u64, seen: &Seen) -> io::Result<()> {
         let Some(mut record) = self.open.remove(&injection) else {
             return Ok(());
         };
@@ -88,7 +116,7 @@ impl<W: Write + Send> Journal<W> {
     }
 
     /// The kinds of what is in effect.
-    pub(crate) fn active(&self) -> impl Iterator<Item = FaultKind> {
+    pub fn active(&self) -> impl Iterator<Item = FaultKind> {
         self.open
             .values()
             .filter(|record| record.verified)
@@ -96,7 +124,7 @@ impl<W: Write + Send> Journal<W> {
     }
 
     /// Writes down what never ended, and gives back what it writes to.
-    pub(crate) fn finish(mut self) -> io::Result<W> {
+    pub fn finish(mut self) -> io::Result<W> {
         for record in std::mem::take(&mut self.open).into_values() {
             self.write(&record)?;
         }

@@ -19,12 +19,11 @@ use testimony_engine::{
     Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
 };
 
-use super::SimOptions;
 use super::agenda::Agenda;
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};
 use super::finding::{
-    Costs, Finding, MessageTraffic as KindOfTraffic, SimError, SimRun, Simulated,
+    Costs, Finding, MessageTraffic as KindOfTraffic, SimError, SimOptions, SimRun, Simulated,
 };
 use super::network::{Passage, SimNetwork, TrafficCounts};
 use super::node::Node;

@@ -9,15 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
+use testimony_engine::fault::links::{Effect, LinkFault, LinkFaults};
+use testimony_engine::journal::{Seen, UNSUPPORTED};
 use testimony_engine::{Action, Happening, Link, Moments, NodeName, Plan, Signal, Turn};
 
 use super::admin::{AdminTask, What};
 use super::{Event, World};
-use crate::lab::injection::UNSUPPORTED;
-use crate::lab::verification::Seen;
-use crate::labs::sim::interrupted::Interrupted;
-use crate::labs::sim::node::NodeClock;
-use crate::link::{Effect, LinkFault, LinkFaults};
+use crate::interrupted::Interrupted;
+use crate::node::NodeClock;
 
 /// A node that dies a little later has so many outputs more at most, unless it has more at once,
 /// and so much time.
@@ -29,24 +28,24 @@ const AT_ONCE: u32 = 50;
 const DISK_NOTICED: Duration = Duration::from_secs(1);
 
 /// What is broken at present.
-pub(in crate::labs::sim) struct Faults {
+pub(crate) struct Faults {
     deaths: Moments,
     fuses: Moments,
-    pub(in crate::labs::sim) verify_timeout: Duration,
-    pub(in crate::labs::sim) active: BTreeMap<u64, Action>,
+    pub(crate) verify_timeout: Duration,
+    pub(crate) active: BTreeMap<u64, Action>,
     /// How each injection is undone.
     heals: BTreeMap<u64, Heal>,
     links: LinkFaults,
     /// Nodes that are still to die, by injection.
-    pub(in crate::labs::sim) dying: BTreeMap<u64, BTreeSet<usize>>,
+    pub(crate) dying: BTreeMap<u64, BTreeSet<usize>>,
     /// What an injection waits for, and at which nodes.
-    pub(in crate::labs::sim) ambushes: BTreeMap<u64, (BTreeSet<usize>, Turn)>,
+    pub(crate) ambushes: BTreeMap<u64, (BTreeSet<usize>, Turn)>,
     /// What the cluster was asked for and has not done yet, by injection.
-    pub(in crate::labs::sim) admin_tasks: BTreeMap<u64, AdminTask>,
+    pub(crate) admin_tasks: BTreeMap<u64, AdminTask>,
 }
 
 impl Faults {
-    pub(in crate::labs::sim) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &Plan) -> Self {
         Faults {
             deaths: Moments::new(plan.seed, "deaths"),
             fuses: Moments::new(plan.seed, "fuses"),
@@ -75,7 +74,7 @@ enum Heal {
 }
 
 impl World<'_> {
-    pub(in crate::labs::sim) fn inject(&mut self, injection: u64, action: &Action) {
+    pub(crate) fn inject(&mut self, injection: u64, action: &Action) {
         if !action.is_instant() {
             self.faults.active.insert(injection, action.clone());
         }
@@ -177,7 +176,7 @@ impl World<'_> {
     }
 
     /// Undoes exactly what an injection did.
-    pub(in crate::labs::sim) fn heal(&mut self, injection: u64) {
+    pub(crate) fn heal(&mut self, injection: u64) {
         self.faults.dying.remove(&injection);
         self.faults.ambushes.remove(&injection);
         self.faults.admin_tasks.remove(&injection);
@@ -226,7 +225,7 @@ impl World<'_> {
     }
 
     /// The node dies within some outputs more, or after that time.
-    pub(in crate::labs::sim) fn light_fuse(&mut self, place: usize, time: Duration) {
+    pub(crate) fn light_fuse(&mut self, place: usize, time: Duration) {
         self.nodes[place].fuse = Some(self.fuse(place, FUSE_MAX));
         let life = self.nodes[place].life;
         self.agenda
@@ -241,7 +240,7 @@ impl World<'_> {
 
     /// So many outputs leave at once. If they are more than a fuse is long, it is cut anew, so that
     /// the node can die between any two.
-    pub(in crate::labs::sim) fn cut_fuse(&mut self, place: usize, outputs: usize) {
+    pub(crate) fn cut_fuse(&mut self, place: usize, outputs: usize) {
         let outputs = outputs as u64;
         if outputs > FUSE_MAX && self.nodes[place].fuse.is_some() {
             self.nodes[place].fuse = Some(self.fuse(place, outputs));
@@ -272,7 +271,7 @@ impl World<'_> {
     }
 
     /// A disk that fails was not written to; the node has noticed all the same.
-    pub(in crate::labs::sim) fn disk_gone(&mut self, place: usize, life: u32) {
+    pub(crate) fn disk_gone(&mut self, place: usize, life: u32) {
         let node = &self.nodes[place];
         if node.life == life && node.disk_trouble.is_some() {
             self.crash(place);
@@ -293,7 +292,7 @@ impl World<'_> {
     /// A member that has left dies for good, and there is a new node in its place. It has another
     /// id, because a node may still count a vote or a promise of its predecessor, which the new one
     /// would not keep.
-    pub(in crate::labs::sim) fn replace(&mut self, place: usize) {
+    pub(crate) fn replace(&mut self, place: usize) {
         self.crash(place);
         let ids = self.nodes.iter().map(|node| node.setup.id.0);
         let id = NodeId(ids.max().unwrap_or(0) + 1);
@@ -311,7 +310,7 @@ impl World<'_> {
     }
 
     /// Says which injections have killed all that they were to kill: a node may have been the last.
-    pub(in crate::labs::sim) fn all_dead(&mut self) {
+    pub(crate) fn all_dead(&mut self) {
         let nodes = &self.nodes;
         let is_over = |places: &BTreeSet<usize>| places.iter().all(|place| !nodes[*place].is_up());
         let over = self
@@ -360,7 +359,7 @@ impl World<'_> {
         self.work(place);
     }
 
-    pub(in crate::labs::sim) fn injected(&mut self, injection: u64, action: &Action, seen: Seen) {
+    pub(crate) fn injected(&mut self, injection: u64, action: &Action, seen: Seen) {
         self.recording.now(self.now);
         // Writing to memory does not fail.
         let _ = self.recording.journal.injected(injection, &seen);
@@ -376,12 +375,7 @@ impl World<'_> {
         });
     }
 
-    pub(in crate::labs::sim) fn healed(
-        &mut self,
-        injection: u64,
-        action: Option<&Action>,
-        seen: Seen,
-    ) {
+    pub(crate) fn healed(&mut self, injection: u64, action: Option<&Action>, seen: Seen) {
         self.recording.now(self.now);
         let _ = self.recording.journal.healed(injection, &seen);
         if seen.is_ok() {

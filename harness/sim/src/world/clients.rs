@@ -7,14 +7,14 @@ use testimony_engine::{Happening, Nanos, NodeName, ProcessId, Signal, Site};
 use testimony_history::{Call, Ending, Reply as Told};
 
 use super::{Asker, Event, World};
-use crate::labs::sim::client::{Client, Heard, Move};
+use crate::client::{Client, Heard, Move};
 
 /// How far the clocks of clients are apart at most: what is left where machines ask a time server.
 const CLIENT_AHEAD_MAX: u64 = 50_000_000;
 
 impl World<'_> {
     /// A process calls.
-    pub(in crate::labs::sim) fn invoke(&mut self, process: ProcessId, node: &NodeName, call: Call) {
+    pub(crate) fn invoke(&mut self, process: ProcessId, node: &NodeName, call: Call) {
         let place = self.place(node);
         self.called_at.insert(process, self.now);
         let name = Some(node.as_str());
@@ -34,7 +34,7 @@ impl World<'_> {
     }
 
     /// A request has a result. If it is no longer awaited, nothing follows.
-    pub(in crate::labs::sim) fn heard(&mut self, ticket: u64, heard: Heard) {
+    pub(crate) fn heard(&mut self, ticket: u64, heard: Heard) {
         let Some(asker) = self
             .askers
             .get_mut(usize::try_from(ticket).unwrap_or(usize::MAX))
@@ -56,7 +56,7 @@ impl World<'_> {
     }
 
     /// A client has waited long enough before it asks another node.
-    pub(in crate::labs::sim) fn waited(&mut self, process: ProcessId) {
+    pub(crate) fn waited(&mut self, process: ProcessId) {
         if let Some(client) = self.clients.get_mut(&process) {
             let next = client.waited(&self.rules, self.now);
             self.proceed(process, next);
@@ -98,7 +98,7 @@ impl World<'_> {
     }
 
     /// How long it takes from a process to a node, or back.
-    pub(in crate::labs::sim) fn way(&self, process: ProcessId, node: usize) -> Duration {
+    pub(crate) fn way(&self, process: ProcessId, node: usize) -> Duration {
         let distance = self.network.distance(self.home(process), node);
         distance + self.network.latency_of_call(process.0, self.now)
     }
@@ -125,7 +125,7 @@ impl World<'_> {
     }
 
     /// The diagrams show a request as a message too.
-    pub(in crate::labs::sim) fn tell_of_request(
+    pub(crate) fn tell_of_request(
         &mut self,
         place: usize,
         ticket: u64,

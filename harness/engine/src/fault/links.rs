@@ -2,30 +2,82 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-use testimony_engine::{Action, Flaws, Link, Targets};
+use super::Flaws;
+use super::action::{Action, Targets};
+use crate::cluster::node::Link;
 
-use super::gate::Shape;
+/// A throttled link passes at most what it may carry in this time at once, and at least this much.
+const THROTTLE_PIECES_PER_SECOND: u64 = 50;
+const THROTTLE_PIECE_MIN: u64 = 64;
+
+/// What a link does to the bytes that want to cross it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Shape {
+    /// Nothing crosses.
+    pub cut: bool,
+    /// Each byte arrives at least this much later.
+    pub delay: Duration,
+    /// Up to this much is added to the delay, drawn for each message; the order is kept.
+    pub jitter: Duration,
+    /// No more than this many bytes cross in a second.
+    pub bytes_per_second: Option<u64>,
+}
+
+impl Shape {
+    /// Two shapes at once: cut if either is, delays added up, the narrower of two throttles.
+    pub fn with(self, other: Shape) -> Shape {
+        Shape {
+            cut: self.cut || other.cut,
+            delay: self.delay + other.delay,
+            jitter: self.jitter + other.jitter,
+            bytes_per_second: match (self.bytes_per_second, other.bytes_per_second) {
+                (Some(one), Some(two)) => Some(one.min(two)),
+                (one, two) => one.or(two),
+            },
+        }
+    }
+
+    /// How long it takes at least until so many bytes that are sent at once have all crossed.
+    pub fn time_min(&self, bytes: usize) -> Duration {
+        let throttled = match (self.bytes_per_second, self.piece()) {
+            (Some(rate), Some(piece)) => {
+                let waiting = (bytes as u64).saturating_sub(piece);
+                Duration::from_nanos(waiting.saturating_mul(1_000_000_000) / rate.max(1))
+            }
+            _ => Duration::ZERO,
+        };
+        self.delay + throttled
+    }
+
+    /// How many bytes a throttled link passes at once; `None` if it is not throttled.
+    #[doc(hidden)]
+    pub fn piece(&self) -> Option<u64> {
+        let rate = self.bytes_per_second?;
+        Some((rate / THROTTLE_PIECES_PER_SECOND).max(THROTTLE_PIECE_MIN))
+    }
+}
 
 /// What faults do to a link. The default is a healthy link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Effect {
-    pub(crate) shape: Shape,
-    pub(crate) flaws: Flaws,
+pub struct Effect {
+    pub shape: Shape,
+    pub flaws: Flaws,
     /// How many messages in a hundred are damaged.
-    pub(crate) damaged: u32,
+    pub damaged: u32,
 }
 
 /// One injection's effect, and the links that have it.
 #[derive(Debug, Default)]
-pub(crate) struct LinkFault {
-    pub(crate) links: BTreeSet<Link>,
-    pub(crate) effect: Effect,
+pub struct LinkFault {
+    pub links: BTreeSet<Link>,
+    pub effect: Effect,
 }
 
 /// The faults that affect the links of a network at present.
 #[derive(Debug, Default)]
-pub(crate) struct LinkFaults(Mutex<Vec<Arc<LinkFault>>>);
+pub struct LinkFaults(Mutex<Vec<Arc<LinkFault>>>);
 
 impl Effect {
     /// Both together: delays add up, and of everything else the worse holds.
@@ -43,14 +95,14 @@ impl Effect {
     }
 
     /// How many packets in a hundred a TCP sender has to send again.
-    pub(crate) fn resent(self) -> u32 {
+    pub fn resent(self) -> u32 {
         self.flaws.lost.saturating_add(self.flaws.late)
     }
 }
 
 impl LinkFault {
     /// The lasting effect of an action on links. An action on nodes has no links.
-    pub(crate) fn of(action: &Action) -> Arc<LinkFault> {
+    pub fn of(action: &Action) -> Arc<LinkFault> {
         let Targets::Links(links) = action.targets() else {
             return Arc::default();
         };
@@ -75,30 +127,30 @@ impl LinkFault {
 
 impl LinkFaults {
     /// Adds the fault, and returns the effect that each of its links has from now on.
-    pub(crate) fn add(&self, fault: &Arc<LinkFault>) -> Vec<(Link, Effect)> {
+    pub fn add(&self, fault: &Arc<LinkFault>) -> Vec<(Link, Effect)> {
         self.all().push(Arc::clone(fault));
         self.effects(fault)
     }
 
     /// Removes the fault if it is there, and returns the effect that each of its links keeps.
-    pub(crate) fn remove(&self, fault: &Arc<LinkFault>) -> Vec<(Link, Effect)> {
+    pub fn remove(&self, fault: &Arc<LinkFault>) -> Vec<(Link, Effect)> {
         self.all().retain(|other| !Arc::ptr_eq(other, fault));
         self.effects(fault)
     }
 
     /// The effect of all faults together.
-    pub(crate) fn on(&self, link: &Link) -> Effect {
+    pub fn on(&self, link: &Link) -> Effect {
         let all = self.all();
         let on_link = all.iter().filter(|fault| fault.links.contains(link));
         on_link.fold(Effect::default(), |sum, fault| sum.with(fault.effect))
     }
 
-    pub(crate) fn is_cut(&self, link: &Link) -> bool {
+    pub fn is_cut(&self, link: &Link) -> bool {
         self.on(link).shape.cut
     }
 
     /// The links of the fault that no fault cuts.
-    pub(crate) fn open<'a>(&self, fault: &'a LinkFault) -> Vec<&'a Link> {
+    pub fn open<'a>(&self, fault: &'a LinkFault) -> Vec<&'a Link> {
         fault.links.iter().filter(|it| !self.is_cut(it)).collect()
     }
 

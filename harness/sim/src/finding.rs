@@ -1,4 +1,4 @@
-//! What a simulated run comes to.
+//! The options and the results of a simulated run.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +7,15 @@ use testimony_consensus::replica::StartError;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{Nanos, RunSummary, Site, finding};
 use thiserror::Error;
+
+/// What a simulated run is to leave besides what every run leaves.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SimOptions {
+    /// Whether all that went on inside is written down: every message, every turn.
+    pub story: bool,
+    /// Whether it is over as soon as an invariant does not hold: what comes after is then unknown.
+    pub until_breach: bool,
+}
 
 /// A simulated run, with what [`Simulated`] has no field for.
 #[derive(Clone, Debug)]

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use rand::Rng;
+use testimony_engine::fault::links::Shape;
 use testimony_engine::{Chance, Flaws, Moments, Nanos, Site, SiteDelays};
 
 use super::delay::{Delay, nanos};
-use crate::link::Shape;
 
 /// How long a message within a site takes where nothing is broken, on a usual link.
 const LATENCY: Delay = Delay {
@@ -16,7 +16,8 @@ const LATENCY: Delay = Delay {
 };
 
 /// All directed links between nodes.
-pub(crate) struct SimNetwork {
+#[doc(hidden)]
+pub struct SimNetwork {
     messages: Moments,
     calls: Moments,
     nodes: usize,
@@ -42,13 +43,14 @@ struct Link {
 
 /// A message on its way; to be shown when it arrives.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Passage {
+#[doc(hidden)]
+pub struct Passage {
     link: u32,
     breaks: u32,
 }
 
 impl SimNetwork {
-    pub(crate) fn new(seed: u64, nodes: usize) -> Self {
+    pub fn new(seed: u64, nodes: usize) -> Self {
         SimNetwork {
             messages: Moments::new(seed, "messages"),
             calls: Moments::new(seed, "calls"),
@@ -58,7 +60,7 @@ impl SimNetwork {
     }
 
     /// The same, but no message overtakes another one of its link while nothing is broken.
-    pub(crate) fn steady(seed: u64, nodes: usize) -> Self {
+    pub fn steady(seed: u64, nodes: usize) -> Self {
         let mut network = SimNetwork::new(seed, nodes);
         for link in &mut network.links {
             link.latency = link.latency.steady();
@@ -80,12 +82,12 @@ impl SimNetwork {
     }
 
     /// How long a request of this caller, or the answer to it, takes within a site.
-    pub(crate) fn latency_of_call(&self, caller: u64, now: Nanos) -> Duration {
+    pub fn latency_of_call(&self, caller: u64, now: Nanos) -> Duration {
         LATENCY.draw(&mut self.calls.at(caller, now))
     }
 
     /// Sends a message, and says when its copies arrive: none, one, or two.
-    pub(crate) fn send(
+    pub fn send(
         &mut self,
         now: Nanos,
         from: usize,
@@ -117,20 +119,20 @@ impl SimNetwork {
     }
 
     /// Whether a message that was under way arrives.
-    pub(crate) fn arrives(&self, passage: Passage) -> bool {
+    pub fn arrives(&self, passage: Passage) -> bool {
         let link = &self.links[passage.link as usize];
         !link.shape.cut && link.breaks == passage.breaks
     }
 
     /// What a link does from now on.
-    pub(crate) fn shape(&mut self, from: usize, to: usize, shape: Shape, flaws: Flaws) {
+    pub fn shape(&mut self, from: usize, to: usize, shape: Shape, flaws: Flaws) {
         let link = &mut self.links[from * self.nodes + to];
         link.shape = shape;
         link.flaws = flaws;
     }
 
     /// Loses all that is under way.
-    pub(crate) fn reset(&mut self, from: usize, to: usize) {
+    pub fn reset(&mut self, from: usize, to: usize) {
         self.links[from * self.nodes + to].breaks += 1;
     }
 }

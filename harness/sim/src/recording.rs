@@ -5,11 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::Serialize;
+use testimony_engine::journal::{Journal, header};
 use testimony_engine::{Happening, Moment, Nanos, Plan, RunSpec, StatusSample};
 use testimony_history::Recorder;
-
-use crate::recording::history::header;
-use crate::recording::journal::Journal;
 
 /// When every simulation started: it does not know the hour.
 const STARTED: &str = "1970-01-01T00:00:00.000Z";
