@@ -274,7 +274,10 @@ impl NemesisDraft {
                 ..NemesisDraft::default()
             }),
             list => {
-                let kinds: Result<Vec<_>, _> = list.split(',').map(|w| w.trim().parse()).collect();
+                let kinds: Result<Vec<_>, _> = list
+                    .split(',')
+                    .map(|word| in_our_words(word.trim()).parse())
+                    .collect();
                 kinds.map(NemesisDraft::only)
             }
         }
@@ -302,6 +305,16 @@ impl NemesisDraft {
     /// Whether no faults are asked for.
     pub fn is_none(&self) -> bool {
         self.kinds.as_ref().is_some_and(BTreeSet::is_empty)
+    }
+}
+
+/// Translates Jepsen's words to kinds that need no leader and no particular size.
+fn in_our_words(word: &str) -> &str {
+    match word {
+        "partition" => FaultKind::Halves.name(),
+        "kill" => FaultKind::KillOne.name(),
+        "pause" => FaultKind::PauseOne.name(),
+        ours => ours,
     }
 }
 
