@@ -146,8 +146,8 @@ pub(super) fn expiring(
 }
 
 /// A lock's other operations, and when each hold was last renewed, by the index of its acquire. A
-/// renewal that succeeded without a hold becomes a release, which is as impossible. One that follows
-/// an acquire of unknown outcome shows that this was granted by then.
+/// renewal that succeeded without a hold becomes a release, which is as impossible. One that
+/// follows an acquire of unknown outcome shows that this was granted by then.
 fn without_renewals(
     history: &RecordedHistory,
     spans: &[Span],

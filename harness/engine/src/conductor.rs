@@ -36,7 +36,7 @@ use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
 use crate::finding::Monitor;
-use crate::plan::{CALL_GRACE, Plan, RunSpec};
+use crate::plan::{CALL_GRACE, Plan, RunSpec, Tempo};
 use crate::recording::summary::RunSummary;
 use crate::trigger::StrikeLog;
 use crate::units::nanos::Nanos;
@@ -91,6 +91,8 @@ pub struct Conductor {
     /// The plan's time from which clients only read, and whether it has come.
     updates_until: Option<Duration>,
     is_quiet: bool,
+    /// How the faults follow the cluster, if the run is in real time.
+    tempo: Option<Tempo>,
     real_time: Option<RealTime>,
     monitor: Monitor,
     summary: RunSummary,
@@ -99,8 +101,12 @@ pub struct Conductor {
 impl Conductor {
     /// A run of `plan` that has not begun. It begins with [`Signal::Started`].
     pub fn new(plan: &Plan) -> Self {
-        let (plan, monitor) = &monitoring::prepare(plan);
-        let spec = RunSpec::of(plan);
+        Conductor::of(&RunSpec::of(plan))
+    }
+
+    /// The same for a typed plan.
+    pub fn of(spec: &RunSpec) -> Self {
+        let (plan, monitor) = &monitoring::prepare(spec);
         let keys = spec.keys();
         Conductor {
             plan: plan.clone(),
@@ -114,7 +120,7 @@ impl Conductor {
             processes: Processes::new(plan),
             pace: Pace::new(plan),
             calls: Calls::new(plan),
-            injections: Injections::new(plan),
+            injections: Injections::new(spec),
             status: None,
             leader: None,
             healed_at: None,
@@ -126,6 +132,7 @@ impl Conductor {
             ends_faults: false,
             updates_until: keys.updates_until,
             is_quiet: false,
+            tempo: keys.tempo.clone(),
             real_time: None,
             monitor: monitor.clone(),
             summary: tally::blank(plan),

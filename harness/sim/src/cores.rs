@@ -3,10 +3,10 @@
 //! The world sees them as [`Cores`] and their messages as [`Letter`]s. So network, clients and
 //! faults are compiled once, and not for each protocol.
 
-use std::any::Any;
+pub(crate) mod panics;
+
 use std::cell::{Ref, RefCell};
 use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use testimony_consensus::NodeId;
@@ -16,6 +16,7 @@ use testimony_consensus::replica::{
 };
 
 use super::translation::{Reply, Request};
+use panics::caught;
 
 /// A message on its way.
 pub(super) type Letter<'a> = Box<dyn Message<'a> + 'a>;
@@ -47,8 +48,8 @@ pub(super) struct Steps<'a> {
     pub(super) bytes: Option<usize>,
     /// The first thing that did not hold.
     pub(super) breach: Option<Breach>,
-    /// What the core panicked with: it is not to be used any more.
-    pub(super) panic: Option<Box<dyn Any + Send>>,
+    /// The message of the core's panic, after which it is not to be used any more.
+    pub(super) panic: Option<String>,
 }
 
 /// The cores of all nodes, by their places in the plan.
@@ -127,8 +128,7 @@ impl<R: Replica<Machine = Store>> TypedCores<R> {
         else {
             return;
         };
-        let step = AssertUnwindSafe(|| core.step(steps.clock, input, outputs));
-        if let Err(cause) = catch_unwind(step) {
+        if let Err(cause) = caught(|| core.step(steps.clock, input, outputs)) {
             steps.panic = Some(cause);
             return outputs.clear();
         }
@@ -178,7 +178,9 @@ impl<R: Replica<Machine = Store>> Cores for TypedCores<R> {
     fn start(&self, place: usize, setup: &Setup) -> Result<Option<Breach>, StartError> {
         let Inside { members, audit, .. } = &mut *self.0.borrow_mut();
         let member = &mut members[place];
-        let core = member.core.insert(R::start(setup, &member.disk)?);
+        let started = caught(|| R::start(setup, &member.disk));
+        let core = started.map_err(|why| setup.refuse(format!("panic: {why}")))??;
+        let core = member.core.insert(core);
         Ok(audit
             .as_mut()
             .and_then(|it| it.started(setup.id, core).err()))

@@ -1,6 +1,5 @@
 //! One simulated node: what waits for its core and for its disk.
 
-use std::any::Any;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -98,10 +97,7 @@ impl Node<'_> {
     }
 
     /// That its core has panicked.
-    pub(super) fn panicked(&self, cause: &(dyn Any + Send)) -> Breach {
-        let text = cause.downcast_ref::<&str>().copied();
-        let text = text.or_else(|| cause.downcast_ref::<String>().map(String::as_str));
-        let why = text.unwrap_or("without a reason");
+    pub(super) fn panicked(&self, why: &str) -> Breach {
         Breach {
             invariant: "No Panic",
             what: format!("{} panics: {why}", self.name),

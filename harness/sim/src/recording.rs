@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use serde::Serialize;
 use testimony_engine::journal::{Journal, header};
-use testimony_engine::{Happening, Moment, Nanos, Plan, RunSpec, StatusSample};
+use testimony_engine::{Happening, Moment, Nanos, RunSpec, StatusSample};
 use testimony_history::Recorder;
 
 /// When every simulation started: it does not know the hour.
@@ -30,14 +30,14 @@ pub(super) struct Files {
 }
 
 impl SimRecording {
-    pub(super) fn begin(plan: &Plan, story: bool) -> io::Result<Self> {
+    pub(super) fn begin(plan: &RunSpec, story: bool) -> io::Result<Self> {
         let clock = Arc::new(AtomicU64::new(0));
         let shown = Arc::clone(&clock);
         let run = format!("{}-{}", plan.target, plan.seed);
         let now = move || shown.load(Ordering::Relaxed);
         let recorder = Arc::new(Recorder::create(
             Vec::new(),
-            &header(&RunSpec::of(plan), STARTED, &run),
+            &header(plan, STARTED, &run),
             now,
         )?);
         Ok(SimRecording {

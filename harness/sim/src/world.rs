@@ -1,7 +1,8 @@
 //! Everything of a simulated run, and the loop that takes it from event to event.
 
 pub(super) mod admin;
-pub(super) mod ambush;
+pub(super) mod agenda;
+mod ambush;
 pub(super) mod clients;
 pub(super) mod faults;
 pub(super) mod nodes;
@@ -19,7 +20,6 @@ use testimony_engine::{
     Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
 };
 
-use super::agenda::Agenda;
 use super::client::{Client, Heard, Rules};
 use super::cores::{Cores, Letter};
 use super::finding::{
@@ -29,6 +29,7 @@ use super::network::{Passage, SimNetwork, TrafficCounts};
 use super::node::Node;
 use super::recording::{self, SimRecording};
 use super::translation::Request;
+use agenda::Agenda;
 use faults::Faults;
 
 /// How often the nodes are asked what they take themselves for.
@@ -43,7 +44,7 @@ const COMPARE_EVERY: u64 = 10;
 /// A run.
 pub(super) struct World<'a> {
     pub(super) now: Nanos,
-    pub(super) agenda: Agenda<Event<'a>>,
+    agenda: Agenda<Event<'a>>,
     pub(super) conductor: Conductor,
     pub(super) signals: VecDeque<Signal>,
     pub(super) nodes: Vec<Node<'a>>,
@@ -130,7 +131,7 @@ pub(super) enum Asker {
 
 impl<'a> World<'a> {
     pub(super) fn new(
-        plan: &Plan,
+        plan: &RunSpec,
         cores: &'a dyn Cores,
         bug: Option<Bug>,
         options: SimOptions,
@@ -141,7 +142,7 @@ impl<'a> World<'a> {
         let mut world = World {
             now: Nanos::ZERO,
             agenda: Agenda::new(),
-            conductor: Conductor::new(plan),
+            conductor: Conductor::of(plan),
             signals: VecDeque::new(),
             nodes: nodes(plan, bug),
             network: network(plan),
@@ -167,7 +168,7 @@ impl<'a> World<'a> {
             started: false,
             finished: false,
             until_breach: options.until_breach,
-            events_max: RunSpec::of(plan).keys().sim.events,
+            events_max: plan.keys().sim.events,
         };
         for node in 0..world.nodes.len() {
             world.start(node)?;
@@ -194,6 +195,10 @@ impl<'a> World<'a> {
             self.happen(event);
             self.settle();
             if !self.started && self.now > START_WITHIN {
+                // A panic says more than the election that it has prevented.
+                if self.breach.is_some() {
+                    break;
+                }
                 return Err(SimError::NotServing(START_WITHIN));
             }
         }
@@ -478,9 +483,9 @@ impl<'a> World<'a> {
     }
 }
 
-fn nodes<'a>(plan: &Plan, bug: Option<Bug>) -> Vec<Node<'a>> {
+fn nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
     let ids: Vec<NodeId> = (1..=u64::from(plan.nodes)).map(NodeId).collect();
-    let settings = RunSpec::of(plan).listed_settings();
+    let settings = plan.listed_settings();
     let setup = |id: NodeId| Setup {
         id,
         nodes: ids.iter().copied().collect(),

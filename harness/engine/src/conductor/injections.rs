@@ -13,7 +13,7 @@ use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
 use crate::fault::action::{Action, Targets};
 use crate::fault::{FaultKind, PlannedInjection, Unresolved};
-use crate::plan::Plan;
+use crate::plan::{Plan, RunSpec};
 use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
 use crate::units::nanos::Nanos;
 use lag::Lag;
@@ -109,7 +109,7 @@ pub(super) struct Injections {
 }
 
 impl Injections {
-    pub(super) fn new(plan: &Plan) -> Self {
+    pub(super) fn new(plan: &RunSpec) -> Self {
         let mut counts: BTreeMap<FaultKind, InjectionCounts> = BTreeMap::new();
         for injection in &plan.injections {
             counts.entry(injection.kind).or_default().planned += 1;

@@ -17,9 +17,8 @@ use crate::recording::summary::Recovery;
 const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// The monitor for a plan, and the plan with enough time for the recovery that it requires.
-pub(super) fn prepare(plan: &Plan) -> (Plan, Monitor) {
-    let (spec, mut plan) = (RunSpec::of(plan), plan.clone());
-    let keys = spec.keys();
+pub(super) fn prepare(spec: &RunSpec) -> (Plan, Monitor) {
+    let (keys, mut plan) = (spec.keys(), Plan::clone(spec));
     let required = Required {
         recovery: keys.require_recovery.map(|it| it.min(RECOVERY_MAX)),
         progress: keys.require_progress,

@@ -9,7 +9,7 @@ use super::Conductor;
 use super::signal::Phase;
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
-use crate::plan::{CALL_GRACE, RunSpec};
+use crate::plan::CALL_GRACE;
 use crate::recording::stretch::{Stretch, least_limit};
 use crate::units::nanos::Nanos;
 
@@ -40,7 +40,7 @@ impl Conductor {
         self.plan.recovery = limits.recovery;
         self.plan.final_reads = limits.final_reads;
         self.injections.stretch(&limits);
-        if let Some(tempo) = &RunSpec::of(&self.plan).keys().tempo {
+        if let Some(tempo) = &self.tempo {
             self.injections.follow(tempo.clone(), limits.recovery);
         }
         self.monitor.in_real_time(first_start);

@@ -88,7 +88,7 @@ pub struct Hunt {
     scenario: Draft,
     target: TargetInfo,
     /// The scenario's usual plan, which shows how its gaps are filled.
-    usual: Plan,
+    usual: RunSpec,
     /// Three, unless the scenario or the target needs another size. Among three, each vote counts.
     few_nodes: u32,
     keys: HuntKeys,
@@ -110,7 +110,7 @@ impl Hunt {
         Hunt::blind(&mut target);
         scenario.seed = Some(0);
         let mut keys = scenario.change_keys(|keys| std::mem::take(&mut keys.hunt))?;
-        let usual = Plan::resolve(scenario.clone(), &target)?;
+        let usual = RunSpec::try_from(Plan::resolve(scenario.clone(), &target)?)?;
         let profile = target.profile_of(usual.mode.as_deref());
         choices.retain(|name, _| {
             !scenario.settings.contains_key(name) && !profile.settings.contains_key(name)
@@ -135,7 +135,7 @@ impl Hunt {
             keys,
         };
         for name in hunt.keys.variables.keys() {
-            RunSpec::of(&hunt.usual).set_variable(name, "")?;
+            hunt.usual.clone().set_variable(name, "")?;
         }
         hunt.check_sizes()?;
         let mut with_all_choices = hunt.scenario.clone();
@@ -325,7 +325,7 @@ impl Hunt {
         self.choose_settings(&mut draft, SETTING_DRAWN, seed)?;
         self.load.draw(&mut draft, Style::Staged, chance);
         let room = self.failover().saturating_mul(FAILOVERS_IN_STAGES);
-        let usual = RunSpec::of(&self.usual);
+        let usual = &self.usual;
         let may_be_quiet = usual.can_only_read() && usual.keys().updates_until.is_none();
         let ends_quietly = chance.percent(ENDS_QUIETLY) && may_be_quiet;
         let mut stages = director.draw(

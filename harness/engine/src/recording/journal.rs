@@ -16,7 +16,8 @@ use crate::units::nanos::Nanos;
 /// The reason why a lab fails an action that no plan for it should have.
 pub const UNSUPPORTED: &str = "this lab does not support the fault";
 
-/// The effect that a lab has seen of an injection or a heal; on failure, why it is not as it should be.
+/// The effect that a lab has seen of an injection or a heal; on failure, why it is not as it should
+/// be.
 pub type Seen = Result<Option<String>, String>;
 
 /// What a recording says of its run before the first event.

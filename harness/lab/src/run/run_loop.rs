@@ -123,7 +123,7 @@ impl RunLoop {
         let (sender, signals) = mpsc::unbounded_channel();
         let recorder = Arc::clone(recording.recorder());
         let (conductor, sink) = (
-            Conductor::new(plan),
+            Conductor::of(plan),
             EventSink::new(&node_names, sender.clone()),
         );
         let sink = conductor.wants_events().then_some(sink);

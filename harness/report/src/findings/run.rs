@@ -140,9 +140,18 @@ impl Report<'_> {
 impl<'a> RunFacts<'a> {
     /// A run of which only the plan and the summary are known.
     pub fn new(plan: &'a Plan, summary: &'a RunSummary) -> Self {
+        RunFacts::with_spec(plan, RunSpec::of(plan), summary)
+    }
+
+    /// The same for a typed plan.
+    pub fn of(plan: &'a RunSpec, summary: &'a RunSummary) -> Self {
+        RunFacts::with_spec(plan, plan.clone(), summary)
+    }
+
+    fn with_spec(plan: &'a Plan, spec: RunSpec, summary: &'a RunSummary) -> Self {
         RunFacts {
             plan,
-            spec: RunSpec::of(plan),
+            spec,
             summary,
             findings: Vec::new(),
             deaths: &[],
@@ -470,7 +479,7 @@ impl<'a> RunFacts<'a> {
         if more > 0 {
             words.push(format!("and {}", phrase::counted(more, "more fault")));
         }
-        let triggers = RunSpec::of(self.plan).keys().triggers.clone();
+        let triggers = &self.spec.keys().triggers;
         let trigger = |it: &Trigger| phrase::printable(&format!("strikes on {}", it.on));
         words.extend(triggers.iter().map(trigger).collect::<BTreeSet<String>>());
         if words.is_empty() {

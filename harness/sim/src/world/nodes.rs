@@ -146,9 +146,8 @@ impl<'a> World<'a> {
         };
         while let Some(input) = node.inbox.pop_front() {
             self.cores.step(input, &mut steps);
-            if let Some(cause) = &steps.panic {
-                let breach = node.panicked(cause.as_ref());
-                let why = breach.what.split_once(": ").map_or("", |(_, why)| why);
+            if let Some(why) = &steps.panic {
+                let breach = node.panicked(why);
                 self.ended_by_itself(place, &format!("panic: {why}"));
                 self.note_breach(breach);
                 return self.crash(place);

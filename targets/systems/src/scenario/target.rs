@@ -172,7 +172,7 @@ impl OwnTarget {
         }
     }
 
-    async fn start_clients(&self, client: &ClientProgram, plan: &Plan) -> Result<(), String> {
+    async fn start_clients(&self, client: &ClientProgram, plan: &RunSpec) -> Result<(), String> {
         let host = self.host()?;
         let mut places = vec![None];
         if plan.clients_at == Some(ClientPlace::Beside) {

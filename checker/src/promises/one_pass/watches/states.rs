@@ -247,10 +247,8 @@ impl StoreReplay<'_> {
         inspection: &mut Inspection<'_>,
     ) -> Result<FxHashMap<u32, NeededChange>, Reason> {
         let (history, keys) = (inspection.history, self.unseen.keys);
-        let bounded = self
-            .unseen
-            .progress
-            .of_vain_removes(history, &self.unseen.store.placed);
+        let placed = &self.unseen.store.placed;
+        let bounded = self.unseen.progress.of_vain_removes(history, placed);
         let mut needs = FxHashMap::default();
         if bounded.is_empty() {
             return Ok(needs);

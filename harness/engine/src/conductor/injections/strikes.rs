@@ -11,7 +11,7 @@ use crate::cluster::status::{ClusterStatus, Role};
 use crate::conductor::signal::Command;
 use crate::fault::action::Action;
 use crate::fault::{Fault, FaultKind, PlannedInjection, Selector, Turn};
-use crate::plan::{Plan, RunSpec};
+use crate::plan::RunSpec;
 use crate::recording::summary::{InjectionTrouble, Trouble};
 use crate::trigger::{ArmedTriggers, Decision, NodeEvent, StrikeLog};
 use crate::units::nanos::Nanos;
@@ -48,8 +48,8 @@ pub(super) struct Struck {
 }
 
 impl Strikes {
-    pub(super) fn new(plan: &Plan) -> Self {
-        let triggers = RunSpec::of(plan).keys().triggers.clone();
+    pub(super) fn new(plan: &RunSpec) -> Self {
+        let triggers = plan.keys().triggers.clone();
         Strikes {
             triggers: ArmedTriggers::new(triggers, plan.node_names(), plan.seed),
             last_id: plan.injections.iter().map(|it| it.id).max().unwrap_or(0),

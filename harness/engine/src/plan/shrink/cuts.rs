@@ -15,8 +15,9 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 /// Smaller plans, the likeliest first, each with what it has less of. The plan should end soon
 /// after its finding.
 pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
+    let spec = &RunSpec::of(plan);
     let count = plan.injections.len();
-    let only = |is_kept: &dyn Fn(usize) -> bool| ("injections", with_only(plan, is_kept));
+    let only = |is_kept: &dyn Fn(usize) -> bool| ("injections", with_only(spec, is_kept));
     let sizes = || {
         (0..usize::BITS)
             .map(|power| 1 << power)
@@ -27,7 +28,7 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
             .chain(sizes())
             .map(|size| only(&|it| it + size >= count)),
     );
-    cuts.push(("time", with_only(plan, &|_| true)));
+    cuts.push(("time", with_only(spec, &|_| true)));
     if plan.script.is_none() {
         let mut one_key = plan.clone();
         one_key.workload.keys = 1;
@@ -65,7 +66,8 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
 }
 
 /// The plan with the injections at some places only, and without the time that the others took.
-fn with_only(plan: &Plan, is_kept: &dyn Fn(usize) -> bool) -> Plan {
+fn with_only(spec: &RunSpec, is_kept: &dyn Fn(usize) -> bool) -> Plan {
+    let plan: &Plan = spec;
     let mut all = plan.injections.clone();
     all.sort_by_key(|injection| injection.at);
     let longest = pauses(&all, plan.time).into_iter().skip(1).max();
@@ -76,7 +78,7 @@ fn with_only(plan: &Plan, is_kept: &dyn Fn(usize) -> bool) -> Plan {
         ..plan.clone()
     };
     // Listed calls and a quiet end have their times too.
-    if plan.script.is_some() || RunSpec::of(plan).keys().updates_until.is_some() {
+    if plan.script.is_some() || spec.keys().updates_until.is_some() {
         return cut;
     }
     let mut saved = Duration::ZERO;

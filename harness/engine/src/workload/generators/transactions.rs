@@ -24,7 +24,7 @@ const SWEEP_EVERY: u64 = 4;
 
 /// What one transaction does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::workload) enum Shape {
+pub(in crate::workload) enum TxnShape {
     /// It makes a few accesses, each drawn from the mix.
     Mixed,
     /// It either updates one key or reads all live keys.
@@ -35,7 +35,7 @@ pub(in crate::workload) enum Shape {
 pub(in crate::workload) struct Transactions {
     /// How a key is updated.
     verb: Verb,
-    shape: Shape,
+    shape: TxnShape,
     /// The most accesses of a drawn transaction, and the most keys of one that reads keys back.
     length_max: u64,
     swept: usize,
@@ -74,7 +74,7 @@ impl Transactions {
         seed: u64,
         params: &WorkloadParams,
         verb: Verb,
-        shape: Shape,
+        shape: TxnShape,
     ) -> Self {
         let mut this = Transactions {
             verb,
@@ -207,7 +207,7 @@ impl Generator for Transactions {
             return call;
         }
         let mut micros = Vec::new();
-        if self.shape == Shape::UpdateOrRead {
+        if self.shape == TxnShape::UpdateOrRead {
             match self.params.draw(&mut self.chance) {
                 "read" | "select" => return self.read_live_keys(),
                 update => self.access(update, &mut micros),

@@ -8,7 +8,7 @@ use serde_json::Value as Json;
 use testimony_engine::finding::ReplicaState;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::target::host::{Conversation, Host};
-use testimony_engine::{NodeName, NodeStatus, Plan, ProcessId, RunSpec, WorkloadKind, span};
+use testimony_engine::{NodeName, NodeStatus, ProcessId, RunSpec, WorkloadKind, span};
 use testimony_history::Call;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -59,7 +59,7 @@ impl Session {
     pub(crate) async fn open(
         conversation: Arc<dyn Conversation>,
         host: Arc<dyn Host>,
-        plan: &Plan,
+        plan: &RunSpec,
         prefix: Arc<str>,
         secrets: Secrets,
     ) -> Result<Arc<Self>, String> {
@@ -69,7 +69,7 @@ impl Session {
             workload: plan.workload.name,
             prefix,
             secrets,
-            patience: SILENCE + plan.call_timeout + RunSpec::of(plan).longest_fault(),
+            patience: SILENCE + plan.call_timeout + plan.longest_fault(),
             offers: OnceLock::new(),
             breach: OnceLock::new(),
             calls: Mutex::default(),

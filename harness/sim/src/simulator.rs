@@ -1,0 +1,75 @@
+//! Chooses the protocol that the simulated nodes run.
+
+use testimony_consensus::Replica;
+use testimony_consensus::bug::Bug;
+use testimony_consensus::machine::store::Store;
+use testimony_consensus::protocols::{self, Task};
+use testimony_consensus::replica::Servable;
+use testimony_engine::RunSpec;
+
+use crate::cores::{Cores, TypedCores};
+use crate::finding::{SimError, SimOptions, SimRun};
+use crate::world::World;
+
+/// The simulator with a protocol. It hides the protocol's types, so that a hunt and a shrinker are
+/// compiled once for all protocols.
+#[derive(Clone, Copy, Debug)]
+pub struct Simulator(fn(&RunSpec, SimOptions) -> Result<SimRun, SimError>);
+
+impl Simulator {
+    /// Runs the bundled protocol that each plan names.
+    pub const BUNDLED: Simulator = Simulator(run_bundled);
+
+    /// The target of a plan whose protocol exists only in a user's test.
+    pub const OWN_TARGET: &str = "replica";
+
+    /// Runs this protocol, whichever target a plan names.
+    pub fn of<R: Replica<Machine = Store>>() -> Self {
+        Simulator(run_replica::<R>)
+    }
+
+    /// Carries a plan out in virtual time.
+    ///
+    /// # Errors
+    /// If there is no such protocol or bug, a node refuses its settings, or none ever leads.
+    pub fn run(self, plan: &RunSpec, options: SimOptions) -> Result<SimRun, SimError> {
+        self.0(plan, options)
+    }
+}
+
+fn run_bundled(plan: &RunSpec, options: SimOptions) -> Result<SimRun, SimError> {
+    let simulated = protocols::with(&plan.target, Simulation { plan, options });
+    simulated.unwrap_or_else(|| Err(SimError::UnknownTarget(plan.target.clone())))
+}
+
+/// A run of whichever protocol it is.
+struct Simulation<'a> {
+    plan: &'a RunSpec,
+    options: SimOptions,
+}
+
+impl Task for Simulation<'_> {
+    type Outcome = Result<SimRun, SimError>;
+
+    fn carry_out<R: Servable>(self) -> Self::Outcome {
+        run_replica::<R>(self.plan, self.options)
+    }
+}
+
+fn run_replica<R: Replica<Machine = Store>>(
+    plan: &RunSpec,
+    options: SimOptions,
+) -> Result<SimRun, SimError> {
+    let audits = plan.keys().sim.audit;
+    perform(plan, &TypedCores::<R>::new(plan.nodes, audits), options)
+}
+
+fn perform(plan: &RunSpec, cores: &dyn Cores, options: SimOptions) -> Result<SimRun, SimError> {
+    let bug = plan.bug.as_deref().map(bug).transpose()?;
+    World::new(plan, cores, bug, options)?.perform()
+}
+
+/// An unknown bug would be planted nowhere, and the run would pass.
+fn bug(name: &str) -> Result<Bug, SimError> {
+    Bug::from_name(name).ok_or_else(|| SimError::UnknownBug(name.to_owned()))
+}
