@@ -11,7 +11,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use crate::campaign::repetition::{Goal, Repetition};
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::Turn;
+use crate::campaign::schedule::RunId;
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::running::{planning, virtual_lab};
@@ -128,13 +128,13 @@ impl Regressions<'_> {
         };
         terminal::tell(&format!("{name} is red again"));
         RunFolder::open(red.folder())?.point_latest_here(self.out);
-        let turn = Turn {
+        let id = RunId {
             seed: red.plan().seed,
             interleaving: None,
         };
         Ok(Some(RunResult {
             is_extra: true,
-            ..RunResult::recorded(turn, red)
+            ..RunResult::recorded(id, red)
         }))
     }
 }

@@ -14,7 +14,7 @@ use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::{Results, TROUBLED_SHARE};
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::{Seeds, Turn};
+use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::campaign::sweep::{Place, Sweep};
 use crate::campaign::workers::{self, Urge, Workers};
@@ -99,7 +99,7 @@ impl Repetition<'_> {
         let (mut repeated, watch) = (Repeated::default(), Stopwatch::start());
         let end = self.duration.map(|it| it.saturating_add(self.grace));
         let urge = || Urge::at(watch, end, spec.lab_kind());
-        let make = |turn: Turn| workers.perform_until(turn, varied(&spec, turn.seed), &urge);
+        let make = |id: RunId| workers.perform_until(id, varied(&spec, id.seed), &urge);
         if let Goal::Rate(earlier) = goal {
             repeated.rate = earlier;
         }

@@ -9,7 +9,7 @@ use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::account::{Account, Cause, Found};
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::{Part, Seeds, Turn};
+use crate::campaign::schedule::{Part, RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 
 /// A hunt passes only if at most one in so many runs is broken or undecided.
@@ -30,7 +30,7 @@ pub(crate) struct Results {
     /// One for each shard, in their order.
     pub(crate) accounts: Vec<Account>,
     /// The first violations.
-    pub(crate) findings: BTreeMap<Turn, Found>,
+    pub(crate) findings: BTreeMap<RunId, Found>,
     /// Why the first other runs did not pass, by seed.
     pub(crate) troubles: BTreeMap<u64, String>,
     /// Whether it stands for the whole campaign, so that a shard which it lacks is missing.
@@ -84,7 +84,7 @@ impl Results {
             .iter()
             .take(PANICS_KEPT.saturating_sub(known.len()))
         {
-            let (text, seed) = (text.trim_end_matches('.'), run.turn.seed);
+            let (text, seed) = (text.trim_end_matches('.'), run.id.seed);
             known
                 .entry(cause.clone())
                 .or_insert(format!("{text} (seed {seed})"));
@@ -109,12 +109,12 @@ impl Results {
         let unnamed = || (run.outcome.name().to_owned(), String::new());
         let (finding, what) = run.cause.clone().unwrap_or_else(unnamed);
         let mut found = Found {
-            seed: run.turn.seed,
+            seed: run.id.seed,
             finding,
             what,
             command: String::new(),
             folder: run.folder().unwrap_or_default().to_owned(),
-            interleaving: run.turn.interleaving,
+            interleaving: run.id.interleaving,
             operations: Some(run.summary.completed()),
             shrunk: None,
         };
@@ -125,14 +125,14 @@ impl Results {
     /// Lists a violation. Of two with one seed, that with a recording stays.
     pub(crate) fn list(&mut self, found: Found) {
         let (seed, interleaving) = (found.seed, found.interleaving);
-        let turn = Turn { seed, interleaving };
-        let is_late = |(last, _): (&Turn, _)| turn > *last;
+        let id = RunId { seed, interleaving };
+        let is_late = |(last, _): (&RunId, _)| id > *last;
         if self.findings.len() >= LISTED && self.findings.last_key_value().is_some_and(is_late) {
             return;
         }
-        let known = self.findings.get(&turn);
+        let known = self.findings.get(&id);
         if known.is_none_or(|it| (&it.folder, &it.what) < (&found.folder, &found.what)) {
-            self.findings.insert(turn, found);
+            self.findings.insert(id, found);
         }
         if self.findings.len() > LISTED {
             self.findings.pop_last();
@@ -151,7 +151,7 @@ impl Results {
     pub(crate) fn change_run(&mut self, seed: u64, change: &dyn Fn(&mut Found)) {
         let causes = self.accounts.iter_mut().flat_map(|it| &mut it.causes);
         let examples = causes.map(|it| &mut it.smallest);
-        let listed = self.findings.get_mut(&Turn {
+        let listed = self.findings.get_mut(&RunId {
             seed,
             interleaving: None,
         });
@@ -353,7 +353,7 @@ mod tests {
         let mut results = Results::new(subject, &Seeds::of(&(0..10), None));
         results.own().finished = true;
         for (outcome, count) in runs {
-            let mut run = RunResult::lost(Turn::default(), String::new());
+            let mut run = RunResult::lost(RunId::default(), String::new());
             run.outcome = *outcome;
             for _ in 0..*count {
                 results.add(&run);

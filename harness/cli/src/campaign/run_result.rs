@@ -11,7 +11,7 @@ use testimony_engine::{Plan, RunSummary};
 use testimony_report::{HarmKind, RunOutcome, counted};
 use testimony_sim::{self as sim, SimOptions};
 
-use crate::campaign::schedule::Turn;
+use crate::campaign::schedule::RunId;
 use crate::files::run_folder::RunFolder;
 use crate::judge::judged_run::JudgedRun;
 use crate::running::output::Rendered;
@@ -21,7 +21,7 @@ use crate::shell::args::Limits;
 /// What one run came to.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RunResult {
-    pub(crate) turn: Turn,
+    pub(crate) id: RunId,
     /// Whether it is none of the campaign's seeds, like the run that measures the failover.
     pub(crate) is_extra: bool,
     pub(crate) outcome: RunOutcome,
@@ -51,9 +51,9 @@ pub(crate) struct RunResult {
 
 impl RunResult {
     /// A run that broke off before there was anything to judge.
-    pub(crate) fn lost(turn: Turn, why: String) -> Self {
+    pub(crate) fn lost(id: RunId, why: String) -> Self {
         RunResult {
-            turn,
+            id,
             is_extra: false,
             outcome: RunOutcome::Broken,
             cause: Some((RunOutcome::Broken.name().to_owned(), why)),
@@ -72,8 +72,8 @@ impl RunResult {
     }
 
     /// Simulates a plan in memory. Only a run that `measures` looks for its failover.
-    pub(crate) fn simulated(turn: Turn, plan: Plan, limits: &Limits, measures: bool) -> Self {
-        let mut result = RunResult::lost(turn, String::new());
+    pub(crate) fn simulated(id: RunId, plan: Plan, limits: &Limits, measures: bool) -> Self {
+        let mut result = RunResult::lost(id, String::new());
         match sim::run(&plan, SimOptions::default()) {
             Ok(mut run) => {
                 let files = &run.simulated;
@@ -88,14 +88,14 @@ impl RunResult {
                 (result.outcome, result.signature) = (assessed.outcome, assessed.signature);
                 result.cause = assessed.cause.map(|(kind, what)| (kind.to_owned(), what));
             }
-            Err(error) => result = RunResult::lost(turn, error.to_string()),
+            Err(error) => result = RunResult::lost(id, error.to_string()),
         }
         result.plan = Some(plan);
         result
     }
 
     /// A run that has a folder.
-    pub(crate) fn recorded(turn: Turn, judged: &JudgedRun) -> Self {
+    pub(crate) fn recorded(id: RunId, judged: &JudgedRun) -> Self {
         let (report, folder) = (judged.report(), RunFolder::open(judged.folder()));
         let strikes = folder.ok().and_then(|it| it.strikes());
         let run = report.run.as_ref();
@@ -119,7 +119,7 @@ impl RunResult {
             failover: run.and_then(|it| failover_in(it.injections, it.status)),
             is_interrupted: judged.is_interrupted(),
             rendered: Some(Rendered::of(judged)),
-            ..RunResult::lost(turn, String::new())
+            ..RunResult::lost(id, String::new())
         }
     }
 

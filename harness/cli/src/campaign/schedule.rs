@@ -22,7 +22,7 @@ pub(crate) struct Part {
 
 /// What tells one run of a campaign from the others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct Turn {
+pub(crate) struct RunId {
     pub(crate) seed: u64,
     pub(crate) interleaving: Option<u64>,
 }
@@ -121,14 +121,14 @@ impl Seeds {
         interleavings.map_or(1, |it| it.end - it.start)
     }
 
-    fn turn(&self, nth: u64) -> Option<Turn> {
+    fn id(&self, nth: u64) -> Option<RunId> {
         if self.planned().is_some_and(|planned| nth >= planned) {
             return None;
         }
         let (part, each) = (self.part(), self.runs_of_a_seed());
         let number = nth.checked_mul(part.of)?.checked_add(part.part - 1)?;
         let interleavings = self.interleavings.as_ref();
-        Some(Turn {
+        Some(RunId {
             seed: self.first.wrapping_add(number / each),
             interleaving: interleavings.map(|it| it.start + number % each),
         })
@@ -162,10 +162,10 @@ impl<T> Schedule<T> {
     }
 
     /// The next run, and the ticket with which its result comes back.
-    pub(crate) fn begin(&mut self) -> Option<(u64, Turn)> {
-        let turn = self.seeds.turn(self.begun).filter(|_| !self.is_closed)?;
+    pub(crate) fn begin(&mut self) -> Option<(u64, RunId)> {
+        let id = self.seeds.id(self.begun).filter(|_| !self.is_closed)?;
         self.begun += 1;
-        Some((self.begun - 1, turn))
+        Some((self.begun - 1, id))
     }
 
     /// Takes back a result, which may end the sweep. Returns the results that count now.
@@ -203,9 +203,9 @@ mod tests {
                     interleavings: interleavings.clone(),
                     ..Seeds::of(&(7..7 + count), Some(Shard { part, parts }))
                 };
-                let own = Vec::from_iter((0..).map_while(|nth| seeds.turn(nth)));
+                let own = Vec::from_iter((0..).map_while(|nth| seeds.id(nth)));
                 assert_eq!(Some(own.len() as u64), seeds.planned());
-                let is_own = |it: &Turn| seeds.part().owner_of(it.seed) == Some(seeds.part());
+                let is_own = |it: &RunId| seeds.part().owner_of(it.seed) == Some(seeds.part());
                 assert!(each > 0 || own.iter().all(is_own));
                 dealt.extend(own.iter().map(|it| (it.seed, it.interleaving.unwrap_or(5))));
             }
@@ -221,8 +221,8 @@ mod tests {
         let (mut chance, mut counted) = (Chance::new(seed, "jobs"), Vec::new());
         let mut running = Vec::from_iter((0..=seed % 6).filter_map(|_| schedule.begin()));
         while !running.is_empty() {
-            let (ticket, turn) = running.remove(chance.index(running.len()));
-            counted.extend(schedule.finish(ticket, turn.seed, [11, 13].contains(&turn.seed)));
+            let (ticket, id) = running.remove(chance.index(running.len()));
+            counted.extend(schedule.finish(ticket, id.seed, [11, 13].contains(&id.seed)));
             running.extend(schedule.begin());
         }
         (counted, schedule.begun())

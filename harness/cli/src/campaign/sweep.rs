@@ -12,7 +12,7 @@ use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::{Schedule, Seeds, Turn};
+use crate::campaign::schedule::{RunId, Schedule, Seeds};
 use crate::files::disk::write_to;
 use crate::shell::failure::Failure;
 use crate::shell::interrupts::{self, Second};
@@ -50,7 +50,7 @@ pub(crate) enum Place {
 }
 
 /// Makes the run of a seed. An error ends the sweep.
-pub(crate) type Perform<'a> = dyn Fn(Turn) -> Result<RunResult, Failure> + Sync + 'a;
+pub(crate) type Perform<'a> = dyn Fn(RunId) -> Result<RunResult, Failure> + Sync + 'a;
 /// Adds a run to the results, and does what else the command does with it. Returns whether the
 /// sweep is to go on.
 pub(crate) type Count<'a> = dyn FnMut(&mut Results, RunResult) -> bool + Send + 'a;
@@ -143,8 +143,8 @@ impl Sweep<'_> {
 
 fn work(shared: &Mutex<Shared<'_, '_>>, make: &Perform<'_>) {
     let begin = || lock(shared).begin();
-    while let Some((ticket, turn)) = begin() {
-        let result = make(turn);
+    while let Some((ticket, id)) = begin() {
+        let result = make(id);
         lock(shared).finish(ticket, result);
     }
 }
@@ -154,7 +154,7 @@ fn lock<'m, 'a, 'b>(shared: &'m Mutex<Shared<'a, 'b>>) -> MutexGuard<'m, Shared<
 }
 
 impl Shared<'_, '_> {
-    fn begin(&mut self) -> Option<(u64, Turn)> {
+    fn begin(&mut self) -> Option<(u64, RunId)> {
         self.hear_interrupts();
         let is_over = |time: Duration| self.sweep.watch.seconds() >= time.as_secs_f64();
         let is_late = self.schedule.begun() > 0 && self.sweep.duration.is_some_and(is_over);

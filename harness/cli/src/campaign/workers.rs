@@ -19,7 +19,7 @@ use testimony_engine::{LabKind, NodeSource, Plan, RunSpec};
 use testimony_lab::EXEC_SUBCOMMAND;
 
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::Turn;
+use crate::campaign::schedule::RunId;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
@@ -82,7 +82,7 @@ impl Urge {
 /// What a worker is to do.
 #[derive(Serialize, Deserialize)]
 struct WorkOrder {
-    turn: Turn,
+    id: RunId,
     /// Which job this is, from 0, and how many there are.
     job: (usize, usize),
     /// Without the values of its secrets, which come in the environment.
@@ -140,29 +140,29 @@ impl<'a> Workers<'a> {
     ///
     /// # Errors
     /// If the user has to change something, so that no other run would do better.
-    pub(crate) fn perform(&self, turn: Turn, plan: Plan) -> Result<RunResult, Failure> {
-        self.perform_until(turn, plan, &|| Urge::GoOn)
+    pub(crate) fn perform(&self, id: RunId, plan: Plan) -> Result<RunResult, Failure> {
+        self.perform_until(id, plan, &|| Urge::GoOn)
     }
 
     /// The same, but a run in a process of its own is ended as the `urge` says.
     pub(crate) fn perform_until(
         &self,
-        turn: Turn,
+        id: RunId,
         plan: Plan,
         urge: &dyn Fn() -> Urge,
     ) -> Result<RunResult, Failure> {
         let result = match self.are_apart {
-            false => perform_here(&mut self.runner(), turn, &plan, self.earlier.as_ref()),
+            false => perform_here(&mut self.runner(), id, &plan, self.earlier.as_ref()),
             true => {
                 let idle = || self.idle.lock().unwrap_or_else(PoisonError::into_inner);
                 let job = idle().pop().unwrap_or_default();
-                let result = self.delegate(turn, &plan, job, urge);
+                let result = self.delegate(id, &plan, job, urge);
                 idle().push(job);
                 result
             }
         };
         let mut result = match result {
-            Err(Failure::Broken(error)) => RunResult::lost(turn, format!("{error:#}")),
+            Err(Failure::Broken(error)) => RunResult::lost(id, format!("{error:#}")),
             result => result?,
         };
         result.plan = Some(plan);
@@ -175,7 +175,7 @@ impl<'a> Workers<'a> {
 
     fn delegate(
         &self,
-        turn: Turn,
+        id: RunId,
         plan: &Plan,
         job: usize,
         urge: &dyn Fn() -> Urge,
@@ -183,7 +183,7 @@ impl<'a> Workers<'a> {
         let mut spec = RunSpec::try_from(plan).map_err(Failure::usage)?;
         let secrets = secrets::settle(&mut spec)?;
         let folder = tempfile::tempdir()?;
-        let order = serde_json::to_vec(&self.order(turn, &spec, job));
+        let order = serde_json::to_vec(&self.order(id, &spec, job));
         let order = order.map_err(|error| Failure::Broken(error.into()))?;
         fs::write(folder.path().join(ORDER), order)?;
         let mut command = bound_to_this_thread()?;
@@ -222,10 +222,10 @@ impl<'a> Workers<'a> {
         }
     }
 
-    fn order(&self, turn: Turn, plan: &RunSpec, job: usize) -> WorkOrder {
+    fn order(&self, id: RunId, plan: &RunSpec, job: usize) -> WorkOrder {
         let runner = self.runner();
         WorkOrder {
-            turn,
+            id,
             job: (job, self.jobs),
             plan: plan.to_toml(),
             earlier: self.earlier.as_ref().map(|it| it.path().to_owned()),
@@ -240,7 +240,7 @@ impl<'a> Workers<'a> {
 
 fn perform_here(
     runner: &mut Runner<'_>,
-    turn: Turn,
+    id: RunId,
     plan: &Plan,
     earlier: Option<&RunFolder>,
 ) -> Result<RunResult, Failure> {
@@ -248,7 +248,7 @@ fn perform_here(
         Some(earlier) => runner.repeat(plan, earlier),
         None => runner.perform(plan),
     };
-    Ok(RunResult::recorded(turn, &judged?))
+    Ok(RunResult::recorded(id, &judged?))
 }
 
 /// Is a worker, and returns its exit code. `inside` says that it is in its namespaces already.
@@ -270,7 +270,7 @@ pub(crate) fn work(arguments: &WorkerArguments, inside: bool) -> Result<u8, Fail
         ..Runner::new(order.runs, &order.limits)
     };
     let earlier = order.earlier.and_then(|it| RunFolder::open(&it).ok());
-    let answer = match perform_here(&mut runner, order.turn, &plan, earlier.as_ref()) {
+    let answer = match perform_here(&mut runner, order.id, &plan, earlier.as_ref()) {
         Ok(result) => WorkerAnswer::Ran(Box::new(result)),
         Err(Failure::Broken(error)) => WorkerAnswer::Broken(format!("{error:#}")),
         Err(Failure::Usage { error, hint }) => {

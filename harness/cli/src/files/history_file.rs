@@ -20,7 +20,7 @@ use testimony_history::{
 
 use crate::files::keys;
 use crate::files::reading::examples::examples;
-use crate::files::reading::{Beginning, Understood, initial};
+use crate::files::reading::{Beginning, ReadSettings, initial};
 use crate::files::source::{Source, cobra_logs, etcd_clients};
 use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
@@ -70,7 +70,7 @@ pub(crate) struct HistoryFile {
     /// Whether each line is known to hold one event.
     is_by_lines: bool,
     source: Source,
-    understood: Understood,
+    understood: ReadSettings,
 }
 
 impl HistoryFile {
@@ -139,7 +139,7 @@ impl HistoryFile {
         reading: &Reading,
         watch: &Stopwatch,
     ) -> Result<Self, Failure> {
-        let understood = Understood::of(reading, false)?;
+        let understood = ReadSettings::of(reading, false)?;
         let intake = reader::read(&name, &source, reading, &understood)?;
         let is_too_large = intake.is_none();
         let intake = intake.unwrap_or_else(reader::nothing);
@@ -233,7 +233,7 @@ impl HistoryFile {
     pub(crate) fn with_clock_errors(&self) -> Option<impl FnMut(u64) -> Option<RecordedHistory>> {
         let mut reading = self.reading.clone();
         reading.clock_error = Some(Duration::from_nanos(1));
-        let understood = Understood::of(&reading, false).ok()?;
+        let understood = ReadSettings::of(&reading, false).ok()?;
         let mut recording = understood.read(&self.source.bytes().ok()?).ok()?;
         Some(move |error| {
             recording.header.set_clock_error(error);
@@ -373,7 +373,7 @@ impl Unpaired {
         let name = path.display().to_string();
         let read = Source::of(&path).and_then(|source| Ok((source.bytes()?, source)));
         let read = read.with_context(|| format!("{name} cannot be read"));
-        let told = Understood::of(reading, sort_by_time)?;
+        let told = ReadSettings::of(reading, sort_by_time)?;
         let (bytes, source) = read.map_err(Failure::usage)?;
         let read = read_accounted(&bytes, &told.options, &told.conventions);
         let (recording, account) =

@@ -15,14 +15,14 @@ use crate::shell::limits;
 
 /// What was typed, as the reader wants it.
 #[derive(Clone, Debug)]
-pub(crate) struct Understood {
+pub(crate) struct ReadSettings {
     pub(crate) options: ReadOptions,
     pub(crate) conventions: Conventions,
 }
 
-impl Understood {
+impl ReadSettings {
     pub(crate) fn of(reading: &Reading, sort_by_time: bool) -> Result<Self, Failure> {
-        Ok(Understood {
+        Ok(ReadSettings {
             options: options(reading, sort_by_time)?,
             conventions: conventions(reading)?,
         })

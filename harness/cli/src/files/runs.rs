@@ -47,7 +47,7 @@ pub(crate) struct Hold {
 
 /// What goes, in this order; of each the oldest first.
 #[derive(Clone, Copy, PartialEq)]
-enum Sacrifice {
+enum PruneOrder {
     Passes,
     Data,
     Others,
@@ -159,8 +159,8 @@ impl Runs {
         runs.retain(|run| contents::is_untouched(run));
         let mut taken = size(&runs);
         runs.retain(|run| run != newest);
-        for sacrifice in [Sacrifice::Passes, Sacrifice::Data, Sacrifice::Others] {
-            let limit = if sacrifice == Sacrifice::Others {
+        for order in [PruneOrder::Passes, PruneOrder::Data, PruneOrder::Others] {
+            let limit = if order == PruneOrder::Others {
                 limit
             } else {
                 limit.min(room)
@@ -173,14 +173,14 @@ impl Runs {
                 if taken <= limit - limit / 10 {
                     break;
                 }
-                let freed = sacrifice.take(run);
+                let freed = order.take(run);
                 taken = taken.saturating_sub(freed);
                 count += u64::from(freed > 0);
             }
             if count > 0 {
                 let (out, what, limit) = (
                     self.out.display(),
-                    sacrifice.in_words(count),
+                    order.in_words(count),
                     DecimalBytes(limit),
                 );
                 terminal::tell(&format!(
@@ -192,7 +192,7 @@ impl Runs {
     }
 }
 
-impl Sacrifice {
+impl PruneOrder {
     /// Removes that of a run, unless the run is in use; says how many bytes that freed.
     fn take(self, run: &Path) -> u64 {
         let mark = run.join(MARK);
@@ -204,18 +204,18 @@ impl Sacrifice {
         };
         let passed = fs::read(mark).is_ok_and(|word| word == RunOutcome::Pass.name().as_bytes());
         match self {
-            Sacrifice::Passes if !passed => 0,
-            Sacrifice::Passes | Sacrifice::Others => remove(&[run.to_owned()]),
-            Sacrifice::Data => remove(&data(run)),
+            PruneOrder::Passes if !passed => 0,
+            PruneOrder::Passes | PruneOrder::Others => remove(&[run.to_owned()]),
+            PruneOrder::Data => remove(&data(run)),
         }
     }
 
     fn in_words(self, count: u64) -> String {
         let runs = counted(count, "old run");
         match self {
-            Sacrifice::Passes => format!("{runs} that passed"),
-            Sacrifice::Data => format!("the nodes' data of {runs}"),
-            Sacrifice::Others => format!("{runs} that did not pass"),
+            PruneOrder::Passes => format!("{runs} that passed"),
+            PruneOrder::Data => format!("the nodes' data of {runs}"),
+            PruneOrder::Others => format!("{runs} that did not pass"),
         }
     }
 }

@@ -13,7 +13,7 @@ use testimony_history::intake::read_events;
 use testimony_history::{Event, Format, Order, Origin, ReadOptions, Recording, read};
 
 use crate::files::compression;
-use crate::files::reading::Understood;
+use crate::files::reading::ReadSettings;
 
 /// How many bytes are read at a time.
 pub(crate) const CHUNK: usize = 1 << 16;
@@ -195,7 +195,7 @@ impl Source {
     }
 
     /// The format that was typed, or else the one that its start suggests.
-    pub(crate) fn format(&self, understood: &Understood) -> io::Result<Format> {
+    pub(crate) fn format(&self, understood: &ReadSettings) -> io::Result<Format> {
         let mut start = Vec::new();
         self.open()?.take(4096).read_to_end(&mut start)?;
         let typed = understood.options.format;
@@ -207,7 +207,7 @@ impl Source {
     pub(crate) fn events(
         &self,
         mut origins: Vec<Origin>,
-        understood: &Understood,
+        understood: &ReadSettings,
         is_by_lines: bool,
     ) -> io::Result<Vec<(Event, u32)>> {
         origins.sort_by_key(|origin| (origin.line, origin.index));

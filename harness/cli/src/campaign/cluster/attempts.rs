@@ -135,14 +135,14 @@ impl Attempts {
 mod tests {
     use super::*;
     use crate::campaign::run_result::RunResult;
-    use crate::campaign::schedule::{Seeds, Turn};
+    use crate::campaign::schedule::{RunId, Seeds};
     use crate::campaign::subject::Subject;
 
     /// Attempts that each made one run, finished or not, and said that code or were killed.
     fn attempts(made: &[(RunOutcome, bool, Option<u8>)]) -> Attempts {
         let attempt = |&(outcome, finished, code): &(RunOutcome, bool, Option<u8>)| {
             let mut results = Results::new(Subject::default(), &Seeds::of(&(0..2), None));
-            let mut run = RunResult::lost(Turn::default(), String::new());
+            let mut run = RunResult::lost(RunId::default(), String::new());
             (run.outcome, results.own().finished) = (outcome, finished);
             results.add(&run);
             Attempt {

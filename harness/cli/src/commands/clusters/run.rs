@@ -11,7 +11,7 @@ use testimony_report::{RunOutcome, counted};
 use crate::campaign::regressions::Regressions;
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::{Seeds, Turn};
+use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::campaign::sweep::{Perform, Place, Sweep, Swept};
 use crate::campaign::workers::{self, Workers};
@@ -59,7 +59,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
 pub(crate) fn sample(arguments: &RunArguments) -> Result<Plan, Failure> {
     let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), typed(arguments)?)?;
-    plan(arguments, &draft, scenario.as_deref(), Turn::default())
+    plan(arguments, &draft, scenario.as_deref(), RunId::default())
 }
 
 /// Makes the runs of a draft, for the seeds that the arguments name.
@@ -70,7 +70,7 @@ pub(crate) fn sweep(
     output: &mut Output,
 ) -> Result<RunOutcome, Failure> {
     let (seeds, out) = (seeds(arguments, draft), &arguments.output_args.out);
-    let first = Turn {
+    let first = RunId {
         seed: seeds.first,
         interleaving: None,
     };
@@ -102,7 +102,7 @@ pub(crate) fn sweep(
         results.add(&red);
         red.rendered
             .into_iter()
-            .for_each(|it| output.show(red.turn.seed, None, it));
+            .for_each(|it| output.show(red.id.seed, None, it));
         if !arguments.keep_going {
             sweep.save(&mut results);
             return conclude(arguments, &sweep, &results, Swept::default(), output);
@@ -110,9 +110,9 @@ pub(crate) fn sweep(
     }
     let workers = Workers::new(runner, earlier, sweep.jobs);
     // Planning warns of some things, which a single run is not to say twice.
-    let make = |turn| match turn == first {
-        true => workers.perform(turn, usual.clone().into_plan()),
-        false => workers.perform(turn, plan(arguments, draft, scenario, turn)?),
+    let make = |id| match id == first {
+        true => workers.perform(id, usual.clone().into_plan()),
+        false => workers.perform(id, plan(arguments, draft, scenario, id)?),
     };
     let (swept, tried) = show_each(&sweep, &mut results, &make, output);
     let outcome = conclude(arguments, &sweep, &results, swept, output)?;
@@ -134,7 +134,7 @@ fn show_each(
         results.add(&run);
         let faults = run.summary.injections.iter();
         tried.extend(faults.filter(|it| it.1.verified > 0).map(|it| *it.0));
-        let Turn { seed, interleaving } = run.turn;
+        let RunId { seed, interleaving } = run.id;
         let Some(rendered) = run.rendered else {
             let failure = Failure::Broken(anyhow!(run.cause.unwrap_or_default().1));
             output.lose(seed, interleaving, &failure);
@@ -253,14 +253,14 @@ fn plan(
     arguments: &RunArguments,
     draft: &Draft,
     scenario: Option<&Path>,
-    turn: Turn,
+    id: RunId,
 ) -> Result<Plan, Failure> {
     let draft = Draft {
-        seed: Some(turn.seed),
+        seed: Some(id.seed),
         ..draft.clone()
     };
     let info = info(&draft)?;
     let plan = overridden(resolved(draft, &info, scenario)?, &arguments.overrides)?;
-    let interleaved = turn.interleaving.map(|it| plan.interleaved(it));
+    let interleaved = id.interleaving.map(|it| plan.interleaved(it));
     Ok(interleaved.unwrap_or(plan))
 }

@@ -14,7 +14,7 @@ use testimony_systems::targets;
 
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::{Seeds, Turn};
+use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::campaign::sweep::{Place, Sweep};
 use crate::files::runs::Runs;
@@ -48,10 +48,10 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
         watch: Stopwatch::start(),
     };
     let mut results = Results::new(subject(arguments, &draft), &sweep.seeds);
-    let make = |turn: Turn| {
-        Ok(match plan(turn.seed) {
-            Ok(plan) => RunResult::simulated(turn, plan, &arguments.limits, false),
-            Err(failure) => RunResult::lost(turn, failure.to_string()),
+    let make = |id: RunId| {
+        Ok(match plan(id.seed) {
+            Ok(plan) => RunResult::simulated(id, plan, &arguments.limits, false),
+            Err(failure) => RunResult::lost(id, failure.to_string()),
         })
     };
     let mut others = Vec::new();
@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
                     terminal::tell(&found.to_string());
                 }
             }
-            _ => others.extend(arguments.out.as_ref().map(|_| run.turn.seed)),
+            _ => others.extend(arguments.out.as_ref().map(|_| run.id.seed)),
         }
         true
     });

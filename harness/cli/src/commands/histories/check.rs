@@ -16,7 +16,7 @@ use crate::files::disk::write_to;
 use crate::files::history_file::{self, HistoryFile, history_in};
 use crate::files::reading::examples::{examples, written};
 use crate::files::reading::toml_file::Inferred;
-use crate::files::reading::{Understood, toml_file};
+use crate::files::reading::{ReadSettings, toml_file};
 use crate::files::run_folder::RunFolder;
 use crate::files::source::Source;
 use crate::judge::ambiguity;
@@ -67,7 +67,7 @@ fn print_reading(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     let source = Source::of(&path).with_context(|| format!("{name} cannot be read"));
     let (source, told) = (
         source.map_err(Failure::usage)?,
-        Understood::of(&reading, false)?,
+        ReadSettings::of(&reading, false)?,
     );
     let read = read_account(|| source.open(), &told.options, &told.conventions);
     let read = match read {

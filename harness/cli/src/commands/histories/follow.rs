@@ -16,7 +16,7 @@ use crate::commands::histories::check::Answers;
 use crate::commands::histories::elle;
 use crate::files::history_file::{HistoryFile, history_in, misspelt};
 use crate::files::piped::Piped;
-use crate::files::reading::{Understood, format_named};
+use crate::files::reading::{ReadSettings, format_named};
 use crate::files::source::Source;
 use crate::files::tail::Tail;
 use crate::judge::ambiguity::converted;
@@ -72,7 +72,7 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
 
 fn only_json_lines(arguments: &CheckArguments) -> Result<(), Failure> {
     let reading = &arguments.reading;
-    let rereads = Understood::of(reading, false)?.rereads();
+    let rereads = ReadSettings::of(reading, false)?.rereads();
     if rereads || reading.reading_file.is_some() || reading.clock_error.is_some() {
         return Err(Failure::usage(anyhow!(
             "--follow takes each event as it is written, and cannot obey `{}`; check the history \

@@ -7,7 +7,7 @@ use anyhow::anyhow;
 use testimony_history::account::DraftReading;
 use testimony_history::{CompactError, HistoryProblem, ReadError, ReadProblem, format};
 
-use crate::files::reading::Understood;
+use crate::files::reading::ReadSettings;
 use crate::files::source::Source;
 use crate::shell::failure::Failure;
 
@@ -18,7 +18,7 @@ const CONVERT: &str =
 const OWN_MODEL: &str = "judge it with a model of your own (--model-program)";
 
 /// The fields of a table or of JSON that was refused.
-pub(crate) fn draft(source: &Source, understood: &Understood) -> Option<DraftReading> {
+pub(crate) fn draft(source: &Source, understood: &ReadSettings) -> Option<DraftReading> {
     let mut start = Vec::new();
     source
         .open()
@@ -34,7 +34,7 @@ pub(super) fn explained(
     name: &str,
     error: CompactError,
     source: &Source,
-    understood: &Understood,
+    understood: &ReadSettings,
 ) -> Failure {
     if has_no_operations(name, &error) {
         return Failure::usage(anyhow!(

@@ -10,7 +10,7 @@ use testimony_history::{
 };
 
 use super::{hints, misspelt};
-use crate::files::reading::{Understood, promising_model};
+use crate::files::reading::{ReadSettings, promising_model};
 use crate::files::source::Source;
 use crate::shell::args::Reading;
 use crate::shell::failure::Failure;
@@ -49,7 +49,7 @@ pub(super) fn read(
     name: &str,
     source: &Source,
     reading: &Reading,
-    understood: &Understood,
+    understood: &ReadSettings,
 ) -> Result<Option<Intake>, Failure> {
     let options = CompactOptions {
         read: understood.options,

@@ -8,7 +8,7 @@ use testimony_engine::{Draft, FaultKind, RunSpec};
 
 use super::ground::Ground;
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::Turn;
+use crate::campaign::schedule::RunId;
 use crate::campaign::sweep::Sweep;
 use crate::campaign::workers::{GRACE, Urge, Workers};
 use crate::files::runs::Runs;
@@ -57,19 +57,19 @@ impl<'a> HuntRuns<'a> {
     pub(super) fn perform(
         &self,
         ground: &Ground<'_>,
-        turn: Turn,
+        id: RunId,
         draft: Draft,
         measures: bool,
     ) -> Result<RunResult, Failure> {
         let mut plan = match ground.plan(draft) {
             Ok(plan) => plan,
             // The draws of this seed gave no possible plan.
-            Err(failure) if !measures => return Ok(RunResult::lost(turn, failure.to_string())),
+            Err(failure) if !measures => return Ok(RunResult::lost(id, failure.to_string())),
             Err(failure) => return Err(failure),
         };
         if ground.lab.is_simulated() {
             return Ok(RunResult::simulated(
-                turn,
+                id,
                 plan,
                 &ground.arguments.limits,
                 measures,
@@ -79,10 +79,10 @@ impl<'a> HuntRuns<'a> {
         plan.injections.retain(|it| !dropped.contains(&it.kind));
         if had_faults && RunSpec::of(&plan).fault_kinds().next().is_none() {
             let why = "none of its faults can take effect on this server";
-            return Ok(RunResult::lost(turn, why.to_owned()));
+            return Ok(RunResult::lost(id, why.to_owned()));
         }
         let urge = || Urge::at(self.watch, self.end, ground.lab);
-        let run = self.workers.perform_until(turn, plan, &urge)?;
+        let run = self.workers.perform_until(id, plan, &urge)?;
         self.note_effects(&run);
         Ok(run)
     }

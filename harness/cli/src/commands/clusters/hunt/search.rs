@@ -12,7 +12,7 @@ use super::tally::Tally;
 use crate::campaign::regressions::Regressions;
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
-use crate::campaign::schedule::{Seeds, Turn};
+use crate::campaign::schedule::{RunId, Seeds};
 use crate::campaign::subject::{Method, Subject};
 use crate::campaign::sweep::{Place, Sweep};
 use crate::campaign::workers;
@@ -60,10 +60,10 @@ pub(super) fn run<'a>(ground: &mut Ground<'a>) -> Result<Hunted<'a>, Failure> {
         "seeds from {first_seed}, for a failover of {failover}"
     ));
     let ground = &*ground;
-    let make = |turn: Turn| {
-        let mut run = match ground.hunt.draft(turn.seed) {
-            Ok(draft) => runs.perform(ground, turn, draft, false)?,
-            Err(error) => RunResult::lost(turn, error.to_string()),
+    let make = |id: RunId| {
+        let mut run = match ground.hunt.draft(id.seed) {
+            Ok(draft) => runs.perform(ground, id, draft, false)?,
+            Err(error) => RunResult::lost(id, error.to_string()),
         };
         mark_if_cut_short(&mut run, &runs);
         Ok(run)
@@ -74,7 +74,7 @@ pub(super) fn run<'a>(ground: &mut Ground<'a>) -> Result<Hunted<'a>, Failure> {
             tally.is_out_of_time = true;
             return true;
         }
-        let (seed, is_recorded) = (run.turn.seed, run.rendered.is_some());
+        let (seed, is_recorded) = (run.id.seed, run.rendered.is_some());
         let style = ground.hunt.style(seed);
         let line = format!("seed {seed} ({style}): {}", run.in_brief());
         if tally.add(results, run) {
@@ -187,7 +187,7 @@ impl<'a> Hunted<'a> {
         let (seed, interleaving) = (MEASURING_SEED, None);
         let (made, mut silence) = (OnceLock::new(), Stopwatch::start());
         let work = || {
-            drop(made.set(runs.perform(ground, Turn { seed, interleaving }, draft.clone(), true)));
+            drop(made.set(runs.perform(ground, RunId { seed, interleaving }, draft.clone(), true)));
         };
         pool::side_by_side(1, &work, &mut || {
             if silence.seconds() >= TOLD_EVERY {

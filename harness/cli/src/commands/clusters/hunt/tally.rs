@@ -108,7 +108,7 @@ impl Tally {
             }
             return false;
         }
-        if cause.smallest.seed == run.turn.seed {
+        if cause.smallest.seed == run.id.seed {
             self.smallest_runs.insert(key(cause), run);
         }
         cause.count == 1

@@ -11,7 +11,7 @@ use super::Allowance;
 use super::recorded::size_of;
 use super::symptom::Symptom;
 use crate::campaign::repetition::interleaved;
-use crate::campaign::schedule::Turn;
+use crate::campaign::schedule::RunId;
 use crate::campaign::workers::{Urge, Workers};
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
@@ -173,7 +173,7 @@ impl<'a> Tries<'a> {
         };
         let try_one = |place, plan: Plan| {
             let watch = Stopwatch::start();
-            let run = workers.perform_until(Turn::default(), plan.clone(), &urge)?;
+            let run = workers.perform_until(RunId::default(), plan.clone(), &urge)?;
             let Some(folder) = run.folder().map(Path::new) else {
                 return Ok(());
             };
